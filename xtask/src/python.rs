@@ -20,7 +20,7 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
         return Ok(Passed { note: "not run".to_owned(), unchecked: Some(line.to_owned()) });
     }
     shell.run(&Command::new(BUILD))?;
-    let tests = Command::new("sh testing/python/run.sh test_client test_receipts");
+    let tests = Command::new("sh testing/python/run.sh test_client test_receipts test_series");
     shell.run(&tests.env("WEFT_PYTHON_BUILD", "debug"))?;
     Ok(Passed::default())
 }

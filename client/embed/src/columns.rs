@@ -5,7 +5,10 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use weft_client::host::content::{Decoded, table::CellStyle};
+use weft_client::host::{
+    content::{Decoded, table::CellStyle},
+    series::Selector,
+};
 
 /// Cells at which a part is full.
 const CELLS_MAX: usize = 16_384;
@@ -27,8 +30,8 @@ struct Field {
 }
 
 impl Columns {
-    pub(crate) fn add(&mut self, decoded: &Decoded, stream: &str, issuer: &str) {
-        for row in CellStyle::Raw.wide_rows(decoded, &[]) {
+    pub(crate) fn add(&mut self, decoded: &Decoded, stream: &str, issuer: &str, series: &Selector) {
+        for row in CellStyle::Raw.wide_rows(decoded, &series.columns(decoded)) {
             for (name, cell) in row {
                 let field = self.fields.entry(name).or_default();
                 field.has_text |= !cell.is_empty() && !is_number(decoded, &cell);
@@ -67,7 +70,12 @@ mod tests {
     fn columns_have_equal_lengths_and_identifiers_stay_text() {
         let mut columns = Columns::default();
         for content in [r#"{"t":1.5,"serial":"0042"}"#, r#"{"t":null,"count":9007199254740993}"#] {
-            columns.add(&decode("s", ContentType::JSON, content.as_bytes(), 1)[0], "s", "a");
+            columns.add(
+                &decode("s", ContentType::JSON, content.as_bytes(), 1)[0],
+                "s",
+                "a",
+                &Selector::default(),
+            );
         }
         let expected = json!({
             "t": { "cells": ["1.5", null], "has_text": false },

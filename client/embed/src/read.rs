@@ -1,9 +1,9 @@
-//! Calls for readings: `streams`, `read`, `table` and `follow`.
+//! Calls for readings: `streams`, `read`, `table`, `series` and `follow`.
 
 use std::{mem, num::NonZeroU32};
 
 use serde::Deserialize;
-use weft_sdk::{Client, Error, FollowOptions, ReadOptions, Readings};
+use weft_sdk::{Client, Error, FollowOptions, ReadOptions, Readings, SeriesSelector, Tags};
 
 use crate::{
     caller::{Caller, parse_some},
@@ -18,6 +18,19 @@ pub(crate) struct Args {
     last: Option<NonZeroU32>,
     issuer: Option<String>,
     share: Option<String>,
+    zone: Option<String>,
+    every: Option<String>,
+    #[serde(default)]
+    per_series: bool,
+    #[serde(flatten)]
+    series: SeriesArgs,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct SeriesArgs {
+    tags: Tags,
+    fields: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -26,6 +39,8 @@ pub(crate) struct FollowArgs {
     after: Option<String>,
     share: Option<String>,
     issuer: Option<String>,
+    #[serde(flatten)]
+    series: SeriesArgs,
 }
 
 pub(crate) async fn streams(
@@ -49,15 +64,26 @@ pub(crate) async fn read(client: &Client, args: Args, caller: &Caller) -> Result
 
 /// Reports the table in parts, at least one.
 pub(crate) async fn table(client: &Client, args: Args, caller: &Caller) -> Result<(), Error> {
-    let mut readings = args.open(client).await?;
+    let (stream, options) = args.parse()?;
+    let mut readings = client.read(&stream, &options).await?;
     let mut part = Columns::default();
     while let Some(reading) = readings.next().await? {
-        part.add(&reading.decoded, &reading.stream, &reading.issuer);
+        part.add(&reading.decoded, &reading.stream, &reading.issuer, &options.series);
         if part.is_full() {
             caller.item(mem::take(&mut part)).await?;
         }
     }
     caller.item(part).await
+}
+
+/// Reports each series as one item.
+pub(crate) async fn series(client: &Client, mut args: Args, caller: &Caller) -> Result<(), Error> {
+    let every = args.every.take();
+    let (stream, options) = args.parse()?;
+    for series in client.series(&stream, every.as_deref(), &options).await?.series {
+        caller.item(series).await?;
+    }
+    Ok(())
 }
 
 /// The first item is empty: it reports that no later reading will be missed.
@@ -69,6 +95,7 @@ pub(crate) async fn follow(
     let mut options = FollowOptions::default();
     options.after = parse_some("after", args.after.as_deref())?;
     options.issuer = args.issuer;
+    options.series = SeriesSelector::new(args.series.tags, args.series.fields);
     options.share = parse_some("share", args.share.as_deref())?;
     let mut follower = client.follow(&args.stream, &options).await?;
     caller.item(()).await?;
@@ -90,6 +117,9 @@ impl Args {
         options.until = self.until;
         options.last = self.last.map(NonZeroU32::get);
         options.issuer = self.issuer;
+        options.zone = self.zone;
+        options.series = SeriesSelector::new(self.series.tags, self.series.fields);
+        options.per_series = self.per_series;
         options.share = parse_some("share", self.share.as_deref())?;
         Ok((self.stream, options))
     }

@@ -34,6 +34,7 @@ from .results import (
     StreamCount,
 )
 from .sales import AsyncSale, Claim, Sale, SaleSummary
+from .series import Series, Summary
 
 __all__ = [
     "Agreement",
@@ -66,9 +67,11 @@ __all__ = [
     "RefusedError",
     "Sale",
     "SaleSummary",
+    "Series",
     "Source",
     "Stream",
     "StreamCount",
+    "Summary",
     "UnreachableError",
     "UsageError",
     "WeftError",

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any, Literal
 
@@ -84,6 +84,14 @@ class AsyncRequests(Requests, ABC):
 def listed(values: str | Iterable[str]) -> list[str]:
     """One text stands for a list with that text."""
     return [values] if isinstance(values, str) else list(values)
+
+
+def selector(
+    tags: Mapping[str, str] | None, fields: str | Iterable[str], **more: object
+) -> dict[str, object]:
+    """The arguments that select series, and further ones."""
+    texts = {name: str(value) for name, value in (tags or {}).items()}
+    return {"tags": texts, "fields": listed(fields), **more}
 
 
 @contextmanager

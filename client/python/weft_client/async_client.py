@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncIterator, Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from . import _items
 from ._calls import run_async
-from ._requests import SealLevel, acknowledgements
+from ._requests import SealLevel, acknowledgements, selector
 from ._values import FilePath, Value, When, groups
 from .agreements import AsyncAgreementCalls
 from .counts import AsyncCountCalls
@@ -16,6 +16,7 @@ from .grants import AsyncGrantCalls
 from .management import AsyncDeviceCalls
 from .results import BoughtReading, FollowedReading, Offer, Posted, Reading, Stream
 from .sales import AsyncSaleCalls
+from .series import AsyncSeriesCalls
 
 if TYPE_CHECKING:
     import pyarrow
@@ -32,7 +33,12 @@ class _Queues:
 
 
 class AsyncClient(
-    AsyncGrantCalls, AsyncAgreementCalls, AsyncSaleCalls, AsyncDeviceCalls, AsyncCountCalls
+    AsyncGrantCalls,
+    AsyncAgreementCalls,
+    AsyncSaleCalls,
+    AsyncDeviceCalls,
+    AsyncCountCalls,
+    AsyncSeriesCalls,
 ):
     """The methods of `Client` as coroutines. Cancelling a task cancels its call.
 
@@ -83,9 +89,13 @@ class AsyncClient(
         last: int | None = None,
         issuer: str | None = None,
         share: str | None = None,
+        tags: Mapping[str, str] | None = None,
+        fields: str | Iterable[str] = (),
+        per_series: bool = False,
     ) -> AsyncIterator[Reading]:
         """Yields the final readings of a stream or a pattern such as `hall/*`, oldest first."""
-        query = self._query("read", stream, since, until, last=last, issuer=issuer, share=share)
+        more = selector(tags, fields, per_series=bool(per_series), issuer=issuer, share=share)
+        query = self._query("read", stream, since, until, last=last, **more)
         async for item in run_async(query):
             yield _items.reading(item)
 
@@ -98,12 +108,16 @@ class AsyncClient(
         last: int | None = None,
         issuer: str | None = None,
         share: str | None = None,
+        tags: Mapping[str, str] | None = None,
+        fields: str | Iterable[str] = (),
+        per_series: bool = False,
     ) -> pyarrow.Table:
         """Returns the readings of `read` as an Arrow table, with the columns of `weft export`."""
         from ._table import TableBuilder
 
         table = TableBuilder()
-        query = self._query("table", stream, since, until, last=last, issuer=issuer, share=share)
+        more = selector(tags, fields, per_series=bool(per_series), issuer=issuer, share=share)
+        query = self._query("table", stream, since, until, last=last, **more)
         async with self._queues().requests:
             async for part in run_async(query):
                 table.add(part)
@@ -117,9 +131,11 @@ class AsyncClient(
         issuer: str | None = None,
         share: str | None = None,
         timeout: float | None = None,
+        tags: Mapping[str, str] | None = None,
+        fields: str | Iterable[str] = (),
     ) -> AsyncIterator[FollowedReading]:
         """Yields each reading once as it becomes final, in ledger order. Outlasts lost nodes."""
-        line = self._follow(stream, after, issuer=issuer, share=share)
+        line = self._follow(stream, after, **selector(tags, fields, issuer=issuer, share=share))
         async for item in run_async(line, timeout):
             if item is not None:
                 yield _items.followed(item)

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING
 
 from . import _items
 from ._calls import run
-from ._requests import SealLevel, acknowledgements
+from ._requests import SealLevel, acknowledgements, selector
 from ._values import FilePath, Value, When, groups
 from .agreements import AgreementCalls
 from .counts import CountCalls
@@ -15,12 +15,13 @@ from .grants import GrantCalls
 from .management import DeviceCalls
 from .results import BoughtReading, FollowedReading, Offer, Posted, Reading, Stream
 from .sales import SaleCalls
+from .series import SeriesCalls
 
 if TYPE_CHECKING:
     import pyarrow
 
 
-class Client(GrantCalls, AgreementCalls, SaleCalls, DeviceCalls, CountCalls):
+class Client(GrantCalls, AgreementCalls, SaleCalls, DeviceCalls, CountCalls, SeriesCalls):
     """Client of a network. Threads may share it, and other programs may share its key.
 
     There is nothing to close. An iterator ends its call when it is dropped.
@@ -77,6 +78,9 @@ class Client(GrantCalls, AgreementCalls, SaleCalls, DeviceCalls, CountCalls):
         last: int | None = None,
         issuer: str | None = None,
         share: str | None = None,
+        tags: Mapping[str, str] | None = None,
+        fields: str | Iterable[str] = (),
+        per_series: bool = False,
     ) -> Iterator[Reading]:
         """Yields the final readings of a stream or a pattern such as `hall/*`, oldest first.
 
@@ -85,8 +89,12 @@ class Client(GrantCalls, AgreementCalls, SaleCalls, DeviceCalls, CountCalls):
         key's own device, or else the oldest published name, or else the only issuer. Otherwise the
         name is ambiguous, and the call fails with the code `ambiguous`. `OWNER/DEVICE/STREAM`
         selects an owner. `share` opens a private stream: `weft grant create` prints it.
+
+        `tags`, such as `{"room": "freezer"}`, and `fields` select the readings of some series.
+        With `per_series`, `last` applies to each set of tags.
         """
-        query = self._query("read", stream, since, until, last=last, issuer=issuer, share=share)
+        more = selector(tags, fields, per_series=bool(per_series), issuer=issuer, share=share)
+        query = self._query("read", stream, since, until, last=last, **more)
         return map(_items.reading, run(query))
 
     def table(
@@ -98,6 +106,9 @@ class Client(GrantCalls, AgreementCalls, SaleCalls, DeviceCalls, CountCalls):
         last: int | None = None,
         issuer: str | None = None,
         share: str | None = None,
+        tags: Mapping[str, str] | None = None,
+        fields: str | Iterable[str] = (),
+        per_series: bool = False,
     ) -> pyarrow.Table:
         """Returns the readings of `read` as an Arrow table, with the columns of `weft export`.
 
@@ -106,7 +117,8 @@ class Client(GrantCalls, AgreementCalls, SaleCalls, DeviceCalls, CountCalls):
         from ._table import TableBuilder
 
         table = TableBuilder()
-        query = self._query("table", stream, since, until, last=last, issuer=issuer, share=share)
+        more = selector(tags, fields, per_series=bool(per_series), issuer=issuer, share=share)
+        query = self._query("table", stream, since, until, last=last, **more)
         for part in run(query):
             table.add(part)
         return table.finish()
@@ -119,6 +131,8 @@ class Client(GrantCalls, AgreementCalls, SaleCalls, DeviceCalls, CountCalls):
         issuer: str | None = None,
         share: str | None = None,
         timeout: float | None = None,
+        tags: Mapping[str, str] | None = None,
+        fields: str | Iterable[str] = (),
     ) -> Iterator[FollowedReading]:
         """Yields each reading once as it becomes final, in ledger order. Outlasts lost nodes.
 
@@ -126,7 +140,7 @@ class Client(GrantCalls, AgreementCalls, SaleCalls, DeviceCalls, CountCalls):
         The iterator ends after `timeout` seconds without a reading. A private stream opens as in
         `read`; other sealed streams are skipped with a note.
         """
-        line = self._follow(stream, after, issuer=issuer, share=share)
+        line = self._follow(stream, after, **selector(tags, fields, issuer=issuer, share=share))
         items = run(line, timeout)
         # An empty item confirms the subscription.
         next(items)

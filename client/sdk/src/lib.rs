@@ -32,6 +32,7 @@
 //! |---|---|
 //! | Post | [`Client::post`], [`Client::post_many`], [`Client::post_batches`], [`Client::flush`] |
 //! | Read, also private streams | [`Client::read`], [`Client::follow`], [`Client::streams`] |
+//! | Summarise per interval | [`Client::series`] |
 //! | Pay | [`Client::send`], [`Client::balance`], [`Client::address`] |
 //! | Prove | [`Client::proof`], [`Client::range_proof`], [`verify_range`] |
 //! | Count | [`Client::count_streams`], [`Client::counts`], [`Client::end_counts`] |
@@ -118,6 +119,7 @@ pub use weft_client::host::{
     content::Decoded,
     devices::GrantInfo,
     market::{Budget, ClaimResult},
+    series::{Interval, Selector as SeriesSelector, Series, SeriesPage, Tags, TimeSpan},
 };
 pub use weft_core::{
     device::DisableReason, digest::BodyId, market::terms::Unit, time::Time, tx::ContentType,

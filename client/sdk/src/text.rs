@@ -3,6 +3,7 @@
 use weft_client::host::{
     content::{Decoded, NamedValue, foreign},
     locks::LockKind,
+    series::Selector,
 };
 use weft_core::{time::Time, tx::ContentType, units::Amount};
 
@@ -43,10 +44,6 @@ pub fn minute(time: Time) -> String {
 
 /// Describes the content of a reading, such as `hum=48  temp=21.4 Cel`.
 pub fn values(decoded: &Decoded) -> String {
-    let named = |value: &NamedValue| match decoded.separate_unit(value) {
-        Some(unit) => format!("{}={value} {unit}", value.name),
-        None => format!("{}={value}", value.name),
-    };
     let text = decoded.text.as_deref().unwrap_or_default().trim();
     foreign::line(&match (&decoded.data, decoded.values.as_slice()) {
         _ if decoded.content_type == ContentType::SEALED_BATCH.0 => {
@@ -55,7 +52,7 @@ pub fn values(decoded: &Decoded) -> String {
         (Some(data), _) => format!("0x{data}"),
         (None, []) => text.to_owned(),
         (None, [bare]) if bare.to_string().trim() == text => text.to_owned(),
-        (None, _) => decoded.leaves().map(named).collect::<Vec<_>>().join("  "),
+        (None, _) => named_values(decoded, decoded.leaves()),
     })
     .into()
 }
@@ -66,6 +63,22 @@ pub fn time_span(span: &std::ops::Range<Time>) -> String {
         (0, end) => format!("before {end}"),
         (start, end) => format!("from {} until {end}", date(start)),
     }
+}
+
+/// As [`values`], with only the tags and the fields that `selector` names.
+pub fn selected_values(decoded: &Decoded, selector: &Selector) -> String {
+    if selector.fields.is_empty() || decoded.values.is_empty() {
+        return values(decoded);
+    }
+    foreign::line(&named_values(decoded, selector.values(decoded))).into()
+}
+
+fn named_values<'a>(decoded: &Decoded, values: impl IntoIterator<Item = &'a NamedValue>) -> String {
+    let named = |value: &NamedValue| match decoded.separate_unit(value) {
+        Some(unit) => format!("{}={value} {unit}", value.name),
+        None => format!("{}={value}", value.name),
+    };
+    Vec::from_iter(values.into_iter().map(named)).join("  ")
 }
 
 /// Time of day, such as `09:02:03.045`.

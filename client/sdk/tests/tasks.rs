@@ -20,6 +20,7 @@ async fn each_call_can_be_spawned_and_reports_a_missing_node() {
             weft_sdk::once("7", client.send(&Transfer::new("box-7", 1))).await.err(),
             client.flush().await.and(client.balance().await).err(),
             client.streams(None).await.err(),
+            client.series("a", Some("1h"), &ReadOptions::default()).await.err(),
             client.offers(None).await.err(),
             client.grant(&NewGrant::new("box-7", "ann").with_read("box-7/*")).await.err(),
             client.grants().await.err(),

@@ -23,7 +23,7 @@ pub use self::{
     block::{BLOCK_ROWS_MAX, Block, Visible},
     intervals::{Every, Intervals, IntervalsError},
     memory::MemorySource,
-    query::{INTERVALS_MAX, SeriesQuery},
+    query::{INTERVALS_MAX, RunningSeries, SeriesQuery},
     row::{CELLS_MAX, Cell, Column, Row, RowId, TEXT_BYTES_MAX},
     source::{Blocks, FieldKey, SeriesError, SeriesGroup, Source},
     summary::{Sample, Summary},

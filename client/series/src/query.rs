@@ -1,10 +1,15 @@
 //! Query for series: summarises the selected series of streams per interval.
 
-use std::{collections::BTreeMap, ops::Range, sync::Arc};
+use std::{collections::BTreeMap, ops::Range, slice, sync::Arc};
 
-use weft_formats::series::{Selector, Tags};
+use weft_formats::{
+    Decoded,
+    series::{Selector, Tags},
+};
 
-use crate::{Block, Column, Interval, Intervals, Series, SeriesError, SeriesPage, Source, Summary};
+use crate::{
+    Block, Column, Interval, Intervals, Row, Series, SeriesError, SeriesPage, Source, Summary,
+};
 
 /// Maximum number of intervals of all series of one stream: a year of minutes.
 pub const INTERVALS_MAX: usize = 530_000;
@@ -74,6 +79,13 @@ impl SeriesQuery {
                 }
             }
         }
+        self.add_series(stream, by_tags, page);
+        page.truncated.extend(is_truncated.then(|| stream.to_owned()));
+        page.erased.extend(source.erased(stream, &self.times)?);
+        Ok(count)
+    }
+
+    fn add_series(&self, stream: &str, by_tags: BTreeMap<Tags, Summaries>, page: &mut SeriesPage) {
         for (tags, summaries) in by_tags {
             for ((field, unit), summaries) in summaries {
                 let interval = |(start, summary): (u64, Summary)| {
@@ -85,9 +97,6 @@ impl SeriesQuery {
                 page.series.push(Series { stream, field, tags, unit, intervals });
             }
         }
-        page.truncated.extend(is_truncated.then(|| stream.to_owned()));
-        page.erased.extend(source.erased(stream, &self.times)?);
-        Ok(count)
     }
 
     /// Returns the number of new intervals. A block within one interval is not unpacked.
@@ -133,6 +142,65 @@ impl SeriesQuery {
 
     fn around(&self, time: u64) -> Range<u64> {
         self.intervals.as_ref().map_or(0..u64::MAX, |intervals| intervals.around(time))
+    }
+}
+
+/// The result of a query for one stream, from readings in any order. Keeps no reading.
+#[derive(Clone, Debug)]
+pub struct RunningSeries {
+    query: SeriesQuery,
+    stream: String,
+    by_tags: BTreeMap<Tags, Summaries>,
+    readings: u64,
+    intervals: usize,
+    is_truncated: bool,
+}
+
+impl RunningSeries {
+    /// Begins without a reading.
+    pub fn new(query: SeriesQuery, stream: &str) -> Self {
+        let stream = stream.to_owned();
+        Self {
+            query,
+            stream,
+            by_tags: BTreeMap::new(),
+            readings: 0,
+            intervals: 0,
+            is_truncated: false,
+        }
+    }
+
+    /// Adds a reading, if the query selects it. Of equal times, the later call is the newer one.
+    pub fn add(&mut self, decoded: &Decoded) -> Result<(), SeriesError> {
+        if !self.query.times.contains(&decoded.time) {
+            return Ok(());
+        }
+        self.readings += 1;
+        let (tags, row) = Row::of(decoded, self.readings, decoded.time);
+        if !self.query.selector.matches_tags(&tags) {
+            return Ok(());
+        }
+        self.is_truncated |= row.is_partial && row.fields().count() < decoded.series().fields.len();
+        let columns = crate::block::summarise(slice::from_ref(&row));
+        let mut summaries = self.by_tags.remove(&tags).unwrap_or_default();
+        let start = self.query.around(decoded.time).start;
+        self.intervals += self.query.add_summaries(start, &columns, &mut summaries);
+        // Only tags with intervals count towards the limit, so no others may stay.
+        if !summaries.is_empty() {
+            self.by_tags.insert(tags, summaries);
+        }
+        if self.intervals > INTERVALS_MAX {
+            return Err(SeriesError::TooManyIntervals(self.stream.clone()));
+        }
+        Ok(())
+    }
+
+    /// The page that [`SeriesQuery::page`] gives for these readings.
+    pub fn finish(self) -> SeriesPage {
+        let mut page = SeriesPage::default();
+        self.query.add_series(&self.stream, self.by_tags, &mut page);
+        page.truncated.extend(self.is_truncated.then_some(self.stream));
+        page
     }
 }
 

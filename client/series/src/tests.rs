@@ -116,6 +116,27 @@ proptest! {
     }
 
     #[test]
+    fn running_series_give_the_page_of_a_source(readings in readings()) {
+        let intervals = Some(intervals("6h", "+05:30"));
+        let query = SeriesQuery::new(Selector::default(), HOUR..40 * HOUR, intervals);
+        let mut source = MemorySource::default();
+        let mut running = RunningSeries::new(query.clone(), "air");
+        for ((text, time), position) in readings.iter().zip(0..) {
+            source.add("air", &decode(text, *time), position);
+            running.add(&decode(text, *time)).unwrap();
+        }
+        // The order of the additions changes the rounding of a sum.
+        let without_sums = |mut page: SeriesPage| {
+            for interval in page.series.iter_mut().flat_map(|series| &mut series.intervals) {
+                (interval.sum, interval.mean) = (None, None);
+            }
+            page.series
+        };
+        let expected = query.page(&source, &["air".to_owned()]).unwrap();
+        prop_assert_eq!(without_sums(running.finish()), without_sums(expected));
+    }
+
+    #[test]
     fn intervals_have_the_extremes_of_their_readings(readings in readings()) {
         let mut source = MemorySource::default();
         let mut expected = BTreeMap::<_, Vec<_>>::new();

@@ -28,6 +28,7 @@ mod opened;
 mod outcome_timeout;
 mod probes;
 mod sequence_restart;
+mod series;
 mod streams;
 mod trust;
 
@@ -58,6 +59,7 @@ pub use epcis::{CaptureJob, EpcisClient, EpcisCompany};
 pub use failover::DEFAULT_NODES;
 pub use gateway::{GatewayClient, GatewayLogin, LoginError};
 pub use obstacle::Obstacle;
+pub use series::{CsvDownload, SeriesFilter, SeriesRequest};
 
 /// Timeout of a request.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);

@@ -53,6 +53,9 @@ pub struct TimePage {
     pub resolution: Option<Resolution>,
     /// Ledger time before which the node has no readings; `None` if the node has all history.
     pub pruned_before: Option<u64>,
+    /// Parameters that the node does not know, and that had no effect.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ignored: Vec<String>,
 }
 
 impl TimePage {

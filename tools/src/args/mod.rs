@@ -5,6 +5,7 @@ pub(crate) mod market;
 pub(crate) mod once;
 pub(crate) mod query;
 pub(crate) mod series;
+pub(crate) mod summary;
 
 use std::env;
 

@@ -7,6 +7,7 @@ use weft_sdk::{
     query::{ALL_ISSUERS, Query, ReadOptions},
 };
 
+use super::{series::SeriesArgs, summary::SummaryArgs};
 use crate::{failure::Failure, target::Target};
 
 /// Arguments that select readings.
@@ -38,7 +39,11 @@ pub(crate) struct QueryArgs {
     /// Verify each reading with this genesis or committee file, and state what is proved; a counted
     /// stream is also proved complete
     #[arg(long, value_name = "FILE")]
-    committee: Option<PathBuf>,
+    pub(crate) committee: Option<PathBuf>,
+    #[command(flatten)]
+    series: Box<SeriesArgs>,
+    #[command(flatten)]
+    pub(crate) summary: Box<SummaryArgs>,
     #[command(flatten)]
     private: Box<PrivateArgs>,
     #[command(flatten)]
@@ -76,6 +81,7 @@ impl QueryArgs {
         options.sealed = self.private.sealed;
         options.pattern = self.pattern;
         options.local = self.local;
+        options.series = self.series.selector()?;
         let query = Query::new(self.target.client()?, stream, &options, key).await?;
         let Some(file) = self.committee.clone() else { return Ok(query) };
         Ok(query.with_proofs(file).await?)

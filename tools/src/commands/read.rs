@@ -1,14 +1,19 @@
-//! `weft read`: prints the final readings of streams at a time or in a range.
+//! `weft read`: prints the final readings of streams at a time or in a range, or their statistics.
 
 use std::path::PathBuf;
 
 use weft_client::host::{TimeQuery, content::foreign};
-use weft_sdk::{files::labels::labelled, query::MergedQuery, text::values};
+use weft_sdk::{
+    files::labels::labelled,
+    query::{MergedQuery, Query, wildcard_filter},
+    text::selected_values,
+};
 
 use crate::{
-    args::query::QueryArgs,
+    args::{query::QueryArgs, summary::Statistic},
     failure::{Exit, Failure},
     output::Output,
+    print::intervals::{self, NO_NUMBERS},
 };
 
 #[derive(Debug, clap::Args)]
@@ -16,8 +21,9 @@ pub(crate) struct Args {
     /// Name of the stream, OWNER/DEVICE/STREAM, or a pattern such as 'hall/*', 'hall/+/temp' or
     /// 'hall/#'; `weft streams` lists the names
     stream: String,
-    /// The newest reading at or before this time, such as "2026-12-15 14:00"
-    #[arg(long, value_name = "TIME", conflicts_with = "until", allow_hyphen_values = true)]
+    /// The newest reading of each series at or before this time, such as "2026-12-15 14:00"
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    #[arg(conflicts_with_all = ["until", "summary"])]
     at: Option<String>,
     /// Key file whose devices come first, and that opens a private stream [default:
     /// ~/.config/weft/key]
@@ -29,8 +35,14 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut query = args.query.query(&args.stream, args.at, args.key).await?;
+    let statistics = args.query.summary.statistics();
+    if !statistics.is_empty() {
+        return summarise(&query, args.query.summary.every.as_deref(), &statistics, output).await;
+    }
     let TimeQuery { at, since, until, .. } = query.selection;
     if at.is_some() || (since.is_none() && until.is_none()) {
+        // No proof covers the newest reading of each series without the whole history.
+        query.filter.per_series = query.selection.last.is_none() && args.query.committee.is_none();
         query.selection.last.get_or_insert(1);
     }
     let mut merged = MergedQuery::open(&query, output.notes()).await?;
@@ -41,14 +53,14 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             let mut cells = vec![query.format(reading.decoded.time)];
             cells.extend(merged.is_pattern.then(|| foreign::line(&reading.stream).into()));
             cells.extend(has_all_issuers.then(|| labelled(&reading.issuer)));
-            cells.push(values(&reading.decoded));
+            cells.push(selected_values(&reading.decoded, &query.filter.selector));
             cells.join("  ")
         })?;
         oldest.get_or_insert(reading.decoded.time);
         count += 1;
     }
     let has_all =
-        query.selection.last.is_some_and(|last| last as usize == count / merged.stream_count());
+        query.selection.last.is_some_and(|last| last as usize <= count / merged.stream_count());
     let start = oldest.filter(|_| has_all).unwrap_or(since.unwrap_or_default().as_millis());
     if let Some(before) = merged.pruned_before.filter(|before| start < *before) {
         output.note(&format!("note: {}", query.describe_pruning(before)));
@@ -58,7 +70,40 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         return Err(Failure::new(Exit::NotFound, cause).next("select later readings with --since"));
     }
     if count == 0 {
-        output.note("note: no readings in this range");
+        output.note(if query.filter.selector.is_all() {
+            "note: no readings in this range"
+        } else {
+            "note: no such readings in this range; `weft streams --series` lists tags and fields"
+        });
+    }
+    Ok(())
+}
+
+/// Prints one line per interval and series.
+async fn summarise(
+    query: &Query,
+    every: Option<&str>,
+    statistics: &[Statistic],
+    output: Output,
+) -> Result<(), Failure> {
+    let page = query.summarise(every, output.notes()).await?;
+    let is_pattern = wildcard_filter(query.stream.as_str()).is_some();
+    for row in intervals::rows(&page.series) {
+        output.show(&row, || {
+            let mut cells = vec![query.format(row.interval.time)];
+            cells.extend(is_pattern.then(|| row.stream.to_owned()));
+            cells.extend((!row.tags.is_empty()).then(|| row.tags.to_string()));
+            cells.push(row.field_with_unit());
+            for Statistic { name, value } in statistics {
+                let number = value(row.interval).map_or("overflow".to_owned(), intervals::rounded);
+                cells.push(format!("{name}={number}"));
+            }
+            foreign::line(&cells.join("  ")).into()
+        })?;
+    }
+    query.report_pruning(page.pruned_before, output.notes());
+    if page.series.is_empty() {
+        output.note(NO_NUMBERS);
     }
     Ok(())
 }

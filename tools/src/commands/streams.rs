@@ -1,25 +1,37 @@
-//! `weft streams`: lists streams with their newest reading, rate and issuers.
+//! `weft streams`: lists streams with their newest reading, rate and issuers, or their series.
 
-use std::path::PathBuf;
+use std::{path::PathBuf, slice};
 
-use weft_client::host::{StreamFilter, StreamSummary};
+use weft_client::host::{StreamFilter, StreamSummary, content::foreign};
 use weft_sdk::{
+    ReadOptions,
     files::labels::labelled,
-    query::Selector,
+    query::{Query, Selector},
     text::{date, values},
 };
 
-use crate::{failure::Failure, output::Output, target::Target, time::now_ms};
+use crate::{
+    failure::Failure,
+    output::Output,
+    print::intervals::{self, IntervalRow},
+    target::Target,
+    time::now_ms,
+};
 
 /// Maximum length of the newest reading in the table, in characters.
 const VALUE_CHARACTERS_MAX: usize = 32;
 
 const HEADER: [&str; 6] = ["STREAM", "LAST READING", "VALUE", "RATE", "READINGS", "ISSUER"];
 
+const SERIES_HEADER: [&str; 6] = ["STREAM", "TAGS", "FIELD", "LAST READING", "VALUE", "READINGS"];
+
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Pattern such as 'hall/*', 'hall/+/temp', 'hall/#' or 'OWNER/hall/*' [default: all streams]
     pattern: Option<String>,
+    /// List the series that have numbers, with the tags and fields for --tag and --field
+    #[arg(long)]
+    series: bool,
     /// Key file whose devices come first [default: ~/.config/weft/key]
     #[arg(long, value_name = "FILE", env = "WEFT_KEY")]
     key: Option<PathBuf>,
@@ -29,6 +41,11 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let name = args.pattern.as_deref().unwrap_or("*");
+    if args.series {
+        let options = ReadOptions::default();
+        let query = Query::new(args.target.client()?, name, &options, args.key).await?;
+        return list_series(&query, output).await;
+    }
     let selector = Selector::new(&args.target.client()?, name, None, args.key.as_deref()).await?;
     let pattern: StreamFilter = selector.name.parse().map_err(Failure::usage)?;
     let mut after = None::<String>;
@@ -38,7 +55,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         if output.is_json() {
             page.streams.iter().try_for_each(|stream| output.value(stream))?;
         } else if !page.streams.is_empty() {
-            output.line(&table(&page.streams, is_empty))?;
+            output.line(&table(is_empty.then_some(HEADER), page.streams.iter().map(cells)))?;
         }
         is_empty &= page.streams.is_empty();
         if page.more {
@@ -60,16 +77,47 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     }
 }
 
-fn table(streams: &[StreamSummary], with_header: bool) -> String {
-    let header = with_header.then(|| HEADER.map(str::to_owned));
-    let rows: Vec<_> = header.into_iter().chain(streams.iter().map(cells)).collect();
-    let mut widths = [0; HEADER.len()];
+async fn list_series(query: &Query, output: Output) -> Result<(), Failure> {
+    let page = query.summarise(None, output.notes()).await?;
+    let mut rows = page.series.iter().flat_map(|series| intervals::rows(slice::from_ref(series)));
+    if page.series.is_empty() {
+        output.note("note: no reading has a number");
+    } else if output.is_json() {
+        rows.try_for_each(|row| output.value(&row))?;
+    } else {
+        output.line(&table(Some(SERIES_HEADER), rows.map(series_cells)))?;
+    }
+    query.report_pruning(page.pruned_before, output.notes());
+    Ok(())
+}
+
+fn series_cells(row: IntervalRow<'_>) -> [String; SERIES_HEADER.len()] {
+    let tags = if row.tags.is_empty() { "-".to_owned() } else { row.tags.to_string() };
+    let unit = row.unit.map(|unit| format!(" {unit}")).unwrap_or_default();
+    let cells = [
+        row.stream.to_owned(),
+        tags,
+        row.field.to_owned(),
+        age(now_ms().saturating_sub(row.interval.last_time) / 1_000),
+        format!("{}{unit}", row.interval.last),
+        row.interval.count.to_string(),
+    ];
+    cells.map(|cell| foreign::line(&cell).into())
+}
+
+fn table<const N: usize>(
+    header: Option<[&str; N]>,
+    rows: impl Iterator<Item = [String; N]>,
+) -> String {
+    let rows: Vec<_> =
+        header.map(|names| names.map(str::to_owned)).into_iter().chain(rows).collect();
+    let mut widths = [0; N];
     for row in &rows {
         for (width, cell) in widths.iter_mut().zip(row) {
             *width = cell.chars().count().max(*width);
         }
     }
-    let line = |row: &[String; HEADER.len()]| {
+    let line = |row: &[String; N]| {
         let padded = row.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}  "));
         format!("{}\n", padded.collect::<String>().trim_end())
     };

@@ -32,6 +32,7 @@ use weft_sdk::{
 };
 
 use crate::{
+    args::series::SeriesArgs,
     failure::{Exit, Failure},
     output::{Output, text_or_hex},
     target::Target,
@@ -70,10 +71,13 @@ pub(crate) struct Args {
     #[arg(long)]
     sealed: bool,
     #[command(flatten)]
+    series: SeriesArgs,
+    #[command(flatten)]
     target: Target,
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
+    let series = args.series.selector()?;
     let node = args.target.client_after(args.from)?;
     let selector = select(&node, &args, output).await?;
     if args.from == Some(Cursor(0))
@@ -116,8 +120,12 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
                     continue;
                 }
                 for reading in unseal(*reading, opener.as_mut()).await? {
-                    output.value(&Line::new(reading))?;
-                    left = left.saturating_sub(1);
+                    let mut line = Line::new(reading);
+                    line.decoded.retain(|decoded| series.matches(decoded));
+                    if series.is_all() || !line.decoded.is_empty() {
+                        output.value(&line)?;
+                        left = left.saturating_sub(1);
+                    }
                 }
             }
             NodeEvent::Committed(_) | NodeEvent::Certified(_) => {}

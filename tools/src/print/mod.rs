@@ -2,5 +2,6 @@
 
 mod applied;
 pub(crate) mod describe;
+pub(crate) mod intervals;
 pub(crate) mod retention;
 pub(crate) mod trace;

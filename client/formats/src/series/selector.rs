@@ -1,7 +1,7 @@
 //! Selector: chooses series of a stream by tags and fields, for every reader of readings.
 
 use super::{Tags, names::is_name_of};
-use crate::Decoded;
+use crate::{Decoded, NamedValue, table};
 
 /// A choice of series. The default selects all.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -38,6 +38,24 @@ impl Selector {
     /// `.value` and the path before: `rain` selects `list.rain.value`.
     pub fn matches_field(&self, field: &str) -> bool {
         self.fields.is_empty() || self.fields.iter().any(|name| is_name_of(name, field))
+    }
+
+    /// The values of a reading that are its tags, and then those of the selected fields.
+    pub fn values<'a>(&self, decoded: &'a Decoded) -> Vec<&'a NamedValue> {
+        let series = decoded.series();
+        let is_tag = |value: &&NamedValue| {
+            series.tags.get(&value.name).is_some_and(|tag| tag == value.to_string())
+        };
+        let fields = series.fields.iter().filter(|field| self.matches_field(&field.name));
+        decoded.leaves().filter(is_tag).chain(fields.map(|field| field.value)).collect()
+    }
+
+    /// The columns of [`Self::values`] in a wide table; empty, for all columns, without fields.
+    pub fn columns(&self, decoded: &Decoded) -> Vec<String> {
+        if self.fields.is_empty() {
+            return Vec::new();
+        }
+        self.values(decoded).into_iter().map(|value| table::column(decoded, value)).collect()
     }
 
     /// Whether the reading belongs to a selected series.

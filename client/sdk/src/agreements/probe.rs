@@ -6,7 +6,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use tokio::time::timeout;
-use weft_client::host::{TimeQuery, content::Decoded, derived::DerivedStream};
+use weft_client::host::{SeriesFilter, TimeQuery, content::Decoded, derived::DerivedStream};
 use weft_core::{
     agreement::{Agreement, Source, Status},
     device::DeviceState,
@@ -164,7 +164,8 @@ impl Probe<'_> {
         let issuer = Some(self.source.account.text(ledger.kind));
         let query = TimeQuery { issuer, last: Some(TESTED_MAX), ..TimeQuery::default() };
         let private = PrivateAccess::of_key(ledger.resolver().into_key());
-        let page = Box::pin(private.page(&ledger.node, &stream, &query, ledger.notes));
+        let all = SeriesFilter::default();
+        let page = Box::pin(private.page(&ledger.node, &stream, &query, &all, ledger.notes));
         let readings = timeout(OPENING_TIME, page).await.ok()?.ok()??.readings;
         (!readings.is_empty()).then(|| readings.into_iter().map(|one| one.decoded).collect())
     }

@@ -8,7 +8,6 @@ use crate::{
     counts::{CountManager, download},
     devices::registry::RegistryAccess,
     files::committee_file,
-    query::Query,
 };
 
 impl Client {
@@ -55,9 +54,11 @@ impl Client {
     /// missing bound is the widest one that the node can prove. The file has the plaintext of a
     /// private stream that the key may read, unless `sealed` is set.
     pub async fn range_proof(&self, stream: &str, options: &ReadOptions) -> Result<Vec<u8>, Error> {
-        let mut query =
-            Query::new(self.node.clone(), stream, options, self.settings.key.clone()).await?;
-        query.private.registry = self.registry_path();
+        if !options.series.is_all() {
+            return Err(Error::usage("a range proof has all series of a stream")
+                .next("omit the tags and fields"));
+        }
+        let query = self.query(stream, options).await?;
         let trust = committee_file::select_or_genesis(&self.node, None).await?;
         Ok(download::file(&query, &trust, download::PATIENCE, self.notes).await?.0)
     }

@@ -9,14 +9,14 @@ use weft_client::host::{
 };
 use weft_core::{tx::StreamName, units::CommitIndex};
 
-use super::{Client, read::is_sealed};
+use super::Client;
 use crate::{
-    Error, Share,
+    Error, SeriesSelector, Share,
     private::{
         chunks::OpenedReading,
         opener::{BatchOpener, SealedRecord},
     },
-    query::{Selector, issuers::StreamIssuers},
+    query::{Selector, is_sealed, issuers::StreamIssuers},
 };
 
 /// The readings that a follower returns. The default selects new readings of one sensor.
@@ -29,6 +29,8 @@ pub struct FollowOptions {
     pub issuer: Option<String>,
     /// Opens a private stream of another machine. One call with the share is enough.
     pub share: Option<Share>,
+    /// Selects only the readings of these series.
+    pub series: SeriesSelector,
 }
 
 impl FollowOptions {
@@ -72,6 +74,7 @@ pub struct Follower {
     feed: FinalFeed,
     pattern: Option<StreamFilter>,
     selector: Selector,
+    series: SeriesSelector,
     /// `None` if the caller has selected the issuers.
     issuers: Option<StreamIssuers>,
     after: Option<FollowCursor>,
@@ -120,6 +123,7 @@ impl Client {
             feed,
             pattern,
             selector,
+            series: options.series.clone(),
             issuers,
             after: options.after,
             ready: VecDeque::new(),
@@ -180,7 +184,7 @@ impl Follower {
         let leaf = number.unwrap_or(leaf);
         for (row, decoded) in decoded.into_iter().enumerate() {
             let cursor = FollowCursor { commit, leaf, row };
-            if Some(cursor) > self.after && !is_sealed(&decoded) {
+            if Some(cursor) > self.after && !is_sealed(&decoded) && self.series.matches(&decoded) {
                 self.ready.push_back(FollowedReading {
                     decoded,
                     stream: stream.clone(),

@@ -2,14 +2,12 @@
 
 use std::mem;
 
-use weft_client::host::{FinalReading, StreamFilter, StreamSummary, content::Decoded};
-use weft_core::tx::ContentType;
+use weft_client::host::{FinalReading, StreamFilter, StreamSummary, series::SeriesPage};
 
 use super::Client;
 use crate::{
     Error, ErrorKind, Notes,
-    argument::{KEY, SHARE},
-    query::{MergedQuery, Query, ReadOptions, Selector},
+    query::{MergedQuery, Query, ReadOptions, Selector, is_sealed, sealed_advice},
 };
 
 /// The readings of a query, oldest first. It fetches them page by page.
@@ -50,9 +48,7 @@ impl Client {
     /// The key of the owner, or one with a Grant, opens a private stream. A query that finds only
     /// readings which it cannot open fails with the code `sealed`.
     pub async fn read(&self, stream: &str, options: &ReadOptions) -> Result<Readings, Error> {
-        let mut query =
-            Query::new(self.node.clone(), stream, options, self.settings.key.clone()).await?;
-        query.private.registry = self.registry_path();
+        let mut query = self.query(stream, options).await?;
         if options.at.is_some() {
             query.selection.last.get_or_insert(1);
         }
@@ -65,6 +61,30 @@ impl Client {
             has_ended: false,
             notes: self.notes,
         })
+    }
+
+    /// Returns minimum, mean, maximum, sum, count, first and last value of each selected series.
+    ///
+    /// `every` is the length of an interval, such as `15m`, `1h`, `1d` or `1mo`; without it, each
+    /// series has one interval. Names and private streams are as in [`Self::read`]. The result is
+    /// complete, so its `next` is `None`. Erased spans of a private stream come as notes.
+    pub async fn series(
+        &self,
+        stream: &str,
+        every: Option<&str>,
+        options: &ReadOptions,
+    ) -> Result<SeriesPage, Error> {
+        let query = self.query(stream, options).await?;
+        let page = query.summarise(every, self.notes).await?;
+        query.report_pruning(page.pruned_before, self.notes);
+        Ok(page)
+    }
+
+    pub(super) async fn query(&self, stream: &str, options: &ReadOptions) -> Result<Query, Error> {
+        let mut query =
+            Query::new(self.node.clone(), stream, options, self.settings.key.clone()).await?;
+        query.private.registry = self.registry_path();
+        Ok(query)
     }
 }
 
@@ -102,21 +122,10 @@ impl Readings {
             }
             notes.note(&format!("note: skipped {sealed} sealed batches; {}", sealed_advice()));
         }
-        let start = query.selection.since.unwrap_or_default().as_millis();
-        let is_cut = |before: &u64| start < *before && query.selection.last.is_none();
-        if let Some(before) = self.merged.pruned_before.filter(is_cut) {
-            notes.note(&format!("note: {}", query.describe_pruning(before)));
-        }
+        query.report_pruning(
+            self.merged.pruned_before.filter(|_| query.selection.last.is_none()),
+            *notes,
+        );
         Ok(())
     }
-}
-
-/// Whether `decoded` is the public record of a private or paid chunk, which has no reading.
-pub(super) const fn is_sealed(decoded: &Decoded) -> bool {
-    decoded.content_type == ContentType::SEALED_BATCH.0
-}
-
-/// The next step after sealed batches.
-fn sealed_advice() -> String {
-    format!("`read` opens a private stream with {KEY} and {SHARE}; `buy` opens a paid stream")
 }

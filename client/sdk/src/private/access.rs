@@ -115,6 +115,13 @@ impl AccessSearch<'_> {
         Ok(Some(StreamAccess { device, stream: stream.clone(), grant, gateway, notes }))
     }
 
+    /// Whether this machine knows a gateway for `stream`, so that [`Self::find`] can give access.
+    pub(super) async fn knows(&self, stream: &StreamName) -> bool {
+        let first = stream.as_str().split('/').next().unwrap_or_default();
+        let Ok(name) = first.parse::<DeviceName>() else { return false };
+        self.share.is_some() || !matches!(self.locate(&name).await, Ok(None))
+    }
+
     /// The place of the device `name`, and whether a share names that place.
     async fn locate(&self, name: &DeviceName) -> Result<Option<(SavedShare, bool)>, Error> {
         if let Some(share) = self.share {

@@ -2,13 +2,14 @@
 //!
 //! A gateway releases chunks in the order of arrival, so a query keeps its readings in memory.
 
-use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
+use std::{path::PathBuf, sync::Arc};
 
 use data_encoding::HEXLOWER;
 use weft_client::host::{
-    FinalReading, NodeClient, TimePage, TimeQuery,
+    FinalReading, NodeClient, SeriesFilter, TimePage, TimeQuery,
     content::{CLOCK_AHEAD_MAX, Decoded},
     machine_time,
+    series::Tags,
 };
 use weft_core::{
     address::NetworkKind, codec::Decode as _, market::batch::SealedBatch, time::Time,
@@ -25,6 +26,10 @@ use crate::{
     Error, ErrorKind, Notes,
     argument::{SINCE, UNTIL},
     devices::names::default_registry,
+    query::{
+        ALL_ISSUERS,
+        newest::{NewestRows, group_of},
+    },
 };
 
 /// Readings of one query. A query with more fails, and asks for a shorter range.
@@ -53,8 +58,7 @@ pub struct PrivateAccess {
 /// The rows that a query selects, by time and then by arrival.
 struct Selection<T> {
     query: TimeQuery,
-    rows: BTreeMap<(u64, u64), T>,
-    offered: u64,
+    rows: NewestRows<T>,
 }
 
 impl PrivateAccess {
@@ -80,19 +84,73 @@ impl PrivateAccess {
         AccessSearch { node, registry: &self.registry, key, share, notes }.find(stream).await
     }
 
+    /// Whether `stream` can be a private stream that the user may read. Sends no request.
+    pub(crate) async fn may_open(&self, node: &NodeClient, stream: &StreamName) -> bool {
+        let (key, share, notes) = (self.key.as_deref(), self.share.as_ref(), Notes::NONE);
+        AccessSearch { node, registry: &self.registry, key, share, notes }.knows(stream).await
+    }
+
+    /// The chunks that can have readings of `query`; `None` if the node must answer the query.
+    pub(crate) async fn chunks(
+        &self,
+        node: &NodeClient,
+        stream: &StreamName,
+        query: &TimeQuery,
+        notes: Notes,
+    ) -> Result<Option<ChunkReader>, Error> {
+        let Some(access) = self.find_for(node, stream, query, notes).await? else {
+            return Ok(None);
+        };
+        let kind = node.tips().await?.kind;
+        let first = first_chunk((node, kind), &access, query.since.unwrap_or_default()).await;
+        let mut reader = self.open(&access, first.unwrap_or(0), query, kind).await?;
+        if let Some(reader) = &mut reader {
+            reader.set_window(query);
+        }
+        Ok(reader)
+    }
+
+    async fn find_for(
+        &self,
+        node: &NodeClient,
+        stream: &StreamName,
+        query: &TimeQuery,
+        notes: Notes,
+    ) -> Result<Option<StreamAccess>, Error> {
+        if self.sealed || query.after.is_some() || query.issuer.as_deref() == Some(ALL_ISSUERS) {
+            return Ok(None);
+        }
+        self.find(node, stream, notes).await
+    }
+
+    /// `None` if the gateway has no such stream, or is not the issuer that `query` selects.
+    async fn open(
+        &self,
+        access: &StreamAccess,
+        first: u64,
+        query: &TimeQuery,
+        kind: NetworkKind,
+    ) -> Result<Option<ChunkReader>, Error> {
+        let reader = match access.read(first, false).await {
+            Err(AccessClientError::Denied(Denial::NoStream)) => return Ok(None),
+            reader => reader?,
+        };
+        let is_other = query.issuer.as_ref().is_some_and(|it| *it != reader.issuer().text(kind));
+        Ok((self.share.is_some() || !is_other).then_some(reader))
+    }
+
     /// All readings of `query` as one page; `None` if the node must answer the query.
     pub async fn page(
         &self,
         node: &NodeClient,
         stream: &StreamName,
         query: &TimeQuery,
+        filter: &SeriesFilter,
         notes: Notes,
     ) -> Result<Option<TimePage>, Error> {
-        if self.sealed || query.after.is_some() || query.issuer.as_deref() == Some("all") {
+        let Some(access) = self.find_for(node, stream, query, notes).await? else {
             return Ok(None);
-        }
-        let share = self.share.as_ref();
-        let Some(access) = self.find(node, stream, notes).await? else { return Ok(None) };
+        };
         let (kind, since) = (node.tips().await?.kind, query.since.unwrap_or_default());
         let end = query.at.or(query.until).unwrap_or_else(machine_time);
         let recent =
@@ -101,17 +159,13 @@ impl PrivateAccess {
         loop {
             let first = first_chunk((node, kind), &access, start).await.unwrap_or(0);
             start = if first == 0 { since } else { start };
-            let mut reader = match access.read(first, false).await {
-                Err(AccessClientError::Denied(Denial::NoStream)) => return Ok(None),
-                reader => reader?,
+            let Some(mut reader) = self.open(&access, first, query, kind).await? else {
+                return Ok(None);
             };
             let issuer = reader.issuer().text(kind);
-            if share.is_none() && query.issuer.as_ref().is_some_and(|wanted| *wanted != issuer) {
-                return Ok(None);
-            }
             let mut selection = Selection::new(TimeQuery { since: Some(start), ..query.clone() });
-            selection.receive(&mut reader).await?;
-            if start == since || selection.is_full() {
+            selection.receive(&mut reader, filter).await?;
+            if start == since || selection.rows.is_full() {
                 let page =
                     selection.into_page(node, &mut reader, stream, issuer, self.requires_proofs);
                 return page.await.map(Some);
@@ -144,14 +198,10 @@ async fn first_chunk(
 
 impl<T> Selection<T> {
     const fn new(query: TimeQuery) -> Self {
-        Self { query, rows: BTreeMap::new(), offered: 0 }
+        Self { rows: NewestRows::new(query.last), query }
     }
 
-    fn is_full(&self) -> bool {
-        self.query.last.is_some_and(|last| self.rows.len() >= last as usize)
-    }
-
-    fn offer(&mut self, time_ms: u64, row: T) -> Result<(), Error> {
+    fn offer(&mut self, group: Tags, time_ms: u64, row: T) -> Result<(), Error> {
         let (TimeQuery { at, since, until, .. }, time) = (&self.query, Time::from_millis(time_ms));
         if since.is_some_and(|since| time < since)
             || until.is_some_and(|until| time >= until)
@@ -159,13 +209,8 @@ impl<T> Selection<T> {
         {
             return Ok(());
         }
-        let was_full = self.is_full();
-        self.offered += 1;
-        self.rows.insert((time_ms, self.offered), row);
-        if was_full {
-            self.rows.pop_first();
-        }
-        if self.rows.len() > READINGS_MAX {
+        self.rows.offer(group, time_ms, row);
+        if self.rows.count() > READINGS_MAX {
             return Err(Error::usage(format!(
                 "the range has more than {READINGS_MAX} private readings"
             ))
@@ -176,12 +221,18 @@ impl<T> Selection<T> {
 }
 
 impl Selection<(Arc<PostedBatch>, Decoded)> {
-    async fn receive(&mut self, reader: &mut ChunkReader) -> Result<(), Error> {
+    async fn receive(
+        &mut self,
+        reader: &mut ChunkReader,
+        filter: &SeriesFilter,
+    ) -> Result<(), Error> {
         reader.set_window(&self.query);
         while let Some((posted, readings)) = reader.next().await? {
             let posted = Arc::new(posted);
             for row in readings.iter().flat_map(|reading| reading.decode()) {
-                self.offer(row.time, (posted.clone(), row))?;
+                if let Some(group) = group_of(filter, &row) {
+                    self.offer(group, row.time, (posted.clone(), row))?;
+                }
             }
         }
         Ok(())
@@ -197,7 +248,7 @@ impl Selection<(Arc<PostedBatch>, Decoded)> {
         requires_proofs: bool,
     ) -> Result<TimePage, Error> {
         let mut readings: Vec<FinalReading> = Vec::new();
-        for (posted, decoded) in self.rows.into_values() {
+        for (posted, decoded) in self.rows.into_rows() {
             let reading = match readings.last().filter(|last| last.body == posted.body) {
                 Some(last) => {
                     let mut next = last.clone();
@@ -230,9 +281,9 @@ mod tests {
             let mut selection =
                 Selection::new(TimeQuery { at, since, until, last, ..TimeQuery::default() });
             for (time, row) in [(30, 'd'), (20, 'b'), (40, 'e'), (20, 'c'), (10, 'a')] {
-                selection.offer(time, row).unwrap();
+                selection.offer(Tags::default(), time, row).unwrap();
             }
-            String::from_iter(selection.rows.into_values())
+            String::from_iter(selection.rows.into_rows())
         };
         assert_eq!(select([None; 3], None), "abcde");
         assert_eq!(select([None; 3], Some(3)), "cde");

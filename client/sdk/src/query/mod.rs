@@ -2,26 +2,35 @@
 
 pub mod issuers;
 mod merge;
+pub(crate) mod newest;
 mod options;
 pub mod proof;
+mod search;
 mod selector;
+mod shared;
+mod summaries;
 
 use std::{
     path::PathBuf,
+    sync::Arc,
     time::{Duration, Instant},
 };
 
 use weft_client::host::{
-    ClientError, NodeClient, TimePage, TimeQuery, codes,
-    content::foreign,
+    ClientError, NodeClient, SeriesFilter, StreamSummary, TimePage, TimeQuery, codes,
+    content::{Decoded, foreign},
     machine_time,
+    series::Intervals,
     time_text::{self, TimeZone},
 };
-use weft_core::{time::Time, tx::StreamName};
+use weft_core::{
+    time::Time,
+    tx::{ContentType, StreamName},
+};
 
 use crate::{
     Error, ErrorKind, Notes,
-    argument::{AT, Argument, ISSUER, SINCE, UNTIL},
+    argument::{AT, Argument, ISSUER, KEY, SHARE, SINCE, UNTIL, parse_optional},
     counts::QueryProver,
     files::{committee_file, labels::labelled},
     private::page::PrivateAccess,
@@ -31,6 +40,7 @@ pub use self::{
     merge::{MergedQuery, STREAMS_MAX, wildcard_filter},
     options::{ALL_ISSUERS, ReadOptions},
     selector::Selector,
+    shared::NewestTimes,
 };
 
 /// Maximum number of readings in a page of a node.
@@ -50,11 +60,12 @@ pub struct Query {
     pub stream: StreamName,
     pub zone: TimeZone,
     pub selection: TimeQuery,
+    pub filter: SeriesFilter,
     pub private: PrivateAccess,
     /// Whether the name is a pattern, even if a stream has exactly this name.
     is_forced_pattern: bool,
-    /// Whether a pattern has selected the stream. An ambiguous name then causes only a note.
-    is_match: bool,
+    /// The entry in the list of a pattern. An ambiguous name then causes only a note.
+    summary: Option<Arc<StreamSummary>>,
     received: usize,
     is_complete: bool,
     /// Checks each page, if the user has asked for proofs.
@@ -69,7 +80,9 @@ impl Query {
         args: &ReadOptions,
         key: Option<PathBuf>,
     ) -> Result<Self, Error> {
-        let (zone, now) = (time_zone(args.local)?, machine_time());
+        let zone = parse_optional("zone", args.zone.as_deref(), Intervals::parse_zone)?;
+        let zone = zone.map_or_else(|| time_zone(args.local), Ok)?;
+        let now = machine_time();
         let parse = |argument: Argument, text: Option<&str>| {
             let time = text.map(|text| time_text::parse_past(text, now, &zone)).transpose();
             time.map_err(|error| Error::usage(error).during(argument))
@@ -103,9 +116,10 @@ impl Query {
             stream,
             zone,
             selection,
+            filter: SeriesFilter::new(args.series.clone(), args.per_series),
             private,
             is_forced_pattern: args.pattern,
-            is_match: false,
+            summary: None,
             received: 0,
             is_complete: false,
             prover: None,
@@ -126,12 +140,22 @@ impl Query {
         if self.is_complete {
             return Ok(None);
         }
+        let mut page = self.checked_page(notes).await?;
+        page.readings.retain(|reading| self.selects(&reading.decoded));
+        Ok(Some(page))
+    }
+
+    /// The next page, with its proofs checked. The page can have readings of other series.
+    async fn checked_page(&mut self, notes: Notes) -> Result<TimePage, Error> {
+        if self.prover.is_some() && self.selection.last.is_some() && !self.filter.is_all() {
+            return self.search(notes).await;
+        }
         let Some(mut prover) = self.prover.take() else {
-            return Ok(Some(self.fetch_page(notes).await?.0));
+            return Ok(self.fetch_page(&self.filter.clone(), notes).await?.0);
         };
         let page = Box::pin(self.proven_page(&mut prover, notes)).await;
         self.prover = Some(prover);
-        page.map(Some)
+        page
     }
 
     /// The one account whose readings the name selects now.
@@ -166,7 +190,8 @@ impl Query {
         notes: Notes,
     ) -> Result<TimePage, Error> {
         prover.begin(self, notes).await?;
-        let (page, is_private) = self.fetch_page(notes).await?;
+        // A proof of completeness needs the readings of all series.
+        let (page, is_private) = self.fetch_page(&SeriesFilter::default(), notes).await?;
         prover.check(self, &page, is_private).await?;
         if self.is_complete {
             prover.finish(self, is_private, notes)?;
@@ -175,26 +200,49 @@ impl Query {
     }
 
     /// Returns the page, and whether it has the readings of a private stream.
-    async fn fetch_page(&mut self, notes: Notes) -> Result<(TimePage, bool), Error> {
-        if let Some(page) =
-            self.private.page(&self.selector.node, &self.stream, &self.selection, notes).await?
-        {
+    async fn fetch_page(
+        &mut self,
+        filter: &SeriesFilter,
+        notes: Notes,
+    ) -> Result<(TimePage, bool), Error> {
+        let Self { private, selector, stream, selection, .. } = &*self;
+        if let Some(page) = private.page(&selector.node, stream, selection, filter, notes).await? {
             self.is_complete = true;
             return Ok((page, true));
         }
-        let has_begun = self.selection.after.is_some();
-        let request = || self.selector.page(self.stream.as_str(), &self.selection);
-        let mut page = retry(has_begun, notes, request).await?;
+        let has_begun = selection.after.is_some();
+        let (mut page, is_filtered) = retry(has_begun, notes, || self.request_page(filter)).await?;
         if !has_begun {
+            if !is_filtered && self.needs_search(&page) {
+                return Ok((self.search(notes).await?, false));
+            }
             self.check_issuers(&page, notes)?;
+            if page.readings.is_empty() && !page.more && !filter.is_all() {
+                self.reveal_sealed(&mut page, notes).await?;
+            }
         }
-        let wanted = self.selection.last.map_or(usize::MAX, |last| last as usize);
-        page.readings.truncate(wanted - self.received);
+        let last = self.selection.last.filter(|_| !(filter.per_series && is_filtered));
+        let wanted = last.map_or(usize::MAX, |last| last as usize);
+        page.readings.truncate(wanted.saturating_sub(self.received));
         self.received += page.readings.len();
-        self.is_complete = !page.more || self.received == wanted;
+        self.is_complete = !page.more || self.received >= wanted;
         self.selection.after = Some(page.next.clone());
         self.selector.pin(&page);
         Ok((page, false))
+    }
+
+    /// Returns a page of the node, and whether the node has applied `filter`.
+    async fn request_page(&self, filter: &SeriesFilter) -> Result<(TimePage, bool), ClientError> {
+        let Self { selector, stream, selection, .. } = self;
+        match selector.filtered_page(stream.as_str(), selection, filter).await {
+            Err(error) if error.has_code(codes::INDEXING) && !filter.is_all() => {
+                Ok((selector.page(stream.as_str(), selection).await?, false))
+            }
+            answer => answer.map(|page| {
+                let is_filtered = filter.is_all() || page.ignored.is_empty();
+                (page, is_filtered)
+            }),
+        }
     }
 
     /// Formats a time in the selected zone.
@@ -205,6 +253,14 @@ impl Query {
     /// States the `pruned_before` of a page.
     pub fn describe_pruning(&self, before_ms: u64) -> String {
         format!("this node deleted readings before {}", self.format(before_ms))
+    }
+
+    /// Gives a note if the node has deleted a part of the range.
+    pub fn report_pruning(&self, pruned_before: Option<u64>, notes: Notes) {
+        let start = self.selection.since.unwrap_or_default().as_millis();
+        if let Some(before) = pruned_before.filter(|before| start < *before) {
+            notes.note(&format!("note: {}", self.describe_pruning(before)));
+        }
     }
 
     /// The URL of the tables that the node names. Only the user may decide to open it.
@@ -222,7 +278,7 @@ impl Query {
         }
         if page.is_ambiguous() {
             let error = selector::ambiguity(stream.as_str(), page);
-            if !self.is_match {
+            if self.summary.is_none() {
                 return Err(error);
             }
             notes.note(&format!("note: omitted, because {error}"));
@@ -269,6 +325,16 @@ pub async fn retry<T, F: Future<Output = Result<T, ClientError>>>(
         let pause = error.problem().and_then(|problem| problem.retry_after);
         tokio::time::sleep(pause.unwrap_or(RETRY_PAUSE)).await;
     }
+}
+
+/// Whether `decoded` is the public record of a private or paid chunk, which has no reading.
+pub const fn is_sealed(decoded: &Decoded) -> bool {
+    decoded.content_type == ContentType::SEALED_BATCH.0
+}
+
+/// The next step after sealed batches.
+pub(crate) fn sealed_advice() -> String {
+    format!("`read` opens a private stream with {KEY} and {SHARE}; `buy` opens a paid stream")
 }
 
 pub fn time_zone(local: bool) -> Result<TimeZone, Error> {

@@ -1,5 +1,7 @@
 //! Options of a query by time.
 
+use weft_client::host::series::Selector;
+
 use crate::private::share::Share;
 
 /// The issuer that stands for all accounts that post to a stream.
@@ -30,6 +32,12 @@ pub struct ReadOptions {
     pub pattern: bool,
     /// Reads times in the time zone of this machine, in place of UTC.
     pub local: bool,
+    /// The time zone of times and intervals, such as `Europe/Berlin`. Overrides `local`.
+    pub zone: Option<String>,
+    /// Selects only the readings of these series.
+    pub series: Selector,
+    /// Applies `last` and `at` to each set of tags, in place of each stream.
+    pub per_series: bool,
 }
 
 impl ReadOptions {

@@ -9,8 +9,9 @@ use std::{
 };
 
 use weft_client::host::{
-    ClientError, NameScope, NodeClient, StreamFilter, StreamPage, StreamPattern, TimePage,
-    TimeQuery, codes,
+    ClientError, CsvDownload, NameScope, NodeClient, SeriesFilter, SeriesRequest, StreamFilter,
+    StreamPage, StreamPattern, StreamSummary, TimePage, TimeQuery, codes,
+    content::table::CellStyle, series::SeriesPage,
 };
 use weft_core::{
     address::{Address, NetworkKind},
@@ -145,12 +146,63 @@ impl Selector {
 
     /// A page of the sensor that `stream` means. The issuer of `query` has no effect.
     pub async fn page(&self, stream: &str, query: &TimeQuery) -> Result<TimePage, ClientError> {
-        let (scope, issuer) = match self.issuer.clone() {
-            None => (NameScope::of_callers(self.callers(stream).await?), None),
+        self.filtered_page(stream, query, &SeriesFilter::default()).await
+    }
+
+    /// As [`Self::page`], with a filter that an older node ignores.
+    pub(super) async fn filtered_page(
+        &self,
+        stream: &str,
+        query: &TimeQuery,
+        filter: &SeriesFilter,
+    ) -> Result<TimePage, ClientError> {
+        let (scope, issuer) = self.scope(stream).await?;
+        let query = TimeQuery { issuer, ..query.clone() };
+        self.node.readings_of_series(&scope, stream, &query, filter).await
+    }
+
+    /// A page of the series of a stream or a pattern.
+    pub(super) async fn series(
+        &self,
+        name: &str,
+        request: &SeriesRequest,
+    ) -> Result<SeriesPage, ClientError> {
+        let (scope, issuer) = self.scope(name).await?;
+        let mut request = request.clone();
+        request.issuer = issuer;
+        self.node.series(&scope, name, &request).await
+    }
+
+    /// The wide table of a stream or a pattern.
+    pub(super) async fn csv(
+        &self,
+        name: &str,
+        query: &TimeQuery,
+        filter: &SeriesFilter,
+        columns: &[String],
+        style: CellStyle,
+    ) -> Result<CsvDownload, ClientError> {
+        let (scope, issuer) = self.scope(name).await?;
+        let query = TimeQuery { issuer, ..query.clone() };
+        self.node.readings_csv(&scope, name, &query, filter, columns, style).await
+    }
+
+    /// Whether the node selects the same sensor for the pattern as for the name of `stream`. Only a
+    /// request with that name can state a device that the registry of this machine has claimed.
+    pub(super) fn resolves_in_pattern(&self, stream: &StreamSummary) -> bool {
+        let name = stream.name.split_once('/').map(|(name, _)| name);
+        let claimed = name.and_then(|name| self.caller.claims.address(name));
+        let listed = stream.resolution.as_ref().and_then(|it| it.device.as_deref());
+        self.issuer.is_some() || claimed.is_none() || claimed == listed
+    }
+
+    /// The scope and the issuer of a request for `name`.
+    async fn scope(&self, name: &str) -> Result<(NameScope, Option<String>), ClientError> {
+        Ok(match self.issuer.clone() {
+            None => (NameScope::of_callers(self.callers(name).await?), None),
             Some(Issuer { owner: Some(owner), .. }) => (NameScope::of_owner(owner), None),
             Some(Issuer { address, .. }) => (NameScope::default(), Some(address)),
-        };
-        self.node.readings_in(&scope, stream, &TimeQuery { issuer, ..query.clone() }).await
+        })
     }
 
     /// A page without readings, which states the sensor and the issuers of `stream`.

@@ -52,6 +52,7 @@ impl TimePage {
             issuer_count: 1,
             resolution: None,
             pruned_before: None,
+            ignored: Vec::new(),
         }
     }
 }

@@ -3,7 +3,7 @@
 use serde::{Deserialize, de::IgnoredAny};
 use weft_core::time::Time;
 
-use super::NodeClient;
+use super::{NodeClient, SeriesFilter};
 use crate::host::{
     ClientError, NameScope, Problem, StreamPage, StreamPattern, TimePage, TimeQuery, codes,
     time_text::{self, TimeZone},
@@ -42,7 +42,7 @@ impl NodeClient {
         stream: &str,
         query: &TimeQuery,
     ) -> Result<TimePage, ClientError> {
-        self.time_page(&NameScope::default(), stream, query).await
+        self.time_page(&NameScope::default(), stream, query, &SeriesFilter::default()).await
     }
 
     /// As [`Self::readings_by_time`], with the name resolved in `scope`. At a node that does not
@@ -53,7 +53,19 @@ impl NodeClient {
         stream: &str,
         query: &TimeQuery,
     ) -> Result<TimePage, ClientError> {
-        let page = self.time_page(scope, stream, query).await?;
+        self.readings_of_series(scope, stream, query, &SeriesFilter::default()).await
+    }
+
+    /// As [`Self::readings_in`], for the series of `filter`. An older node does not apply the
+    /// filter, and states that in [`TimePage::ignored`].
+    pub async fn readings_of_series(
+        &self,
+        scope: &NameScope,
+        stream: &str,
+        query: &TimeQuery,
+        filter: &SeriesFilter,
+    ) -> Result<TimePage, ClientError> {
+        let page = self.time_page(scope, stream, query, filter).await?;
         let is_certain = query.issuer.is_some() || (scope.owner.is_none() && page.issuer_count < 2);
         if page.resolution.is_some() || is_certain {
             return Ok(page);
@@ -62,7 +74,8 @@ impl NodeClient {
         if issuer.is_none() || issuer == page.issuer {
             return Ok(page);
         }
-        self.readings_by_time(stream, &TimeQuery { issuer, ..query.clone() }).await
+        let query = TimeQuery { issuer, ..query.clone() };
+        self.time_page(&NameScope::default(), stream, &query, filter).await
     }
 
     /// Applies `scope` in place of an older node, which selects the account that posted first.
@@ -97,27 +110,18 @@ impl NodeClient {
         scope: &NameScope,
         stream: &str,
         query: &TimeQuery,
+        filter: &SeriesFilter,
     ) -> Result<TimePage, ClientError> {
         /// A node without a time index ignores the parameters and answers without `more`.
         #[derive(Deserialize)]
         struct Probe {
             more: Option<IgnoredAny>,
         }
-        let time = |time: Option<Time>| time.map(|time| time_text::format(time, &TimeZone::UTC));
-        let query = present([
-            ("stream", Some(stream.to_owned())),
-            ("order", Some(if query.descending { "desc" } else { "asc" }.to_owned())),
-            ("at", time(query.at)),
-            ("since", time(query.since)),
-            ("until", time(query.until)),
-            ("last", query.last.map(|last| last.to_string())),
-            ("issuer", query.issuer.clone()),
-            ("owner", scope.owner.clone()),
-            ("caller", callers(scope)),
-            ("after", query.after.clone()),
-            ("limit", query.limit.map(|limit| limit.to_string())),
-        ]);
-        let body = self.fetch(|node| node.get(&["v1", "readings"], &query)).await;
+        let mut parameters = range_parameters(scope, stream, query);
+        let limit = query.limit.map(|limit| limit.to_string());
+        parameters.extend(present([("after", query.after.clone()), ("limit", limit)]));
+        parameters.extend(filter.parameters());
+        let body = self.fetch(|node| node.get(&["v1", "readings"], &parameters)).await;
         let body = body.map_err(|error| self.explain_404(error))?;
         self.parsed(&body).map_err(|error| match self.parsed(&body) {
             Ok(Probe { more: None }) => self.without_index(),
@@ -139,12 +143,35 @@ impl NodeClient {
     }
 }
 
-fn callers(scope: &NameScope) -> Option<String> {
+/// The parameters that select readings, without those of a page.
+pub(super) fn range_parameters(
+    scope: &NameScope,
+    stream: &str,
+    query: &TimeQuery,
+) -> Vec<(&'static str, String)> {
+    present([
+        ("stream", Some(stream.to_owned())),
+        ("order", Some(if query.descending { "desc" } else { "asc" }.to_owned())),
+        ("at", time_parameter(query.at)),
+        ("since", time_parameter(query.since)),
+        ("until", time_parameter(query.until)),
+        ("last", query.last.map(|last| last.to_string())),
+        ("issuer", query.issuer.clone()),
+        ("owner", scope.owner.clone()),
+        ("caller", callers(scope)),
+    ])
+}
+
+pub(super) fn time_parameter(time: Option<Time>) -> Option<String> {
+    time.map(|time| time_text::format(time, &TimeZone::UTC))
+}
+
+pub(super) fn callers(scope: &NameScope) -> Option<String> {
     (!scope.callers.is_empty()).then(|| scope.callers.join(","))
 }
 
 /// Omits the parameters without a value.
-fn present<const N: usize>(
+pub(super) fn present<const N: usize>(
     parameters: [(&'static str, Option<String>); N],
 ) -> Vec<(&'static str, String)> {
     parameters.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()

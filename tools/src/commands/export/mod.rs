@@ -5,8 +5,11 @@
 //!
 //! Invariant: the output file appears only when the export is complete.
 
+mod download;
 mod parquet;
 mod rows;
+mod source;
+mod summaries;
 mod tables;
 mod wide;
 
@@ -16,17 +19,15 @@ use std::{
 };
 
 use serde_json::json;
-use weft_client::host::{
-    FinalReading,
-    content::table::{self, CellStyle},
-};
-use weft_core::tx::ContentType;
+use weft_client::host::content::table::{self, CellStyle};
 use weft_job::ExportedReading;
-use weft_sdk::query::{MergedQuery, Query};
+use weft_sdk::query::{MergedQuery, Query, is_sealed};
 
 use self::{
+    download::NodeTable,
     parquet::Parquet,
     rows::{CellFormat, JsonLines, LongCsv},
+    summaries::SummaryTable,
     tables::TableArgs,
     wide::WideCsv,
 };
@@ -36,6 +37,7 @@ use crate::{
     failure::{Exit, Failure},
     files::destination::Destination,
     output::Output,
+    print::intervals::NO_NUMBERS,
 };
 
 #[derive(Debug, clap::Args)]
@@ -61,7 +63,7 @@ pub(crate) struct Args {
     long: bool,
     /// Write exactly these CSV columns, such as "time,temp (Cel)"; a name with a comma needs double
     /// quotes of its own
-    #[arg(long, value_name = "NAME,..")]
+    #[arg(long, value_name = "NAME,..", conflicts_with = "summary")]
     columns: Vec<String>,
     /// Omit the ' before text that a spreadsheet would execute as a formula
     #[arg(long)]
@@ -89,7 +91,10 @@ pub(crate) struct Args {
 }
 
 /// Arguments that have no meaning for the tables of `--to`.
-const SINGLE_FILE_ARGS: [&str; 19] = [
+const SINGLE_FILE_ARGS: [&str; 22] = [
+    "tags",
+    "fields",
+    "summary",
     "committee",
     "share",
     "sealed",
@@ -126,11 +131,27 @@ enum Format {
     WideCsv(Vec<String>),
 }
 
-/// Written rows, and the times of the first and the last row in ms.
+/// Written rows, the times of the first and the last row in ms, and the node's `pruned_before`.
 #[derive(Default)]
 struct Summary {
     rows: u64,
     times: Option<(u64, u64)>,
+    pruned_before: Option<u64>,
+}
+
+impl Summary {
+    fn add(&mut self, time_ms: u64, rows: u64) {
+        self.rows += rows;
+        self.times.get_or_insert((time_ms, time_ms)).1 = time_ms;
+    }
+}
+
+/// An export to one file.
+struct FileExport<'a> {
+    args: &'a Args,
+    query: &'a Query,
+    destination: &'a Destination,
+    output: Output,
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
@@ -150,37 +171,14 @@ async fn write_file(stream: &str, args: &Args, output: Output) -> Result<(), Fai
     let format = Format::select(args, output)?;
     let query = args.query.query(stream, None, args.source.key.clone()).await?;
     let (destination, writer) = Destination::open(args.out.clone())?;
-    let failed = |error| destination.failure(&error);
-    let style = match (args.raw, args.spreadsheet) {
-        (true, _) => CellStyle::Raw,
-        (_, true) => CellStyle::Spreadsheet,
-        _ => CellStyle::Guarded,
+    let export = FileExport { args, query: &query, destination: &destination, output };
+    let summary = if args.query.summary.statistics().is_empty() {
+        export.write_readings(format, writer).await?
+    } else {
+        export.write_summaries(&format, writer).await?
     };
-    let cells = CellFormat { zone: query.zone.clone(), style };
-    let mut encoder = format.encoder(writer, &destination, cells)?;
-    let mut summary = Summary::default();
-    let (mut sealed, skips_sealed) = (0_u64, !query.private.sealed);
-    let mut write = |reading: &ExportedReading| {
-        if skips_sealed && reading.decoded.content_type == ContentType::SEALED_BATCH.0 {
-            sealed += 1;
-            return Ok(());
-        }
-        let time = reading.decoded.time;
-        summary.rows += encoder.write(reading).map_err(failed)?;
-        summary.times.get_or_insert((time, time)).1 = time;
-        Ok(())
-    };
-    let pruned_before = match &args.history {
-        Some(url) => {
-            let history = args.remote.remote(url, &args.query.target)?;
-            tables::read(&query, history, output, write).map(|()| None)?
-        }
-        None => read_node(&query, args, output, &mut write).await?,
-    };
-    report_sealed(sealed, summary.rows, output)?;
-    encoder.finish(output).map_err(failed)?;
     let Some(file) = destination.complete()? else { return Ok(()) };
-    let (file, Summary { rows, times }) = (file.display().to_string(), summary);
+    let (file, Summary { rows, times, pruned_before }) = (file.display().to_string(), summary);
     let (first, last) = times.unzip();
     let value = json!({
         "file": file, "rows": rows, "first_time": first, "last_time": last,
@@ -190,6 +188,89 @@ async fn write_file(stream: &str, args: &Args, output: Output) -> Result<(), Fai
     let noun = if rows == 1 { "row" } else { "rows" };
     let range = times.map(range).unwrap_or_default();
     output.show(&value, || format!("wrote {file}: {rows} {noun}{range}"))
+}
+
+impl FileExport<'_> {
+    async fn write_summaries(
+        &self,
+        format: &Format,
+        writer: Box<dyn Write>,
+    ) -> Result<Summary, Failure> {
+        let Self { args, query, destination, output } = *self;
+        let page = source::summarise(query, args, output).await?;
+        if page.series.is_empty() {
+            output.note(NO_NUMBERS);
+        }
+        let table = SummaryTable {
+            series: &page.series,
+            statistics: &args.query.summary.statistics(),
+            has_intervals: args.query.summary.every.is_some(),
+            cells: self.cells(),
+        };
+        let summary = table.write(format, writer).map_err(|error| destination.failure(&error))?;
+        Ok(Summary { pruned_before: page.pruned_before, ..summary })
+    }
+
+    async fn write_readings(
+        &self,
+        format: Format,
+        writer: Box<dyn Write + Send>,
+    ) -> Result<Summary, Failure> {
+        let Self { args, query, destination, output } = *self;
+        let failed = |error| destination.failure(&error);
+        let merged = match args.history {
+            Some(_) => None,
+            None => Some(MergedQuery::open(query, output.notes()).await?),
+        };
+        if let Some(merged) = &merged
+            && let Some(table) = self.download(&format, merged).await
+        {
+            let pruned_before = source::check_table(query, merged, args, output).await?;
+            let summary = table.write(writer, &self.cells(), output).map_err(failed)?;
+            return Ok(Summary { pruned_before, ..summary });
+        }
+        let mut encoder = format.encoder(writer, destination, self.cells(), query)?;
+        let mut summary = Summary::default();
+        let mut sealed = 0_u64;
+        let write = |reading: &ExportedReading| {
+            if !query.private.sealed && is_sealed(&reading.decoded) {
+                sealed += 1;
+            } else {
+                summary.add(reading.decoded.time, encoder.write(reading).map_err(failed)?);
+            }
+            Ok(())
+        };
+        let mut pruned_before = None;
+        if let Some(merged) = merged {
+            pruned_before = source::read_node(query, merged, args, output, write).await?;
+        } else if let Some(url) = &args.history {
+            source::read_history(query, url, args, output, write)?;
+        }
+        report_sealed(sealed, summary.rows, output)?;
+        encoder.finish(output).map_err(failed)?;
+        Ok(Summary { pruned_before, ..summary })
+    }
+
+    /// The node's table, if it gives the same file as pages do.
+    async fn download(&self, format: &Format, merged: &MergedQuery) -> Option<NodeTable> {
+        let Format::WideCsv(columns) = format else { return None };
+        // The names in a header do not tell which columns the fields of `--field` have.
+        let has_columns = self.query.filter.selector.fields.is_empty() || !columns.is_empty();
+        if !has_columns || !merged.has_shared_table().await {
+            return None;
+        }
+        let spool = self.destination.temporary_file().ok()?;
+        NodeTable::download(self.query, columns, self.cells().style, spool).await
+    }
+
+    fn cells(&self) -> CellFormat {
+        let style = match (self.args.raw, self.args.spreadsheet) {
+            (true, _) => CellStyle::Raw,
+            (_, true) => CellStyle::Spreadsheet,
+            _ => CellStyle::Guarded,
+        };
+        CellFormat { zone: self.query.zone.clone(), style }
+    }
 }
 
 /// Reports skipped batches of private or paid streams. Fails if the export has no other row.
@@ -204,64 +285,21 @@ fn report_sealed(sealed: u64, rows: u64, output: Output) -> Result<(), Failure> 
     Ok(())
 }
 
-/// Passes each reading of `query` at the node to `write`. Returns the node's `pruned_before`.
-async fn read_node(
-    query: &Query,
-    args: &Args,
-    output: Output,
-    mut write: impl FnMut(&ExportedReading) -> Result<(), Failure>,
-) -> Result<Option<u64>, Failure> {
-    let (mut pruned_before, mut position) = (None, None);
-    let mut merged = MergedQuery::open(query, output.notes()).await?;
-    loop {
-        let reading = merged.next_reading(output.notes()).await?;
-        if let Some(before) = merged.pruned_before.filter(|before| pruned_before < Some(*before)) {
-            check_pruning(query, before, position, args.partial, output).await?;
-            pruned_before = Some(before);
-        }
-        let Some(reading) = reading else { return Ok(pruned_before) };
-        let FinalReading { decoded, stream, issuer, commit, leaf, committed, .. } = reading;
-        position = Some(decoded.time);
-        write(&ExportedReading { decoded, stream, issuer, commit, leaf, committed })?;
-    }
-}
-
-/// Fails if the node deleted readings that the export still needs. `position` is the time of the
-/// last written row.
-async fn check_pruning(
-    query: &Query,
-    before: u64,
-    position: Option<u64>,
-    partial: bool,
-    output: Output,
-) -> Result<(), Failure> {
-    let pruning = query.describe_pruning(before);
-    match position.or(query.selection.since.map(|since| since.as_millis())) {
-        Some(start) if start >= before => {}
-        Some(start) if !partial => {
-            let cause = format!("{pruning}; the export needs those from {}", query.format(start));
-            let next = match query.history_url().await {
-                Some(url) => format!("repeat the command with --history {url}, or with --partial"),
-                None => "select an archive node with --node, or repeat the command with --partial"
-                    .to_owned(),
-            };
-            return Err(Failure::new(Exit::NotFound, cause).next(next));
-        }
-        Some(_) | None => output.note(&format!("note: {pruning}")),
-    }
-    Ok(())
-}
-
 impl Format {
     fn select(args: &Args, output: Output) -> Result<Self, Failure> {
         let ending = args.out.as_ref().and_then(|file| file.extension()?.to_str());
         let is_csv = args.csv || args.spreadsheet || !args.columns.is_empty();
+        let is_summary = !args.query.summary.statistics().is_empty();
         let is_json = match ending.map(str::to_ascii_lowercase).as_deref() {
             Some("parquet") if is_csv || args.jsonl => {
                 let cause = "a Parquet file has one row per value, and fixed columns";
                 return Err(
                     Failure::usage(cause).next("omit --csv, --jsonl, --spreadsheet and --columns")
                 );
+            }
+            Some("parquet") if is_summary => {
+                return Err(Failure::usage("a Parquet file has readings, and no statistics")
+                    .next("use FILE.csv or FILE.jsonl"));
             }
             Some("parquet") => return Ok(Self::Parquet),
             Some(ending @ ("xlsx" | "xls" | "ods" | "gz" | "zip")) => {
@@ -274,7 +312,7 @@ impl Format {
         Ok(if args.long {
             Self::LongCsv
         } else if args.jsonl || (is_json && !is_csv) {
-            if args.history.is_some() {
+            if args.history.is_some() && !is_summary {
                 let cause = "tables contain values, and JSON Lines need the content as sent";
                 return Err(Failure::usage(cause).next("use --csv, --long or `weft sql --json`"));
             }
@@ -289,6 +327,7 @@ impl Format {
         writer: Box<dyn Write + Send>,
         destination: &Destination,
         format: CellFormat,
+        query: &Query,
     ) -> Result<Box<dyn Encoder>, Failure> {
         Ok(match self {
             Self::JsonLines => Box::new(JsonLines::new(writer, format)),
@@ -297,7 +336,13 @@ impl Format {
             Self::WideCsv(columns) => {
                 let spool = destination.temporary_file();
                 let spool = spool.map_err(|error| destination.failure(&error))?;
-                Box::new(WideCsv::new(writer, spool, columns, format))
+                Box::new(WideCsv::new(
+                    writer,
+                    spool,
+                    columns,
+                    query.filter.selector.clone(),
+                    format,
+                ))
             }
         })
     }

@@ -10,7 +10,10 @@ use std::{
 };
 
 use csv::{ByteRecord, ReaderBuilder, Writer, WriterBuilder};
-use weft_client::host::content::table::{FIELDS_MAX, WIDE_COLUMNS};
+use weft_client::host::{
+    content::table::{FIELDS_MAX, WIDE_COLUMNS},
+    series::Selector,
+};
 use weft_job::ExportedReading;
 
 use super::{
@@ -24,6 +27,8 @@ pub(super) struct WideCsv {
     spool: Writer<File>,
     /// Columns of `--columns`; empty for all columns.
     selected: Vec<String>,
+    /// Without `selected`, limits the columns to the tags and the fields of `--field`.
+    series: Selector,
     /// Number of each field in the rows of `spool`, counted after the fixed columns.
     fields: BTreeMap<String, usize>,
     format: CellFormat,
@@ -34,10 +39,11 @@ impl WideCsv {
         writer: Box<dyn Write>,
         spool: File,
         selected: Vec<String>,
+        series: Selector,
         format: CellFormat,
     ) -> Self {
         let spool = WriterBuilder::new().flexible(true).from_writer(spool);
-        Self { writer, spool, selected, fields: BTreeMap::new(), format }
+        Self { writer, spool, selected, series, fields: BTreeMap::new(), format }
     }
 
     /// Writes a row to the temporary file.
@@ -57,15 +63,29 @@ impl WideCsv {
     }
 }
 
+/// Gives a note for each selected column that no reading has.
+pub(super) fn report_missing<'a>(names: impl Iterator<Item = &'a String>, output: Output) {
+    for name in names.filter(|name| !WIDE_COLUMNS.contains(&name.as_str())) {
+        output.note(&format!(
+            "note: no reading has the column {name:?}; a name includes its unit: \"temp (Cel)\""
+        ));
+    }
+}
+
 impl Encoder for WideCsv {
     fn write(&mut self, reading: &ExportedReading) -> io::Result<u64> {
         let fixed = self.format.style.wide_start(&self.format.origin(reading));
-        let rows = self.format.style.wide_rows(&reading.decoded, &self.selected);
+        let (decoded, style) = (&reading.decoded, self.format.style);
+        let rows = if self.selected.is_empty() {
+            style.wide_rows(decoded, &self.series.columns(decoded))
+        } else {
+            style.wide_rows(decoded, &self.selected)
+        };
         rows.into_iter().map(|row| self.spool_row(&fixed, row).map(|()| 1)).sum()
     }
 
     fn finish(self: Box<Self>, output: Output) -> io::Result<()> {
-        let Self { mut writer, spool, selected: mut header, fields, format } = *self;
+        let Self { mut writer, spool, selected: mut header, fields, format, .. } = *self;
         if header.is_empty() {
             header
                 .extend(WIDE_COLUMNS.map(str::to_owned).into_iter().chain(fields.keys().cloned()));
@@ -75,11 +95,7 @@ impl Encoder for WideCsv {
             fixed.or_else(|| Some(WIDE_COLUMNS.len() + fields.get(name)?))
         };
         let sources: Vec<Option<usize>> = header.iter().map(source).collect();
-        for name in header.iter().filter(|name| source(name).is_none()) {
-            output.note(&format!(
-                "note: no reading has the column {name:?}; a name includes its unit: \"temp (Cel)\""
-            ));
-        }
+        report_missing(header.iter().filter(|name| source(name).is_none()), output);
         writer.write_all(format.style.preamble())?;
         let mut writer = Writer::from_writer(writer);
         writer.write_record(header.iter().map(|name| format.style.name(name))).map_err(io_error)?;

@@ -12,5 +12,6 @@ mod logs;
 mod posts;
 mod queries;
 mod results;
+mod series;
 mod shows;
 mod value;

@@ -83,6 +83,7 @@ fn a_private_stream_is_shared_audited_and_erased() {
     );
     let gateway = audit(&story, gateway, &lab, &grant);
     prove(&story);
+    summarise(&story);
     erase(&story, gateway);
     refuse_fleet(&story);
 }
@@ -105,6 +106,26 @@ fn prove(story: &Story) {
     let proved = &json(&read.err)["proved"];
     let range = &proved["range"];
     assert_eq!([&proved["readings"], &range["outside"], &range["unopened"]], [4, 0, 0]);
+}
+
+/// The owner selects and summarises series of which the node has only sealed batches.
+fn summarise(story: &Story) {
+    let dev = &story.dev;
+    for (room, value) in [("freezer", -18), ("freezer", -4), ("kitchen", 21)] {
+        let reading = format!(r#"{{"room":"{room}","t":{value}}}"#);
+        let answer = http(&story.address, "POST", "/up/hall-2/air", &story.token, &reading);
+        assert_eq!(answer.unwrap().0, 201);
+    }
+    let read = |options: &str| dev.lines(&format!("read hall-2/air {options} {ANN}"));
+    let count = || dev.run(&format!("read hall-2/air --last 9 {ANN}")).out.lines().count();
+    wait_until(|| count() == 3);
+    assert!(read("--mean").iter().map(|row| row["mean"].as_f64()).eq([Some(-11.0), Some(21.0)]));
+    let newest =
+        |options| Vec::from_iter(read(options).iter().map(|it| it["values"][1]["value"].as_f64()));
+    assert_eq!(newest("--field t"), [Some(-4.0), Some(21.0)]);
+    assert_eq!(newest("--tag room=freezer --last 2"), [Some(-18.0), Some(-4.0)]);
+    dev.run(&format!("read hall-2/air --mean {BOB}")).fails(4, &["sealed"]);
+    dev.run(&format!("export hall-2/air --tag room=freezer {BOB}")).fails(4, &["sealed"]);
 }
 
 fn refuse_fleet(story: &Story) {
