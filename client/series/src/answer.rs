@@ -16,6 +16,8 @@ pub struct SeriesPage {
     pub next: Option<String>,
     /// Streams with fields that exceeded a limit of the index, and are missing.
     pub truncated: Vec<String>,
+    /// Streams that are omitted, because several accounts post to them and none is selected.
+    pub ambiguous: Vec<String>,
     /// Spans of the range whose readings the owner has erased.
     pub erased: Vec<TimeSpan>,
     /// Time before which readings were deleted for their age; null if all history is there.

@@ -25,7 +25,7 @@ pub use self::{
     memory::MemorySource,
     query::{INTERVALS_MAX, RunningSeries, SeriesQuery},
     row::{CELLS_MAX, Cell, Column, Row, RowId, TEXT_BYTES_MAX},
-    source::{Blocks, FieldKey, SeriesError, SeriesGroup, Source},
+    source::{Blocks, FieldKey, SeriesError, SeriesGroup, Source, overflow_tags},
     summary::{Sample, Summary},
 };
 

@@ -60,6 +60,7 @@ impl SeriesQuery {
         let mut count = 0;
         let mut is_truncated = false;
         for group in source.groups(stream, &self.times)? {
+            is_truncated |= group.is_overflow();
             if !self.selector.matches_tags(&group.tags) {
                 continue;
             }

@@ -37,7 +37,7 @@ impl RowId {
     }
 }
 
-/// What the cells of one column share.
+/// Names and unit that the cells of one column share.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Column {
     /// Name of the column in a wide table.
@@ -103,10 +103,16 @@ impl Row {
         self.cells.iter().filter_map(|cell| Some((cell.column.field.as_deref()?, cell)))
     }
 
+    /// The cell of the column with this label.
+    pub fn labelled(&self, label: &str) -> Option<&Cell> {
+        let at = self.cells.binary_search_by(|cell| cell.column.label.as_str().cmp(label)).ok()?;
+        self.cells.get(at)
+    }
+
     /// The cell that [`table::CellStyle::wide_rows`] has in the selected column `name`, for a row
     /// of `stream` that is not partial.
     pub fn wide_cell(&self, stream: &str, name: &str) -> Option<&Cell> {
-        self.cells.iter().find(|cell| cell.column.label == name).or_else(|| {
+        self.labelled(name).or_else(|| {
             let is_record = |(field, cell): &(&str, &Cell)| {
                 *field != cell.column.label && !table::WIDE_COLUMNS.contains(field)
             };

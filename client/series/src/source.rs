@@ -42,8 +42,20 @@ pub struct SeriesGroup<K> {
     pub fields: Vec<FieldKey>,
     /// Whether readings have further fields, which exceeded a limit.
     pub is_truncated: bool,
-    /// What the source needs to find the rows.
+    /// Key by which the source finds the rows.
     pub key: K,
+}
+
+impl<K> SeriesGroup<K> {
+    /// Whether the rows have lost their tags. Such rows can belong to any selection by tags.
+    pub fn is_overflow(&self) -> bool {
+        self.is_truncated && self.tags == overflow_tags()
+    }
+}
+
+/// The tags of the rows that exceed a limit of an index.
+pub fn overflow_tags() -> Tags {
+    Tags::from_iter([("weft_overflow", "true")])
 }
 
 /// Blocks that do not overlap, in the order of a query.
@@ -58,6 +70,12 @@ pub trait Source {
 
     /// The names of the streams that begin with `prefix`, sorted by their bytes.
     fn streams(&self, prefix: &str) -> Result<Vec<String>, Self::Error>;
+
+    /// Fails if a name that the reader has written out would be omitted from a pattern, for example
+    /// because the name is ambiguous. Must not tell whether a closed stream exists.
+    fn require_name(&self, _stream: &str) -> Result<(), Self::Error> {
+        Ok(())
+    }
 
     /// The groups of a stream; none for an unknown stream. Can omit groups without rows in `times`.
     fn groups(

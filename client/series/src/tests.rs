@@ -1,3 +1,5 @@
+//! Blocks and intervals against the plain readings.
+
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
@@ -88,9 +90,10 @@ proptest! {
     }
 
     #[test]
-    fn packing_keeps_rows_and_summaries(readings in readings(), cut in any::<prop::sample::Index>()) {
-        let row = |((text, time), at): (&(String, u64), u64)| Row::of(&decode(text, *time), at, at).1;
-        let block = Block::new(readings.iter().zip(0..).map(row).collect()).unwrap();
+    fn packing_keeps_rows_and_summaries(readings in readings(), cut: prop::sample::Index) {
+        let decoded = readings.iter().map(|(text, time)| decode(text, *time));
+        let rows = decoded.zip(0..).map(|(decoded, at)| Row::of(&decoded, at, at).1);
+        let block = Block::new(rows.collect()).unwrap();
         let bytes = block.to_bytes();
         let packed = Block::from_bytes(&bytes).unwrap();
         let summaries = |block: &Block| format!("{:?}", BTreeMap::from_iter(block.summaries()));

@@ -1,8 +1,8 @@
 //! Time index: finds streams by name, and final readings by stream, issuer and time.
 //!
-//! A *series* is the readings of one issuer in one stream. The index is a separate database in the
-//! directory of the store, with one writer and any number of readers
-//! (`docs/decisions/storage.md`).
+//! A [`Series`] here is all readings of one issuer in one stream; [`series`] has their values by
+//! tags and fields. The index is a separate database in the directory of the store, with one writer
+//! per part and any number of readers (`docs/decisions/storage.md`).
 //!
 //! Invariant: the index is derived from commits alone. Each write contains its [`Progress`], so the
 //! index needs no sync: after a crash the writer continues from the surviving prefix. An index that
@@ -13,6 +13,7 @@
 mod prune;
 mod read;
 mod record;
+pub mod series;
 mod write;
 
 use std::{fmt, fs, io, path::Path};
@@ -56,6 +57,9 @@ pub enum IndexError {
     /// A record does not decode.
     #[error("a record of the time index is damaged: {0}")]
     Record(#[from] DecodeError),
+    /// A block does not decode.
+    #[error(transparent)]
+    Series(#[from] weft_series::SeriesError),
 }
 
 /// An open index.
@@ -110,7 +114,9 @@ impl TimeIndex {
             commit < archive.lowest() || archive.record(commit).is_some_and(|it| it.id() == id)
         };
         self.database.inner().keyspace_count() == 1
-            && self.progress().is_ok_and(|progress| progress.is_none_or(is_stored))
+            && [self.progress(), self.series_progress()]
+                .into_iter()
+                .all(|progress| progress.is_ok_and(|progress| progress.is_none_or(is_stored)))
     }
 
     fn read<T: Decode>(&self, key: &[u8]) -> Result<Option<T>, IndexError> {

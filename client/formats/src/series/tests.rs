@@ -1,3 +1,5 @@
+//! Tags, record names and selectors.
+
 use proptest::prelude::*;
 
 use super::*;

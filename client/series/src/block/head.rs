@@ -1,7 +1,7 @@
 //! Head of a block: the bounds of its rows, its columns, and their summaries.
 //!
 //! ```text
-//! rows, first key, last key, lowest and highest position, earliest commit, has partial rows
+//! rows, first key, last key, lowest and highest position, earliest commit
 //! number of columns; for each: label, field, unit, count, and after a count above 0:
 //!     minimum, maximum, sum, first key and value, last key and value
 //! ```
@@ -22,7 +22,6 @@ pub(super) struct Head {
     pub(super) lowest_position: u64,
     pub(super) highest_position: u64,
     pub(super) earliest_commit: u64,
-    pub(super) has_partial_rows: bool,
     /// Sorted by column.
     pub(super) columns: Vec<(Arc<Column>, Option<Summary>)>,
 }
@@ -44,7 +43,6 @@ impl Head {
             lowest_position: positions().min().unwrap_or_default(),
             highest_position: positions().max().unwrap_or_default(),
             earliest_commit: rows.iter().map(|row| row.committed).min().unwrap_or_default(),
-            has_partial_rows: rows.iter().any(|row| row.is_partial),
             columns: columns.into_iter().collect(),
         }
     }
@@ -62,7 +60,6 @@ impl Head {
         put_difference(self.lowest_position, &mut position, out);
         put_difference(self.highest_position, &mut position, out);
         put_difference(self.earliest_commit, &mut time, out);
-        out.push(self.has_partial_rows.into());
         put_integer(self.columns.len() as u64, out);
         for (column, summary) in &self.columns {
             let Column { label, field, unit } = &**column;
@@ -95,7 +92,6 @@ impl Head {
             lowest_position: reader.difference(&mut position)?,
             highest_position: reader.difference(&mut position)?,
             earliest_commit: reader.difference(&mut time)?,
-            has_partial_rows: reader.byte()? == 1,
             columns: (0..reader.integer()?)
                 .map(|_| read_column(reader, first))
                 .collect::<Option<_>>()?,

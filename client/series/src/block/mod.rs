@@ -99,14 +99,17 @@ impl Block {
         self.last
     }
 
+    /// Number of rows.
+    pub const fn row_count(&self) -> usize {
+        match &self.content {
+            Content::Rows(rows) => rows.len(),
+            Content::Packed(head, _) => head.rows,
+        }
+    }
+
     /// The lowest position of any row.
     pub fn lowest_position(&self) -> u64 {
         self.head().lowest_position
-    }
-
-    /// Whether any row [is partial](Row::is_partial).
-    pub fn has_partial_rows(&self) -> bool {
-        self.head().has_partial_rows
     }
 
     /// The columns that have a cell in any row.
@@ -136,7 +139,8 @@ impl Block {
     /// The visible rows; `None` if there are none. A block that is visible as a whole stays packed.
     pub fn restrict(self, visible: &Visible) -> Result<Option<Self>, SeriesError> {
         if let Content::Packed(head, _) = &self.content {
-            if head.last < visible.ids.start || head.highest_position < visible.positions.start {
+            let is_outside = head.last < visible.ids.start || head.first >= visible.ids.end;
+            if is_outside || head.highest_position < visible.positions.start {
                 return Ok(None);
             }
             if visible.contains(head.first, head.lowest_position, head.earliest_commit)
