@@ -160,7 +160,7 @@ impl Components {
             status: link.status.subscribe(),
             patience: Duration::from_millis(self.config.api.submit_timeout_ms),
         };
-        let (index, indexer_ended) = self.start_indexer(status.clone()).await?;
+        let (index, indexers_ended) = self.start_indexer(status.clone()).await?;
         let api = self.api(&shared, index, status, (&submitter, &link.split), &stopping, &cause)?;
         let SharedState { net, checks, feed, metrics, queue, activity, clock, wall } = shared;
         let publisher = Publisher {
@@ -202,7 +202,7 @@ impl Components {
             retention: tokio::spawn(retention::run(api)),
             machine_ended,
             ingest_ended,
-            indexer_ended,
+            indexers_ended,
             stop_ingest,
             queue,
         };
@@ -245,7 +245,7 @@ impl Components {
     async fn start_indexer(
         &self,
         status: watch::Receiver<Arc<Status>>,
-    ) -> Result<(IndexHandle, Ended), StartError> {
+    ) -> Result<(IndexHandle, [Ended; 2]), StartError> {
         let (dir, store) = (self.config.node.data_dir.join("store"), self.store.clone());
         let index = blocking(move || TimeIndex::open(&dir, &*store)).await??;
         IndexHandle::start(Arc::new(index), self.store.clone(), status)
@@ -323,6 +323,8 @@ impl Components {
             posts: Semaphore::new(api::routes::submit::posts_max(config.connections_max)),
             subscribers: Arc::new(Semaphore::new(config.subscribers_max)),
             history_reads: Arc::new(Semaphore::new(api::routes::history_feed::READS_MAX)),
+            series_queries: Arc::new(Semaphore::new(api::routes::readings::SERIES_QUERIES_MAX)),
+            wide_downloads: Arc::new(Semaphore::new(api::routes::readings::WIDE_DOWNLOADS_MAX)),
             history: self.config.node.history.clone(),
             authenticator: self.authenticator.clone(),
             operator: OperatorAuth::new(self.key.public_key().clone(), secret()?),

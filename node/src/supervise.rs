@@ -16,6 +16,7 @@ use std::{
     thread,
 };
 
+use futures_util::future::join_all;
 use tokio::{
     sync::{oneshot, watch},
     task::JoinHandle,
@@ -79,7 +80,7 @@ pub(crate) struct Supervisor {
     pub(crate) retention: JoinHandle<()>,
     pub(crate) machine_ended: Ended,
     pub(crate) ingest_ended: Ended,
-    pub(crate) indexer_ended: Ended,
+    pub(crate) indexers_ended: [Ended; 2],
     pub(crate) stop_ingest: StopSender,
     pub(crate) queue: Arc<Queue<Input>>,
 }
@@ -102,7 +103,7 @@ impl Supervisor {
                 self.stop_ingest.stop();
                 let _ = self.ingest_ended.await;
                 let end = cause_of(self.machine_ended.await);
-                let _ = self.indexer_ended.await;
+                join_all(self.indexers_ended).await;
                 net.close().await;
                 feed.close();
                 let _ = self.retention.await;
@@ -121,7 +122,7 @@ impl Supervisor {
                 let _ = self.server.await;
                 let _ = self.reattach.await;
                 let _ = self.first_upgrade.await;
-                let _ = self.indexer_ended.await;
+                join_all(self.indexers_ended).await;
                 let _ = self.retention.await;
             }
         }

@@ -21,7 +21,10 @@ pub(crate) fn stream_names(source: &impl Source, from: &[Pattern]) -> Result<Vec
     let mut regexes = Vec::new();
     for pattern in from {
         match pattern {
-            Pattern::Name(name) => drop(names.insert(name.clone())),
+            Pattern::Name(name) => {
+                source.require_name(name).map_err(Error::of)?;
+                names.insert(name.clone());
+            }
             Pattern::Regex(regex) => regexes.push(regex),
         }
     }

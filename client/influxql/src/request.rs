@@ -8,13 +8,15 @@ use crate::{
     time::{self, Nanos},
 };
 
-/// The parameters that have an effect. `db`, `rp`, `chunked` and `pretty` have none: all streams
-/// are in each database, and an answer is one chunk.
+/// The parameters that have an effect. `rp`, `chunked` and `pretty` have none: an answer is one
+/// chunk.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Request {
     /// The statements.
     pub q: String,
+    /// Name of the database, by which a server can select its source.
+    pub db: String,
     /// Unit of the times in the answer; empty for RFC 3339.
     pub epoch: String,
     /// JSON object with the values of `$name`; can be empty.
@@ -30,6 +32,7 @@ impl Request {
         for (name, value) in [query.as_bytes(), body].into_iter().flat_map(form_urlencoded::parse) {
             match &*name {
                 "q" => request.q = value.into_owned(),
+                "db" => request.db = value.into_owned(),
                 "epoch" => request.epoch = value.into_owned(),
                 "params" => request.params = value.into_owned(),
                 _ => {}

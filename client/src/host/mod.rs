@@ -60,6 +60,7 @@ mod operation;
 pub mod peer;
 mod poster;
 mod resolution;
+mod series_params;
 mod sse;
 mod stream_answers;
 mod text;
@@ -98,6 +99,7 @@ pub use poster::{
     Attach, Chain, FinalOutcome, NewReading, PostError, Posted, Poster, Resumption, Retry,
 };
 pub use resolution::{NameScope, Resolution, SignerCache, StreamSigner};
+pub use series_params::{SeriesParams, SeriesParamsError};
 pub use stream_answers::{
     FinalReading, IssuerSummary, StreamPage, StreamSummary, TimePage, TimeQuery,
 };

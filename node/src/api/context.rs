@@ -89,6 +89,10 @@ pub(crate) struct Api {
     /// Requests that wait for the admission of one transaction. Each occupies a connection.
     pub(crate) posts: Semaphore,
     pub(crate) subscribers: Arc<Semaphore>,
+    /// Turns of the queries for series.
+    pub(crate) series_queries: Arc<Semaphore>,
+    /// Permits of the downloads that may read far ahead.
+    pub(crate) wide_downloads: Arc<Semaphore>,
     pub(crate) history_reads: Arc<Semaphore>,
     /// Tables that contain pruned data.
     pub(crate) history: Option<HistoryUrl>,

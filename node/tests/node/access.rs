@@ -21,7 +21,7 @@ use crate::support::{
     http::{Api, PATIENCE},
 };
 
-async fn start(world: &World) -> (Node, Api, TokenStore) {
+pub(crate) async fn start(world: &World) -> (Node, Api, TokenStore) {
     let mut config = world.config("a", &[]);
     config.api.readers = Readers::Tokens;
     let node = world.start_with("a", config).await;
@@ -29,7 +29,7 @@ async fn start(world: &World) -> (Node, Api, TokenStore) {
     (node, api, TokenStore::new(&world.data_dir("a")))
 }
 
-fn hall() -> Scope {
+pub(crate) fn hall() -> Scope {
     Scope { read: vec!["hall/*".parse().unwrap()], ..Scope::default() }
 }
 
@@ -37,7 +37,7 @@ fn all() -> Scope {
     Scope { all: true, ..Scope::default() }
 }
 
-fn add(store: &TokenStore, name: &str, scope: &Scope) -> ReaderToken {
+pub(crate) fn add(store: &TokenStore, name: &str, scope: &Scope) -> ReaderToken {
     let token = ReaderToken::generate(name.parse().unwrap()).unwrap();
     store.add(&token, scope).unwrap();
     token

@@ -29,6 +29,7 @@ mod pruned;
 mod reattach;
 mod recovery;
 mod refusals;
+mod series;
 mod state;
 mod strangers;
 mod submissions;

@@ -27,7 +27,7 @@ fn batch(account: &Account, seconds: impl IntoIterator<Item = u64>) -> SealedBod
     }))
 }
 
-async fn get(api: &Api, path: &str) -> Value {
+pub(crate) async fn get(api: &Api, path: &str) -> Value {
     loop {
         let answer = api.get(path).await;
         if answer.json["code"] != "indexing" {

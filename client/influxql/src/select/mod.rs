@@ -100,7 +100,8 @@ fn warn<S: Source>(
     output: &mut Output,
 ) -> Result<()> {
     let Stream { name, groups, schema } = stream;
-    if groups.iter().any(|group| group.is_truncated && plan.bind(schema, group).is_some()) {
+    let mut truncated = groups.iter().filter(|group| group.is_truncated);
+    if truncated.any(|group| group.is_overflow() || plan.bind(schema, group).is_some()) {
         output.warn_of_truncation(name);
     }
     for span in source.erased(name, &plan.range.millis()).map_err(Error::of)? {

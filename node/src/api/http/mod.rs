@@ -1,6 +1,7 @@
 //! HTTP without the state of the node: the server, parameters, headers and errors.
 
 mod client_protocol;
+pub(crate) mod influx;
 pub(crate) mod params;
 pub(crate) mod problem;
 pub(crate) mod serve;

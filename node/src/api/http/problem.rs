@@ -1,6 +1,6 @@
 //! Errors as problem documents (RFC 9457), with a code for programs and a next step for people.
 
-use std::time::Duration;
+use std::{fmt, time::Duration};
 
 use axum::{
     body::Body,
@@ -118,7 +118,7 @@ impl Problem {
         self.code
     }
 
-    fn http_status(&self) -> StatusCode {
+    pub(super) fn http_status(&self) -> StatusCode {
         StatusCode::from_u16(self.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR)
     }
 }
@@ -135,6 +135,13 @@ impl Problem {
                 Self::new(StatusCode::GATEWAY_TIMEOUT, "timeout", next)
             }
         }
+    }
+}
+
+/// Writes the cause and the next step.
+impl fmt::Display for Problem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.detail)
     }
 }
 

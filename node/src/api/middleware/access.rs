@@ -20,7 +20,7 @@ use super::classes::RouteClass;
 use crate::{
     api::{
         context::SharedApi,
-        http::{bearer_token, is_event_stream},
+        http::{bearer_token, influx, is_event_stream},
         services::{grant_token, reader::Reader},
     },
     ops::config::Readers,
@@ -59,6 +59,7 @@ pub(crate) async fn authorize(
     request.extensions_mut().insert(reader.clone());
     let mut response = match check(&reader) {
         Ok(()) => next.run(request).await,
+        Err(problem) if influx::is_query(&request) => influx::refusal(&problem),
         Err(problem) => problem.into_response(),
     };
     response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
@@ -80,6 +81,9 @@ fn presented_token(request: &Request) -> Option<String> {
         access_token: String,
     }
     let in_query = || Some(Query::<TokenParam>::try_from_uri(request.uri()).ok()?.0.access_token);
+    if influx::is_query(request) {
+        return influx::token(request).or_else(in_query);
+    }
     bearer_token(request.headers()).map(str::to_owned).or_else(in_query)
 }
 

@@ -32,7 +32,7 @@ impl RouteClass {
 
     /// Returns the class of a route, if the route has one.
     pub(crate) fn listed(method: &Method, route: &str) -> Option<Self> {
-        if method == Method::POST {
+        if method == Method::POST && route != "/query" {
             return is_public_post(route).then_some(Self::Public);
         }
         Some(match route {
@@ -40,6 +40,7 @@ impl RouteClass {
             | "/openapi.json"
             | "/healthz"
             | "/readyz"
+            | "/ping"
             | "/metrics"
             | "/v1/status"
             | "/v1/status/history"
@@ -67,13 +68,15 @@ impl RouteClass {
             "/v1/bodies/{id}" | "/v1/transactions/{id}" | "/v1/commits/latest" | "/v1/network" => {
                 Self::Redacted
             }
-            "/v1/access"
+            "/query"
+            | "/v1/access"
             | "/v1/counts"
             | "/v1/ranges"
             | "/v1/events"
             | "/v1/proofs/{id}"
             | "/v1/readings"
             | "/v1/readings.csv"
+            | "/v1/series"
             | "/v1/streams"
             | "/v1/streams/{stream}/readings" => Self::Streams,
             "/v1/transactions"

@@ -21,7 +21,7 @@ mod network;
 mod paid_streams;
 mod probes;
 mod proofs;
-pub(super) mod readings;
+pub(crate) mod readings;
 mod status;
 mod status_history;
 pub(crate) mod submit;

@@ -133,6 +133,8 @@ impl Api {
             journals: stats.journals,
             committed: status.anchor.index.0,
             certified: status.certified.0,
+            indexed: [&self.index.times, &self.index.series]
+                .map(|index| index.state().map_or(0, |coverage| coverage.indexed.0)),
             epoch: status.epoch.current.number(),
             pending_epoch: status.epoch.pending.as_ref().map_or(0, |next| next.config.number),
             protocol: status.epoch.current.config.protocol,

@@ -25,6 +25,7 @@ use weft_core::{
 use weft_keys::Seed;
 use weft_market::access::{ReadScope, check_read};
 
+use super::resolution::{Issuers, NameRequest};
 use crate::api::http::problem::Problem;
 
 /// Start of each grant token. No name of another token contains a colon.
@@ -60,6 +61,15 @@ pub(crate) struct GrantAccess {
 }
 
 impl GrantAccess {
+    /// The request for the device of the token. Refuses a request for any other sensor.
+    pub(crate) fn restrict(&self, request: &NameRequest) -> Result<NameRequest, Problem> {
+        let is_allowed = [Issuers::Default, Issuers::One(self.device)].contains(&request.issuers);
+        if !is_allowed || request.names_device() {
+            return Err(self.refusal());
+        }
+        Ok(NameRequest::of_issuer(self.device))
+    }
+
     /// The error for a request that the token does not open.
     pub(crate) fn refusal(&self) -> Problem {
         let detail = format!(

@@ -46,6 +46,8 @@ pub(crate) struct Gauges {
     pub(crate) journals: u64,
     pub(crate) committed: u64,
     pub(crate) certified: u64,
+    /// The last commit of the time index and of the series index; 0 after a failure.
+    pub(crate) indexed: [u64; 2],
     pub(crate) epoch: u32,
     pub(crate) pending_epoch: u32,
     pub(crate) protocol: u16,
@@ -122,6 +124,10 @@ const COUNTS: &[Definition] = &[
         "certified_index",
         |g| g.certified,
     ),
+    ("time_index_commit_index", "Last commit in the time index", "time_index", |g| g.indexed[0]),
+    ("series_index_commit_index", "Last commit in the series index", "series_index", |g| {
+        g.indexed[1]
+    }),
     ("epoch", "Number of the epoch in force", "epoch", |g| g.epoch.into()),
     ("pending_epoch", "Number of the pending config; 0 without one", "pending_epoch", |g| {
         g.pending_epoch.into()

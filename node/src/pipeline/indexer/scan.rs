@@ -1,38 +1,44 @@
-//! Scan of commits: converts applied data transactions to rows of the time index.
+//! Scan of commits: passes the applied transactions of a limited part of the ledger to an index.
 
 use weft_core::{
     codec::Decode as _,
-    commit::CommitRecord,
-    digest::{BodyId, TxId},
+    commit::{CommitRecord, Leaf},
     machine::Archive,
     outcome::Outcome,
     time::Time,
-    tx::{Payload, SealedBody},
+    tx::{Body, SealedBody},
     units::CommitIndex,
 };
-use weft_formats::{BodyItems, CommitClock, RowKey, Rules};
+use weft_formats::{BodyItems, CommitClock, Rules};
 use weft_storage::{
     Store,
-    time_index::{IndexBatch, LedgerPosition, Progress, Row, RowOrder},
+    time_index::{LedgerPosition, Progress},
 };
 
 /// Number of commits, transactions and rows after which a scan ends, even inside of a commit.
 const WORK_MAX: usize = 16_384;
-
-/// Number of transactions up to which a query reads the leaves of a commit for one row. The rows of
-/// a bundle in such a commit omit the transaction id, which would be two thirds of their size.
-const SHORT_COMMIT: usize = 64;
 
 /// The store lacks data above its retention floor.
 #[derive(Debug, thiserror::Error)]
 #[error("the store lacks data of commit {0}")]
 pub(super) struct MissingCommit(CommitIndex);
 
+/// An applied transaction.
+pub(super) struct Applied<'a> {
+    pub(super) position: LedgerPosition,
+    pub(super) leaf: &'a Leaf,
+    /// Number of the transactions of its commit.
+    pub(super) leaves: usize,
+    pub(super) items: BodyItems,
+    pub(super) clock: CommitClock<'a>,
+}
+
+/// Adds all rows of a transaction to an index, and returns their number. Adds none if one of them
+/// needs a confirmation time that does not exist yet.
+type AddRows<'a> = &'a mut dyn FnMut(&Applied<'_>) -> Option<usize>;
+
 /// Result of a scan.
 pub(super) struct Scanned {
-    pub(super) batch: IndexBatch,
-    /// Grants that the scanned transactions created, changed or revoked.
-    pub(super) grants: Vec<BodyId>,
     pub(super) progress: Progress,
     /// Whether the next transaction needs a confirmation time that does not exist yet.
     pub(super) is_deferred: bool,
@@ -46,14 +52,28 @@ pub(crate) fn confirmation_time(store: &dyn Store, record: &CommitRecord) -> Opt
     later.find(|later| record.leader.round.is_older(1, later.leader.round)).map(|later| later.time)
 }
 
+/// The rules that give the keys which a transaction has in the time index. Rows of version 1 get
+/// the new values too, unless their keys would change.
+pub(crate) fn rules_at(
+    position: LedgerPosition,
+    version_1_end: LedgerPosition,
+    body: &Body,
+    clock: CommitClock<'_>,
+) -> Rules {
+    let keys = |rules: Rules| rules.final_keys(body.payload.reading()?, body.time, clock);
+    let is_old = position < version_1_end && keys(Rules::V1) != keys(Rules::V2);
+    if is_old { Rules::V1 } else { Rules::LATEST }
+}
+
 /// Reads a limited part of the ledger from `from` up to commit `last`. Returns `None` if the store
 /// pruned that part meanwhile.
 pub(super) fn scan(
     store: &dyn Store,
     from: LedgerPosition,
     last: CommitIndex,
+    add: AddRows<'_>,
 ) -> Result<Option<Scanned>, MissingCommit> {
-    match scan_stored(store, from, last) {
+    match scan_stored(store, from, last, add) {
         Err(MissingCommit(commit)) if commit < Archive::new(store).lowest() => Ok(None),
         scanned => scanned.map(Some),
     }
@@ -63,9 +83,9 @@ fn scan_stored(
     store: &dyn Store,
     mut next: LedgerPosition,
     last: CommitIndex,
+    add: AddRows<'_>,
 ) -> Result<Scanned, MissingCommit> {
-    let (archive, mut batch, mut work) = (Archive::new(store), IndexBatch::default(), 0);
-    let mut grants = Vec::new();
+    let (archive, mut work) = (Archive::new(store), 0);
     loop {
         let commit = next.commit();
         let record = archive.record(commit).ok_or(MissingCommit(commit))?;
@@ -77,60 +97,21 @@ fn scan_stored(
         for (number, leaf) in unread.filter(|(_, leaf)| leaf.outcome == Outcome::Applied) {
             let position = LedgerPosition::new(commit, number);
             if work >= WORK_MAX {
-                return Ok(Scanned {
-                    batch,
-                    grants,
-                    progress: progress(position),
-                    is_deferred: false,
-                });
+                return Ok(Scanned { progress: progress(position), is_deferred: false });
             }
-            work += 1;
             let bytes = store.sealed_body(&leaf.body).ok_or(MissingCommit(commit))?;
             let body = SealedBody::from_shared(&bytes).map_err(|_| MissingCommit(commit))?.body;
-            match &body.payload {
-                Payload::GrantIssuance(_) => grants.push(leaf.body),
-                Payload::GrantUpdate(update) => grants.extend(update.grants()),
-                _ => {}
-            }
-            let omits_id = body.payload.bundle().is_some() && leaves.len() <= SHORT_COMMIT;
-            let tx = if omits_id { TxId::ZERO } else { leaf.tx };
-            let Some(rows) = add_rows(&mut batch, &BodyItems::new(body), position, tx, clock)
+            let items = BodyItems::new(body);
+            let Some(rows) = add(&Applied { position, leaf, leaves: leaves.len(), items, clock })
             else {
-                return Ok(Scanned {
-                    batch,
-                    grants,
-                    progress: progress(position),
-                    is_deferred: true,
-                });
+                return Ok(Scanned { progress: progress(position), is_deferred: true });
             };
-            work += rows;
+            work += 1 + rows;
         }
         next = LedgerPosition::new(CommitIndex(commit.0 + 1), 0);
         work += 1;
         if commit >= last || work >= WORK_MAX {
-            return Ok(Scanned { batch, grants, progress: progress(next), is_deferred: false });
+            return Ok(Scanned { progress: progress(next), is_deferred: false });
         }
     }
-}
-
-/// Adds all rows of a transaction, and returns their number. Adds none if one of them needs a
-/// confirmation time that does not exist yet.
-fn add_rows(
-    batch: &mut IndexBatch,
-    items: &BodyItems,
-    position: LedgerPosition,
-    tx: TxId,
-    clock: CommitClock<'_>,
-) -> Option<usize> {
-    let keys = items.readings().map(|(_, one)| Rules::V2.final_keys(one.data, one.time, clock));
-    let keys: Vec<_> = keys.collect::<Option<_>>()?;
-    let count = keys.iter().map(Vec::len).sum();
-    for ((first, reading), keys) in items.readings().zip(keys) {
-        let row = |RowKey { time, item, part }| Row {
-            order: RowOrder { time, position, item: first + item, part },
-            tx,
-        };
-        batch.add(reading.data.stream.clone(), items.body().issuer, keys.into_iter().map(row));
-    }
-    Some(count)
 }

@@ -285,7 +285,8 @@ impl Subscriber {
         let start = if skips_pruned { next.max(self.api.status.borrow().lowest.0) } else { next };
         if filter.device.is_some() {
             // These commits can name a new signer.
-            let coverage = self.api.index.wait_for(|it| it.examined >= last, NAMES_PATIENCE).await;
+            let coverage =
+                self.api.index.times.wait_for(|it| it.examined >= last, NAMES_PATIENCE).await;
             coverage.ok().filter(|it| it.examined >= last)?;
         }
         let now = self.api.wall.now();

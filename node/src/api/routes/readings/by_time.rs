@@ -2,13 +2,15 @@
 
 use serde::Serialize;
 use weft_core::tx::StreamName;
-use weft_storage::time_index::RowOrder;
+use weft_storage::time_index::{LedgerPosition, RowOrder};
 
 use super::{
-    PageItem, ReadingPage,
-    indexed::{FinalReading, IndexedStore, IssuerList},
+    PAGE_BYTES, PageItem, ReadingPage,
+    indexed::{IndexedStore, IssuerList},
     selection::{Selection, format_cursor},
     sensor::Resolution,
+    series::Limit,
+    stream_rows::StreamRows,
 };
 use crate::api::{context::Api, http::problem::ApiResult, services::resolution::NameRequest};
 
@@ -37,6 +39,7 @@ impl Api {
         if selection.after.is_none() && selection.range.end == RowOrder::END {
             self.await_submissions(Some(stream.id())).await?;
         }
+        let selection = self.choose_index(selection, false).await?;
         self.read_indexed(move |store| page(store, stream.as_str(), &request, selection)).await
     }
 }
@@ -45,31 +48,26 @@ fn page(
     store: &mut IndexedStore<'_>,
     stream: &str,
     request: &NameRequest,
-    mut selection: Selection,
+    selection: Selection,
 ) -> ApiResult<ReadingPage> {
     let mut sensor = store.sensor(stream, request)?;
-    let series = sensor.series.clone();
+    let end = LedgerPosition(u64::MAX);
+    let mut rows = StreamRows::open(store, stream, sensor.series.clone(), selection.clone(), end)?;
     // An ascending query continues at its cursor, even if new readings move the start of `last`.
-    if let Some(last) = selection.last.filter(|_| selection.descending || selection.after.is_none())
-    {
-        for row in store.rows(&series, &selection.range, true).take(last) {
-            selection.range.start = row?.order;
-        }
+    if selection.descending || selection.after.is_none() || selection.is_per_series {
+        rows.keep_last(store)?;
     }
-    let (mut readings, mut next, descending) = (Vec::new(), selection.after, selection.descending);
-    let mut rows = store.rows(&series, &selection.remainder(next), descending);
-    let more = loop {
-        let Some(row) = rows.next().transpose()? else { break false };
-        if readings.len() == selection.limit || store.is_page_full() {
-            break true;
+    let (entries, mut more) =
+        rows.read(store, Limit { rows: selection.limit, bytes: PAGE_BYTES })?;
+    let (mut readings, mut next) = (Vec::new(), selection.after);
+    for entry in &entries {
+        if store.is_page_full() {
+            more = true;
+            break;
         }
-        let is_open = |one: &FinalReading| selection.owned_since < Some(one.committed());
-        readings.extend(store.reading(&row)?.filter(is_open).map(PageItem::Final));
-        next = Some(row.order);
-        if selection.every_ms.is_some() {
-            rows = store.rows(&series, &selection.remainder(next), descending);
-        }
-    };
+        readings.extend(rows.load(store, entry)?.map(PageItem::Final));
+        next = Some(entry.order());
+    }
     let issuer = sensor.issuer().map(|issuer| issuer.text(store.kind));
     // A grant token does not open the figures of other issuers and earlier owners.
     let issuers = if selection.owned_since.is_some() {

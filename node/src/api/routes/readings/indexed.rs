@@ -14,15 +14,15 @@ use weft_core::{
     digest::{StreamId, TxId},
     machine::{Archive, SubmitRefusal},
     time::Time,
-    units::Position,
+    units::{CommitIndex, Position},
 };
-use weft_formats::{BodyItems, CommitClock, Decoded, Rules, table::Origin};
+use weft_formats::{BodyItems, CommitClock, Decoded, table::Origin};
 use weft_storage::{
     Store,
     time_index::{IndexError, LedgerPosition, Row, RowOrder, Series, TimeIndex},
 };
 
-use super::PAGE_BYTES;
+use super::{PAGE_BYTES, selection::Selection};
 use crate::{
     api::{
         context::{
@@ -40,11 +40,14 @@ use crate::{
             resolution::Resolver,
         },
     },
-    pipeline::indexer::{NameIndex, confirmation_time},
+    pipeline::indexer::{Coverage, NameIndex, confirmation_time, rules_at},
 };
 
 /// Longest wait of a query for the index, and for the finality of a submission.
 const PATIENCE: Duration = Duration::from_secs(2);
+
+/// Number of commits by which the series index can be behind while a query still waits for it.
+const BEHIND_MAX: u64 = 2_000;
 
 /// Number of newest transactions among which a query looks for a submission that is not final.
 const RECENT: usize = 64;
@@ -133,7 +136,8 @@ impl Api {
     pub(super) async fn await_submissions(&self, stream: Option<StreamId>) -> ApiResult<()> {
         self.await_finality(stream).await?;
         let last = self.status.borrow().anchor.index;
-        let coverage = self.index.wait_for(|coverage| coverage.indexed >= last, PATIENCE).await;
+        let coverage =
+            self.index.times.wait_for(|coverage| coverage.indexed >= last, PATIENCE).await;
         coverage.map(drop).map_err(index_failure)
     }
 
@@ -160,20 +164,43 @@ impl Api {
         &self,
         read: impl FnOnce(&mut IndexedStore<'_>) -> ApiResult<T> + Send + 'static,
     ) -> ApiResult<T> {
+        self.await_times().await?;
+        self.read_index_as_is(read).await
+    }
+
+    /// Returns the last commit that the time index has completely.
+    async fn await_times(&self) -> ApiResult<CommitIndex> {
         let status = self.status.borrow().clone();
         if status.sync.is_some() {
             return Err(SubmitRefusal::Behind.into());
         }
         let last = status.anchor.index;
-        let coverage = self.index.wait_for(|coverage| coverage.examined >= last, PATIENCE).await;
-        let indexed = coverage.map_err(index_failure)?.examined;
-        if indexed < last {
-            let detail =
-                format!("the node builds its time index: commit {indexed} of {last}; retry later");
-            let problem = Problem::new(StatusCode::SERVICE_UNAVAILABLE, codes::INDEXING, detail);
-            return Err(problem.retry_after(PATIENCE));
-        }
-        self.read_index_as_is(read).await
+        let coverage = self.index.times.wait_for(|it| it.examined >= last, PATIENCE).await;
+        let coverage = coverage.map_err(index_failure)?;
+        require_commit("time", coverage.examined, last).map(|()| coverage.indexed)
+    }
+
+    /// Waits until the series index has all that the time index has.
+    pub(super) async fn await_series(&self) -> ApiResult<()> {
+        let last = self.await_times().await?;
+        let is_decided = |it: &Coverage| it.indexed >= last || it.indexed.0 + BEHIND_MAX < last.0;
+        let coverage = self.index.series.wait_for(is_decided, PATIENCE).await;
+        require_commit("series", coverage.map_err(index_failure)?.indexed, last)
+    }
+
+    /// Selects the series index where it is needed or better. While that index is built, the time
+    /// index answers all that it can.
+    pub(super) async fn choose_index(
+        &self,
+        selection: Selection,
+        is_wide_table: bool,
+    ) -> ApiResult<Selection> {
+        let uses_series = if selection.needs_series() {
+            self.await_series().await.map(|()| true)?
+        } else {
+            (is_wide_table || selection.every_ms.is_some()) && self.await_series().await.is_ok()
+        };
+        Ok(Selection { uses_series, ..selection })
     }
 
     /// Reads the store and the index, without waiting for the newest commits.
@@ -227,6 +254,11 @@ impl IndexedStore<'_> {
             return Err(index_failure(format!("the store lacks a reading of commit {commit}")));
         }
         Ok(reading)
+    }
+
+    /// Counts bytes that this page has read elsewhere.
+    pub(super) const fn count(&mut self, bytes: usize) {
+        self.bytes += bytes;
     }
 
     pub(super) const fn is_page_full(&self) -> bool {
@@ -312,10 +344,7 @@ impl IndexedStore<'_> {
         let record = archive.record(position.commit())?;
         let confirmed = || confirmation_time(self.store, &record);
         let clock = CommitClock { committed: record.time, confirmed: &confirmed };
-        // Rows of version 1 get the new values too, unless their keys would change.
-        let keys = |rules: Rules| rules.final_keys(body.payload.reading()?, body.time, clock);
-        let is_old = position < self.version_1_end && keys(Rules::V1) != keys(Rules::V2);
-        let rules = if is_old { Rules::V1 } else { Rules::LATEST };
+        let rules = rules_at(position, self.version_1_end, &body, clock);
         self.bytes += entry.bytes as usize;
         let issuer = body.issuer.text(self.kind);
         Some(FinalBody { entry, record, issuer, rules, items: BodyItems::new(body) })
@@ -328,7 +357,17 @@ impl From<IndexError> for Problem {
     }
 }
 
-fn index_failure(cause: impl Display) -> Problem {
+fn require_commit(index: &str, indexed: CommitIndex, last: CommitIndex) -> ApiResult<()> {
+    if indexed >= last {
+        return Ok(());
+    }
+    let detail =
+        format!("the node builds its {index} index: commit {indexed} of {last}; retry later");
+    Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, codes::INDEXING, detail)
+        .retry_after(PATIENCE))
+}
+
+pub(super) fn index_failure(cause: impl Display) -> Problem {
     let detail = format!(
         "{cause}; ask another node. To rebuild the index, the operator stops this node, removes \
          store/index from its data directory, and starts the node"

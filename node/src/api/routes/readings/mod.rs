@@ -6,6 +6,8 @@ mod download;
 mod indexed;
 mod selection;
 mod sensor;
+mod series;
+mod stream_rows;
 mod streams;
 
 use axum::{
@@ -21,6 +23,7 @@ use self::{
     indexed::FinalReading,
     selection::{ReadingParams, Selection},
 };
+pub(crate) use self::{download::WIDE_DOWNLOADS_MAX, series::QUERIES_MAX as SERIES_QUERIES_MAX};
 use super::table::{Routes, routes};
 #[cfg(test)]
 use crate::api::http::problem::Problem;
@@ -38,7 +41,7 @@ use crate::api::{
 const PAGE_BYTES: usize = 4 << 20;
 
 pub(super) fn routes() -> Routes {
-    streams::routes().merge(download::routes()).merge(routes! {
+    streams::routes().merge(download::routes()).merge(series::routes()).merge(routes! {
         get "/v1/readings" => readings,
         get "/v1/streams/{stream}/readings" => readings_of,
     })
@@ -81,9 +84,10 @@ struct StreamParam {
 
 /// Lists the readings of a stream. A page can have fewer items than `limit`, or none.
 ///
-/// With `at`, `since`, `until`, `last`, `order`, `every` or `final`, the request is a query by
-/// time: final readings, decoded, sorted by time and then by ledger position. The list ends where
-/// `more` is false. A node that builds its index answers 503 with the code `indexing`.
+/// With `at`, `since`, `until`, `last`, `order`, `every`, `tags`, `fields`, `per` or `final`, the
+/// request is a query by time: final readings, decoded, sorted by time and then by ledger position.
+/// The list ends where `more` is false. A node that builds its index answers 503 with the code
+/// `indexing`.
 ///
 /// The stream name means one sensor, in this order: the owner or issuer of the request; a device
 /// or the readings of `caller`; the oldest published name; the only issuer. Otherwise the name is

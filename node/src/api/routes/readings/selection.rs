@@ -3,8 +3,12 @@
 use std::{collections::BTreeMap, ops::Range};
 
 use serde::Deserialize;
-use weft_client::host::time_text::{self, TimeZone};
+use weft_client::host::{
+    SeriesParams, StreamFilter,
+    time_text::{self, TimeZone},
+};
 use weft_core::time::{Span, Time};
+use weft_series::Selector;
 use weft_storage::time_index::{LedgerPosition, RowOrder};
 
 use crate::api::{
@@ -50,9 +54,16 @@ pub(super) struct ReadingParams {
     /// Order by time. Default `asc`.
     #[cfg_attr(test, param(inline))]
     order: Option<Order>,
-    /// Selects the first reading, in this order, of each interval of this many ms; for charts.
-    /// Needs one issuer.
+    /// Selects the first reading, in this order, of each interval of this many ms and of each
+    /// series. Needs one issuer. `/v1/series` has the extremes of each interval.
     every: Option<String>,
+    /// Selects the readings with these tags, such as `room=freezer,floor=1`.
+    tags: Option<String>,
+    /// Selects the readings that have one of these fields, separated by commas.
+    fields: Option<String>,
+    /// Scope of `last` and `at`. Default `stream`.
+    #[cfg_attr(test, param(inline))]
+    per: Option<Per>,
     /// Selects a query by time without further parameters if set to 1.
     #[serde(rename = "final")]
     final_only: Option<String>,
@@ -70,6 +81,17 @@ enum Order {
     Asc,
     /// Newest reading first.
     Desc,
+}
+
+/// Scope of `last` and `at`.
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+enum Per {
+    /// The newest readings of the stream.
+    Stream,
+    /// The newest readings of each set of tags.
+    Series,
 }
 
 impl ReadingParams {
@@ -97,6 +119,11 @@ pub(super) struct Selection {
     pub(super) last: Option<usize>,
     pub(super) descending: bool,
     pub(super) every_ms: Option<u64>,
+    pub(super) selector: Selector,
+    /// Whether `last` applies to each set of tags.
+    pub(super) is_per_series: bool,
+    /// Whether the rows come from the series index.
+    pub(super) uses_series: bool,
     /// Last row of the previous page.
     pub(super) after: Option<RowOrder>,
     pub(super) limit: usize,
@@ -111,19 +138,23 @@ impl Selection {
         paging: &Paging,
         now: Time,
     ) -> ApiResult<Option<Self>> {
-        let ReadingParams { at, since, until, last, order, every, final_only, .. } = query;
-        let is_final = matches!(final_only.as_deref(), Some("1" | "true"));
-        let has_range = [at, since, until, last, every].into_iter().any(Option::is_some);
-        let is_by_time = is_final || has_range || order.is_some();
+        let ReadingParams { at, since, until, last, order, every, tags, fields, .. } = query;
+        let is_final = matches!(query.final_only.as_deref(), Some("1" | "true"));
+        let has_range =
+            [at, since, until, last, every, tags, fields].into_iter().any(Option::is_some);
+        let is_by_time = is_final || has_range || order.is_some() || query.per.is_some();
         is_by_time.then(|| Self::by_time(query, paging, now)).transpose()
     }
 
     /// Selects all readings if `query` has no range.
     pub(super) fn by_time(query: &ReadingParams, paging: &Paging, now: Time) -> ApiResult<Self> {
-        let ReadingParams { at, since, until, last, order, every, .. } = query;
-        let start = parse_time("since", since.as_deref(), now)?.unwrap_or(Time::ZERO);
-        let after_at = parse_time("at", at.as_deref(), now)?.map(|at| at + Span::from_millis(1));
-        let end = parse_time("until", until.as_deref(), now)?.into_iter().chain(after_at).min();
+        let ReadingParams { at, since, until, last, order, every, tags, fields, .. } = query;
+        let time = |name, text: &Option<String>| {
+            SeriesParams::time(name, text.as_deref(), now, &TimeZone::UTC)
+        };
+        let start = time("since", since)?.unwrap_or(Time::ZERO);
+        let after_at = time("at", at)?.map(|at| at + Span::from_millis(1));
+        let end = time("until", until)?.into_iter().chain(after_at).min();
         if let Some(end) = end.filter(|end| *end < start) {
             let [start, end] = [start, end].map(|time| time_text::format(time, &TimeZone::UTC));
             let detail = format!("the range ends at {end}, before {start}; set an earlier since");
@@ -131,13 +162,18 @@ impl Selection {
         }
         let last = positive("last", last.as_deref(), LAST_MAX)?.or(after_at.map(|_| 1));
         let (after, limit) = paging.read_text()?;
+        let is_per_series = query.per == Some(Per::Series);
+        let default_limit = last.map(|last| if is_per_series { LIMIT_MAX } else { last });
         Ok(Self {
             range: RowOrder::at(start)..end.map_or(RowOrder::END, RowOrder::at),
             last,
             descending: *order == Some(Order::Desc),
             every_ms: positive("every", every.as_deref(), EVERY_MAX_MS)?,
+            selector: SeriesParams::selector(tags.as_deref(), fields.as_deref())?,
+            is_per_series,
+            uses_series: false,
             after: after.filter(|text| *text != "0").map(parse_cursor).transpose()?,
-            limit: limit.or(last).unwrap_or(LIMIT_DEFAULT).min(LIMIT_MAX),
+            limit: limit.or(default_limit).unwrap_or(LIMIT_DEFAULT).min(LIMIT_MAX),
             owned_since: None,
         })
     }
@@ -150,41 +186,54 @@ impl Selection {
         grant: Option<&GrantAccess>,
     ) -> ApiResult<(NameRequest, Self)> {
         let Some(grant) = grant else { return Ok((request, self)) };
-        let is_allowed = [Issuers::Default, Issuers::One(grant.device)].contains(&request.issuers);
-        if !is_allowed || request.names_device() {
-            return Err(grant.refusal());
-        }
+        let request = grant.restrict(&request)?;
         let Range { start, end } = self.range;
         let range = start.max(RowOrder::at(grant.since)).min(end)..end;
-        Ok((
-            NameRequest::of_issuer(grant.device),
-            Self { range, owned_since: Some(grant.since), ..self },
-        ))
+        Ok((request, Self { range, owned_since: Some(grant.since), ..self }))
     }
 
-    /// The part of the range that follows `row` in the selected order.
-    pub(super) fn remainder(&self, row: Option<RowOrder>) -> Range<RowOrder> {
-        let Range { start, end } = self.range;
-        let Some(row) = row else { return start..end };
-        let covered = self.every_ms.map_or(row..row.successor(), |ms| {
+    /// Whether only the series index can answer.
+    pub(super) fn needs_series(&self) -> bool {
+        self.is_per_series || !self.selector.is_all()
+    }
+
+    /// The part of the range that follows the cursor, and with `every` its interval.
+    pub(super) fn remainder(&self) -> Range<RowOrder> {
+        self.beyond(self.cursor_span())
+    }
+
+    /// As [`Self::remainder`], but with the interval of the cursor, which can have further series.
+    pub(super) fn unfinished(&self) -> Range<RowOrder> {
+        let swap =
+            |span: Range<_>| if self.every_ms.is_some() { span.end..span.start } else { span };
+        self.beyond(self.cursor_span().map(swap))
+    }
+
+    /// The row of the cursor, or with `every` its interval.
+    fn cursor_span(&self) -> Option<Range<RowOrder>> {
+        let row = self.after?;
+        Some(self.every_ms.map_or(row..row.successor(), |ms| {
             let interval = Time::from_millis(row.time.as_millis() / ms * ms);
             RowOrder::at(interval)..RowOrder::at(interval + Span::from_millis(ms))
-        });
-        if self.descending { start..end.min(covered.start) } else { start.max(covered.end)..end }
+        }))
+    }
+
+    /// The range from the end of `span` on; in descending order, up to its start.
+    fn beyond(&self, span: Option<Range<RowOrder>>) -> Range<RowOrder> {
+        let Range { start, end } = self.range;
+        match span {
+            None => start..end,
+            Some(span) if self.descending => start..end.min(span.start),
+            Some(span) => start.max(span.end)..end,
+        }
     }
 }
 
-fn parse_time(name: &str, text: Option<&str>, now: Time) -> ApiResult<Option<Time>> {
-    let Some(text) = text else { return Ok(None) };
-    // A query decodes the unescaped `+` of an offset as a space.
-    let text = match text.rsplit_once(' ') {
-        Some((time, offset)) if time.contains(':') && offset.starts_with(['0', '1']) => {
-            format!("{time}+{offset}")
-        }
-        _ => text.to_owned(),
-    };
-    let time = time_text::parse_past(&text, now, &TimeZone::UTC);
-    time.map(Some).map_err(|error| Problem::parameter(format!("{name}: {error}")))
+/// A query decodes an unescaped `+` as a space.
+pub(super) fn parse_filter(name: &str) -> ApiResult<StreamFilter> {
+    let levels = name.split('/').map(|level| if level == " " { "+" } else { level });
+    let filter = Vec::from_iter(levels).join("/").parse::<StreamFilter>();
+    filter.map_err(|error| Problem::parameter(error.to_string()))
 }
 
 /// Encodes the cursor that follows `row`.

@@ -31,7 +31,7 @@ pub(super) struct Sensor {
 pub(super) struct SensorSeries {
     pub(super) series: Series,
     /// For a replaced signer: the first commit that does not count.
-    end: Option<CommitIndex>,
+    pub(super) end: Option<CommitIndex>,
 }
 
 /// The sensor that a stream name means.

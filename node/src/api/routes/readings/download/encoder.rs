@@ -9,13 +9,17 @@ use std::{
 };
 
 use csv::Writer;
+use weft_client::host::time_text::{self, TimeZone};
 use weft_core::time::Time;
 use weft_formats::table::{CellStyle, FIELDS_MAX, LONG_COLUMNS, WIDE_COLUMNS};
 
-use super::scan::Scan;
+use super::scan::{Scan, Scanned};
 use crate::api::{
     http::problem::{ApiResult, Problem},
-    routes::readings::indexed::{FinalReading, IndexedStore},
+    routes::readings::{
+        indexed::{FinalReading, IndexedStore},
+        series::Picked,
+    },
 };
 
 /// Size above which a page ends, in bytes.
@@ -80,17 +84,40 @@ impl CsvEncoder {
         if is_first {
             write(&mut page, self.header.iter().map(|name| self.style.name(name)));
         }
+        let is_wide = matches!(self.layout, Layout::Wide(_));
         while !self.is_complete() && !store.is_page_full() && page.get_ref().len() < CHUNK_BYTES {
             if let Some(row) = self.pending.next() {
                 write(
                     &mut page,
                     self.header.iter().map(|name| row.get(name).map_or("", String::as_str)),
                 );
-            } else if let Some(reading) = self.scan.next_reading(store)? {
-                self.encode(&reading, &mut page);
+            } else if let Some(reading) = self.scan.next_reading(store, is_wide)? {
+                match reading {
+                    Scanned::Reading(reading) => self.encode(&reading, &mut page),
+                    Scanned::Cells(stream, picked) => {
+                        let cell = |name: &String| self.cell(&stream, &picked, name);
+                        write(&mut page, self.header.iter().map(cell));
+                    }
+                }
             }
         }
         Ok(page.into_inner().expect("memory accepts all bytes"))
+    }
+
+    /// The cell that [`Self::encode`] writes for the same reading.
+    fn cell(&self, stream: &str, picked: &Picked, name: &str) -> String {
+        match WIDE_COLUMNS.iter().position(|column| *column == name) {
+            Some(0) => time_text::format(picked.order().time, &TimeZone::UTC),
+            Some(1) => self.style.name(stream),
+            Some(_) => picked.issuer.1.clone(),
+            None => {
+                let cell = match &self.layout {
+                    Layout::Wide(all) if all.is_empty() => picked.row.labelled(name),
+                    _ => picked.row.wide_cell(stream, name),
+                };
+                cell.map(|it| self.style.value(it.value, it.text.as_deref())).unwrap_or_default()
+            }
+        }
     }
 
     fn encode(&mut self, reading: &FinalReading, page: &mut Writer<Vec<u8>>) {
@@ -111,9 +138,20 @@ impl CsvEncoder {
     fn discover(&mut self, store: &mut IndexedStore<'_>) -> ApiResult<()> {
         let Some((scan, fields)) = &mut self.discovery else { return Ok(()) };
         while !scan.is_complete() && !store.is_page_full() {
-            let Some(reading) = scan.next_reading(store)? else { continue };
-            let rows = CellStyle::Raw.wide_rows(&reading.decoded, &[]);
-            fields.extend(rows.into_iter().flat_map(BTreeMap::into_keys));
+            match scan.next_reading(store, true)? {
+                Some(Scanned::Reading(reading)) => {
+                    let rows = CellStyle::Raw.wide_rows(&reading.decoded, &[]);
+                    fields.extend(rows.into_iter().flat_map(BTreeMap::into_keys));
+                }
+                Some(Scanned::Cells(_, picked)) => {
+                    for label in picked.row.cells.iter().map(|cell| &cell.column.label) {
+                        if !fields.contains(label) {
+                            fields.insert(label.clone());
+                        }
+                    }
+                }
+                None => {}
+            }
         }
         if fields.len() > FIELDS_MAX
             || fields.iter().map(String::len).sum::<usize>() > HEADER_BYTES_MAX

@@ -18,10 +18,7 @@ use axum::{
 use futures_util::{StreamExt as _, stream};
 use serde::Deserialize;
 use tokio::sync::OwnedSemaphorePermit;
-use weft_client::host::{
-    StreamFilter,
-    time_text::{self, TimeZone},
-};
+use weft_client::host::time_text::{self, TimeZone};
 use weft_core::time::Time;
 use weft_formats::table::{self, CellStyle};
 use weft_storage::time_index::RowOrder;
@@ -30,7 +27,7 @@ use self::{
     encoder::{CsvEncoder, Layout},
     scan::{Omissions, Scan},
 };
-use super::selection::{ReadingParams, Selection};
+use super::selection::{ReadingParams, Selection, parse_filter};
 use crate::api::{
     context::{Api, SharedApi},
     http::{
@@ -43,6 +40,9 @@ use crate::api::{
 
 /// The names of [`DownloadParams`] that other queries do not have.
 const OWN_PARAMETERS: [&str; 4] = ["columns", "long", "text", "partial"];
+
+/// Number of downloads that may read far ahead at the same time. Further ones take more CPU time.
+pub(crate) const WIDE_DOWNLOADS_MAX: usize = 4;
 
 pub(super) fn routes() -> Routes {
     routes! { get "/v1/readings.csv" => readings_csv }
@@ -118,10 +118,14 @@ async fn readings_csv(
         let stream = stream_name(filter.as_str())?.id();
         api.await_submissions((!filter.has_wildcard()).then_some(stream)).await?;
     }
+    let selection = api.choose_index(selection, matches!(layout, Layout::Wide(_))).await?;
+    let far = api.wide_downloads.clone().try_acquire_owned().ok();
+    let reads_far = far.is_some();
     let start = selection.range.start.time;
     let is_granted = selection.owned_since.is_some();
     let opened = api.read_indexed(move |store| {
-        Ok((Scan::open(store, &filter, &reader, &request, &selection)?, store.pruned_before()))
+        let scan = Scan::open(store, &filter, &reader, &request, &selection, reads_far)?;
+        Ok((scan, store.pruned_before()))
     });
     let (scan, pruned_before) = opened.await?;
     if has_start && !is_partial {
@@ -134,7 +138,7 @@ async fn readings_csv(
         ("weft-ambiguous", omissions.ambiguous.to_string()),
     ];
     let encoder = CsvEncoder::new(scan, layout, style);
-    let download = Download { api, encoder, pruned_before, is_partial, _slot: slot };
+    let download = Download { api, encoder, pruned_before, is_partial, _slot: slot, _far: far };
     Ok(([(header::CONTENT_TYPE, "text/csv; charset=utf-8")], counts, download.into_body().await?)
         .into_response())
 }
@@ -147,6 +151,7 @@ struct Download {
     pruned_before: Option<u64>,
     is_partial: bool,
     _slot: OwnedSemaphorePermit,
+    _far: Option<OwnedSemaphorePermit>,
 }
 
 impl Download {
@@ -193,13 +198,6 @@ impl Api {
         );
         Err(self.pruned_problem(StatusCode::NOT_FOUND, detail))
     }
-}
-
-/// A query decodes an unescaped `+` as a space.
-fn parse_filter(name: &str) -> ApiResult<StreamFilter> {
-    let levels = name.split('/').map(|level| if level == " " { "+" } else { level });
-    let filter = Vec::from_iter(levels).join("/").parse::<StreamFilter>();
-    filter.map_err(|error| Problem::parameter(error.to_string()))
 }
 
 impl DownloadParams {
