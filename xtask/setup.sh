@@ -143,5 +143,6 @@ has java || want "test Spark" default-jre-headless
 has mosquitto || want "test the delivery over MQTT" mosquitto
 has qemu-arm-static || want "run the programs for ARM" qemu-user-static
 has openssl || want "test the guides" openssl
+unpack influxdb usr/bin/influxd
 unpack nats-server usr/sbin/nats-server
 unpack prometheus usr/bin/prometheus

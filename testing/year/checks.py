@@ -42,6 +42,7 @@ def check_all(plant: Plant, random: Random) -> None:
     """Fails unless all rules hold. Commands use a random node."""
     for node in plant.net.indices:
         require(plant, partial(check_public_readings, plant, node))
+        require(plant, partial(check_series, plant, node))
         require(plant, partial(check_money, plant, node))
     require(plant, partial(check_commits, plant))
     node = random.choice(plant.net.indices)
@@ -85,6 +86,16 @@ def check_public_readings(plant: Plant, node: int) -> str | None:
     pruned = {text for text, (_, committed) in final.items() if committed < begin} - set(found)
     wanted = [text for text in plant.record.sent[PUBLIC] if text not in pruned]
     return compare(f"{PUBLIC} at node {node}", found, wanted)
+
+
+def check_series(plant: Plant, node: int) -> str | None:
+    """The series index has the readings of the time index, through pruning, restores and syncs."""
+    query = f"/v1/readings?stream={PUBLIC}&final=1&issuer=all&limit=1000"
+    pages = [plant.net.get(node, query + selection) for selection in ("", "&per=series")]
+    if any("readings" not in page for page in pages):
+        return f"node {node} answers {pages}"
+    wanted, found = ([reading["text"] for reading in page["readings"]] for page in pages)
+    return compare(f"the series of {PUBLIC} at node {node}", found, wanted)
 
 
 def require_bundle(plant: Plant) -> None:

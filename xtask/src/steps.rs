@@ -95,6 +95,7 @@ pub(crate) const STEPS: &[Step] = &[
     release("npm", "TypeScript programs outlast kills, and run in Chromium", suites::js),
     release("proxy", "results are true whichever request fails", behaviours::full_step),
     release("history", "real engines and servers read tables and messages", suites::history),
+    release("influx", "a node answers queries as InfluxDB does", suites::influx),
     release("all-guides", "the commands of all guides work", guides::all_step),
     release("operators", "four operators, and two partners, on their own hosts", suites::operators),
     release("upgrade", "a running network of each release upgrades", suites::upgrade),

@@ -45,6 +45,10 @@ pub(crate) fn hsm(shell: &Shell) -> Result<Passed> {
     run(shell, "hsm")
 }
 
+pub(crate) fn influx(shell: &Shell) -> Result<Passed> {
+    run(shell, "influx")
+}
+
 pub(crate) fn js(shell: &Shell) -> Result<Passed> {
     run(shell, "js")
 }
