@@ -28,9 +28,9 @@ def free_port() -> int:
         return int(probe.getsockname()[1])
 
 
-def connect(port: int | None, password: str) -> Any:
+def connect(port: int | None, password: str, **headers: str) -> Any:
     """A client of a server on this machine."""
-    return InfluxDBClient("127.0.0.1", port, "any", password, "weft", retries=1)
+    return InfluxDBClient("127.0.0.1", port, "any", password, "weft", retries=1, headers=headers)
 
 
 def attempt(client: Any, statement: str) -> Any:
@@ -60,7 +60,8 @@ def start_influx(stack: ExitStack, folder: Path) -> Any:
     )
     stack.enter_context(server)
     stack.callback(server.terminate)
-    client = connect(port, "")
+    # By default the client asks for MessagePack, whose times lose their zone.
+    client = connect(port, "", Accept="application/json")
     poll("InfluxDB", lambda: attempt(client, "SHOW DATABASES") is not None)
     client.create_database("weft")
     return client

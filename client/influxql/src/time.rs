@@ -82,7 +82,7 @@ impl TimeRange {
     }
 }
 
-/// What a time in a statement refers to.
+/// Context of the times in a statement.
 pub(crate) struct Clock<'a> {
     pub(crate) now: Nanos,
     /// Zone of the times without an offset.

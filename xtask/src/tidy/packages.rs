@@ -54,6 +54,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "weft-core",
             "weft-formats",
             "weft-influxql",
+            "weft-influxql",
             "weft-keys",
             "weft-mldsa",
             "weft-net",

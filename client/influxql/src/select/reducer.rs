@@ -31,7 +31,7 @@ pub(super) enum Reducer {
     Each,
 }
 
-/// What a reducer keeps of at least one value.
+/// State of a reducer after at least one value.
 pub(super) enum State {
     Total { count: u64, sum: f64, min: f64, max: f64 },
     Selected { id: RowId, value: Value, shown: Option<Value> },

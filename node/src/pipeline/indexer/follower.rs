@@ -1,4 +1,4 @@
-//! Follower: the thread that keeps one index up to date with the commits and the pruning of a store.
+//! Follower: the thread by which one index follows the commits and the pruning of a store.
 
 use std::{
     error::Error,
@@ -99,8 +99,8 @@ impl Follower {
         let mut thread = Thread { indexer, store, status, reported, sweeps };
         let ended = supervise::spawn(I::NAME, thread.store.clone(), move || {
             if let Err(error) = thread.run(&woken) {
-                let thread_name = I::NAME;
-                tracing::error!(%error, thread_name, "indexing stopped; its queries fail until a restart");
+                let index = I::NAME;
+                tracing::error!(%error, index, "indexing stopped; its queries need a restart");
                 thread.reported.send_modify(|state| *state = Err(error.to_string()));
             }
             Ok(())
@@ -172,7 +172,7 @@ impl<I: Indexer> Thread<I> {
             if !is_behind || quiet_since.elapsed() >= REPORT_PAUSE {
                 quiet_since = Instant::now();
                 if is_behind {
-                    tracing::info!(thread_name = I::NAME, %indexed, %last, "building an index");
+                    tracing::info!(index = I::NAME, %indexed, %last, "building an index");
                 }
             }
             let is_idle = !is_behind && self.sweeps.open.is_none();

@@ -10,7 +10,7 @@ use weft_core::{
     tx::StreamName,
     units::CommitIndex,
 };
-use weft_series::{BLOCK_ROWS_MAX, Block, Cell, Column, Row, RowId, Visible};
+use weft_series::{BLOCK_ROWS_MAX, Block, Cell, Column, Row, RowId, Tags, Visible};
 
 use super::*;
 use crate::{MemoryStore, time_index::LedgerPosition};

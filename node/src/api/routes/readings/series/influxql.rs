@@ -36,8 +36,8 @@ async fn ping() -> impl IntoResponse {
     (StatusCode::NO_CONTENT, [influx::VERSION])
 }
 
-/// Runs statements of InfluxQL, in which a measurement is a stream. Results and errors have the form
-/// of InfluxDB 1. A reader token can also be the password of Basic authentication, or `p`.
+/// Runs statements of InfluxQL, in which a measurement is a stream. Results and errors have the
+/// form of InfluxDB 1. A reader token can also be the password of Basic authentication, or `p`.
 #[cfg_attr(test, utoipa::path(
     get, path = "/query", tag = "query",
     params(

@@ -1,4 +1,4 @@
-//! Picker: finds the readings of a query by time in the series index, by tags, fields and intervals.
+//! Picker: finds the readings of a query by time in the series index, by tags and fields.
 //!
 //! A pick reads one group after the other and keeps only the nearest rows. So its memory does not
 //! grow with the number of groups, and each further group reads a shorter range.
