@@ -42,11 +42,13 @@ fn warning(peer: &Peer, link: &Link) -> Option<Finding> {
     let limit = link.limit.as_ref()?;
     let (loss, waiting) = (link.loss_ratio * 100.0, link.waiting_ratio * 100.0);
     let mbit = limit.bytes_per_second / 125_000.0;
+    // A full link with a short queue drops packets without delay, as a radio link does.
     let (cause, next) = if limit.cause == "loss" {
         (
             format!("loses {loss:.0} % of the data and carries {mbit:.2} Mbit/s"),
-            "find the hop that drops UDP packets, for example with `mtr --udp`: a radio link, a \
-             rate limiter or a short queue; packets that arrive out of order count as lost too",
+            "find the hop that drops UDP packets, for example with `mtr --udp`; if it drops none \
+             while the node is idle, the link is full and needs more bandwidth; packets that \
+             arrive out of order count as lost too",
         )
     } else {
         (
