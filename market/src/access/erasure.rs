@@ -2,7 +2,7 @@
 //!
 //! Invariant: a message is one unit. If one of its times is hidden, the whole message is hidden.
 
-use std::{iter, ops::Range};
+use std::ops::Range;
 
 use weft_core::{
     codec::{Decode, DecodeError, Encode, Reader, encode_option},
@@ -70,8 +70,8 @@ pub(super) fn join_spans(spans: impl IntoIterator<Item = Range<Time>>) -> Vec<Ra
     spans
 }
 
-/// Whether no time of `reading` lies in the `hidden` spans. A SenML pack and line protocol have
-/// times of their own, besides that of the message.
+/// Whether no time that a reader sees of `reading` lies in the `hidden` spans. SenML records and
+/// points have times of their own, so the time at which such a backlog arrived does not count.
 pub(super) fn is_outside(reading: &Reading, hidden: &[Range<Time>]) -> bool {
     if hidden.is_empty() {
         return true;
@@ -79,6 +79,7 @@ pub(super) fn is_outside(reading: &Reading, hidden: &[Range<Time>]) -> bool {
     let fleet = FleetReading::parse(reading);
     let Reading { time, content_type, bytes } = fleet.as_ref().map_or(reading, |it| &it.reading);
     let rows = weft_formats::decode("", *content_type, bytes, time.as_millis());
-    let mut times = iter::once(*time).chain(rows.iter().map(|row| Time::from_millis(row.time)));
+    let times = rows.iter().map(|row| Time::from_millis(row.time));
+    let mut times = times.chain(rows.is_empty().then_some(*time));
     !times.any(|time| hidden.iter().any(|span| span.contains(&time)))
 }

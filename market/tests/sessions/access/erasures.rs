@@ -3,8 +3,8 @@
 use std::ops::Range;
 
 use proptest::prelude::*;
-use weft_core::market::batch::key_commitment;
-use weft_market::access::{Erasure, ReadScope};
+use weft_core::{codec::Reader, market::batch::key_commitment};
+use weft_market::access::{Deletion, Erasure, ReadScope};
 
 use super::*;
 
@@ -253,6 +253,23 @@ proptest! {
 }
 
 #[tokio::test]
+async fn a_backlog_is_erased_by_the_times_of_its_points_and_not_by_its_arrival() {
+    let gateway = Gateway::with_chunks(0).await;
+    let point = |second| {
+        let bytes = format!("temp v=1 {}", time(second).as_millis()).into();
+        Reading { time: time(20), content_type: ContentType::TEXT, bytes }
+    };
+    let untimed = Reading { bytes: "temp v=1".into(), ..point(0) };
+    gateway.store.seal(&stream(), vec![(0, point(1)), (1, point(2)), (2, untimed)]).await.unwrap();
+    gateway.store.finish(&stream(), 0, BodyId([0xb0; 32])).await.unwrap();
+    let erasures = [2, 20].map(|second| Erasure::new(None, time(second)..time(second + 1)));
+    gateway.store.add_erasures(stream().device, &erasures).await.unwrap();
+    gateway.store.sweep(&stream()).await.unwrap();
+    let received = Received::of(&gateway, Query::Readings(whole_stream())).await;
+    assert_eq!(received.readings, [(0, 0, point(1))]);
+}
+
+#[tokio::test]
 async fn sweep_and_retention_pass_many_pages() {
     let (gateway, mut model) = (Gateway::with_chunks(0).await, Model::default());
     for number in 0..900 {
@@ -267,4 +284,27 @@ async fn sweep_and_retention_pass_many_pages() {
     assert_eq!((received.readings.len(), &received.readings), (300, &model.visible(0)));
     let after_newest = Time::from_millis(time(1).as_millis() + 1);
     assert_eq!(received.erased, std::slice::from_ref(&(Time::ZERO..after_newest)));
+}
+
+/// The sample has each record of a store as table, key and value. Its chunks had the seconds 0 and
+/// 1, 2, 4 to 6, and 8; then 2 and 5 were erased and swept, and the first chunk expired.
+#[tokio::test]
+async fn the_sample_of_a_store_with_erasures_is_read() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../testing/compat/files/erasures.records");
+    let sample = std::fs::read(path).unwrap();
+    let (mut reader, mut writes) = (Reader::new(&sample), WriteBatch::default());
+    while reader.remaining() > 0 {
+        let table =
+            [Table::Single, Table::Chunk, Table::Ciphertext][usize::from(reader.u8().unwrap())];
+        let key = reader.blob("key", 1_024).unwrap();
+        writes.put(table, key, reader.blob("value", 1_024).unwrap().to_vec());
+    }
+    let gateway = Gateway::with_chunks(0).await;
+    gateway.disk.write(&writes).unwrap();
+    let received = Received::of(&gateway, Query::Readings(whole_stream())).await;
+    let left = [(2, 0, 4), (2, 2, 6), (3, 0, 8)];
+    assert_eq!(received.readings, left.map(|(chunk, item, at)| (chunk, item, message((at, None)))));
+    let expired = Time::ZERO..Time::from_millis(time(1).as_millis() + 1);
+    assert_eq!(received.erased, [expired, time(2)..time(3), time(5)..time(6)]);
+    assert!(gateway.store.needs_purge(Deletion::Erasure).await.unwrap());
 }
