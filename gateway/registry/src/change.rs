@@ -7,18 +7,17 @@
 
 mod error;
 mod new_entry;
+mod retention;
 
 use std::{collections::BTreeMap, path::Path};
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::machine_time;
 use weft_core::{agreement::FUEL_MAX, digest::BodyId, tx::StreamName};
 
-pub use self::{error::ChangeError, new_entry::NewEntry};
+pub use self::{error::ChangeError, new_entry::NewEntry, retention::RetentionChange};
 use crate::{
-    Claim, Claims, Device, DeviceName, ErasedSpan, InputSettings, Inputs, Partner, PrivateDevices,
-    Registrar, Registry, Report, Reports, Retention, Retentions, Token, TokenHash, TraceSettings,
-    parse_address,
+    Claim, Claims, Device, DeviceName, InputSettings, Inputs, Partner, PrivateDevices, Registrar,
+    Registry, Report, Reports, Token, TokenHash, TraceSettings, parse_address,
 };
 
 /// Change of a device. The default changes nothing.
@@ -41,20 +40,13 @@ pub struct DeviceChange {
     pub reports: BTreeMap<String, Option<Report>>,
     /// Adds or replaces partners of a company.
     pub partners: BTreeMap<DeviceName, Partner>,
-    /// Sets the age from which the readings of a private device are deleted, in ms; 0 keeps them.
-    // Absent by default, because a gateway of an earlier version refuses the member.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub keep_ms: Option<u64>,
-    /// Erases the readings of a private device in a span of time, for good.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub erase: Option<ErasedSpan>,
 }
 
 impl DeviceChange {
     /// Changes the device `name` in the files of `registry`, durably.
     pub fn apply(&self, registry: &Path, name: &DeviceName) -> Result<(), ChangeError> {
         // The lock would create a file beside a registry that does not exist.
-        if (self.needs_entry() || self.deletes_readings()) && !registry.exists() {
+        if self.needs_entry() && !registry.exists() {
             Registry::load(registry)?;
             return Err(ChangeError::unknown(registry, name));
         }
@@ -64,7 +56,6 @@ impl DeviceChange {
         let inputs = self.plan_inputs(registry, name, &registrar.registry)?;
         let reports = self.plan_reports(registry, name)?;
         let trace = self.plan_trace(registry, name, claims.as_ref())?;
-        let retentions = self.plan_retentions(registry, name)?;
         // The token of a seller ends before the name passes to the buyer.
         if let Some(entry) = entry {
             registrar.registry.devices.insert(name.clone(), entry);
@@ -73,13 +64,7 @@ impl DeviceChange {
         claims.iter().try_for_each(|claims| registrar.store_claims(claims))?;
         inputs.iter().try_for_each(|inputs| registrar.store_inputs(inputs))?;
         reports.iter().try_for_each(|reports| registrar.store_reports(reports))?;
-        retentions.iter().try_for_each(|all| registrar.store_retentions(all))?;
         Ok(trace.iter().try_for_each(|trace| registrar.store_trace(trace))?)
-    }
-
-    /// Whether the change sets a retention or erases readings.
-    pub const fn deletes_readings(&self) -> bool {
-        self.keep_ms.is_some() || self.erase.is_some()
     }
 
     const fn needs_entry(&self) -> bool {
@@ -175,36 +160,6 @@ impl DeviceChange {
                 all.streams.insert(stream.clone(), report.clone());
             }
         }
-        Ok(Some(all))
-    }
-
-    fn plan_retentions(
-        &self,
-        registry: &Path,
-        name: &DeviceName,
-    ) -> Result<Option<Retentions>, ChangeError> {
-        if !self.deletes_readings() {
-            return Ok(None);
-        }
-        if self.claim.is_some() || self.reset_claim {
-            let cause = "a deletion belongs to one owner; change the claim in another request";
-            return Err(ChangeError::Invalid(cause.to_owned()));
-        }
-        let claim = Claims::load(registry)?.devices.remove(name);
-        let (Some(claim), true) = (claim, is_private(registry, name)?) else {
-            let cause = format!("{name} has no private readings: it is not private and claimed");
-            return Err(ChangeError::Invalid(cause));
-        };
-        let mut all = Retentions::load(registry)?;
-        let mut rules = all.of(name, &claim).cloned().unwrap_or_else(|| Retention::new(claim));
-        if let Some(keep_ms) = self.keep_ms {
-            rules.keep_ms = (keep_ms > 0).then_some(keep_ms);
-        }
-        if let Some(span) = &self.erase {
-            rules.erase(span, machine_time()).map_err(ChangeError::Invalid)?;
-        }
-        rules.check(name).map_err(ChangeError::Invalid)?;
-        all.devices.insert(name.clone(), rules);
         Ok(Some(all))
     }
 

@@ -20,7 +20,7 @@ mod trace;
 pub mod used;
 
 pub use self::{
-    change::{ChangeError, DeviceChange, NewEntry},
+    change::{ChangeError, DeviceChange, NewEntry, RetentionChange},
     claims::{Claim, Claims, parse_address},
     device::{Device, DeviceName, DeviceNameError, NAME_BYTES_MAX, Quota},
     inputs::{InputSettings, Inputs},

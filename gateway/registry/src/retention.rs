@@ -89,7 +89,7 @@ impl Retention {
     /// Adds a span that has ended at `now`, in place of the spans that it covers.
     pub(crate) fn erase(&mut self, span: &ErasedSpan, now: Time) -> Result<(), String> {
         if Time::from_millis(span.until) > now + CLOCK_TOLERANCE {
-            return Err("the span ends in the future; end it now or earlier".to_owned());
+            return Err("the span ends in the future; end it earlier, or correct the clock".into());
         }
         if span.since >= span.until {
             return Err("the span is empty; select a start before its end".to_owned());
@@ -117,9 +117,13 @@ impl Retention {
         }
         for stream in self.erased.iter().filter_map(|span| span.stream.as_deref()) {
             let is_own = stream.split('/').next() == Some(name.as_str());
-            if !is_own || StreamName::parse(stream).is_err() || stream.ends_with(['*', '#']) {
+            // A pattern would match no stream, and the owner would take the readings as erased.
+            let is_pattern = stream.ends_with(['*', '#'])
+                || stream.split('/').any(|level| matches!(level, "+" | "*" | "#"))
+                || stream.strip_suffix('/') == Some(name.as_str());
+            if !is_own || is_pattern || StreamName::parse(stream).is_err() {
                 return Err(format!(
-                    "{stream:?} is no stream of {name}; name one, without wildcard"
+                    "{stream:?} is no stream of {name}; name one without wildcard, or the device"
                 ));
             }
         }

@@ -17,12 +17,12 @@ use std::{
 };
 
 use tokio::task::spawn_blocking;
-use weft_client::host::FixedPeer;
+use weft_client::host::{FixedPeer, machine_time};
 use weft_core::{address::Address, message::PeerAddress};
 use weft_registry::{
     ChangeError, Claim, DeviceFiles, DeviceName, NewEntry, OperatorToken, PrivateDevices, Registry,
 };
-pub use weft_registry::{DeviceChange, DeviceRecord, ErasedSpan};
+pub use weft_registry::{DeviceChange, DeviceRecord, ErasedSpan, RetentionChange};
 
 use self::remote::Remote;
 use super::{
@@ -48,6 +48,7 @@ pub struct RegistryAccess {
 enum Request {
     Add(NewEntry),
     Change(DeviceChange),
+    Retention(RetentionChange),
 }
 
 impl RegistryAccess {
@@ -218,6 +219,15 @@ impl RegistryAccess {
         self.send(name, Request::Change(change)).await
     }
 
+    /// Sets the retention of a private device, or erases readings, as [`Self::change`] would.
+    pub async fn change_retention(
+        &self,
+        name: &DeviceName,
+        change: RetentionChange,
+    ) -> Result<(), Error> {
+        self.send(name, Request::Retention(change)).await
+    }
+
     /// Links `name` to a Device. `names` are those from before the change.
     ///
     /// An earlier name stays, so that a gateway continues to refuse the token of a seller.
@@ -259,6 +269,7 @@ impl RegistryAccess {
         let task = spawn_blocking(move || match request {
             Request::Add(entry) => entry.apply(&registry, &device),
             Request::Change(change) => change.apply(&registry, &device),
+            Request::Retention(change) => change.apply(&registry, &device, machine_time()),
         });
         task.await.map_err(Error::failed)?.map_err(|error| explain(&error, name))?;
         if let Some(error) = missed {

@@ -15,10 +15,15 @@ use axum::{
     response::Response,
     routing::{MethodFilter, MethodRouter, on},
 };
-use serde::{Serialize, de::DeserializeOwned};
+use serde::{
+    Deserialize, Serialize,
+    de::{DeserializeOwned, IgnoredAny},
+};
 use serde_json::json;
 use weft_formats::form;
-use weft_registry::{ChangeError, DeviceChange, DeviceFiles, DeviceName, NewEntry, PrivateDevices};
+use weft_registry::{
+    ChangeError, DeviceChange, DeviceFiles, DeviceName, NewEntry, PrivateDevices, RetentionChange,
+};
 
 use super::{Http, json_answer, login, problem_text, read_body};
 use crate::upload::Refusal;
@@ -33,6 +38,13 @@ struct Route {
     method: Method,
     path: &'static str,
     handler: MethodRouter<Arc<Http>>,
+}
+
+/// The members that make the body of a change a [`RetentionChange`].
+#[derive(Deserialize)]
+struct RetentionMembers {
+    keep_ms: Option<IgnoredAny>,
+    erase: Option<IgnoredAny>,
 }
 
 fn table() -> [Route; 5] {
@@ -129,7 +141,7 @@ async fn add(
     headers: HeaderMap,
     body: Body,
 ) -> Result<StatusCode, Response> {
-    let entry: NewEntry = read_json(&headers, body).await?;
+    let entry: NewEntry = parse_json(&read(&headers, body).await?).map_err(refused)?;
     let name = parse_name(&name).map_err(refused)?;
     let added = http.management.change(move |registry| {
         entry.apply(registry, &name)?;
@@ -145,23 +157,48 @@ async fn change(
     headers: HeaderMap,
     body: Body,
 ) -> Result<StatusCode, Response> {
-    let change: DeviceChange = read_json(&headers, body).await?;
+    let bytes = read(&headers, body).await?;
     let name = parse_name(&name).map_err(refused)?;
-    let deletes_readings = change.deletes_readings();
+    let members = parse_json::<RetentionMembers>(&bytes);
+    let changed = if members.is_ok_and(|it| it.keep_ms.is_some() || it.erase.is_some()) {
+        change_retention(&http, name, parse_json(&bytes).map_err(refused)?).await
+    } else {
+        change_device(&http, name, parse_json(&bytes).map_err(refused)?).await
+    };
+    changed.map(|()| StatusCode::NO_CONTENT).map_err(refused)
+}
+
+async fn change_device(
+    http: &Http,
+    name: DeviceName,
+    change: DeviceChange,
+) -> Result<(), ChangeError> {
     let changed = http.management.change(move |registry| {
         change.apply(registry, &name)?;
         let has_new_token = change.token.is_some();
         tracing::info!(
-            device = %name, enabled = change.enabled, has_new_token, deletes_readings,
+            device = %name, enabled = change.enabled, has_new_token,
             "the operator changed a device"
         );
         Ok(())
     });
-    changed.await.map_err(refused)?;
-    if deletes_readings {
-        http.management.apply_deletions().await.map_err(refused)?;
-    }
-    Ok(StatusCode::NO_CONTENT)
+    changed.await
+}
+
+/// The network's time limits an erasure, so a clock that is ahead erases no future readings.
+async fn change_retention(
+    http: &Http,
+    name: DeviceName,
+    change: RetentionChange,
+) -> Result<(), ChangeError> {
+    let now = http.clock.date(http.clock.now());
+    let changed = http.management.change(move |registry| {
+        change.apply(registry, &name, now)?;
+        tracing::info!(device = %name, ?change, "the operator deletes private readings");
+        Ok(())
+    });
+    changed.await?;
+    http.management.apply_deletions().await
 }
 
 fn parse_name(text: &str) -> Result<DeviceName, ChangeError> {
@@ -182,14 +219,17 @@ fn parse_paging(query: &str) -> Result<(Option<DeviceName>, usize), ChangeError>
     }
 }
 
-async fn read_json<T: DeserializeOwned>(headers: &HeaderMap, body: Body) -> Result<T, Response> {
+async fn read(headers: &HeaderMap, body: Body) -> Result<Vec<u8>, Response> {
     let too_long = |bytes| {
         let detail = format!("the request has {bytes} bytes; the limit is {BODY_BYTES_MAX}");
         problem_text(StatusCode::PAYLOAD_TOO_LARGE, ChangeError::INVALID, &detail, None)
     };
-    let bytes = read_body(headers, body, BODY_BYTES_MAX, too_long).await?;
-    serde_json::from_slice(&bytes)
-        .map_err(|error| refused(ChangeError::Invalid(format!("invalid request: {error}"))))
+    read_body(headers, body, BODY_BYTES_MAX, too_long).await
+}
+
+fn parse_json<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, ChangeError> {
+    serde_json::from_slice(bytes)
+        .map_err(|error| ChangeError::Invalid(format!("invalid request: {error}")))
 }
 
 fn answer(value: &impl Serialize) -> Response {

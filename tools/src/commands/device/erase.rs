@@ -8,7 +8,7 @@ use weft_sdk::{
     devices::{
         manage::parse_name,
         parse_start,
-        registry::{DeviceChange, ErasedSpan, RegistryAccess},
+        registry::{ErasedSpan, RegistryAccess, RetentionChange},
     },
     text::{date, time_span},
 };
@@ -26,7 +26,7 @@ pub(super) struct EraseArgs {
     #[arg(long, value_name = "TIME", group = "span", value_parser = parse_start)]
     since: Option<Time>,
     /// First time after the span, in the same forms [default: now]
-    #[arg(long, value_name = "TIME", group = "span", value_parser = parse_start)]
+    #[arg(long, value_name = "TIME", group = "span", value_parser = parse_end)]
     until: Option<Time>,
     /// Do not ask for a confirmation
     #[arg(long)]
@@ -46,8 +46,23 @@ pub(super) struct RetentionArgs {
     yes: bool,
 }
 
+/// Refuses a span such as `84m`. Meant as months, it would delete nearly all readings.
+fn refuse_bare_m(text: &str) -> Result<(), &'static str> {
+    let number = text.trim().trim_end_matches(" ago").strip_suffix('m');
+    match number.is_some_and(|number| number.trim().parse::<f64>().is_ok()) {
+        true => Err("m can mean minutes or months; write min for minutes, or days such as 180d"),
+        false => Ok(()),
+    }
+}
+
+fn parse_end(text: &str) -> Result<Time, String> {
+    refuse_bare_m(text)?;
+    parse_start(text)
+}
+
 /// Returns the span in ms; 0 for `forever`.
 fn parse_retention(text: &str) -> Result<u64, &'static str> {
+    refuse_bare_m(text)?;
     match time_text::parse_span(text).map(|span| span.as_millis()) {
         Some(ms @ 1..) if !text.trim().starts_with('-') => Ok(ms),
         _ if text == "forever" => Ok(0),
@@ -68,11 +83,12 @@ pub(super) async fn erase(
         ErasedSpan::new(stream, since.unwrap_or_default(), until.unwrap_or_else(machine_time));
     let described = describe(&name, &span);
     let preview = format!(
-        "erase      {described}\nkept by    backups, trace stores, and readers who have a copy"
+        "erase      {described}\n\
+         with them  all other readings of their messages, such as those of one SenML pack\n\
+         kept by    backups, trace stores, sellers of the stream, and readers who have a copy"
     );
     output.require_consent(yes, &preview, "Erase these readings for good?")?;
-    let change = DeviceChange { erase: Some(span.clone()), ..DeviceChange::default() };
-    registry.change(&name, change).await?;
+    registry.change_retention(&name, RetentionChange::erasing(span.clone())).await?;
     output.show(&json!({ "device": name, "erased": span }), || format!("erased     {described}"))
 }
 
@@ -88,8 +104,8 @@ pub(super) async fn retention(
         let preview = format!("delete     the readings of {name} before {limit}, and so on");
         output.require_consent(yes, &preview, "Delete old readings for good?")?;
     }
-    if keep_ms.is_some() {
-        registry.change(&name, DeviceChange { keep_ms, ..DeviceChange::default() }).await?;
+    if let Some(keep_ms) = keep_ms {
+        registry.change_retention(&name, RetentionChange::keeping(keep_ms)).await?;
     }
     let rules = registry.record(&name).await?.and_then(|record| record.retention);
     let (keep_ms, erased) = rules.map(|rules| (rules.keep_ms, rules.erased)).unwrap_or_default();

@@ -82,7 +82,8 @@ fn a_grant_has_a_start_and_the_owner_erases_and_expires_readings() {
     let gateway = erase(&site, gateway, &own);
 
     let dev = &site.dev;
-    dev.local("device retention lab 5m --yes").fails(2, &["below 1 hour"]);
+    dev.local("device retention lab 5min --yes").fails(2, &["below 1 hour"]);
+    dev.local("device retention lab 84m --yes").fails(2, &["minutes or months"]);
     dev.local("device retention lab 1d").fails(2, &["not confirmed"]);
     let shown = dev.local("device retention lab 1d --yes").ok();
     assert!(
@@ -122,6 +123,13 @@ fn erase(site: &Site, gateway: Process, own: &str) -> Process {
     dev.local(&format!("{erase} {until}")).fails(2, &["not confirmed"]);
     dev.local(&format!("{erase} {since} --yes")).fails(2, &["empty"]);
     dev.local(&format!("{erase} {} --yes", site.time(50))).fails(2, &["future"]);
+    dev.local(&format!("{erase} 6m --yes")).fails(2, &["minutes or months"]);
+    for pattern in ["lab/", "lab/*", "lab/#", "lab/+", "lab/+/co2", "lab/*/co2"] {
+        dev.local(&format!("device erase {pattern} --until now --yes")).fails(2, &["wildcard"]);
+    }
+    let mixed = r#"{"keep_ms":3600000,"reset_claim":true}"#;
+    let refused = http(&site.address, "PATCH", "/admin/devices/lab", token.trim(), mixed);
+    assert_eq!(refused.unwrap().0, 400);
     assert!(site.read(own).0.len() == 6 && site.is_in_files(1));
     dev.local(&format!("{erase} {until} --yes")).ok();
     for line in ["read lab/co2 --since 7d", "export lab/co2 --since 7d", "grant read lab/co2"] {

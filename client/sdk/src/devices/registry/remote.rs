@@ -168,6 +168,9 @@ impl Remote {
         let sent = match request {
             Request::Add(entry) => self.client.admin_write(segment(name)?, true, entry).await,
             Request::Change(change) => self.client.admin_write(segment(name)?, false, change).await,
+            Request::Retention(change) => {
+                self.client.admin_write(segment(name)?, false, change).await
+            }
         };
         let Err(error) = sent else { return Ok(Ok(())) };
         let refused = error.problem().and_then(|it| refusal(&it.code, &it.detail, name));
