@@ -40,6 +40,7 @@ pub(super) fn edits(json: &[u8], bare: Secrecy) -> Vec<Edit> {
 
 /// Whether `text` is an object or array if `nan` and `inf` count as numbers, as nodes read it.
 pub(super) fn is_structure_with_nan(text: &[u8]) -> bool {
+    let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text);
     if !matches!(text.trim_ascii_start(), [b'{' | b'[', ..]) {
         return false;
     }

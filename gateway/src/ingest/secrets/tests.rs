@@ -77,6 +77,7 @@ fn only_the_value_of_a_credential_is_masked() {
         (r#"[{"bn":"a/pwd","vs":"a"},{"vs":"b"}]"#, r#"[{"bn":"a/pwd","vs":"x"},{"vs":"x"}]"#),
         ("# pwd: a\nm,pwd=a\\ b passcode=12i,t=1 5", "# pwd: x\nm,pwd=xxx passcode=0i,t=1 5"),
         ("state,entity_id=wifi_password value=\"a\"", "state,entity_id=wifi_password value=\"x\""),
+        ("\u{feff}{\"passcode\":12,\"t\":nan}", "\u{feff}{\"passcode\":0,\"t\":nan}"),
         ("name=password&value=a%26b", "name=password&value=xxx"),
     ] {
         assert_eq!(String::from_utf8(stored(sent.as_bytes())).unwrap(), kept);
