@@ -4,12 +4,15 @@ use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
 };
+use weft_core::machine::{Batch, Table};
+use weft_durable::OpenFiles;
 use weft_gateway::{Clock, Gateway};
 use weft_node::{
     Clock as NodeClock,
     config::Readers,
     tokens::{ReaderToken, Scope, TokenStore},
 };
+use weft_storage::{Config, FjallStore, Store as _};
 
 use crate::{
     support::{TestNetwork, post_final},
@@ -31,14 +34,29 @@ struct Reader {
 impl Reader {
     /// Connects with MQTT 3.1.1, or with MQTT 5 and these `properties`.
     async fn connect(gateway: &Gateway, token: &str, is_clean: bool, properties: &[u8]) -> Self {
+        let reader = Self::try_connect(gateway, "c", token, is_clean, properties).await;
+        reader.expect("the gateway admits the reader")
+    }
+
+    /// Fails with the reason code of the refusal.
+    async fn try_connect(
+        gateway: &Gateway,
+        client: &str,
+        token: &str,
+        is_clean: bool,
+        properties: &[u8],
+    ) -> Result<Self, u8> {
         let is_v5 = !properties.is_empty();
         let flags = vec![4 + u8::from(is_v5), 0xc0 | u8::from(is_clean) << 1, 0, 0];
-        let body = [text("MQTT"), flags, properties.to_vec(), text("c"), text(""), text(token)];
+        let body = [text("MQTT"), flags, properties.to_vec(), text(client), text(""), text(token)];
         let mut reader = Self { link: dial(gateway).await, is_v5, is_present: false };
         reader.send(&packet(0x10, &body.concat())).await;
         let (kind, connack) = reader.receive().await;
-        assert_eq!((kind, connack[1]), (0x20, 0));
-        Self { is_present: connack[0] == 1, ..reader }
+        assert_eq!(kind, 0x20);
+        match connack[1] {
+            0 => Ok(Self { is_present: connack[0] == 1, ..reader }),
+            code => Err(code),
+        }
     }
 
     async fn send(&mut self, packet: &[u8]) {
@@ -163,6 +181,83 @@ async fn a_session_has_the_present_rights_of_its_token_and_a_limited_lifetime() 
         assert_eq!(reader.is_present, is_present, "after {days} days");
         reader.disconnect().await;
     }
+    gateway.shutdown().await;
+    node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_session_whose_cursor_is_pruned_is_reported_as_absent_and_begins_again() {
+    let network = TestNetwork::new();
+    let token = network.device("a");
+    let (node, api) = network.node().await;
+    let gateway = network.gateway(api.url()).await;
+    post_final(&gateway, "a/other", &token, b"0").await;
+    let mut reader = Reader::connect(&gateway, "", false, &[]).await;
+    reader.subscribe("weft/a/t").await;
+    reader.disconnect().await;
+    post_final(&gateway, "a/t", &token, b"1").await;
+    post_final(&gateway, "a/other", &token, b"0").await;
+    let oldest = api.status().await.unwrap().finality.committed;
+    gateway.shutdown().await;
+    node.shutdown().await;
+
+    let dir = network.path("node").join("store");
+    let opened = FjallStore::open(&dir, Config { cache_bytes: 8 << 20 }).unwrap();
+    let floor = [oldest, 0, oldest, 0, 0, 0].map(u64::to_le_bytes).concat();
+    let mut batch = Batch::default();
+    batch.records.set(Table::State, b"p", Some(floor.into()));
+    opened.store.commit(&batch, true).unwrap();
+    drop(opened);
+    let (node, api) = network.node().await;
+    let gateway = network.gateway(api.url()).await;
+    let mut reader = Reader::connect(&gateway, "", false, &[]).await;
+    assert_eq!((reader.is_present, reader.subscribe("weft/a/new").await), (false, 1));
+    reader.disconnect().await;
+    post_final(&gateway, "a/t", &token, b"2").await;
+    post_final(&gateway, "a/new", &token, b"3").await;
+    let mut reader = Reader::connect(&gateway, "", false, &[]).await;
+    assert!(reader.is_present);
+    reader.expect(NEW, 1, "3").await;
+    gateway.shutdown().await;
+    node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn beyond_64_sessions_a_new_reader_gets_none_and_a_stored_one_waits() {
+    const UNAVAILABLE: u8 = 3;
+    let network = TestNetwork::new();
+    let token = network.device("a");
+    let (node, api) =
+        network.node_with(NodeClock::start(), |it| it.api.readers = Readers::Tokens).await;
+    let gateway = network.gateway(api.url()).await;
+    let [ann, bob] = ["ann", "bob"].map(|it| ReaderToken::generate(it.parse().unwrap()).unwrap());
+    let scope = Scope { read: vec!["a/*".parse().unwrap()], all: false, until: None };
+    for reader in [&ann, &bob] {
+        TokenStore::new(&network.path("node")).add(reader, &scope).unwrap();
+    }
+    let connect = async |client: &str| {
+        let login = if client == "stored" { &ann } else { &bob };
+        Reader::try_connect(&gateway, client, login.as_str(), false, &[]).await
+    };
+    let mut stored = connect("stored").await.unwrap();
+    stored.subscribe("weft/a/t").await;
+    stored.disconnect().await;
+    let mut readers = Vec::new();
+    let limit = OpenFiles::of_process().outgoing(64);
+    for number in 0..=limit {
+        let mut reader = connect(&number.to_string()).await.unwrap();
+        assert_eq!(reader.subscribe("weft/a/t").await, u8::from(number < limit), "{number}");
+        readers.push(reader);
+    }
+    assert_eq!(connect("stored").await.err(), Some(UNAVAILABLE));
+    post_final(&gateway, "a/t", &token, b"1").await;
+    assert_eq!(readers.pop().unwrap().receive().await.0, 0x30, "QoS 0 without a session");
+    for reader in &mut readers {
+        reader.expect(NEW, 1, "1").await;
+    }
+    assert!(connect("0").await.unwrap().is_present, "a takeover needs no further place");
+    readers.pop().unwrap().disconnect().await;
+    connect("stored").await.unwrap().expect(NEW, 1, "1").await;
     gateway.shutdown().await;
     node.shutdown().await;
 }
