@@ -21,10 +21,14 @@ pub(crate) struct Args {
     /// Name of the stream, OWNER/DEVICE/STREAM, or a pattern such as 'hall/*', 'hall/+/temp' or
     /// 'hall/#'; `weft streams` lists the names
     stream: String,
-    /// The newest reading of each series at or before this time, such as "2026-12-15 14:00"
+    /// The newest reading at or before this time, such as "2026-12-15 14:00"
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     #[arg(conflicts_with_all = ["until", "summary"])]
     at: Option<String>,
+    /// Show the newest reading, or the --last ones, of each set of tags [default: on for text
+    /// without --last and --committee]
+    #[arg(long, conflicts_with_all = ["committee", "summary"])]
+    per_series: bool,
     /// Key file whose devices come first, and that opens a private stream [default:
     /// ~/.config/weft/key]
     #[arg(long, value_name = "FILE", env = "WEFT_KEY")]
@@ -41,10 +45,13 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     }
     let TimeQuery { at, since, until, .. } = query.selection;
     if at.is_some() || (since.is_none() && until.is_none()) {
-        // No proof covers the newest reading of each series without the whole history.
-        query.filter.per_series = query.selection.last.is_none() && args.query.committee.is_none();
+        // Released programs read one JSON value per stream. No proof covers the newest reading of
+        // each series without the whole history.
+        query.filter.per_series =
+            !output.is_json() && query.selection.last.is_none() && args.query.committee.is_none();
         query.selection.last.get_or_insert(1);
     }
+    query.filter.per_series |= args.per_series && query.selection.last.is_some();
     let mut merged = MergedQuery::open(&query, output.notes()).await?;
     let has_all_issuers = query.selection.issuer.as_deref() == Some("all");
     let (mut oldest, mut count) = (None, 0);

@@ -99,8 +99,13 @@ fn check_newest(node: &SingleNode) {
     assert_eq!(values("read shop/air --field t"), ["t=-3.5", "t=27"]);
     assert_eq!(values("read shop/air --field t --at 2025-10-25T21:30"), ["t=-18", "t=0"]);
     assert_eq!(values("read shop/air --field t --last 1"), ["t=27"]);
-    let each = [lines(node, "read shop/air --json"), lines(node, "read shop/a,b --json")].concat();
-    assert_eq!((each.len(), &each), (3, &lines(node, "read shop/* --json")));
+    assert_eq!(values("read shop/air --field t --last 2 --per-series").len(), 4);
+    // Without the flag, a program gets one value per stream, as from each release.
+    for (flag, count) in [("", 2), (" --per-series", 3)] {
+        let read = |name| lines(node, &format!("read shop/{name} --json{flag}"));
+        let each = [read("air"), read("a,b")].concat();
+        assert_eq!((each.len(), &each), (count, &read("*")));
+    }
     let listed = lines(node, "streams --series");
     let door = Vec::from_iter(listed[1].split_whitespace().take(3));
     assert_eq!((listed.len(), door), (6, vec!["shop/air", "room=freezer", "door"]));
