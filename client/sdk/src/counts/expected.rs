@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use weft_client::host::{
     StreamCount, TimeQuery, codes,
-    content::{CLOCK_AHEAD_MAX, Decoded},
+    content::{CLOCK_AHEAD_MAX, Decoded, Rules},
     machine_time,
 };
 use weft_core::{
@@ -36,6 +36,9 @@ const ROWS_MAX: usize = 10_000_000;
 /// A confirmation time under which each device time counts.
 pub(super) const LATEST: Time = Time::from_millis(u64::MAX);
 
+/// The rules of released nodes with counted streams. Their rows have the keys of the latest rules.
+const EARLIER_RULES: [Rules; 1] = [Rules::V2];
+
 /// A row, ordered as in a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct RowKey {
@@ -63,6 +66,8 @@ pub(super) struct ExpectedRows {
     /// Rows that are dated far ahead of their commit, with their key at the time of the commit. The
     /// proof lacks the confirmation time, so a node may show either form.
     ahead: BTreeMap<RowKey, RowKey>,
+    /// Rows to which an earlier node gives other values, with their key under the latest rules.
+    earlier: BTreeMap<RowKey, RowKey>,
 }
 
 impl RowKey {
@@ -125,6 +130,7 @@ impl ExpectedRows {
             taken: None,
             first: Vec::new(),
             ahead: BTreeMap::new(),
+            earlier: BTreeMap::new(),
         };
         while let Some((mut part, commit)) = parts.next().await? {
             let (since, until) = part.claimed_span();
@@ -145,6 +151,7 @@ impl ExpectedRows {
     /// Removes a row that the query has returned. False if the proof has no such row left, after
     /// the previous row of the same moment.
     pub(super) fn take(&mut self, key: &RowKey) -> bool {
+        let key = &self.earlier.get(key).copied().unwrap_or(*key);
         // The client itself orders the rows of private chunks.
         let previous =
             self.taken.filter(|(it, _)| it.committed.is_some() && it.moment() == key.moment());
@@ -193,11 +200,19 @@ impl ExpectedRows {
 
     fn add(&mut self, entry: &CountedReading, stream: &StreamName, query: &TimeQuery) {
         let committed = entry.chunk.is_none().then_some(entry.committed.as_millis());
-        let under = |confirmed| decode(entry, stream, Some(confirmed)).unwrap_or_default();
-        let (rows, stated) = match decode(entry, stream, None) {
-            Some(rows) => (rows, Vec::new()),
-            None => (under(entry.committed), under(LATEST)),
-        };
+        let (rows, stated) = forms(Rules::LATEST, entry, stream);
+        // The client itself decodes the rows of private chunks.
+        for rules in EARLIER_RULES.into_iter().filter(|_| committed.is_some()) {
+            let (old_rows, old_stated) = forms(rules, entry, stream);
+            for (old, new) in
+                old_rows.into_iter().zip(&rows).chain(old_stated.into_iter().zip(&stated))
+            {
+                if old != *new && selects(query, new.time) {
+                    let key = |row| RowKey::of_proven(row, committed);
+                    self.earlier.insert(key(old), key(new.clone()));
+                }
+            }
+        }
         let mut stated = stated.into_iter();
         for row in rows {
             let ahead = stated.next().filter(|stated| *stated != row);
@@ -207,6 +222,19 @@ impl ExpectedRows {
                 self.ahead.extend(ahead.map(|row| (RowKey::of_proven(row, committed), key)));
             }
         }
+    }
+}
+
+/// The rows of `entry`. If they depend on the confirmation time, also the rows as they are stated.
+fn forms(
+    rules: Rules,
+    entry: &CountedReading,
+    stream: &StreamName,
+) -> (Vec<Decoded>, Vec<Decoded>) {
+    let under = |confirmed| decode(rules, entry, stream, Some(confirmed)).unwrap_or_default();
+    match decode(rules, entry, stream, None) {
+        Some(rows) => (rows, Vec::new()),
+        None => (under(entry.committed), under(LATEST)),
     }
 }
 

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 use weft_client::{
     host::{
-        content::{self, CommitClock, Decoded},
+        content::{CommitClock, Decoded, Rules},
         machine_time,
         time_text::{self, TimeZone},
     },
@@ -218,7 +218,7 @@ fn rows_of<'a>(
         // The first commits after a halt have the time before it.
         let halt = halts.iter().find(|halt| halt.from == entry.committed);
         let confirmed = halt.map_or(entry.committed, |halt| halt.to);
-        let rows = decode(entry, stream, Some(confirmed)).unwrap_or_default();
+        let rows = decode(Rules::LATEST, entry, stream, Some(confirmed)).unwrap_or_default();
         let committed = entry.committed.as_millis();
         rows.into_iter().map(move |decoded| RangeReading { decoded, committed })
     })
@@ -226,6 +226,7 @@ fn rows_of<'a>(
 
 /// The rows of an entry, or of its chunk. `None` if they need a missing confirmation time.
 pub(super) fn decode(
+    rules: Rules,
     entry: &CountedReading,
     stream: &StreamName,
     confirmed: Option<Time>,
@@ -234,7 +235,7 @@ pub(super) fn decode(
         let readings = (0..).zip(entry.opened().unwrap_or_default());
         let rows = readings.flat_map(|(item, one)| {
             let time = one.time.as_millis();
-            let rows = content::decode(stream.as_str(), one.content_type, &one.bytes, time);
+            let rows = rules.decode(stream.as_str(), one.content_type, &one.bytes, time);
             rows.into_iter().map(move |row| Decoded { item, ..row })
         });
         return Some(rows.collect());
@@ -242,5 +243,5 @@ pub(super) fn decode(
     let content_type = entry.content_type;
     let data = Data { stream: stream.clone(), content_type, bytes: entry.bytes.clone() };
     let clock = CommitClock { committed: entry.committed, confirmed: &|| confirmed };
-    content::decode_final(&data, entry.time, clock)
+    rules.decode_final(&data, entry.time, clock)
 }

@@ -68,6 +68,7 @@ async fn a_counted_stream_is_proved_complete() {
 
     prove_member(&node).await;
     end_count(&node);
+    accept_earlier_rules(&node);
 }
 
 fn prove_span(node: &SingleNode) {
@@ -151,6 +152,19 @@ fn notice_orders(node: &SingleNode) {
     });
     run_at(node, &takes_older, &format!("read batchcounted {TRUST}")).fails(6, &["omits"]);
     run(node, "count end batchcounted counted").ok();
+}
+
+/// A node with the decoding rules 2 has another name for the field of the measurement `km/h`.
+fn accept_earlier_rules(node: &SingleNode) {
+    fn rename(rows: &mut [Value], name: &str) {
+        rows.iter_mut().for_each(|row| row["values"][1]["name"] = json!(name));
+    }
+    node.write("points", b"km/h v=1\nkm/h v=2\nkm/h v=3\nkm/h v=4\n");
+    run(node, "post km/h --lines points --content-type text --counted").ok();
+    let query = |url: String| run_at(node, &url, &format!("read km/h --last 4 {TRUST}"));
+    let shown = query(lying(node, |rows| rename(rows, "km/h.v"))).ok();
+    assert_eq!(shown.matches("km/h.v=").count(), 4, "{shown}");
+    query(lying(node, |rows| rename(rows, "mph.v"))).fails(6, &["false reading"]);
 }
 
 /// The figures follow the times inside of a SenML pack, also those before the span.
