@@ -89,7 +89,7 @@ class Prometheus(ForwardTest):
         expected = [
             (shared | {"room": "kitchen"}, "21"),
             (shared | {"room": "freezer"}, "-18"),
-            ({"name": "l.rain.value"}, "3"),
+            ({"name": "l.0.value", "field": "l.rain.value"}, "3"),
         ]
         self.assertCountEqual(found, expected)
 

@@ -22,8 +22,9 @@ pub(super) struct Message {
     pub(super) id: String,
     pub(super) stream: String,
     pub(super) issuer: String,
-    /// Name of the value; for a record of a list, its own name.
     pub(super) name: String,
+    /// The own name of a record in a list, whose `name` has its position.
+    pub(super) own_name: Option<String>,
     /// `None` beyond [`TAGS_BYTES_MAX`].
     pub(super) tags: Option<Rc<Tags>>,
     pub(super) unit: Option<String>,
@@ -72,8 +73,8 @@ impl Message {
             // The field of a SenML record ends in its unit, which has a label of its own.
             let record = field.filter(|field| decoded.separate_unit(field.value).is_none());
             is_selected.then(|| {
-                let name = record.map_or(row.name, |field| &field.name);
-                Self::of(&row, name, field.map(|field| field.name.as_str()), tags.clone())
+                let own = record.map(|field| field.name.as_str()).filter(|own| *own != row.name);
+                Self::of(&row, own, field.map(|field| field.name.as_str()), tags.clone())
             })
         };
         readings::rows(reading, data.as_deref()).filter_map(message).collect()
@@ -81,7 +82,7 @@ impl Message {
 
     fn of(
         row: &ReadingRow<'_>,
-        own_name: &str,
+        own_name: Option<&str>,
         field: Option<&str>,
         tags: Option<Rc<Tags>>,
     ) -> Self {
@@ -102,10 +103,22 @@ impl Message {
             field,
             tags: tags.as_deref(),
         });
-        let [stream, issuer, name] = [stream, issuer, own_name].map(str::to_owned);
+        let [stream, issuer, name] = [stream, issuer, name].map(str::to_owned);
         let (unit, json) = (unit.map(str::to_owned), json.expect("texts and numbers are JSON"));
-        let is_acknowledged = Cell::new(false);
-        Self { id, stream, issuer, name, tags, unit, value, time, committed, json, is_acknowledged }
+        Self {
+            id,
+            stream,
+            issuer,
+            name,
+            own_name: own_name.map(str::to_owned),
+            tags,
+            unit,
+            value,
+            time,
+            committed,
+            json,
+            is_acknowledged: Cell::new(false),
+        }
     }
 
     /// The levels of the stream name. Any account chooses names, so the characters in `special`

@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 use prometheus_remote_write::{LABEL_NAME, Label};
 
 /// Labels that the connector sets.
-const OWN: [&str; 5] = [LABEL_NAME, "issuer", "name", "stream", "unit"];
+const OWN: [&str; 6] = [LABEL_NAME, "field", "issuer", "name", "stream", "unit"];
 
 /// Returns valid and distinct labels, sorted by name. `own` has the values of [`OWN`].
 pub(super) fn of_series<'a>(
-    own: [&'a str; 5],
+    own: [&'a str; 6],
     tags: impl Iterator<Item = (&'a str, &'a str)>,
 ) -> Vec<Label> {
     let mut labels = BTreeMap::from_iter(OWN.map(str::to_owned).into_iter().zip(own));
@@ -49,10 +49,10 @@ mod tests {
     proptest! {
         #[test]
         fn each_tag_has_a_valid_label_of_its_own(
-            tags in btree_map("issuer|unit|tag_unit|__name__|[a1_.ö]{1,3}", "[xy]", 0..12),
+            tags in btree_map("issuer|field|unit|tag_unit|__name__|[a1_.ö]{1,3}", "[xy]", 0..12),
         ) {
             let pairs = tags.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-            let labels = of_series(["metric", "account", "t", "hall", ""], pairs);
+            let labels = of_series(["metric", "", "account", "t", "hall", ""], pairs);
             assert_eq!(labels.len(), 4 + tags.len());
             assert!(labels.is_sorted_by(|one, next| one.name < next.name));
             for Label { name, value } in labels {

@@ -130,8 +130,9 @@ impl Prometheus {
 
 fn encode(messages: &[&Message]) -> Result<Vec<u8>, Failure> {
     let mut series = BTreeMap::<_, Vec<_>>::new();
-    for Message { stream, issuer, name, tags, unit, value, time, .. } in messages {
-        let own = [METRIC, issuer, name, stream, unit.as_deref().unwrap_or_default()];
+    for Message { stream, issuer, name, own_name, tags, unit, value, time, .. } in messages {
+        let [field, unit] = [own_name, unit].map(|text| text.as_deref().unwrap_or_default());
+        let own = [METRIC, field, issuer, name, stream, unit];
         let sample = value.map(|value| Sample { value, timestamp: time.cast_signed() });
         series.entry((own, tags)).or_default().extend(sample);
     }
