@@ -29,6 +29,9 @@ pub(in crate::api) const LAST_MAX: usize = 1_000_000;
 /// Maximum of `every`: 366 days.
 pub(in crate::api) const EVERY_MAX_MS: u64 = 366 * 86_400_000;
 
+/// Number of readings that cost less from the store than from a block of the series index.
+const FEW_READINGS: usize = 4;
+
 /// Parameters that other parts of the API read.
 const READ_ELSEWHERE: [&str; 5] = ["protocol", "stream", "after", "limit", "access_token"];
 
@@ -195,6 +198,14 @@ impl Selection {
     /// Whether only the series index can answer.
     pub(super) fn needs_series(&self) -> bool {
         self.is_per_series || !self.selector.is_all()
+    }
+
+    /// Whether the time index gives the same readings of a stream with this many sets of tags, and
+    /// so few that loading them costs less than unpacking a block.
+    pub(super) fn is_cheaper_by_time(&self, tag_sets: usize) -> bool {
+        let is_plain = self.selector.is_all() && self.every_ms.is_none();
+        let is_one_scope = !self.is_per_series || tag_sets == 1;
+        is_plain && is_one_scope && self.last.is_some_and(|last| last <= FEW_READINGS)
     }
 
     /// The part of the range that follows the cursor, and with `every` its interval.

@@ -51,6 +51,7 @@ impl StreamRows {
     ) -> ApiResult<Self> {
         let open = || Picker::open(store, stream, &signers, &selection, end);
         let picker = selection.uses_series.then(open).transpose()?;
+        let picker = picker.filter(|picker| !selection.is_cheaper_by_time(picker.len()));
         Ok(Self { stream: stream.into(), signers, selection, end, picker })
     }
 
