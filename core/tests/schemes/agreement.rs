@@ -114,13 +114,16 @@ fn mutated_signatures_get_one_verdict() {
     }
 }
 
+/// The checks of a release set `WEFT_SEED`, and so run ten times as many mutations, all new.
 #[test]
 #[ignore = "slow"]
 fn slow_mutated_signatures_get_one_verdict() {
-    let shares =
-        [(Scheme::MlDsa44, 60_000), (Scheme::MlDsa65, 40_000), (Scheme::Dilithium2, 20_000)];
+    let seed = std::env::var_os("WEFT_SEED").and_then(|it| it.to_str()?.parse::<u64>().ok());
+    let shares = [(Scheme::MlDsa44, 6_000), (Scheme::MlDsa65, 4_000), (Scheme::Dilithium2, 2_000)];
     for (scheme, rounds) in shares {
-        let accepted = mutate_signatures(scheme, rounds, u64::from(scheme.tag()));
+        let rounds = if seed.is_some() { 10 * rounds } else { rounds };
+        let accepted =
+            mutate_signatures(scheme, rounds, seed.unwrap_or(0) ^ u64::from(scheme.tag()));
         // An eighth is unchanged on purpose, a few by chance.
         assert!((rounds / 9..rounds / 6).contains(&accepted), "{scheme}: {accepted}");
     }
