@@ -17,7 +17,9 @@ use weft_core::{
     time::Time,
 };
 
-use super::{CutChunk, Denial, Excerpt, Query, ReceiptPage, ReleasedChunk, Request, Response};
+use super::{
+    CutChunk, Denial, Excerpt, Query, QueryToken, ReceiptPage, ReleasedChunk, Request, Response,
+};
 use crate::{
     drive::{Dial, LinkError, link::Receiver},
     hello::{EXPORTER_LABEL, Exporter},
@@ -105,7 +107,7 @@ impl AccessClient {
         exported.map_err(|_| AccessClientError::Protocol)?;
         let next = match &request.query {
             Query::Chunks(query) | Query::Readings(query) => query.next,
-            Query::Receipts => 0,
+            Query::Receipts | Query::Token(_) => 0,
         };
         let frame = request.sign(key, &exporter)?.to_bytes();
         let (mut sender, receiver) = quic.open_bi().await.map_err(LinkError::from)?;
@@ -167,6 +169,14 @@ impl AccessClient {
                 self.is_up_to_date = true;
                 Ok(ChunkEvent::UpToDate)
             }
+            _ => Err(AccessClientError::Protocol),
+        }
+    }
+
+    /// Returns the response to [`Query::Token`].
+    pub async fn token(mut self) -> Result<QueryToken, AccessClientError> {
+        match receive(&mut self.receiver, RESPONSE_TIMEOUT).await? {
+            Response::Token(token) => Ok(*token),
             _ => Err(AccessClientError::Protocol),
         }
     }

@@ -8,9 +8,11 @@
 //!  blinding            hides the readings behind the root of a batch   (no I/O)
 //!  fleet               chunks with the readings of all devices     (no I/O)
 //!  receipt             receipts, and the roots over them               (no I/O)
+//!  token               bearer secrets for queries over HTTP            (no I/O)
 //!  audit               the owner's check of receipts                   (no I/O)
 //!  store               chunks and receipts                             (disk)
 //!  service, session    the gateway's side of a session                 (disk, ledger, QUIC)
+//!  token_session       rights and receipts of one query over HTTP      (disk, ledger)
 //!  client              the side of a reader or owner                   (QUIC)
 //! ```
 //!
@@ -34,6 +36,8 @@ mod scope;
 mod service;
 mod session;
 mod store;
+mod token;
+mod token_session;
 
 pub use self::{
     audit::{Finding, ReceiptAudit},
@@ -51,5 +55,7 @@ pub use self::{
     scope::{ReadScope, check_read},
     service::{AccessHost, AccessService},
     store::{Deletion, LocalChunk, PendingChunk, PrivateStore, PrivateStream, RemainingPage},
+    token::{QueryToken, TokenQuery},
+    token_session::{ReadableStream, TokenSession},
 };
 use crate::seal::random;

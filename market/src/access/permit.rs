@@ -8,11 +8,12 @@ use weft_core::{
     device::{AccessError, Actions, Device, GrantLink, Purpose},
     digest::{BodyId, KeyId},
     time::{Span, Time},
+    tx::StreamName,
 };
 
 use super::{
-    ChunkQuery, Denial, FLEET_DEVICE, PrivateStream, Receipt, ReceiptLog, SignedRequest,
-    check_read, random, scope::check_read_fleet,
+    ChunkQuery, Denial, FLEET_DEVICE, PrivateStream, ReadScope, Receipt, ReceiptLog, SignedRequest,
+    check_read, random, scope::check_read_fleet, token::Claims,
 };
 
 /// Maximum age of the newest commit. A gateway that is further behind can miss a revocation.
@@ -46,10 +47,14 @@ pub(super) struct Permit {
 impl LedgerView {
     /// Checks that the view is current, and that the account of the request has the signing key.
     pub(super) fn authenticate(&self, signed: &SignedRequest, now: Time) -> Result<(), Denial> {
+        self.check_key(signed.key.id(), now)
+    }
+
+    fn check_key(&self, key: KeyId, now: Time) -> Result<(), Denial> {
         if now.since(self.committed) > COMMIT_AGE_MAX {
             return Err(Denial::Stale);
         }
-        if signed.key.id() != self.key {
+        if key != self.key {
             return Err(Denial::BadSignature);
         }
         Ok(())
@@ -79,15 +84,65 @@ impl LedgerView {
             let allowed = check_read(device, &self.chain, &reader, name.as_str(), time);
             (device.owner, PrivateStream { device: device.reference(), name }, allowed)
         };
-        let (purpose, since) = match query.grant {
-            None if reader == owner => (Purpose::SERVICE, Time::ZERO),
-            None => return Err(Denial::NotOwner),
+        let (purpose, since) = self.terms(query.grant, reader == owner, allowed)?;
+        Ok(Permit { stream, owner, reader, grant: query.grant, purpose, time, since })
+    }
+
+    /// Checks that the account of a token may read any stream of the device of that token.
+    pub(super) fn check_token(&self, claims: &Claims, now: Time) -> Result<(), Denial> {
+        // A scope matches its own text, and the scope of a parent includes that of its child.
+        let granted = self.chain.last().map(|last| ReadScope::of(&last.grant.rights.scope).streams);
+        let (device, ..) = self.token_terms(claims, granted.unwrap_or_default().as_str(), now)?;
+        if device.reference() == claims.device { Ok(()) } else { Err(Denial::Void) }
+    }
+
+    /// Checks that the account of a token may read the stream `name` of the device of this view.
+    pub(super) fn permit_token(
+        &self,
+        claims: &Claims,
+        name: &StreamName,
+        now: Time,
+    ) -> Result<Permit, Denial> {
+        let (device, purpose, since) = self.token_terms(claims, name.as_str(), now)?;
+        Ok(Permit {
+            stream: PrivateStream { device: device.reference(), name: name.clone() },
+            owner: device.owner,
+            reader: claims.account,
+            grant: claims.query.grant,
+            purpose,
+            time: now.max(self.committed),
+            since,
+        })
+    }
+
+    fn token_terms(
+        &self,
+        claims: &Claims,
+        stream: &str,
+        now: Time,
+    ) -> Result<(&Device, Purpose, Time), Denial> {
+        self.check_key(claims.key, now)?;
+        let (device, reader) = (self.device.as_ref().ok_or(Denial::NoDevice)?, claims.account);
+        let allowed = check_read(device, &self.chain, &reader, stream, now.max(self.committed));
+        let (purpose, since) = self.terms(claims.query.grant, reader == device.owner, allowed)?;
+        Ok((device, purpose, since))
+    }
+
+    /// Returns the purpose and the earliest reading time. `allowed` is the check of the Grant.
+    fn terms(
+        &self,
+        grant: Option<BodyId>,
+        is_owner: bool,
+        allowed: Result<Time, AccessError>,
+    ) -> Result<(Purpose, Time), Denial> {
+        match grant {
+            None if is_owner => Ok((Purpose::SERVICE, Time::ZERO)),
+            None => Err(Denial::NotOwner),
             Some(_) => {
                 let since = allowed?;
-                (self.chain.last().ok_or(Denial::Void)?.grant.rights.purpose, since)
+                Ok((self.chain.last().ok_or(Denial::Void)?.grant.rights.purpose, since))
             }
-        };
-        Ok(Permit { stream, owner, reader, grant: query.grant, purpose, time, since })
+        }
     }
 }
 
@@ -100,6 +155,16 @@ impl Permit {
     /// The earliest reading time that the reader may see.
     pub(super) const fn since(&self) -> Time {
         self.since
+    }
+
+    /// The account that reads, and its Grant.
+    pub(super) const fn reader(&self) -> (Address, Option<BodyId>) {
+        (self.reader, self.grant)
+    }
+
+    /// The time of the check.
+    pub(super) const fn time(&self) -> Time {
+        self.time
     }
 
     /// The log that gets the receipts.

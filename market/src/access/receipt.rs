@@ -9,7 +9,7 @@ use weft_core::{
     commit::merkle::{self, Path},
     device::{Actions, Purpose},
     digest::{BodyId, Hasher, StreamId},
-    time::Time,
+    time::{Span, Time},
 };
 
 /// Stream in which a gateway posts its roots.
@@ -35,7 +35,7 @@ pub struct Receipt {
     pub stream: StreamId,
     /// Sequence of the first released chunk.
     pub first: u64,
-    /// Sequence of the last released chunk.
+    /// Sequence of the last released chunk, or [`Self::OPEN_END`].
     pub last: u64,
     /// The action: `read`.
     pub action: Actions,
@@ -68,6 +68,13 @@ pub struct ReceiptRoot {
 }
 
 impl Receipt {
+    /// The last chunk in the receipt of a query. Such a receipt covers all chunks from its first
+    /// one on, in all queries of its reader within [`Self::QUERY_PERIOD`].
+    pub const OPEN_END: u64 = u64::MAX;
+
+    /// Time for which the receipt of a query covers further queries.
+    pub const QUERY_PERIOD: Span = Span::from_secs(8 * 3_600);
+
     /// Item of the Merkle tree: `H("weft.rcp", receipt)`. The gateway keeps the digests apart from
     /// the receipts, so the loss of one receipt leaves the others provable.
     pub fn digest(&self) -> [u8; 32] {

@@ -1,4 +1,4 @@
-//! Requests to a gateway: frames 5 and 7 of a reader, and frame 6 `GetReceipts` of an owner.
+//! Requests to a gateway: frames 5, 7 and 8 of a reader, and frame 6 `GetReceipts` of an owner.
 //!
 //! Invariant: the signature covers all fields and the keying material of the connection, so a
 //! request is valid on one connection only.
@@ -12,6 +12,7 @@ use weft_core::{
     tx::{KeyRotate, StreamName},
 };
 
+use super::TokenQuery;
 use crate::{
     frame::{REQUEST_BYTES_MAX, encode_sized, sized, tag},
     hello::Exporter,
@@ -39,6 +40,9 @@ pub enum Query {
     /// As [`Self::Chunks`], and also erased spans and cut chunks in place of gaps. A gateway of an
     /// earlier version answers with [`Denial::Malformed`](super::Denial::Malformed).
     Readings(ChunkQuery),
+    /// A token for queries over HTTP. A gateway of an earlier version answers with
+    /// [`Denial::Malformed`](super::Denial::Malformed).
+    Token(TokenQuery),
 }
 
 /// Selection of chunks.
@@ -83,6 +87,7 @@ impl Request {
     pub const fn grant(&self) -> Option<BodyId> {
         match &self.query {
             Query::Chunks(query) | Query::Readings(query) => query.grant,
+            Query::Token(query) => query.grant,
             Query::Receipts => None,
         }
     }
@@ -92,17 +97,22 @@ impl Request {
             Query::Chunks(_) => tag::ACCESS,
             Query::Receipts => tag::GET_RECEIPTS,
             Query::Readings(_) => tag::GET_READINGS,
+            Query::Token(_) => tag::GET_TOKEN,
         }
     }
 
     fn encode_fields(&self, out: &mut Vec<u8>) {
         self.account.encode(out);
         self.device.encode(out);
-        if let Query::Chunks(query) | Query::Readings(query) = &self.query {
-            query.grant.unwrap_or(BodyId::ZERO).encode(out);
-            query.next.to_le_bytes().encode(out);
-            out.push(query.follow.into());
-            encode_text(query.stream.as_str(), out);
+        match &self.query {
+            Query::Chunks(query) | Query::Readings(query) => {
+                query.grant.unwrap_or(BodyId::ZERO).encode(out);
+                query.next.to_le_bytes().encode(out);
+                out.push(query.follow.into());
+                encode_text(query.stream.as_str(), out);
+            }
+            Query::Token(query) => query.encode(out),
+            Query::Receipts => {}
         }
     }
 }
@@ -127,7 +137,7 @@ impl Encode for SignedRequest {
 impl Decode for SignedRequest {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let tag = reader.u8()?;
-        if !matches!(tag, tag::ACCESS | tag::GET_RECEIPTS | tag::GET_READINGS) {
+        if !matches!(tag, tag::ACCESS | tag::GET_RECEIPTS | tag::GET_READINGS | tag::GET_TOKEN) {
             return Err(DecodeError::UnknownTag { field: "frame of a reader", actual: tag.into() });
         }
         let mut body = sized(reader, REQUEST_BYTES_MAX)?;
@@ -135,6 +145,7 @@ impl Decode for SignedRequest {
         let query = match tag {
             tag::ACCESS => Query::Chunks(decode_chunk_query(&mut body)?),
             tag::GET_READINGS => Query::Readings(decode_chunk_query(&mut body)?),
+            tag::GET_TOKEN => Query::Token(TokenQuery::decode(&mut body)?),
             _ => Query::Receipts,
         };
         // A key and its signature have the encoding of a rotation.

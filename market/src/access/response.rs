@@ -1,4 +1,4 @@
-//! Responses of a gateway: frames 22 to 31.
+//! Responses of a gateway: frames 22 to 31, and 33.
 
 use std::{fmt, ops::Range};
 
@@ -12,8 +12,8 @@ use weft_core::{
     time::Time,
 };
 
-use super::{CutChunk, Excerpt, Receipt, ReceiptRoot, receipt::ROOT_RECEIPTS_MAX};
-use crate::frame::{SEALED_BYTES_MAX, encode_sized, sized, tag};
+use super::{CutChunk, Excerpt, QueryToken, Receipt, ReceiptRoot, receipt::ROOT_RECEIPTS_MAX};
+use crate::frame::{REQUEST_BYTES_MAX, SEALED_BYTES_MAX, encode_sized, sized, tag};
 
 /// Maximum number of spans in a frame, far above the erasures that a gateway accepts.
 pub(super) const SPANS_MAX: usize = 16_384;
@@ -54,6 +54,8 @@ pub enum Response {
         /// Sequence of the chunk after them.
         next: u64,
     },
+    /// The requested token.
+    Token(Box<QueryToken>),
 }
 
 /// Sealed chunk with its key.
@@ -183,6 +185,7 @@ impl Encode for Response {
                 spans.iter().for_each(|span| span.end.encode(out));
             }),
             Self::Cut(chunk) => encode_sized(tag::CUT, out, |out| chunk.encode(out)),
+            Self::Token(token) => encode_sized(tag::TOKEN, out, |out| token.encode(out)),
             Self::Skipped { next } => {
                 out.push(tag::SKIPPED);
                 next.to_le_bytes().encode(out);
@@ -245,6 +248,9 @@ impl Decode for Response {
                 Self::Cut(Box::new(CutChunk::from_bytes(sized(reader, SEALED_BYTES_MAX)?.rest())?))
             }
             tag::SKIPPED => Self::Skipped { next: reader.u64()? },
+            tag::TOKEN => Self::Token(Box::new(QueryToken::from_bytes(
+                sized(reader, REQUEST_BYTES_MAX)?.rest(),
+            )?)),
             tag => return Err(unknown("frame of a gateway", tag)),
         })
     }

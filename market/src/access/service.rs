@@ -26,6 +26,9 @@ const SESSIONS_MAX: usize = 256;
 /// Timeout for the request of a new connection.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Timeout for a view of the ledger.
+const VIEW_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// Receive window of QUIC, in bytes. A request fits.
 const RECEIVE_BYTES: u32 = 16 * 1024;
 
@@ -96,6 +99,15 @@ impl AccessService {
             // An error means that the client does not read.
             let _ = out.send_timeout(Response::Denied(denial), SEND_TIMEOUT).await;
         }
+    }
+
+    /// Reads the state that decides `request`.
+    pub(super) async fn view(&self, request: &Request) -> Result<LedgerView, Denial> {
+        let view = timeout(VIEW_TIMEOUT, self.host.view(request)).await;
+        view.map_err(|_| Denial::Stale)?.map_err(|error| {
+            tracing::warn!(%error, "cannot check a reader against the ledger");
+            Denial::Stale
+        })
     }
 
     /// Reads the request and writes the responses. `None` if the connection fails.

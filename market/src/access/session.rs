@@ -8,21 +8,18 @@ use std::{ops::Range, time::Duration};
 
 use tokio::{
     sync::mpsc,
-    time::{Instant, timeout, timeout_at},
+    time::{Instant, timeout_at},
 };
 use weft_core::time::Time;
 
 use super::{
     AccessService, ChunkQuery, Denial, LedgerView, PrivateStream, Query, ReceiptLog, Response,
-    SignedRequest, permit::Permit, response::SPANS_MAX,
+    SignedRequest, TokenQuery, permit::Permit, response::SPANS_MAX, token::Claims,
 };
 use crate::store::StoreError;
 
 /// Maximum age of a view. A session reads the ledger again after this time.
 const VIEW_AGE_MAX: Duration = Duration::from_secs(2);
-
-/// Timeout for a view.
-const VIEW_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Maximum time for which a client may read nothing. The session ends afterwards.
 pub(super) const SEND_TIMEOUT: Duration = Duration::from_secs(60);
@@ -55,11 +52,7 @@ impl<'a> Session<'a> {
         signed: &'a SignedRequest,
         out: &'a mpsc::Sender<Response>,
     ) -> Result<Self, Denial> {
-        let view = timeout(VIEW_TIMEOUT, service.host.view(&signed.request)).await;
-        let view = view.map_err(|_| Denial::Stale)?.map_err(|error| {
-            tracing::warn!(%error, "cannot check a reader against the ledger");
-            Denial::Stale
-        })?;
+        let view = service.view(&signed.request).await?;
         Ok(Self { service, signed, out, view, expiry: Instant::now() + VIEW_AGE_MAX })
     }
 
@@ -69,6 +62,7 @@ impl<'a> Session<'a> {
             Query::Chunks(query) => self.send_chunks(query, false).await,
             Query::Readings(query) => self.send_chunks(query, true).await,
             Query::Receipts => self.send_receipts().await,
+            Query::Token(query) => self.send_token(query).await,
         }
     }
 
@@ -165,6 +159,22 @@ impl<'a> Session<'a> {
             next = end;
         }
         self.send(Response::UpToDate { next }).await
+    }
+
+    async fn send_token(&self, query: &TokenQuery) -> Result<(), Denial> {
+        let (store, account) = (&self.service.store, self.signed.request.account);
+        let device = self.view.device.as_ref().ok_or(Denial::NoDevice)?.reference();
+        let claims = Claims { account, key: self.signed.key.id(), device, query: query.clone() };
+        self.view.check_token(&claims, self.service.host.now())?;
+        // Each account can claim a device, which must not get it a token of each gateway.
+        if store.streams_of(device, None).await?.is_empty()
+            && store.length(&PrivateStream::fleet()).await? == 0
+        {
+            return Err(Denial::NoStream);
+        }
+        let secret = store.issuing_secret(account, device, query.replaces).await?;
+        self.send(Response::Accepted { gateway: self.service.account }).await?;
+        self.send(Response::Token(Box::new(claims.seal(&secret)))).await
     }
 
     async fn send(&self, response: Response) -> Result<(), Denial> {

@@ -22,7 +22,7 @@
 //! following bytes. Integers are little-endian. Invariant: each frame has one encoding, and a frame
 //! of one side is invalid on the other.
 //!
-//! The tags 5 to 7 and 22 to 31 belong to private streams ([`access`](crate::access)).
+//! The tags 5 to 8, 22 to 31 and 33 belong to private streams ([`access`](crate::access)).
 //!
 //! Left out on purpose: a version field, because the ALPN contains the version.
 
@@ -83,6 +83,7 @@ pub(crate) mod tag {
     pub(crate) const ACCESS: u8 = 5;
     pub(crate) const GET_RECEIPTS: u8 = 6;
     pub(crate) const GET_READINGS: u8 = 7;
+    pub(crate) const GET_TOKEN: u8 = 8;
     pub(super) const QUOTE: u8 = 17;
     pub(super) const WELCOME: u8 = 18;
     pub(super) const CHUNK: u8 = 19;
@@ -99,6 +100,7 @@ pub(crate) mod tag {
     pub(crate) const CUT: u8 = 30;
     pub(crate) const SKIPPED: u8 = 31;
     pub(super) const ERROR: u8 = 32;
+    pub(crate) const TOKEN: u8 = 33;
 }
 
 /// Length of a frame.
@@ -121,7 +123,9 @@ const fn extent(tag: u8) -> Option<Extent> {
         tag::WELCOME => Extent::Whole(49),
         tag::CHUNK | tag::SAMPLE => Extent::Upto(SEALED_BYTES_MAX),
         tag::ERROR => Extent::Whole(14),
-        tag::ACCESS | tag::GET_RECEIPTS | tag::GET_READINGS => Extent::Upto(REQUEST_BYTES_MAX),
+        tag::ACCESS | tag::GET_RECEIPTS | tag::GET_READINGS | tag::GET_TOKEN | tag::TOKEN => {
+            Extent::Upto(REQUEST_BYTES_MAX)
+        }
         tag::ACCEPTED => Extent::Whole(33),
         tag::RELEASED | tag::RECEIPTS | tag::EXCERPT | tag::ERASED | tag::CUT => {
             Extent::Upto(SEALED_BYTES_MAX)

@@ -4,7 +4,7 @@ use weft_core::{
     address::Address,
     codec::{Decode as _, Encode as _},
     commit::merkle::{self, Path},
-    device::{Actions, Purpose},
+    device::{Actions, Purpose, Scope},
     digest::{BodyId, KeyId},
     keys::{PublicKey, Scheme, Signature},
     market::batch::Reading,
@@ -13,8 +13,9 @@ use weft_core::{
 };
 use weft_market::{
     access::{
-        ChunkQuery, CutChunk, Denial, Excerpt, ProvenReading, Query, Receipt, ReceiptLog,
-        ReceiptPage, ReceiptRoot, ReleasedChunk, Request, Response, SignedRequest,
+        ChunkQuery, CutChunk, Denial, Excerpt, ProvenReading, Query, QueryToken, Receipt,
+        ReceiptLog, ReceiptPage, ReceiptRoot, ReleasedChunk, Request, Response, SignedRequest,
+        TokenQuery,
     },
     seal::Sealed,
 };
@@ -62,7 +63,7 @@ pub(crate) fn samples(sealed: Sealed) -> Vec<(&'static str, Vec<u8>)> {
     let excerpt =
         Excerpt { body: BodyId([0xba; 32]), batch: batch.clone(), is_last: true, readings };
     let chunk = ReleasedChunk { body: BodyId([0xba; 32]), batch, key: [0x77; 32], ciphertext };
-    vec![
+    let mut samples = vec![
         ("access", access.to_bytes()),
         ("access-digest", access.request.digest(&[0xee; 32]).to_vec()),
         ("get-receipts", signed(Query::Receipts, Scheme::MlDsa44).to_bytes()),
@@ -79,5 +80,19 @@ pub(crate) fn samples(sealed: Sealed) -> Vec<(&'static str, Vec<u8>)> {
         ("erased", Response::Erased(erased).to_bytes()),
         ("cut", Response::Cut(Box::new(cut.unwrap())).to_bytes()),
         ("skipped", Response::Skipped { next: 7 }.to_bytes()),
+    ];
+    samples.extend(token_samples());
+    samples
+}
+
+fn token_samples() -> [(&'static str, Vec<u8>); 2] {
+    let mut query = TokenQuery::new(Some(GRANT), Scope::parse("hall/*").unwrap());
+    query.all_devices = true;
+    let claims = [[0x4e; 32], [0x6b; 32], [0xde; 32]].concat();
+    let token = [claims, vec![1, 0, 0, 0], query.to_bytes(), vec![0x7a; 32]].concat();
+    let token = Response::Token(Box::new(QueryToken::from_bytes(&token).unwrap()));
+    [
+        ("get-token", signed(Query::Token(query), Scheme::MlDsa44).to_bytes()),
+        ("token", token.to_bytes()),
     ]
 }

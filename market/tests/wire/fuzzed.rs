@@ -25,7 +25,7 @@ fn a_splitter_rejects_invalid_tags_and_lengths() {
     let split = |bytes: &[u8]| Splitter::new().split(&mut Bytes::copy_from_slice(bytes));
     assert_eq!(split(&[99]), Err(FrameError::UnknownTag { actual: 99 }));
     assert_eq!(split(&[0]), Err(FrameError::UnknownTag { actual: 0 }));
-    for tag in [4, 5, 6, 7, 19, 21, 23, 24, 27, 29, 30] {
+    for tag in [4, 5, 6, 7, 8, 19, 21, 23, 24, 27, 29, 30, 33] {
         let [a, b, c, d] = u32::MAX.to_le_bytes();
         let refused = split(&[tag, a, b, c, d]);
         assert!(matches!(refused, Err(FrameError::TooLong { .. })), "{refused:?}");

@@ -15,6 +15,7 @@
 //! Ciphertext  stream 68 | sequence          of a remnant: indexes 2 each | sealed readings
 //! Single      d | reason 1                  1, while the files hold deleted readings
 //! Single      e | stream 68                 sequence 8 after the fleet chunks that were read
+//! Single      k | device 36 | account 32    secret 32 of the query tokens
 //! Single      l | log 32                    number of receipts 8
 //! Single      r | log 32 | number           receipt 179
 //! Single      o | log 32 | first            root 76 | digests of its receipts 32 each
@@ -33,6 +34,7 @@ mod gaps;
 mod listing;
 mod local;
 mod parts;
+mod queries;
 mod receipts;
 mod release;
 mod retention;
@@ -45,7 +47,7 @@ use std::{
 
 use bytes::Bytes;
 use tokio::{
-    sync::{RwLock, mpsc, watch},
+    sync::{Mutex as AsyncMutex, RwLock, mpsc, watch},
     task::spawn_blocking,
 };
 use weft_core::codec::{Decode, Reader};
@@ -77,6 +79,9 @@ pub struct PrivateStore {
     rewriting: Arc<RwLock<()>>,
     /// Notifications of final chunks, by the key of the stream.
     followers: Arc<Mutex<BTreeMap<Vec<u8>, watch::Sender<()>>>>,
+    /// Held while the secret of a token is created.
+    issuing: Arc<AsyncMutex<()>>,
+    recent_receipts: Arc<AsyncMutex<queries::RecentReceipts>>,
 }
 
 impl PrivateStore {
@@ -94,6 +99,8 @@ impl PrivateStore {
             erasing: Arc::default(),
             rewriting: Arc::default(),
             followers: Arc::default(),
+            issuing: Arc::default(),
+            recent_receipts: Arc::default(),
         }
     }
 
