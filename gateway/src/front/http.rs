@@ -6,7 +6,7 @@
 //!
 //! [`readings`] also serves senders that can set only a URL, and [`influx`] clients of InfluxDB.
 //! [`epcis`] has the routes for supply-chain events, and [`admin`] those of the operator.
-//! [`payments`] relays proofs to devices.
+//! [`payments`] relays proofs to devices, and [`queries`] serves private streams to their readers.
 //!
 //! Invariant: 201 is sent after the message is stored durably.
 
@@ -19,6 +19,7 @@ mod handshake;
 mod influx;
 mod login;
 mod payments;
+mod queries;
 mod readings;
 mod request_slots;
 mod scrape;
@@ -134,6 +135,7 @@ impl HttpHandler {
                     .head(method_not_allowed),
             )
             .merge(influx::routes())
+            .merge(queries::routes(&http))
             .merge(admin::routes(&http))
             .nest(epcis::ROOT, epcis::routes())
             .route("/ctl/{device}/{*target}", post(control::send))

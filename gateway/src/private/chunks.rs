@@ -4,7 +4,10 @@
 //! leave the queue. Both steps are idempotent, so a crash between the two stores loses no reading
 //! and repeats none.
 
-use std::{path::PathBuf, sync::Arc};
+use std::{
+    path::PathBuf,
+    sync::{Arc, OnceLock, Weak},
+};
 
 use tokio::{
     runtime::Handle,
@@ -19,7 +22,7 @@ use weft_core::{
     tx::ContentType,
 };
 use weft_market::{
-    access::{FLEET_BYTES_MAX, PendingChunk, PrivateStore, PrivateStream},
+    access::{AccessService, FLEET_BYTES_MAX, PendingChunk, PrivateStore, PrivateStream},
     store::{FjallStore, StoreError as ChunkError},
 };
 use weft_tls::wait_until_set;
@@ -45,6 +48,8 @@ pub(crate) struct ChunkStore {
     is_checked: watch::Sender<bool>,
     metrics: Arc<Metrics>,
     pub(crate) rules: DeletionRules,
+    /// Set once the gateway serves readers. Weak, because the service owns this store.
+    pub(super) service: OnceLock<Weak<AccessService>>,
 }
 
 impl ChunkStore {
@@ -61,6 +66,7 @@ impl ChunkStore {
             is_checked: watch::Sender::default(),
             metrics: metrics.clone(),
             rules,
+            service: OnceLock::new(),
         }
     }
 

@@ -14,10 +14,12 @@
 mod chunks;
 mod deletion;
 mod rules;
+mod series;
 mod service;
 mod upkeep;
 
 pub(crate) use chunks::{ChunkStore, chunk_stream};
 pub(crate) use rules::DeletionRules;
+pub(crate) use series::{PrivateSeries, QueryError};
 pub(crate) use service::PrivateService;
 pub(crate) use upkeep::ChunkConsumer;

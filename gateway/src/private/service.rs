@@ -100,6 +100,7 @@ impl PrivateService {
         };
         let (host, verify) = (self.host.clone(), Arc::new(HostVerifier));
         let service = Arc::new(AccessService::new(store.clone(), host, self.account, verify));
+        self.chunks.service.get_or_init(|| Arc::downgrade(&service));
         let upkeep = Upkeep { ingest: &self.ingest, chunks: &self.chunks, host: &self.host, store };
         tokio::select! {
             never = upkeep.post_roots() => never,

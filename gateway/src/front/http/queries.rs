@@ -1,0 +1,107 @@
+//! Queries of private streams: `/query` of InfluxDB 1 and `/v1/series`, with a query token.
+//!
+//! Invariant: only a query token reads. The token of a device or of the operator opens nothing.
+
+use std::{fmt::Display, sync::Arc};
+
+use axum::{
+    Extension, Json, Router,
+    body::Body,
+    extract::{Query, RawQuery, State, rejection::QueryRejection},
+    http::{
+        HeaderMap, HeaderName, StatusCode,
+        header::{ACCEPT, AUTHORIZATION, CACHE_CONTROL, CONTENT_TYPE},
+    },
+    response::{IntoResponse as _, Response},
+    routing::get,
+};
+use weft_client::host::{SeriesParams, StreamFilter};
+use weft_influxql::{Answer, REQUEST_BYTES_MAX, Request};
+
+use super::{Http, problem_text, read_body};
+use crate::private::{PrivateSeries, QueryError};
+
+pub(super) fn routes(http: &Http) -> Router<Arc<Http>> {
+    let (chunks, devices) = (http.management.chunks.clone(), http.ingest.devices.clone());
+    Router::new()
+        .route("/query", get(query).post(query))
+        .route("/v1/series", get(series_page))
+        .layer(Extension(Arc::new(PrivateSeries::new(chunks, devices, http.stop.clone()))))
+}
+
+async fn query(
+    State(http): State<Arc<Http>>,
+    Extension(series): Extension<Arc<PrivateSeries>>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, Response> {
+    let refused =
+        |error| influx_response(Answer::error(classify(&error).0.as_u16(), &error.to_string()));
+    let query = query.unwrap_or_default();
+    let token = weft_influxql::token(header(&headers, &AUTHORIZATION), &query);
+    let session = series.open(token).await.map_err(refused)?;
+    let body = read_body(&headers, body, REQUEST_BYTES_MAX, too_long).await?;
+    let request = Request::from_forms(&query, &body).with_accept(header(&headers, &ACCEPT));
+    let now = http.clock.date(http.clock.now()).as_millis();
+    let answer = series.read(session, move |source| weft_influxql::answer(&request, now, source));
+    answer.await.map(influx_response).map_err(refused)
+}
+
+async fn series_page(
+    State(http): State<Arc<Http>>,
+    Extension(series): Extension<Arc<PrivateSeries>>,
+    params: Result<Query<SeriesParams>, QueryRejection>,
+    headers: HeaderMap,
+) -> Result<Response, Response> {
+    let token = weft_influxql::token(header(&headers, &AUTHORIZATION), "");
+    let session = series.open(token).await.map_err(|error| problem(&error))?;
+    let Query(params) = params.map_err(invalid)?;
+    let filter = params.stream.parse::<StreamFilter>().map_err(invalid)?;
+    let query = params.query(http.clock.date(http.clock.now()), &[]).map_err(invalid)?;
+    let page = series.read(session, move |source| {
+        let mut streams = source.matching(&filter)?;
+        streams.retain(|name| Some(name) > params.after.as_ref());
+        query.page(source, &streams)
+    });
+    let page = page.await.and_then(|page| page).map_err(|error| problem(&error))?;
+    Ok(([(CACHE_CONTROL, "no-store")], Json(page)).into_response())
+}
+
+fn header<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
+    headers.get(name)?.to_str().ok()
+}
+
+/// Returns the status and the code of an error.
+const fn classify(error: &QueryError) -> (StatusCode, &'static str) {
+    match error {
+        QueryError::Token => (StatusCode::UNAUTHORIZED, "unauthorized"),
+        QueryError::Refused(_) | QueryError::NotOpened(_) => (StatusCode::FORBIDDEN, "forbidden"),
+        QueryError::Timeout | QueryError::TooLarge(_) | QueryError::Series(_) => {
+            (StatusCode::BAD_REQUEST, "parameter")
+        }
+        QueryError::Temporary(_) | QueryError::NoService | QueryError::Busy => {
+            (StatusCode::SERVICE_UNAVAILABLE, "busy")
+        }
+    }
+}
+
+fn problem(error: &QueryError) -> Response {
+    let (status, code) = classify(error);
+    problem_text(status, code, &error.to_string(), None)
+}
+
+fn invalid(cause: impl Display) -> Response {
+    problem_text(StatusCode::BAD_REQUEST, "parameter", &cause.to_string(), None)
+}
+
+fn influx_response(answer: Answer) -> Response {
+    let status = StatusCode::from_u16(answer.status).unwrap_or(StatusCode::BAD_REQUEST);
+    let headers = [(CONTENT_TYPE, answer.content_type), (CACHE_CONTROL, "no-store")];
+    (status, headers, answer.body).into_response()
+}
+
+fn too_long(_: usize) -> Response {
+    let detail = format!("request too long: the limit is {REQUEST_BYTES_MAX} bytes; split it");
+    influx_response(Answer::error(413, &detail))
+}
