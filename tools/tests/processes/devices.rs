@@ -4,6 +4,7 @@ mod backup;
 mod erasure;
 mod names;
 mod private;
+mod queries;
 mod remote;
 mod sharing;
 mod trace;

@@ -4,16 +4,12 @@ mod advice;
 mod give;
 mod read;
 mod receipts;
+mod token;
 
 use std::path::Path;
 
-use weft_core::{address::Address, time::Time};
-use weft_sdk::{
-    account::open_unlocked,
-    devices::Ledger,
-    grants,
-    ids::{IdKind, ShortId},
-};
+use weft_core::address::Address;
+use weft_sdk::{devices::Ledger, grants, ids::ShortId};
 
 use crate::{
     args::once::Once,
@@ -48,17 +44,8 @@ enum Action {
         #[command(flatten)]
         signer: SignerArgs,
     },
-    /// Get a reader token for a grant to read, from a node that requires tokens
-    Token {
-        /// Id of the grant
-        #[arg(value_name = "ID")]
-        grant: ShortId,
-        /// Name or address of the device [default: the device of the grant]
-        #[arg(long)]
-        device: Option<String>,
-        #[command(flatten)]
-        signer: SignerArgs,
-    },
+    /// Get a reader token for a grant from a node, or for private streams from a gateway
+    Token(token::Args),
     /// Read or follow a private stream by chunks; `weft read` and `weft export` select by time
     Read(read::Args),
     /// Show who read the private streams of your device, and prove it against the ledger
@@ -83,9 +70,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             let ids = grants::find_all(&session.ledger, &grants).await?;
             revoke(&mut session, ids, output).await
         }
-        Action::Token { grant, device, signer } => {
-            token(registry, grant, device, &signer, output).await
-        }
+        Action::Token(args) => token::run(registry, args, output).await,
     }
 }
 
@@ -102,33 +87,4 @@ async fn list(registry: &Path, signer: &SignerArgs, output: Output) -> Result<()
         output.note(&format!("no grants or requests from or to {}", own.text(ledger.kind)));
     }
     grants.iter().try_for_each(|info| view::show_grant(&ledger, info, output))
-}
-
-async fn token(
-    registry: &Path,
-    grant: ShortId,
-    device: Option<String>,
-    signer: &SignerArgs,
-    output: Output,
-) -> Result<(), Failure> {
-    let ledger = signer.read(Some(registry), output).await?;
-    let grant = grant.resolve(&ledger.node, IdKind::Grant).await?;
-    let named = ledger.node.grant(grant).await?.decoded().rights.device.map(|one| one.address);
-    let device = match device {
-        Some(text) => Some(ledger.account(&text).await?),
-        None => named,
-    };
-    let device = device.ok_or_else(|| {
-        Failure::usage("the grant names no single device").next("select one with --device")
-    })?;
-    let (account, key) = open_unlocked(signer.key.as_deref(), output.notes())?;
-    let issued = ledger.node.grant_token(account, &*key, grant, device).await?;
-    output.show(&issued, || {
-        let until = view::until(issued.until.map(Time::from_millis));
-        let (token, scope, device) = (&issued.token, &issued.scope, ledger.named(&device));
-        format!(
-            "token      {token}\nreads      {scope} of {device} at {}, {until}",
-            ledger.node.url()
-        )
-    })
 }

@@ -159,19 +159,25 @@ fn show(
         let path = Vec::from_iter(path.digests().iter().map(|digest| hex(digest)));
         json!({ "body": body.to_string(), "commit": commit, "path": path })
     });
+    let until = (*last == Receipt::OPEN_END).then(|| (*time + Receipt::QUERY_PERIOD).as_millis());
     let value = json!({
         "number": number, "time": time.as_millis(), "reader": reader.text(ledger.kind),
         "device": receipt.device.text(ledger.kind), "grant": grant.map(|grant| grant.to_string()),
         "stream": stream, "stream_id": receipt.stream.to_string(), "first": first, "last": last,
+        "until": until,
         "action": action.to_string(), "purpose": purpose.to_string(),
         "bytes": hex(&receipt.to_bytes()), "proved": proved.is_some(), "proof": proof,
     });
     output.show(&value, || {
         let stream = stream.cloned().unwrap_or_else(|| receipt.stream.to_string());
         let right = grant.map_or("owner".to_owned(), |id| format!("grant {:.8}", id.to_string()));
+        let chunks = match until {
+            Some(until) => format!("{first}.. in queries until {}", date(until)),
+            None => format!("{first}..{last}"),
+        };
         let state = proved.map(|posted| format!("proved (commit {})", posted.commit));
         format!(
-            "{number}  {}  {}  {action} {stream} {first}..{last}  {purpose}  {right}  {}",
+            "{number}  {}  {}  {action} {stream} {chunks}  {purpose}  {right}  {}",
             date(time.as_millis()),
             ledger.named(reader),
             state.as_deref().unwrap_or("not proved"),
