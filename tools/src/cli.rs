@@ -11,7 +11,7 @@ use crate::{
         address, agree, backup, balance, bench, clock, committee, completions, config, context,
         count, dev, device, doctor, export, faucet, firmware, forward, gateway, get, grant,
         history, init, key, label, market, network, node, org, peer, post, proof, read, recovery,
-        restore, rotate, send, sql, status, streams, tail, token, trace, verify,
+        restore, rotate, send, sql, status, streams, tail, token, trace, verify, watch,
     },
     failure::EXIT_CODES,
     help,
@@ -109,6 +109,8 @@ pub(crate) enum Command {
     Sql(sql::Args),
     /// Follow a stream: print new readings, always one JSON value per line
     Tail(tail::Args),
+    /// Report values beyond a limit and silent sensors, in the terminal or to a webhook
+    Watch(watch::Args),
     /// Show a transaction
     Get(get::Args),
     /// Show the address of an account
@@ -171,6 +173,7 @@ impl Command {
         match self {
             Self::Agree(args) => args.is_watch(),
             Self::Market(args) => args.is_purchase(),
+            Self::Watch(args) => !args.has_webhook(),
             Self::Dev(_) | Self::Export(_) | Self::Get(_) | Self::History(_) => true,
             Self::Peer(_) | Self::Read(_) | Self::Streams(_) | Self::Tail(_) => true,
             _ => false,

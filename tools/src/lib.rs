@@ -33,6 +33,7 @@ pub mod signals;
 pub mod target;
 pub mod time;
 mod variables;
+mod webhook;
 
 #[doc(hidden)]
 pub use import::fuzz::rows_are_json;
@@ -47,7 +48,7 @@ use self::{
         address, agree, balance, bench, clock, committee, completions, config, context, dev,
         device, doctor, export, faucet, firmware, forward, gateway, get, grant, history, init, key,
         label, node, org, peer, post, proof, read, recovery, rotate, send, sql, status, streams,
-        tail, token, trace, verify,
+        tail, token, trace, verify, watch,
     },
     failure::Failure,
     output::Output,
@@ -133,6 +134,7 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         Command::Forward(args) => forward::run(args, output).await,
         Command::Sql(args) => sql::run(args, output),
         Command::Tail(args) => tail::run(args, output).await,
+        Command::Watch(args) => watch::run(args, output).await,
         Command::Get(args) => get::run(args, output).await,
         Command::Address(args) => address::run(&args, output).await,
         Command::Context(args) => context::run(args, output).await,

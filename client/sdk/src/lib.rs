@@ -114,6 +114,9 @@ pub mod session;
 #[doc(hidden)]
 pub mod text;
 
+#[doc(hidden)]
+pub use self::client::FollowEvent;
+
 pub use weft_client::host::{
     FinalReading, ListedOffer, Posted, StreamCount, StreamSummary,
     content::Decoded,

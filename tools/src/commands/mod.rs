@@ -44,3 +44,4 @@ pub(crate) mod tail;
 pub(crate) mod token;
 pub(crate) mod trace;
 pub(crate) mod verify;
+pub(crate) mod watch;

@@ -29,7 +29,7 @@ const GROUPS: [(&str, Groups); 2] = [
         "weft",
         &[
             ("Start", "dev faucet context completions"),
-            ("Readings", "post streams read tail export forward sql"),
+            ("Readings", "post streams read tail watch export forward sql"),
             ("Devices", "device gateway peer firmware"),
             ("Sharing, sale and payment", "grant token market agree"),
             ("Goods", "trace"),

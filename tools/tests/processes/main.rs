@@ -22,7 +22,7 @@
 //! power      a gateway on a disk that loses everything without a sync
 //! network    several nodes: same transactions, after crashes and for new nodes
 //! recovery   guardians of an account, and privacy sets
-//! reports    readings from a gateway to an agreement, and its steps to a webhook
+//! reports    readings from a gateway to an agreement, and steps and alarms to a webhook
 //! tokens     reader tokens from their creation to their removal
 //! units      the commands of the systemd units with their environment
 //! wallet     one account on all nodes: faucet, transfers, history, key rotation

@@ -68,6 +68,18 @@ pub struct FollowedReading {
     pub cursor: FollowCursor,
 }
 
+/// An event of a [`Follower`], for a caller that also acts on the absence of readings.
+#[doc(hidden)]
+#[derive(Debug)]
+pub enum FollowEvent {
+    /// A reading, with the index and the ledger time of its commit.
+    Reading { reading: Box<FollowedReading>, commit: u64, committed: u64 },
+    /// No reading up to this commit is left.
+    Complete(u64),
+    /// The connection was lost for this cause. The follower resumes without a gap.
+    Cut(String),
+}
+
 /// Returns each reading once as it becomes final. Outlasts lost nodes.
 pub struct Follower {
     client: Client,
@@ -78,7 +90,7 @@ pub struct Follower {
     /// `None` if the caller has selected the issuers.
     issuers: Option<StreamIssuers>,
     after: Option<FollowCursor>,
-    ready: VecDeque<FollowedReading>,
+    ready: VecDeque<FollowEvent>,
     opener: BatchOpener,
     /// An admitted transaction that a cancelled call has not queued.
     admitted: Option<FinalReadings>,
@@ -137,16 +149,30 @@ impl Follower {
     /// Waits for the next reading.
     pub async fn next(&mut self) -> Result<FollowedReading, Error> {
         loop {
-            self.open_admitted().await?;
-            if let Some(reading) = self.ready.pop_front() {
-                return Ok(reading);
+            match self.next_event().await? {
+                FollowEvent::Reading { reading, .. } => return Ok(*reading),
+                FollowEvent::Complete(_) => {}
+                FollowEvent::Cut(cause) => self.client.notes.note(&format!("waiting: {cause}")),
             }
-            match self.feed.next().await? {
-                FeedEvent::Cut(cause) => self.client.notes.note(&format!("waiting: {cause}")),
-                FeedEvent::Readings(readings) if self.admits(&readings).await => {
+        }
+    }
+
+    /// Waits for the next reading, for progress in the ledger, or for a lost connection.
+    #[doc(hidden)]
+    pub async fn next_event(&mut self) -> Result<FollowEvent, Error> {
+        loop {
+            self.open_admitted().await?;
+            if let Some(event) = self.ready.pop_front() {
+                return Ok(event);
+            }
+            match self.feed.next_or_progress().await? {
+                Some(FeedEvent::Cut(cause)) => return Ok(FollowEvent::Cut(cause.to_string())),
+                Some(FeedEvent::Readings(readings)) if self.admits(&readings).await => {
                     self.admitted = Some(readings);
                 }
-                FeedEvent::Readings(_) => {}
+                Some(FeedEvent::Readings(_)) | None => {
+                    return Ok(FollowEvent::Complete(self.feed.complete_commit()));
+                }
             }
         }
     }
@@ -179,13 +205,12 @@ impl Follower {
     }
 
     fn queue(&mut self, readings: FinalReadings) {
-        let FinalReadings { stream, issuer, id, body, decoded, commit, leaf, number, .. } =
-            readings;
-        let leaf = number.unwrap_or(leaf);
+        let leaf = readings.number.unwrap_or(readings.leaf);
+        let FinalReadings { stream, issuer, id, body, decoded, commit, committed, .. } = readings;
         for (row, decoded) in decoded.into_iter().enumerate() {
             let cursor = FollowCursor { commit, leaf, row };
             if Some(cursor) > self.after && !is_sealed(&decoded) && self.series.matches(&decoded) {
-                self.ready.push_back(FollowedReading {
+                let reading = Box::new(FollowedReading {
                     decoded,
                     stream: stream.clone(),
                     issuer: issuer.clone(),
@@ -193,8 +218,18 @@ impl Follower {
                     body: body.to_string(),
                     cursor,
                 });
+                self.ready.push_back(FollowEvent::Reading { reading, commit, committed });
             }
         }
+    }
+}
+
+impl FollowCursor {
+    /// The place after all readings of a commit.
+    #[doc(hidden)]
+    pub const fn end_of(commit: u64) -> Self {
+        // The genesis has no readings, and a feed reads each of its positions as the start.
+        Self { commit, leaf: if commit == 0 { 0 } else { u32::MAX }, row: 0 }
     }
 }
 

@@ -26,7 +26,7 @@ use self::post::PostState;
 pub use self::{
     agreements::AcceptOptions,
     buy::{BoughtReading, BoughtStream, BuyOptions},
-    follow::{FollowCursor, FollowOptions, FollowedReading, Follower},
+    follow::{FollowCursor, FollowEvent, FollowOptions, FollowedReading, Follower},
     grants::NewGrant,
     post::Measurement,
     read::Readings,

@@ -111,11 +111,16 @@ fn prove(story: &Story) {
 /// The owner selects and summarises series of which the node has only sealed batches.
 fn summarise(story: &Story) {
     let dev = &story.dev;
+    let watch = format!("watch hall-2/air --tag room=freezer --above -15 {ANN} --node {}", dev.url);
+    let watcher = story.spawn("watch", &watch);
+    assert!(watcher.line().contains("no reading matches"));
     for (room, value) in [("freezer", -18), ("freezer", -4), ("kitchen", 21)] {
         let reading = format!(r#"{{"room":"{room}","t":{value}}}"#);
         let answer = http(&story.address, "POST", "/up/hall-2/air", &story.token, &reading);
         assert_eq!(answer.unwrap().0, 201);
     }
+    assert!(watcher.line().contains("a reading matches now"));
+    assert!(watcher.line().ends_with("room=freezer: t=-4 is above -15"));
     let read = |options: &str| dev.lines(&format!("read hall-2/air {options} {ANN}"));
     let count = || dev.run(&format!("read hall-2/air --last 9 {ANN}")).out.lines().count();
     wait_until(|| count() == 3);

@@ -49,10 +49,15 @@ fn share_one_line(dev: &Dev) {
     assert!(colleague(&tail).ok().contains(r#""text":"640""#));
     assert!(colleague(&format!("{tail} --sealed")).ok().contains("sealed"));
 
+    let watch = format!("watch lab/ppm --above 648 --key own.key --node {}", dev.url);
+    let watcher = Process::start(home.path(), "watch", &Vec::from_iter(watch.split(' ')));
+    assert!(watcher.line().ends_with("lab/ppm: ppm=649 is above 648"));
+
     let grant = created.out.split_whitespace().nth(1).unwrap();
     dev.run(&format!("grant revoke {grant:.8} {ANN}")).ok();
     colleague(&export).fails(4, &["no grant in force"]);
     colleague(&tail).fails(4, &["no grant in force"]);
+    colleague(&watch).fails(4, &["no grant in force"]);
 }
 
 fn sell_across_a_crash(dev: &Dev, send: impl Fn(Range<u32>)) {

@@ -1,7 +1,9 @@
-//! From a sensor to a webhook: `weft device report` and `weft agree watch`, while processes are
-//! killed.
+//! From a sensor to a webhook: `weft device report`, `weft agree watch` and `weft watch`, while
+//! processes are killed.
 
+mod alarms;
 mod gateway;
+mod inbox;
 mod sensors;
 mod webhooks;
 

@@ -1,78 +1,18 @@
 //! `weft agree watch` with a receiver that fails, and with restarts of watcher and node.
 
-use std::{
-    collections::BTreeMap,
-    io::{BufRead as _, BufReader, Read as _, Write as _},
-    net::{TcpListener, TcpStream},
-    sync::mpsc::{Receiver, sync_channel},
-    thread,
+use super::{
+    Shipment,
+    inbox::{Inbox, Request, secret},
 };
-
-use aws_lc_rs::hmac;
-use data_encoding::BASE64;
-use serde_json::Value;
-
-use super::Shipment;
-use crate::support::{DEADLINE, Process, ended, json};
-
-const SECRET: [u8; 24] = [7; 24];
-
-/// A webhook with a valid signature, which waits for its answer.
-struct Request {
-    stream: TcpStream,
-    id: String,
-    step: Value,
-}
-
-impl Request {
-    fn read(stream: TcpStream) -> Self {
-        let mut reader = BufReader::new(&stream);
-        let mut head = reader.by_ref().lines().map(Result::unwrap).take_while(|it| !it.is_empty());
-        assert_eq!(head.next().unwrap(), "POST /hook HTTP/1.1");
-        let header =
-            |line: String| line.split_once(": ").map(|(name, it)| (name.into(), it.into()));
-        let headers: BTreeMap<String, String> = head.filter_map(header).collect();
-        let mut body = vec![0; headers["content-length"].parse().unwrap()];
-        reader.read_exact(&mut body).unwrap();
-        let (id, body) = (headers["webhook-id"].clone(), String::from_utf8(body).unwrap());
-        let signed = format!("{id}.{}.{body}", headers["webhook-timestamp"]);
-        let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &SECRET), signed.as_bytes());
-        assert_eq!(headers["webhook-signature"], format!("v1,{}", BASE64.encode(tag.as_ref())));
-        Self { stream, id, step: json(&body)["data"].clone() }
-    }
-
-    fn answer(mut self, status: u16) -> Value {
-        let head = "Location: /other\r\nContent-Length: 0\r\nConnection: close";
-        write!(self.stream, "HTTP/1.1 {status} X\r\n{head}\r\n\r\n").unwrap();
-        self.step
-    }
-}
-
-/// A receiver on this machine.
-struct Inbox {
-    url: String,
-    streams: Receiver<TcpStream>,
-}
+use crate::support::{Process, ended};
 
 impl Inbox {
-    fn open() -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let url = format!("http://{}/hook", listener.local_addr().unwrap());
-        let (sender, streams) = sync_channel(0);
-        thread::spawn(move || listener.incoming().try_for_each(|it| sender.send(it.unwrap())));
-        Self { url, streams }
-    }
-
-    fn next(&self) -> Request {
-        Request::read(self.streams.recv_timeout(DEADLINE).unwrap())
-    }
-
     /// Accepts repeats of earlier steps, and returns the request of step `number`.
     fn step(&self, number: u64) -> Request {
         loop {
             let request = self.next();
-            if request.step["number"].as_u64() >= Some(number) {
-                assert_eq!(request.step["number"], number);
+            if request.data["number"].as_u64() >= Some(number) {
+                assert_eq!(request.data["number"], number);
                 return request;
             }
             request.answer(200);
@@ -82,7 +22,7 @@ impl Inbox {
 
 fn watch(shipment: &Shipment, arguments: &str) -> Process {
     let mut command = shipment.command(&format!("agree watch {arguments}"));
-    command.env("WEFT_WEBHOOK_SECRET", format!("whsec_{}\r\n", BASE64.encode(&SECRET)));
+    command.env("WEFT_WEBHOOK_SECRET", secret());
     Process::spawn(shipment.nodes.dir(), "watch", command)
 }
 

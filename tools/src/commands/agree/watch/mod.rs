@@ -7,7 +7,6 @@
 
 mod cursor;
 mod narrator;
-mod webhook;
 
 use std::{path::PathBuf, pin::pin, time::Duration};
 
@@ -29,7 +28,6 @@ use weft_sdk::{
 use self::{
     cursor::{Cursor, Position},
     narrator::{Narrator, brief},
-    webhook::Webhook,
 };
 use super::session::{connect, find};
 use crate::{
@@ -37,6 +35,7 @@ use crate::{
     failure::{Exit, Failure},
     output::Output,
     signals::shutdown_signal,
+    webhook::{Message, Webhook},
 };
 
 /// Duration of one long poll.
@@ -127,6 +126,16 @@ async fn start(
     Ok((Position::Account { account, after }, short(address.first_key())))
 }
 
+fn message(step: &FinalStep) -> Message {
+    Message {
+        id: format!("step_{}_{}", step.agreement, step.number),
+        name: format!("step {}", step.number),
+        kind: "agreement.step",
+        time_ms: step.step.time.as_millis(),
+        data: step.json.clone(),
+    }
+}
+
 impl Watcher {
     /// Follows the steps until the agreement ends, across outages of the node.
     async fn follow(&mut self) -> Result<(), Failure> {
@@ -206,7 +215,7 @@ impl Watcher {
     ) -> Result<(), Failure> {
         if let Some(step) = step {
             if let Some(webhook) = &self.webhook {
-                webhook.deliver(step).await?;
+                webhook.deliver(message(step)).await?;
             }
             if self.output.is_json() {
                 self.output.value(&step.json)?;

@@ -1,14 +1,13 @@
-//! Delivery of steps as Standard Webhooks 1.0: signed, and repeated until the receiver accepts.
+//! Standard Webhooks 1.0 of the watchers: signed, and repeated until the receiver accepts.
 //!
 //! Invariant: neither the secret nor the path of the URL is printed.
 
 use std::{env, path::Path, time::Duration};
 
 use jiff::Timestamp;
-use serde_json::json;
+use serde_json::{Value, json};
 use weft_client::host::{
     Authorities,
-    agreements::FinalStep,
     webhook::{WebhookEndpoint, WebhookRetry, WebhookSecret},
 };
 use weft_core::time::Backoff;
@@ -27,13 +26,25 @@ const RETRY: WebhookRetry = WebhookRetry {
     is_refusal: |status| status == 410,
 };
 
-pub(super) struct Webhook {
+/// The content of one webhook.
+pub(crate) struct Message {
+    /// Equal for each repeat, and without a dot.
+    pub(crate) id: String,
+    /// The name in notes, such as `step 3`.
+    pub(crate) name: String,
+    /// The type of the event, such as `agreement.step`.
+    pub(crate) kind: &'static str,
+    pub(crate) time_ms: u64,
+    pub(crate) data: Value,
+}
+
+pub(crate) struct Webhook {
     endpoint: WebhookEndpoint,
     output: Output,
 }
 
 impl Webhook {
-    pub(super) fn open(
+    pub(crate) fn open(
         url: &str,
         secret_file: Option<&Path>,
         authorities: Authorities,
@@ -56,19 +67,19 @@ impl Webhook {
         Ok(Self { endpoint, output })
     }
 
-    /// Posts a step until the receiver accepts it. Fails if the receiver answers 410 Gone.
-    pub(super) async fn deliver(&self, step: &FinalStep) -> Result<(), Failure> {
-        let time = i64::try_from(step.step.time.as_millis()).map_err(Failure::failed)?;
+    /// Posts a message until the receiver accepts it. Fails if the receiver answers 410 Gone.
+    pub(crate) async fn deliver(&self, message: Message) -> Result<(), Failure> {
+        let Message { id, name, kind, time_ms, data } = message;
+        let time = i64::try_from(time_ms).map_err(Failure::failed)?;
         let time = Timestamp::from_millisecond(time).map_err(Failure::failed)?.to_string();
-        let body = json!({ "type": "agreement.step", "timestamp": time, "data": step.json });
-        let (id, body) = (format!("step_{}_{}", step.agreement, step.number), body.to_string());
-        let (number, to) = (step.number, self.endpoint.origin());
+        let body = json!({ "type": kind, "timestamp": time, "data": data }).to_string();
+        let to = self.endpoint.origin();
         let note = |cause: &str, pause: Duration| {
-            self.output.note(&format!("note: step {number} to {to}: {cause}; retry in {pause:?}"));
+            self.output.note(&format!("note: {name} to {to}: {cause}; retry in {pause:?}"));
         };
         self.endpoint.deliver(&id, &body, RETRY, note).await.map_err(|_| {
             Failure::new(Exit::Refused, format!("{to} answered 410: it wants no more webhooks"))
-                .next("correct --post; the cursor is before this step")
+                .next(format!("correct --post; the next start sends {name} again"))
         })
     }
 }
