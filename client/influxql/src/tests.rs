@@ -43,6 +43,11 @@ fn statements_give_their_rows() {
         ),
         (&format!("SELECT derivative(mean(t), 1h) {hourly}"), json!([[at + 2, 3]])),
         ("SELECT count(t) FROM air GROUP BY time(1d) tz('Europe/Berlin')", json!([[at - 2, 4]])),
+        (
+            "SELECT count(t) FROM air WHERE time < '2026-10-26T12:00:00Z' \
+             GROUP BY time(1w, 4d) tz('Europe/Berlin')",
+            json!([[at - 6 * 24 - 2, 4], [at + 23, 0]]),
+        ),
         ("SELECT sum(t) FROM air GROUP BY * SLIMIT 1 SOFFSET 1", json!([[0, -18]])),
     ] {
         assert_eq!(ask(query)["results"][0]["series"][0]["values"], rows, "{query}");

@@ -67,12 +67,12 @@ impl Windows {
 
     /// The start of the window with this number.
     fn border(&self, number: Nanos) -> Nanos {
-        let local = number * self.length;
+        let local = number * self.length + self.offset;
         let shift = self.zone.as_ref().and_then(|zone| {
             let as_utc = time::timestamp(local);
             let instant = zone.to_timestamp(Offset::UTC.to_datetime(as_utc)).ok()?;
             Some(instant.as_nanosecond() - as_utc.as_nanosecond())
         });
-        local + shift.unwrap_or(0) + self.offset
+        local + shift.unwrap_or(0)
     }
 }
