@@ -163,5 +163,5 @@ def _given(item: Any) -> GivenGrant:
 def _grant(item: Any) -> Grant:
     names = ("id", "state", "void", "giver", "receiver", "device", "actions", "scope", "purpose")
     fields = {name: item.get(name) for name in names}
-    times = {name: _items.optional_time(item.get(name)) for name in ("expiry", "since")}
-    return Grant(**fields, **times)
+    expiry, since = (_items.optional_time(item.get(name)) for name in ("expiry", "since"))
+    return Grant(**fields, expiry=expiry, since=since)
