@@ -32,7 +32,9 @@ impl Decoded {
 
     /// The values without the texts of arrays, forms and points whose parts are values too.
     pub fn leaves(&self) -> impl Iterator<Item = &NamedValue> {
-        let names: BTreeSet<&str> = self.values.iter().map(|value| value.name.as_str()).collect();
+        // `collect` would add a sort to the WebAssembly of the npm package.
+        let mut names = BTreeSet::new();
+        names.extend(self.values.iter().map(|it| it.name.as_str()).filter(|it| it.contains('.')));
         let is_expanded = move |value: &NamedValue| {
             value.text.as_ref().is_some_and(|text| text.starts_with('[')) && {
                 let prefix = format!("{}.", value.name);

@@ -86,11 +86,14 @@ impl<'a> RecordNames<'a> {
                 by_name.entry((list, name)).or_default().push((path, record));
             }
         }
-        let unique = by_name.into_iter().filter_map(|((_, name), records)| {
-            let [(path, record)] = <[_; 1]>::try_from(records).ok()?;
-            Some((path, (name, record)))
-        });
-        Self(unique.collect())
+        // `collect` would add a sort to the WebAssembly of the npm package.
+        let mut unique = BTreeMap::new();
+        for ((_, name), records) in by_name {
+            if let Ok([(path, record)]) = <[_; 1]>::try_from(records) {
+                unique.insert(path, (name, record));
+            }
+        }
+        Self(unique)
     }
 
     /// Whether `value` is a part of the name of its record.

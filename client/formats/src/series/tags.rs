@@ -47,7 +47,12 @@ impl Tags {
 
 impl<'a> FromIterator<(&'a str, &'a str)> for Tags {
     fn from_iter<I: IntoIterator<Item = (&'a str, &'a str)>>(tags: I) -> Self {
-        Self(tags.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
+        // `collect` would add a sort to the WebAssembly of the npm package.
+        let mut all = Self::default();
+        for (name, value) in tags {
+            all.insert(name, value);
+        }
+        all
     }
 }
 
