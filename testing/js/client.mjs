@@ -10,6 +10,7 @@ import {
   client, eventually, killAll, listen, program, start, startNetwork, take, weft,
 } from "./installed.mjs";
 import { checkBundleAndRange } from "./ranges.mjs";
+import { checkSeries } from "./series.mjs";
 
 const { Client, Key, NotFoundError, PendingError, UnreachableError, UsageError, verify } = client;
 const node = await startNetwork("--set api.readers=tokens");
@@ -68,6 +69,8 @@ describe("client", { concurrency: true, timeout: 180_000 }, () => {
 
   test("follows and proves the members of a bundle, and proves a range", () =>
     checkBundleAndRange(node.api));
+
+  test("keeps the series of a stream apart, and summarises them", () => checkSeries(node.api));
 
   test("supplies its key to a node that lacks it", async () => {
     const key = await Key.generate();

@@ -71,6 +71,24 @@ export interface ReadingPage {
   /** Missing at a node that does not resolve names. */
   resolution?: Resolution;
   pruned_before?: number | null;
+  /** Parameters that the node does not know. */
+  ignored?: string[];
+}
+
+export interface SeriesPage {
+  series: {
+    stream: string;
+    tags: Record<string, string>;
+    field: string;
+    unit: string | null;
+    intervals: {
+      time: number; count: number; min: number; mean: number | null; max: number;
+      sum: number | null; first: number; last: number; first_time: number; last_time: number;
+    }[];
+  }[];
+  next: string | null;
+  truncated: string[];
+  pruned_before: number | null;
 }
 
 export interface StreamPage {

@@ -18,6 +18,7 @@ import { type ReadOptions, type Stream, listStreams, scan } from "./query.js";
 import { type RangeOptions, fetchRange } from "./range.js";
 import { ReadingOutcomes } from "./reading-outcomes.js";
 import type { FollowedReading, Reading } from "./reading.js";
+import { type Series, type SeriesOptions, fetchSeries } from "./series.js";
 import { type Applied, type Posted, Submitter } from "./submitter.js";
 import { addUnsupported } from "./unsupported.js";
 import { type ProofOptions, fetchProof } from "./verify.js";
@@ -144,6 +145,14 @@ export class Client {
   /** Yields the readings of `read` stream by stream, with one page in memory. */
   async *scan(stream: string, options: ReadOptions = {}): AsyncGenerator<Reading, void> {
     yield* scan(this.nodes, await this.select(stream, options), options);
+  }
+
+  /**
+   * Summarises each series of a stream or a pattern per interval, sorted by stream, tags and field.
+   * Without `every`, a series has one interval, so the result lists the tags and fields.
+   */
+  async series(stream: string, options: SeriesOptions = {}): Promise<Series[]> {
+    return fetchSeries(this.nodes, await this.select(stream, options), options);
   }
 
   /** Yields each final reading once, in the order of the ledger, across failures of nodes. */

@@ -12,9 +12,10 @@ import { type Chunks, type Request, parse } from "./http.js";
 import { type NameOptions, type Selection, checkIssuers } from "./names.js";
 import type { Endpoint, Nodes } from "./nodes.js";
 import { type FollowedReading, isSealed, sealedError, toReading } from "./reading.js";
+import { type SelectorOptions, toSelector } from "./selector.js";
 import { call } from "./wasm.js";
 
-export interface FollowOptions extends NameOptions {
+export interface FollowOptions extends NameOptions, SelectorOptions {
   /** The cursor of a reading, or `"0"` for all stored readings. Default: new readings only. */
   after?: string;
   /** Reports a lost connection. The follower reconnects without a limit. */
@@ -39,6 +40,8 @@ export async function* follow(
   const { name: pattern, issuer, caller } = selection;
   const stream = (await call("filter", { pattern })).hasWildcard ? undefined : pattern;
   const isSelected = selector(nodes, selection, stream === undefined, options);
+  const series = toSelector(options);
+  const isAll = series.tags.length === 0 && series.fields.length === 0;
   const start = await findStart(nodes, options);
   let after = start.eventId;
   let hasWarned = false;
@@ -63,6 +66,7 @@ export async function* follow(
               hasWarned = true;
               continue;
             }
+            if (!isAll && !(await call("selects", { ...series, row: content }))) continue;
             yield { ...toReading(final, content), cursor: `${commit}.${leaf}.${row}` };
           }
         }

@@ -18,5 +18,7 @@ export {
   type RangeSummary, verifyRange,
 } from "./range.js";
 export type { Content, FollowedReading, Reading } from "./reading.js";
+export type { SelectorOptions } from "./selector.js";
+export type { Series, SeriesOptions, Summary } from "./series.js";
 export type { Applied, Posted } from "./submitter.js";
 export { type Payment, type ProofOptions, type Proven, verify } from "./verify.js";

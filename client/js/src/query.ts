@@ -6,19 +6,25 @@ import type { Request } from "./http.js";
 import { type NameOptions, type Selection, checkIssuers } from "./names.js";
 import type { Endpoint, Nodes } from "./nodes.js";
 import { type Reading, isSealed, sealedError, toReading } from "./reading.js";
+import { type SelectorOptions, selectorQuery, withoutSeries } from "./selector.js";
 import { call } from "./wasm.js";
 
-export interface ReadOptions extends NameOptions {
+export interface RangeLimits {
   /** Start, inclusive: a date, a Unix time, RFC 3339, or a span before now such as `"1h"`. */
   since?: Date | number | string;
   /** End, exclusive. */
   until?: Date | number | string;
-  /** Limits the range to this many newest readings of each stream. */
-  last?: number;
-  /** Selects the first reading of each interval of this length, for charts. */
-  everyMs?: number;
   /** Accepts a range of which the node has deleted a part, instead of the error `pruned`. */
   partial?: boolean;
+}
+
+export interface ReadOptions extends NameOptions, RangeLimits, SelectorOptions {
+  /** Limits the range to this many newest readings of each stream. */
+  last?: number;
+  /** Applies `last` to each set of tags, in place of the whole stream. */
+  perSeries?: boolean;
+  /** Selects the first reading of each interval and series. `Client.series` has the extremes. */
+  everyMs?: number;
 }
 
 /** A stream, with the figures of the sensor that its name means. */
@@ -56,9 +62,21 @@ export async function* scan(
       yield toReading(row, row);
     }
   }
-  if (sealed === undefined) return;
-  if (!hasReadings) throw sealedError(sealed);
-  console.warn(`skipped: ${sealedError(sealed).message}`);
+  if (sealed !== undefined) {
+    if (!hasReadings) throw sealedError(sealed);
+    console.warn(`skipped: ${sealedError(sealed).message}`);
+  } else if (!hasReadings && (options.tags || options.fields)) {
+    // No selector matches a sealed batch.
+    await checkNames(nodes, selection, { signal: options.signal });
+  }
+}
+
+/** Fails or reports as `scan` does for unknown, ambiguous and sealed streams. */
+export async function checkNames(
+  nodes: Nodes, selection: Selection, { signal, onOtherIssuers }: NameOptions,
+): Promise<void> {
+  const newest = scan(nodes, selection, { last: 1, partial: true, signal, onOtherIssuers });
+  while (!(await newest.next()).done);
 }
 
 async function* scanStream(
@@ -66,10 +84,11 @@ async function* scanStream(
 ): AsyncGenerator<FinalReading, void> {
   const { last, everyMs: every, partial, signal } = options;
   const [since, until] = [options.since, options.until].map(toParameter);
-  const range = { stream, since, until, last, every, issuer };
+  const per = options.perSeries ? "series" : undefined;
+  const range = { stream, since, until, last, every, issuer, per, ...selectorQuery(options) };
   let checked: Endpoint | undefined;
   // After a cursor, a node also returns readings that arrived since the first page.
-  let remaining = last ?? Infinity;
+  let remaining = per ? Infinity : last ?? Infinity;
   for (let after: string | undefined; ;) {
     // The cursor replaces the start: a span such as `1h` moves with the clock, past the cursor.
     const start = after ? { after, since: undefined } : {};
@@ -77,6 +96,9 @@ async function* scanStream(
     const page = await nodes.retry(async (node) => {
       const request = { path: "/v1/readings", query, signal };
       const page = await node.json<ReadingPage>(request);
+      if (["tags", "fields", "per"].some((name) => page.ignored?.includes(name))) {
+        throw withoutSeries(node.url);
+      }
       if (page.pruned_before && !partial && node !== checked && hasSensor(page)) {
         // The export of an older node refuses `caller`.
         await requireAll(node, { ...range, caller: page.resolution && caller }, signal);
@@ -123,12 +145,12 @@ function hasSensor({ resolution, issuer_count }: ReadingPage): boolean {
 }
 
 /** Lets the node decide whether a range is complete: its export refuses a pruned range. */
-async function requireAll(node: Endpoint, range: Request["query"], signal?: AbortSignal) {
+export async function requireAll(node: Endpoint, range: Request["query"], signal?: AbortSignal) {
   const rows = await node.open({ path: "/v1/readings.csv", query: { ...range, long: 1 }, signal });
   await rows.return();
 }
 
-function toParameter(time: ReadOptions["since"]): string | number | undefined {
+export function toParameter(time: RangeLimits["since"]): string | number | undefined {
   if (!(time instanceof Date)) return time;
   if (Number.isNaN(time.getTime())) throw new UsageError("since or until is an invalid Date");
   return time.toISOString();

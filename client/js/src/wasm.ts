@@ -5,6 +5,7 @@
 import type { Row } from "./api.js";
 import { toBytes, toText } from "./bytes.js";
 import { UsageError, WeftError, describe } from "./errors.js";
+import type { Selector } from "./selector.js";
 
 export interface Signer { key: string; address: string; network: string }
 export interface Sealed { body: string; sequence: number; bytes: string }
@@ -33,6 +34,7 @@ interface Functions {
   }): string;
   register(signer: Signer): Sealed;
   seal(request: { signer: Signer; first: number; drafts: string[] }): Sealed[];
+  selects(request: Selector & { row: Row }): boolean;
   transfer(request: {
     to: string; prefix: string; amount: string; reference: string; time: number; expires: number;
     beacon?: string;

@@ -42,6 +42,10 @@ impl<'a> Argument<'a> {
         Ok(self.value.as_u64().ok_or_else(|| self.invalid("an integer of 0 or more"))?)
     }
 
+    pub(crate) fn float(self) -> Answer<f64> {
+        Ok(self.value.as_f64().ok_or_else(|| self.invalid("a number"))?)
+    }
+
     pub(crate) fn time(self) -> Answer<Time> {
         self.number().map(Time::from_millis)
     }

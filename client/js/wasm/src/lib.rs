@@ -81,6 +81,7 @@ fn handle_request(request: &[u8]) -> Answer {
         "reading" => reading::draft(argument),
         "register" => seal::register(argument),
         "seal" => seal::sign(argument),
+        "selects" => filter::selects(argument),
         "transfer" => seal::draft_transfer(argument),
         "trust" => proof::read_trust(&argument.bytes()?).map(|_| Value::Null),
         "verify" => proof::verify(argument),
