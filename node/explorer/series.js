@@ -1,41 +1,39 @@
-// Readings of the stream page: a chart of one field, its extremes, and a table of the newest.
+// Readings of the stream page: a line per series of one field, the extremes, and the newest rows.
 
 import { Chart } from "./chart.js";
 import { choice, el, empty, figure, panel, refresh, replace, table } from "./dom.js";
-import { NEWEST_COUNT } from "./readings.js";
 import { sealedNotice } from "./sealed.js";
-import { fieldName, isSealed, valueList, valueText } from "./values.js";
+import { isSealed, valueList } from "./values.js";
 import { ago, moment, span, txLink, whole } from "./words.js";
 
-/** @typedef {import("./readings.js").Series} Series */
-/** @typedef {import("./chart.js").Point} Point */
+/** @import { Page, Plot } from "./readings.js" */
 
 /** More fields than this get a menu instead of buttons. */
 const BUTTONS_MAX = 8;
-/** Fields that can be selected; further fields are in the download only. */
-const FIELDS_MAX = 256;
 const COLUMNS = [["Time", "", "Time stated by the device, not proven"], ["Reading", "wide"],
   ["Transaction", ""]];
 
 export class SeriesView {
   #chart = new Chart({ height: 260 });
   #fields = el("div", { class: "message" });
+  #choices = el("div", { class: "message" });
+  #legend = el("ul", { class: "legend", "aria-label": "Lines" });
   #sealed = el("div", { class: "message" });
   #caption = el("div", { class: "note" });
   #rows = el("div");
   #list = panel("Newest readings", "of the range", this.#rows);
   #figures = ["Lowest in the chart", "Highest in the chart"].map(figure);
   #extremes = el("dl", { class: "figures" }, this.#figures.map(({ element }) => element));
-  /** Fields and seller for which the controls were built. */
-  #built = { fields: "", seller: "" };
-  #selectField;
-  plot = el("div", { class: "inside" }, this.#fields, this.#sealed, this.#chart.element,
-    this.#caption);
+  /** Fields, series and seller for which the controls were built. */
+  #built = { fields: "", choices: "", seller: "" };
+  #select;
+  plot = el("div", { class: "inside" }, el("div", { class: "row pickers" }, this.#fields,
+    this.#choices), this.#sealed, this.#chart.element, this.#legend, this.#caption);
   details = [this.#extremes, this.#list];
 
-  /** @param {(field: string) => void} selectField */
-  constructor(selectField) {
-    this.#selectField = selectField;
+  /** @param {(changes: {field?: string, series?: string}) => void} select */
+  constructor(select) {
+    this.#select = select;
   }
 
   /**
@@ -44,36 +42,44 @@ export class SeriesView {
    * @param {string} text
    */
   showMessage(heading, text) {
-    this.#chart.show([], "");
-    this.#showFields([], "");
+    this.#showPlot(undefined);
     this.#showOffer(undefined);
-    this.#extremes.hidden = this.#list.hidden = true;
+    this.#list.hidden = true;
     refresh(this.#caption, empty(heading, text));
   }
 
   /**
-   * @param {Series} series
-   * @param {string | null} wanted field; the default is the first number that the device sent
+   * @param {Page} page the newest readings
+   * @param {Plot | Error | undefined} plot
    */
-  show(series, wanted) {
-    const { readings } = series;
-    if (!readings.length) return this.showMessage(...emptyCause(series));
-    const fields = pointsByField(readings);
-    const names = [...fields.keys()];
-    const field = wanted !== null && fields.has(wanted) ? wanted : names[0];
-    const points = fields.get(field) ?? [];
-    this.#showFields(names, field);
-    this.#showOffer(readings.findLast(isSealed));
-    this.#chart.show(points, `${field} over time`);
-    refresh(this.#caption, points.length ? caption(field, points, series.every)
-      : "No chart: these readings show no numbers.");
-    const sorted = points.toSorted((a, b) => a.value - b.value);
-    this.#figures[0].set(sorted.at(0)?.text);
-    this.#figures[1].set(sorted.at(-1)?.text);
-    this.#extremes.hidden = !points.length;
+  show(page, plot) {
+    const { readings } = page;
+    if (!readings.length) return this.showMessage(...emptyCause(page));
+    const hasFailed = plot instanceof Error;
+    this.#showPlot(hasFailed ? undefined : plot);
+    this.#showOffer(readings.find(isSealed));
+    refresh(this.#caption, hasFailed ? `No chart: ${plot.message}` : plot && caption(plot));
     this.#list.hidden = false;
-    refresh(this.#rows, table("Newest readings", COLUMNS, readings.slice(-NEWEST_COUNT).reverse()
+    refresh(this.#rows, table("Newest readings", COLUMNS, readings
       .map((reading) => [moment(reading.time), valueList(reading, 6), txLink(reading.id)])));
+  }
+
+  /** @param {Plot | undefined} plot */
+  #showPlot(plot) {
+    const { fields = [], field = "", choices = [], chosen = "" } = plot ?? {};
+    const lines = plot?.lines.filter(({ points }) => points.length) ?? [];
+    this.#showFields(fields, field);
+    this.#showChoices(choices, chosen);
+    this.#chart.showLines(lines, `${field} over time`);
+    refresh(this.#legend, lines.length > 1
+      && lines.map(({ name }, at) => el("li", { class: `series-${at}` }, name)));
+    const extremes = lines.flatMap(({ name, points }) => points.flatMap(({ value, text, band }) =>
+      (band ? [{ name, value: band.min, text: band.minText },
+        { name, value: band.max, text: band.maxText }] : { name, value, text })));
+    extremes.sort((a, b) => a.value - b.value);
+    [extremes.at(0), extremes.at(-1)]
+      .forEach((extreme, at) => this.#figures[at].set(extreme?.text, extreme?.name));
+    this.#extremes.hidden = !lines.length;
   }
 
   /**
@@ -84,14 +90,30 @@ export class SeriesView {
     const key = JSON.stringify(names);
     if (key === this.#built.fields) return;
     this.#built.fields = key;
+    const select = (/** @type {string} */ field) => this.#select({ field });
     if (names.length <= BUTTONS_MAX) {
-      replace(this.#fields, names.length > 1 && choice("Field", names, field, this.#selectField));
+      replace(this.#fields, names.length > 1 && choice("Field", names, field, select));
       return;
     }
     const menu = el("select", { "aria-label": "Field" },
       names.map((name) => el("option", { value: name, selected: name === field }, name)));
-    menu.addEventListener("change", () => this.#selectField(menu.value));
+    menu.addEventListener("change", () => select(menu.value));
     replace(this.#fields, menu);
+  }
+
+  /**
+   * @param {Plot["choices"]} choices
+   * @param {string} chosen
+   */
+  #showChoices(choices, chosen) {
+    const built = JSON.stringify(choices);
+    if (built === this.#built.choices) return;
+    this.#built.choices = built;
+    const menu = el("select", { "aria-label": "Series" },
+      [{ key: "", name: `All ${whole(choices.length)} series` }, ...choices]
+        .map(({ key, name }) => el("option", { value: key, selected: key === chosen }, name)));
+    menu.addEventListener("change", () => this.#select({ series: menu.value }));
+    replace(this.#choices, choices.length > 1 && menu);
   }
 
   /** @param {import("./readings.js").Reading | undefined} sealed */
@@ -103,36 +125,29 @@ export class SeriesView {
   }
 }
 
-/** @param {import("./readings.js").Reading[]} readings */
-export function pointsByField(readings) {
-  /** @type {Map<string, Point[]>} */
-  const fields = new Map();
-  for (const { time, values } of readings) {
-    for (const field of values) {
-      if (typeof field.value !== "number") continue;
-      const name = fieldName(field);
-      if (!fields.has(name) && fields.size < FIELDS_MAX) fields.set(name, []);
-      fields.get(name)?.push({ time, value: field.value, text: valueText(field) });
-    }
-  }
-  return fields;
+/** @param {Plot} plot */
+function caption({ field, choices, chosen, lines, totals, every, isTruncated }) {
+  const missing = isTruncated
+    ? " The stream exceeds a limit of series or fields; the download has those that are missing."
+    : "";
+  if (!lines.length) return `No chart: these readings show no numbers.${missing}`;
+  const count = totals.reduce((sum, total) => sum + total.count, 0);
+  const first = Math.min(...totals.map(({ first_time }) => first_time));
+  const last = Math.max(...totals.map(({ last_time }) => last_time));
+  const withDay = new Date(first).toDateString() !== new Date(last).toDateString();
+  const [from, to] = [first, last].map((time) => moment(time, { withDay }));
+  return [
+    count > 1 ? `${field}: ${whole(count)} readings from ${from} to ${to}.`
+      : `${field}: 1 reading.`,
+    every > 1 && `A line is the mean per ${span(every).replace(/ 0 \w+$/, "")}, and its band`
+      + " reaches from the lowest to the highest reading.",
+    !chosen && lines.length < choices.length && `The chart has the ${lines.length} of`
+      + ` ${whole(choices.length)} series with the most extreme values; the menu has each one.`,
+  ].filter(Boolean).join(" ") + missing;
 }
 
 /**
- * @param {string} field
- * @param {Point[]} points
- * @param {number | undefined} every
- */
-function caption(field, points, every) {
-  const [first, last] = [moment(points[0].time), moment(points[points.length - 1].time)];
-  if (points.length === 1) return `${field}: 1 reading.`;
-  if (!every) return `${field}: ${whole(points.length)} readings from ${first} to ${last}.`;
-  return `${field}: a sample of one reading per ${span(every)} from ${first} to ${last}. Short`
-    + " peaks can be missing; a shorter range and the download contain every reading.";
-}
-
-/**
- * @param {Series} series
+ * @param {Page} page
  * @returns {[string, string]}
  */
 function emptyCause({ issuer, issuers, issuer_count, resolution, pruned_before }) {

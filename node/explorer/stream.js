@@ -8,16 +8,18 @@ import { el, refresh, replace } from "./dom.js";
 import { issuerControls } from "./issuers.js";
 import { isDenied, often } from "./node.js";
 import { parseRange, rangeControls } from "./range.js";
-import { extend, loadNewest, loadRange, splitOwner } from "./readings.js";
+import { POINTS_MAX, loadNewest, loadPlot, splitOwner, startOfNewest } from "./readings.js";
 import { SeriesView } from "./series.js";
 import { prunedNotice } from "./streams.js";
 import { age } from "./words.js";
 
-/** @typedef {import("./readings.js").Series} Series */
+/** @import { Page, Plot, Selection } from "./readings.js" */
 
 const POLL_MS = 1500;
-/** Interval of complete reloads, which add late readings and move the start of a preset. */
+/** Longest time between two loads of the chart, which move the start of a preset. */
 const RELOAD_MS = 30_000;
+/** New readings reload the chart after this multiple of the time that its last load took. */
+const REST_FACTOR = 5;
 
 /**
  * Shows the view, and returns the function that ends its updates.
@@ -37,11 +39,13 @@ class StreamPage {
   #name;
   #query;
   #fail;
-  /** @type {Series | null} */
-  #series = null;
-  #view = new SeriesView((field) => {
-    this.#changeUrl({ field });
-    this.#render();
+  /** @type {{page: Page, since?: number, plot?: Plot | Error} | null} */
+  #shown = null;
+  /** The field of the chart, which stays while readings with other fields arrive. */
+  #field = "";
+  #view = new SeriesView((changes) => {
+    this.#changeUrl(changes);
+    this.#poll();
   });
   #download = csvDownload(() => this.#shownSelection());
   #state = el("p", { class: "lead" });
@@ -84,27 +88,37 @@ class StreamPage {
     ];
   }
 
-  /** Loads the selection and keeps it up to date. Answers for an earlier selection are dropped. */
   start() {
-    this.stop();
-    this.#series = null;
+    this.#shown = null;
     this.#download.button.hidden = true;
     replace(this.#download.message);
     this.#view.showMessage("Loading …", "");
-    let [isStopped, loadedAt] = [false, 0];
+    this.#poll();
+  }
+
+  /** Loads the selection and keeps it up to date. Answers for an earlier selection are dropped. */
+  #poll() {
+    this.stop();
+    let isStopped = false;
+    let loaded = { version: "", at: -Infinity, restMs: 0 };
     const stopPolling = often(POLL_MS, async () => {
       try {
         const { preset, since, until } = parseRange(this.#query);
         const issuer = this.#query.get("issuer") ?? undefined;
         const selection = { stream: this.#name, issuer, since, until };
-        const isFresh = Date.now() - loadedAt < RELOAD_MS;
-        let series = this.#series && isFresh ? await extend(this.#series, selection) : null;
-        if (!series) {
-          series = await (preset === "newest" ? loadNewest : loadRange)(selection);
-          loadedAt = Date.now();
+        const page = await loadNewest(selection);
+        // A late reading changes only the number of readings of its issuer.
+        const version = JSON.stringify([page.issuer, page.issuers, page.readings]);
+        const began = performance.now();
+        const isCurrent = version === loaded.version && !(this.#shown?.plot instanceof Error);
+        let chart = {};
+        if (began - loaded.at >= Math.min(isCurrent ? Infinity : loaded.restMs, RELOAD_MS)) {
+          chart = await this.#loadChart(selection, preset === "newest", page);
+          const at = performance.now();
+          loaded = { version, at, restMs: REST_FACTOR * (at - began) };
         }
         if (isStopped) return;
-        this.#series = series;
+        this.#shown = { ...this.#shown, ...chart, page };
         this.#render();
       } catch (error) {
         if (!isStopped) this.#showError(/** @type {Error} */ (error));
@@ -116,36 +130,56 @@ class StreamPage {
     };
   }
 
+  /**
+   * Loads the start of the range, and its plot up to the newest reading of `page`. The readings
+   * stay in view if the node has no series, as while it builds their index.
+   * @param {Selection} selection
+   * @param {boolean} isNewest
+   * @param {Page} page
+   */
+  async #loadChart(selection, isNewest, { readings }) {
+    if (!readings.length) return { plot: undefined };
+    const until = readings[0].time + 1;
+    const since =
+      isNewest ? await startOfNewest({ ...selection, until }, POINTS_MAX) : selection.since;
+    const field = this.#query.get("field") ?? this.#field;
+    const wanted = { field, series: this.#query.get("series") ?? "" };
+    const values = readings.toReversed().flatMap((reading) => reading.values);
+    const plot = await loadPlot({ ...selection, since, until }, wanted, values)
+      .catch((/** @type {Error} */ error) => error);
+    return { since, plot };
+  }
+
   /** @param {Error} error */
   #showError(error) {
     if (isDenied(error)) this.#fail(error);
-    else if (this.#series) refresh(this.#state, `Not up to date: ${error.message}`);
+    else if (this.#shown) refresh(this.#state, `Not up to date: ${error.message}`);
     else this.#view.showMessage("Cannot load the readings", error.message);
   }
 
   #render() {
-    const series = this.#series;
-    if (!series) return;
-    const known = series.issuers.find(({ issuer }) => issuer === series.issuer);
+    if (!this.#shown) return;
+    const { page, plot } = this.#shown;
+    if (plot && !(plot instanceof Error)) this.#field = plot.field;
+    const known = page.issuers.find(({ issuer }) => issuer === page.issuer);
     refresh(this.#state, known && `Newest reading: ${age(Date.now() - known.last_time)}`);
-    const key = `${series.issuer} ${series.issuer_count}`;
+    const key = `${page.issuer} ${page.issuer_count}`;
     if (key !== this.#issuersKey) {
-      this.#showIssuers(series);
-      this.#showCount(series.issuer);
+      this.#showIssuers(page);
+      this.#showCount(page.issuer);
     }
     this.#issuersKey = key;
-    this.#view.show(series, this.#query.get("field"));
-    this.#download.button.hidden = !series.readings.length;
+    this.#view.show(page, plot);
+    this.#download.button.hidden = !page.readings.length;
     const { since = 0 } = parseRange(this.#query);
-    refresh(this.#pruned, since < (series.pruned_before ?? 0)
-      && prunedNotice(series.pruned_before));
+    refresh(this.#pruned, since < (page.pruned_before ?? 0) && prunedNotice(page.pruned_before));
   }
 
-  /** @param {Series} series */
-  #showIssuers(series) {
+  /** @param {Page} page */
+  #showIssuers(page) {
     const hadFocus = this.#issuers.contains(document.activeElement);
-    replace(this.#issuers, issuerControls(series, (issuer) => this.#select({ issuer }),
-      () => this.#showIssuers(series)));
+    replace(this.#issuers, issuerControls(page, (issuer) => this.#select({ issuer }),
+      () => this.#showIssuers(page)));
     if (hadFocus) this.#issuers.querySelector("select, a")?.focus();
   }
 
@@ -156,15 +190,15 @@ class StreamPage {
     if (this.#issuersKey.startsWith(`${issuer} `)) replace(this.#count, shown);
   }
 
-  /** @returns {import("./readings.js").Selection} */
+  /** @returns {Selection} */
   #shownSelection() {
     const { preset, since, until } = parseRange(this.#query);
-    const owner = this.#series?.resolution.owner;
+    const owner = this.#shown?.page.resolution.owner;
     // The address of the present signer would omit the readings of earlier signers.
     const named = owner && (this.#query.get("issuer") ?? `${owner}/${this.#name.split("/")[0]}`);
     return {
-      stream: this.#name, issuer: named ?? this.#series?.issuer ?? undefined, until,
-      since: preset === "newest" ? this.#series?.readings[0].time : since,
+      stream: this.#name, issuer: named ?? this.#shown?.page.issuer ?? undefined, until,
+      since: preset === "newest" ? this.#shown?.since : since,
     };
   }
 

@@ -1,22 +1,19 @@
-// Tiles of sensors: for each stream its newest values, and a small chart of one number.
+// Tiles of sensors: for each stream its newest values, and a small chart of one field.
 
 import { drawable } from "./axes.js";
 import { linePath } from "./chart.js";
 import { el, svg } from "./dom.js";
-import { loadNewest } from "./readings.js";
+import { LINES_MAX, byField, loadSeries, startOfNewest, toLine } from "./readings.js";
 import { isSilent, lastHeard, sensorKey } from "./sensors.js";
-import { pointsByField } from "./series.js";
-import { fieldName, isSealed, valueList } from "./values.js";
-import { span, streamLink } from "./words.js";
+import { BOOKKEEPING, fieldName, isSealed, valueList } from "./values.js";
+import { span, streamLink, whole } from "./words.js";
 
-/** @import { Point } from "./chart.js" */
+/** @import { Line } from "./chart.js" */
 /** @import { Sensor } from "./sensors.js" */
 /** @import { Value } from "./values.js" */
-/** @typedef {{count: number, field: string, points: Point[]}} Trend of `count` stored readings */
+/** @typedef {{count?: number, field: string, lines: Line[], cause?: string}} Trend */
 
 const POINTS = 60;
-/** Names of numbers that devices send beside their measurements. */
-const BOOKKEEPING = /(^|[._])(id|ts|time|timestamp|uptime|seq|f_?cnt|f_?port)$/i;
 /** Size of the drawing, which the tile stretches. */
 const [WIDTH, HEIGHT] = [300, 40];
 
@@ -39,14 +36,23 @@ export class Tiles {
   }
 }
 
-/** @param {Sensor} sensor */
-async function loadTrend({ name, issuer, readings: count }) {
-  const { readings } = await loadNewest({ stream: name, issuer }, POINTS);
-  const fields = [...pointsByField(readings)];
+/**
+ * A trend has the number of the stored readings, unless the node must be asked again.
+ * @param {Sensor} sensor
+ * @returns {Promise<Trend>}
+ */
+async function loadTrend({ name, issuer, last, readings: count }) {
+  const selection = { stream: name, issuer, until: last.time + 1 };
+  const since = await startOfNewest(selection, POINTS) ?? last.time;
+  const page = await loadSeries({ ...selection, since, every: 1 })
+    .catch((/** @type {Error} */ error) => error);
+  if (page instanceof Error) return { field: "", lines: [], cause: `No chart: ${page.message}` };
+  const fields = [...byField(page.series, last.values)];
   const measured = fields.filter(([name]) => !BOOKKEEPING.test(name));
-  const varying = measured.find(([, all]) => all.some(({ value }) => value !== all[0].value));
-  const [field, points] = varying ?? measured[0] ?? fields[0] ?? ["", []];
-  return { count, field, points };
+  const varying = measured.find(([, all]) =>
+    all.some(({ intervals }) => intervals.some(({ max }) => max !== intervals[0].min)));
+  const [field, series] = varying ?? measured[0] ?? fields[0] ?? ["", []];
+  return { count, field, lines: series.map((one) => toLine(one, "")) };
 }
 
 /**
@@ -59,28 +65,31 @@ function tile(sensor, trend) {
   const rank = (value) => (fieldName(value) === trend.field ? 2
     : Number(value.value !== undefined && !BOOKKEEPING.test(value.name)));
   const cause = isSealed(last) ? "Private or for sale: the ledger has only digests."
-    : "A chart needs two numbers.";
+    : trend.cause ?? "A chart needs two numbers.";
+  const hasChart = trend.lines.flatMap(({ points }) => points).length > 1;
   return el("article", { class: isSilent(sensor) ? "tile silent" : "tile" },
     el("header", {}, streamLink(name, issuer), lastHeard(sensor)),
     valueList({ ...last, values: last.values.toSorted((a, b) => rank(b) - rank(a)) }, 2),
-    trend.points.length > 1 ? sparkline(trend) : el("small", { class: "hint" }, cause));
+    hasChart ? sparkline(trend) : el("small", { class: "hint" }, cause));
 }
 
 /** @param {Trend} trend */
-function sparkline({ field, points }) {
-  const sorted = points.toSorted((a, b) => a.value - b.value);
-  const [low, high] = [sorted[0], sorted[sorted.length - 1]];
-  const [top, range] = [drawable(high.value), drawable(high.value) - drawable(low.value)];
-  const durationMs = Math.max(1, points[points.length - 1].time - points[0].time);
-  const positions = points.map(({ time, value }) => ({
-    x: ((time - points[0].time) / durationMs) * WIDTH,
-    y: (range ? (top - drawable(value)) / range : 0.5) * HEIGHT,
-  }));
-  const extent = range ? `${low.value} to ${high.value} in` : "constant for";
+function sparkline({ field, lines }) {
+  const points = lines.flatMap((line) => line.points);
+  const [values, times] = [points.map(({ value }) => value), points.map(({ time }) => time)];
+  const [low, high, first] = [Math.min(...values), Math.max(...values), Math.min(...times)];
+  const range = drawable(high) - drawable(low);
+  const durationMs = Math.max(1, Math.max(...times) - first);
+  const paths = lines.map((line) => linePath(line.points.map(({ time, value }) => ({
+    x: ((time - first) / durationMs) * WIDTH,
+    y: (range ? (drawable(high) - drawable(value)) / range : 0.5) * HEIGHT,
+  })), WIDTH));
+  const name = lines.length > 1 ? `${field}, ${whole(lines.length)} series` : field;
+  const extent = range ? `${low} to ${high} in` : "constant for";
   return [
     svg("svg", { class: "spark", viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none",
       role: "img", "aria-label": `${field} over time` },
-    svg("path", { d: linePath(positions, WIDTH) })),
-    el("small", { class: "hint" }, `${field}: ${extent} ${span(durationMs)}`),
+    paths.map((d, at) => svg("path", { class: `series-${at % LINES_MAX}`, d }))),
+    el("small", { class: "hint" }, `${name}: ${extent} ${span(durationMs)}`),
   ];
 }

@@ -16,6 +16,8 @@ import { bytes } from "./words.js";
 /** Content type of a sealed batch (docs/spec/market.md). */
 const SEALED_BATCH = 65000;
 const TEXT_CHARS_MAX = 90;
+/** Names of numbers that devices send beside their measurements. */
+export const BOOKKEEPING = /(^|[._])(id|ts|time|timestamp|uptime|seq|f_?cnt|f_?port)$/i;
 
 /** @param {{content_type: number}} reading */
 export const isSealed = (reading) => reading.content_type === SEALED_BATCH;

@@ -128,6 +128,7 @@ def check_active(screen: Screen, trip: Trip) -> None:
     for text in (VERIFIED, f"{count:,} readings, lowest 4, highest 9.5", "latest reading"):
         expect_text(page, text)
     expect(page.locator(".chart .line")).to_have_count(1)
+    expect(page.locator(".chart .limit")).to_have_count(2)
     expect(rows(page, "Parties")).to_contain_text(["120,000", "accepted"])
     expect(rows(page, "Devices")).to_contain_text(["locked"])
     expect(rows(page, "Arbiters")).to_have_count(1)

@@ -15,6 +15,8 @@ from program import Weft
 from quiet_network import (
     LONG_NAME,
     METER_READINGS,
+    OUTLIER_S,
+    SHELVES,
     START_S,
     WEEK_READINGS,
     QuietNetwork,
@@ -23,6 +25,20 @@ from quiet_network import (
 )
 
 ROOM = "stream/hall%2Froom"
+# The place in the window of the highest corner of the paths in a group.
+HIGHEST_POINT = """group => {
+  const paths = [...group.querySelectorAll("path")].map((path) => path.getAttribute("d")).join("");
+  const corners = [...paths.matchAll(/[ML](\\S+) ([\\d.]+)/g)];
+  const [, x, y] = corners.reduce((one, other) => (+other[2] < +one[2] ? other : one));
+  const { left, top } = group.ownerSVGElement.getBoundingClientRect();
+  return [left + +x, top + +y];
+}"""
+# The value that the axis of a chart has at a height in the window.
+VALUE_AT = """(chart, y) => {
+  const [low, next] = [...chart.querySelectorAll("line.grid")]
+    .map((line) => ({ y: line.getBoundingClientRect().y, value: +line.nextSibling.textContent }));
+  return low.value + (next.value - low.value) * (y - low.y) / (next.y - low.y);
+}"""
 
 
 class Screen(Protocol):
@@ -53,6 +69,8 @@ def check(program: Path, screens: Callable[[str], Iterator[Screen]]) -> None:
                 check_list(screen)
                 check_chart(screen)
                 check_range(screen, network)
+                check_outlier(screen)
+                check_many_series(screen)
                 check_issuers(screen)
                 check_download(screen, network)
                 check_pruned(screen)
@@ -123,7 +141,7 @@ def check_list(screen: Screen) -> None:
     """The list shows values, filters by name, and links to the stream."""
     page = screen.page
     page.get_by_role("link", name="Streams", exact=True).click()
-    expect(rows(page, "Streams")).to_have_count(5)
+    expect(rows(page, "Streams")).to_have_count(7)
     screen.done("quiet-streams")
     page.get_by_label("Name or pattern").fill("room")
     press(page, "Filter")
@@ -138,19 +156,20 @@ def check_chart(screen: Screen) -> None:
     readout, chart = page.locator(".readout"), page.get_by_role("slider")
     expect(readout).to_contain_text(f"{temperature(WEEK_READINGS - 1):g} Cel")
     press(page, "30 d")
-    expect_text(page, "a sample of one reading per")
+    expect_text(page, "the mean per 30 min,")
     chart.press("ArrowLeft")
-    expect(readout).to_contain_text(f"{temperature(WEEK_READINGS - 2):g} Cel")
+    low, _, high = sorted(temperature(WEEK_READINGS - back) for back in (1, 2, 3))
+    expect(readout).to_contain_text(f"mean of 3, {low:g} Cel to {high:g} Cel")
     screen.done("quiet-week")
     for point in (chart.hover, chart.tap):
         chart.press("End")
         point(position={"x": 20, "y": 100})
-        expect(readout).to_have_text(re.compile(r"^21 Cel .*, 05:30:00 GMT\+5:30$"))
+        expect(readout).to_have_text(re.compile(r"^21.13 Cel mean of 3, .*, 05:30:00 GMT\+5:30$"))
     press(page, "1 h")
     expect_text(page, "No readings in this range")
     screen.done("quiet-no-readings")
     page.go_back()
-    expect_text(page, "a sample of one reading per")
+    expect_text(page, "the mean per 30 min,")
 
 
 def check_range(screen: Screen, network: QuietNetwork) -> None:
@@ -177,6 +196,58 @@ def check_range(screen: Screen, network: QuietNetwork) -> None:
         screen.open(f"{ROOM}?{query}")
         expect_text(page, text)
     screen.done("quiet-bad-range")
+
+
+def check_outlier(screen: Screen) -> None:
+    """Each room has its own line, and one outlier in a month is drawn at each zoom."""
+    page = screen.page
+    freezer = page.locator(".chart .series").first
+    ranges = {"all": "range=all", "30d": "range=30d", "7d": "range=7d"} | {
+        f"{hours}h": f"since={iso_time(OUTLIER_S - hours * 900)}"
+        f"&until={iso_time(OUTLIER_S + hours * 2700)}"
+        for hours in (24, 1)
+    }
+    for name, query in ranges.items():
+        screen.open("network")
+        expect_text(page, "Days until full")
+        screen.open(f"stream/shop%2Fair?{query}")
+        expect(page.locator(".legend li")).to_have_text(["room=freezer", "room=kitchen"])
+        page.get_by_role("slider").scroll_into_view_if_needed()
+        x, y = freezer.evaluate(HIGHEST_POINT)
+        assert abs(page.get_by_role("slider").evaluate(VALUE_AT, y) + 3.5) < 0.1, query
+        page.mouse.move(x, y)
+        expect(page.locator(".readout")).to_contain_text("room=freezer")
+        expect(page.locator(".readout")).to_contain_text("-3.5")
+        screen.done(f"quiet-outlier-{name}")
+    page.get_by_role("slider").press("ArrowDown")
+    expect(page.locator(".readout")).to_contain_text("room=kitchen")
+    screen.open("stream/shop%2Fair?range=all&series=room%3Dfreezer")
+    expect(page.locator(".figure", has_text="Highest")).to_contain_text("-3.5")
+    expect(page.locator(".chart .line")).to_have_count(1)
+    screen.done("quiet-freezer")
+
+
+def check_many_series(screen: Screen) -> None:
+    """A chart with too many series has the extreme ones, and the URL keeps the choice of one."""
+    page = screen.page
+    screen.open("stream/shop%2Fshelf")
+    expect_text(page, f"12 of {SHELVES} series")
+    expect(page.locator(".chart .line")).to_have_count(12)
+    expect(page.locator(".figure", has_text="Highest")).to_contain_text("100 sensor=no. 17, left")
+    screen.done("quiet-shelves")
+    page.get_by_label("Series").select_option(label="sensor=no. 3, left")
+    page.reload()
+    expect(page.locator(".figure dd")).to_contain_text(["3 sensor=no. 3", "4 sensor=no. 3"])
+
+    # Only a large store takes long enough to build its index.
+    problem = {"code": "indexing", "detail": "the node builds its series index"}
+    page.route("**/v1/series?*", lambda route: route.fulfill(status=503, json=problem))
+    page.reload()
+    expect_text(page, "No chart: the node builds its series index")
+    expect(rows(page, "Newest readings")).to_have_count(20)
+    page.unroute("**/v1/series?*")
+    expect(page.locator(".chart .line")).to_have_count(1)
+    screen.done("quiet-shelf", (503,))
 
 
 def check_issuers(screen: Screen) -> None:
@@ -214,7 +285,7 @@ def check_download(screen: Screen, network: QuietNetwork) -> None:
         # The rest takes long, and its message has the least space on a phone.
         return
     screen.open("stream/yard%2Fmeter?range=30d")
-    expect_text(page, "a sample of")
+    expect_text(page, "the mean per")
     assert download(page).count(b"\n") == METER_READINGS + 1
     # A real range of this size would take minutes to post.
     page.route("**/v1/readings.csv?*", lambda route: route.fulfill(body=bytes(33 << 20)), times=1)

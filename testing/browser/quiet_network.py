@@ -17,6 +17,12 @@ START_S = (int(time.time()) // 86_400 - 9) * 86_400
 # Readings of `yard/meter`: a download of many pages.
 METER_READINGS = 50_200
 LONG_NAME = "yard/" + "W" * 50 + " ?#'&"
+# `shop/air` has a kitchen and a freezer for four weeks. One reading of the freezer is an outlier.
+MONTH_READINGS = 4032
+MONTH_START_S = START_S - 20 * 86_400
+OUTLIER_S = MONTH_START_S + 3607 * STEP_S
+# `shop/shelf` has more series than a chart has lines.
+SHELVES = 20
 # Texts that a spreadsheet executes or splits, and numbers that print in several ways.
 NOTES = (
     '{"=sum":"=1+1","low":-4.50,"note":"a,\\"b\\"\\nc","open":true,"none":null,"é":"@x"}',
@@ -66,12 +72,35 @@ class QuietNetwork:
             for name, unit, value in (("temp", "Cel", temperature(index)), ("hum", "%RH", 48))
         ]
         self.post_senml("hall/room", room)
+        self.fill_shop()
         self.post("shed/air", "--data", '{"temp":4}')
         self.post("shed/air", "--data", '{"temp":99}', key="eve.key")
         for note in NOTES:
             self.post(LONG_NAME, "--data", note)
         self.post(LONG_NAME, "--data", "binary", "--content-type", "raw")
         self.post_senml("hall/door", [{"n": "angle", "u": "deg", "v": 12.5}])
+
+    def fill_shop(self) -> None:
+        """Posts the streams whose sensors differ by a tag."""
+        lines = []
+        for at in range(MONTH_START_S, MONTH_START_S + MONTH_READINGS * STEP_S, STEP_S):
+            wave = round(math.sin(at / 9000), 1)
+            cold = -3.5 if at == OUTLIER_S else wave - 19
+            lines += [f"{at},freezer,{cold:.1f}", f"{at},kitchen,{wave + 21:.1f}"]
+        self.post_table("shop/air", "time,room,t", lines)
+        levels = {shelf: 99 if shelf == 17 else shelf % 7 for shelf in range(SHELVES)}
+        lines = [
+            f'{START_S + step * STEP_S},"no. {shelf}, left",{level + step % 2}'
+            for step in range(4)
+            for shelf, level in levels.items()
+        ]
+        self.post_table("shop/shelf", "time,sensor,kg", lines)
+
+    def post_table(self, stream: str, header: str, lines: list[str]) -> None:
+        """Posts rows of CSV as JSON objects."""
+        (self.weft.folder / "table.csv").write_text("\n".join([header, *lines, ""]))
+        table = ("--csv", "table.csv", "--time", "time", "--batch")
+        self.weft.run("post", stream, *table, "--key", "ann.key").ok()
 
     def post_senml(self, stream: str, records: list[dict[str, Any]]) -> None:
         """Posts records in packs of 200."""

@@ -15,7 +15,7 @@ from program import Server, Weft, ask, poll
 from quiet import Screen, expect_text, rows
 
 DEV = "dev --nodes 1 --quiet --api-port 26265"
-PROPOSE = "agree new cold-chain --min 0 --max 4 --arrival-by 3d --field temp"
+PROPOSE = "agree new cold-chain --max 4 --arrival-by 3d --field temp"
 # Each log has one reading per 10 minutes.
 LOG_READINGS, LOG_STEP_S = 48, 600
 
@@ -149,8 +149,10 @@ def check_agreements(screen: Screen) -> None:
     for text in ("Violated", "6.5 °C", "Returned to buyer5,000"):
         expect(page.locator(".outcome.bad")).to_contain_text(text)
     expect(page.locator(".outcome")).to_be_in_viewport(ratio=1)
-    expect_text(page, "at least 0 Cel, at most 4 Cel")
-    expect(page.locator(".chart .limit")).to_have_count(2)
+    # The template has a default minimum, which must not flatten the curve.
+    expect_text(page, "at least -273.15 Cel, at most 4 Cel")
+    expect(page.locator(".chart .limit")).to_have_count(1)
+    expect(page.locator(".chart text").first).to_have_text("1")
     expect(page.locator(".chart .outside")).to_have_count(1)
     for text in ("`", "party 0"):
         expect(page.locator("main")).not_to_contain_text(text)
