@@ -120,6 +120,9 @@ fn a_query_token_opens_only_what_the_ledger_allows_and_leaves_receipts() {
     let replaced = site.token(&format!("--private lab/* --replace {ANN}"));
     assert_eq!(site.query(&owner, "SHOW MEASUREMENTS").0, 401);
     assert_eq!(site.hours(&replaced), json!([0, 1, 3, 4]));
+    site.dev.local("key new next.key").ok();
+    site.dev.run(&format!("rotate --to next.key {ANN}")).ok();
+    assert_eq!(site.query(&replaced, "SHOW MEASUREMENTS").0, 401);
     gateway.kill();
 }
 
