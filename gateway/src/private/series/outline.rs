@@ -80,7 +80,6 @@ struct Segment {
 #[derive(Clone, Default)]
 struct Extent {
     chunks: Range<u64>,
-    /// Times of the readings and of their messages, because an erasure of either hides a reading.
     times: Range<u64>,
     readings: usize,
 }
@@ -226,8 +225,8 @@ impl Extent {
 }
 
 fn add(extent: &mut Extent, catalog: &mut Catalog, found: &Found<'_>) -> Result<(), QueryError> {
-    let Found { chunk, sent, decoded } = *found;
-    let times = sent.min(decoded.time)..sent.max(decoded.time).saturating_add(1);
+    let Found { chunk, decoded, .. } = *found;
+    let times = decoded.time..decoded.time.saturating_add(1);
     extent.include(&Extent { chunks: chunk..chunk + 1, times, readings: 1 });
     catalog.add(decoded)
 }
