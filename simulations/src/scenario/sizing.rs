@@ -25,9 +25,9 @@ use crate::{World, report::scale::brief};
 /// Gigabytes in 30 days at one byte per second.
 const GB_PER_MONTH: f64 = 30.0 * 86_400.0 / 1e9;
 
-/// Bytes of a reading in the indexes of a node: its key `s` in the store, and its row in the time
-/// index (docs/decisions/storage.md).
-const INDEX_BYTES: f64 = 41.0 + 29.0;
+/// Bytes of a reading in the indexes of a node: its key `s` in the store, its row in the time
+/// index, and its values in the series index (docs/decisions/storage.md).
+const INDEX_BYTES: f64 = 41.0 + 29.0 + 14.0;
 
 /// Size of the files of a store, relative to its keys and values (docs/benchmarks.md).
 const FILE_FACTOR: f64 = 1.5;
