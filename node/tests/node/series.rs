@@ -31,7 +31,11 @@ impl Sample {
 
     /// The cellar falls silent early.
     fn room(self) -> &'static str {
-        if self.0 < 20 { "cellar" } else { ["freezer", "kitchen"][usize::from(self.0 % 3 == 0)] }
+        if self.0 < 20 {
+            "cellar"
+        } else {
+            ["freezer", "kitchen"][usize::from(self.0.is_multiple_of(3))]
+        }
     }
 
     const fn value(self) -> u64 {

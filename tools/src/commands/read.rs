@@ -13,7 +13,7 @@ use crate::{
     args::{query::QueryArgs, summary::Statistic},
     failure::{Exit, Failure},
     output::Output,
-    print::intervals::{self, NO_NUMBERS},
+    print::intervals::{self, NO_NUMBERS, NO_SUCH_READINGS},
 };
 
 #[derive(Debug, clap::Args)]
@@ -80,7 +80,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         output.note(if query.filter.selector.is_all() {
             "note: no readings in this range"
         } else {
-            "note: no such readings in this range; `weft streams --series` lists tags and fields"
+            NO_SUCH_READINGS
         });
     }
     Ok(())

@@ -7,6 +7,10 @@ use weft_client::host::series::{Interval, Series, Tags};
 pub(crate) const NO_NUMBERS: &str =
     "note: no numbers in this range; `weft streams --series` lists the tags and fields";
 
+/// Note for a selection of tags and fields that matches no reading.
+pub(crate) const NO_SUCH_READINGS: &str =
+    "note: no such readings in this range; `weft streams --series` lists tags and fields";
+
 /// One interval of one series.
 #[derive(Clone, Copy, Serialize)]
 pub(crate) struct IntervalRow<'a> {

@@ -56,7 +56,7 @@ pub struct PostedBatch {
     pub blinding: Option<Reading>,
     is_fleet: bool,
     /// Whether readings of the chunk are missing, so that nothing proves the others.
-    is_cut: bool,
+    pub(super) is_cut: bool,
 }
 
 /// A reading of a chunk, as its device sent it.

@@ -257,9 +257,7 @@ impl Selection<(Arc<PostedBatch>, Decoded)> {
                 }
                 None => {
                     if !reader.prove(&posted).await? && requires_proofs {
-                        let cause = format!("the node has no proof of batch {}", posted.body);
-                        return Err(Error::new(ErrorKind::NotProven, cause)
-                            .next("ask an archive node, with a token for the stream"));
+                        return Err(unproved(&posted));
                     }
                     node.locate_reading(decoded, stream.as_str(), &issuer, posted.body).await?
                 }
@@ -268,6 +266,20 @@ impl Selection<(Arc<PostedBatch>, Decoded)> {
         }
         Ok(TimePage::complete(issuer, readings))
     }
+}
+
+fn unproved(posted: &PostedBatch) -> Error {
+    let body = posted.body;
+    if posted.is_cut {
+        let cause = format!(
+            "batch {body} cannot be proved: some of its readings are erased, or earlier than the \
+             grant allows"
+        );
+        return Error::new(ErrorKind::NotProven, cause)
+            .next("select a range without that batch, or omit --committee");
+    }
+    Error::new(ErrorKind::NotProven, format!("the node has no proof of batch {body}"))
+        .next("ask an archive node, with a token for the stream")
 }
 
 #[cfg(test)]

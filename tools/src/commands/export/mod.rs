@@ -37,7 +37,7 @@ use crate::{
     failure::{Exit, Failure},
     files::destination::Destination,
     output::Output,
-    print::intervals::NO_NUMBERS,
+    print::intervals::{NO_NUMBERS, NO_SUCH_READINGS},
 };
 
 #[derive(Debug, clap::Args)]
@@ -173,7 +173,11 @@ async fn write_file(stream: &str, args: &Args, output: Output) -> Result<(), Fai
     let (destination, writer) = Destination::open(args.out.clone())?;
     let export = FileExport { args, query: &query, destination: &destination, output };
     let summary = if args.query.summary.statistics().is_empty() {
-        export.write_readings(format, writer).await?
+        let summary = export.write_readings(format, writer).await?;
+        if summary.rows == 0 && !query.filter.selector.is_all() {
+            output.note(NO_SUCH_READINGS);
+        }
+        summary
     } else {
         export.write_summaries(&format, writer).await?
     };
