@@ -140,8 +140,8 @@ impl Report {
                 (subject.into(), "commits arrive again".into())
             }
             Finding::Outage { since } => {
-                let text = format!("no commit since {}; check the node", date(*since));
-                (subject.into(), text)
+                let next = "check the node, and your token or Grant";
+                (subject.into(), format!("no commit since {}; {next}", date(*since)))
             }
             Finding::NoMatch if is_recovery => (subject.into(), "a reading matches now".into()),
             Finding::NoMatch => {

@@ -17,9 +17,8 @@ pub(in crate::commands::watch) const SERIES_MAX: usize = 10_000;
 /// Maximum length of the tags and the field of a series together.
 pub(in crate::commands::watch) const NAME_BYTES_MAX: usize = 1_024;
 
-/// Time by which the rank of a reading can be ahead of the ledger. One reading with a wrong time
-/// thus makes later readings late for at most this long.
-const AHEAD_MAX_MS: u64 = 60_000;
+/// Time by which a reading can be ahead of the ledger, which lags the clocks.
+const AHEAD_MAX_MS: u64 = 5_000;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Sensors {
@@ -38,7 +37,7 @@ pub(super) struct Sensors {
 struct Presence {
     /// Observed time of the newest reading.
     heard: u64,
-    /// The time that the newest reading states.
+    /// Rank of the newest reading.
     newest: u64,
     is_silent: bool,
 }
@@ -60,7 +59,7 @@ impl Sensors {
     pub(super) fn handle(&mut self, sample: &Sample, clock: &Clock, rules: &Rules) -> Vec<Report> {
         let mut reports = Vec::from_iter(self.hear(sample, clock, rules));
         let time = sample.time;
-        let rank = time.min(clock.ledger.time.saturating_add(AHEAD_MAX_MS));
+        let rank = rank(sample, clock);
         for (side, limit) in rules.limits() {
             for (field, value) in &sample.values {
                 let is_beyond = side.is_beyond(*value, limit);
@@ -112,7 +111,7 @@ impl Sensors {
         let new = Presence { heard: 0, newest: 0, is_silent: false };
         let presence = self.presence.entry(sensor.clone()).or_insert(new);
         presence.heard = presence.heard.max(clock.to_observed(*time));
-        presence.newest = presence.newest.max(*time);
+        presence.newest = presence.newest.max(rank(sample, clock));
         let deadline = presence.heard.saturating_add(silence_ms);
         if presence.is_silent && deadline < clock.observed {
             return None;
@@ -158,6 +157,13 @@ impl Check {
         let finding = Finding::Limit { sensor, field, value: first.value, side, limit };
         Report { event: Event::of(first.is_beyond), time: first.time, finding }
     }
+}
+
+/// The time of a reading, or of its arrival if its clock is ahead. A wrong clock must not make the
+/// following readings late.
+const fn rank(sample: &Sample, clock: &Clock) -> u64 {
+    let now = clock.ledger.time;
+    if sample.time > now.saturating_add(AHEAD_MAX_MS) { now } else { sample.time }
 }
 
 /// JSON has only texts as keys, so a map is stored as a list of pairs.

@@ -111,8 +111,8 @@ fn a_backlog_that_comes_newest_first_gives_one_notice() {
 
 #[test]
 fn a_time_in_the_future_hides_no_later_value_and_no_silence() {
-    let inputs = [start(), late(10, 3_000, -20.0), reading(70, 0.0), Input::Progress(at(671))];
-    assert_eq!(told(&RULES, &inputs), ["70 Alarm Above a", "670 Alarm Silence a"]);
+    let inputs = [start(), late(10, 3_000, -20.0), reading(11, 0.0), Input::Progress(at(612))];
+    assert_eq!(told(&RULES, &inputs), ["11 Alarm Above a", "611 Alarm Silence a"]);
 }
 
 #[test]
