@@ -138,7 +138,8 @@ impl Fleet {
     async fn texts(&self, token: &str) -> Vec<Value> {
         let page = self.api.get_with_token("/v1/readings?stream=hall/temp&last=9", token).await;
         let page = page.expect(200).json;
-        assert_eq!(page["issuers"], json!([]));
+        // Clients take a count of 0 as an unknown stream.
+        assert_eq!(json!([page["issuers"], page["issuer_count"]]), json!([[], 1]));
         page["readings"].as_array().unwrap().iter().map(|one| one["text"].clone()).collect()
     }
 }
@@ -291,6 +292,10 @@ async fn a_grant_token_opens_one_device_under_one_owner_while_the_grant_holds() 
     fleet.node = Fleet::start_node(&fleet.world).await;
     fleet.api = Api::of(&fleet.node);
     assert_eq!(fleet.texts(&token).await, ["under bob"]);
+    let path = "/v1/readings.csv?stream=hall/temp&per=series";
+    let table = fleet.api.get_with_token(path, &token).await.expect(200).bytes;
+    let table = String::from_utf8_lossy(&table);
+    assert!(table.lines().count() == 2 && table.contains("under bob"), "{table}");
     fleet.apply(&fleet.bob, Payload::GrantUpdate(GrantUpdate::Revoke(vec![grant]))).await;
     assert_eq!(fleet.api.get_with_token("/v1/access", &token).await.code(), (401, "unauthorized"));
 }

@@ -74,7 +74,7 @@ impl GrantAccess {
     pub(crate) fn refusal(&self) -> Problem {
         let detail = format!(
             "this grant token opens only queries by time for the streams {} of its device; use \
-             `weft read` or `weft export` without --issuer",
+             `weft read` or `weft export` with one stream name, without an owner or --issuer",
             self.scope
         );
         Problem::new(StatusCode::FORBIDDEN, codes::FORBIDDEN, detail)

@@ -72,7 +72,7 @@ fn page(
     // A grant token does not open the figures of other issuers and earlier owners.
     let issuers = if selection.owned_since.is_some() {
         sensor.other_issuers = 0;
-        IssuerList::default()
+        IssuerList::counted(sensor.series.len() as u64)
     } else {
         store.issuers(stream)?
     };

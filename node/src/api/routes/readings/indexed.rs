@@ -106,14 +106,20 @@ struct ReadingOrigin {
     committed: u64,
 }
 
-/// Accounts that post to a stream. Empty for a grant token.
-#[derive(Default, Serialize)]
+/// Accounts that post to a stream. For a grant token, none is listed and only its device counts.
+#[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct IssuerList {
     /// The first 16 issuers, in the order of their first posts.
     issuers: Vec<IssuerSummary>,
     /// Number of issuers; 0 for an unknown stream.
     issuer_count: u64,
+}
+
+impl IssuerList {
+    pub(super) const fn counted(issuer_count: u64) -> Self {
+        Self { issuers: Vec::new(), issuer_count }
+    }
 }
 
 /// Stored readings of one issuer in one stream.

@@ -87,6 +87,11 @@ impl Source for NodeSource<'_> {
     }
 
     fn require_name(&self, stream: &str) -> ApiResult<()> {
+        if stream_name(stream).is_err() {
+            return Err(Problem::parameter(format!(
+                "{stream:?} is no stream name; to select an owner, set the database to its address"
+            )));
+        }
         self.reader.require_query(stream)?;
         match self.find_sensor(stream)? {
             Some(sensor) if sensor.is_ambiguous() => Err(Problem::parameter(format!(
