@@ -43,7 +43,7 @@ const GROUPS: [(&str, Groups); 2] = [
         "weft device",
         &[
             ("Daily use", "new claim list show history off on replace"),
-            ("At the gateway", "set token endpoint report"),
+            ("At the gateway", "set token endpoint report retention erase"),
             ("Ownership", "name sell buy retire"),
             ("Devices with their own key", "key pair login presence batch"),
         ],

@@ -101,7 +101,10 @@ pub(super) async fn retention(
     require_private(registry, &name).await?;
     if let Some(ms @ 1..) = keep_ms {
         let limit = date(machine_time().as_millis().saturating_sub(ms));
-        let preview = format!("delete     the readings of {name} before {limit}, and so on");
+        let preview = format!(
+            "delete     the readings of {name} before {limit}, and so on\n\
+             later      old readings that share a batch with younger ones; `device erase` is exact"
+        );
         output.require_consent(yes, &preview, "Delete old readings for good?")?;
     }
     if let Some(keep_ms) = keep_ms {
