@@ -115,7 +115,7 @@ impl Survey {
     pub(super) fn units(&self) -> Option<&Record> {
         self.captions().iter().find(|row| {
             let may_be_units = row.cells().any(|cell| cell == Cell::Text)
-                && !row.fields.iter().any(|field| is_placeholder(field));
+                && !row.fields.iter().any(is_placeholder);
             self.last.is_none() || self.states_unit(row) || may_be_units
         })
     }

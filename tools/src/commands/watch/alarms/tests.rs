@@ -121,7 +121,8 @@ fn outages_and_standstills_do_not_count_as_silence() {
     assert_eq!(told(&RULES, &hour), ["3600 Alarm Outage"]);
     let halted = |second: i64| LedgerTime { commit: at(second).commit, ..at(3_600 + second) };
     // The ledger ran on, or stood still. The watch waited, or was stopped too.
-    let cases: [(&[Input], &dyn Fn(i64) -> LedgerTime); 3] =
+    type Ledger<'a> = &'a dyn Fn(i64) -> LedgerTime;
+    let cases: [(&[Input], Ledger<'_>); 3] =
         [(&hour, &|second| at(3_600 + second)), (&hour, &halted), (&[start()], &halted)];
     for (before, after) in cases {
         let count = |second| {
