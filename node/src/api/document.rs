@@ -125,7 +125,7 @@ fn restrict(path: &str, parameter: &mut Parameter) {
         ("limit", _) => number(LIMIT_MAX as u64),
         ("rate", _) => number(RATE_MAX.into()),
         ("last", _) => number(LAST_MAX as u64),
-        ("every", _) => number(EVERY_MAX_MS),
+        ("every", _) if path != "/v1/series" => number(EVERY_MAX_MS),
         ("index" | "from", _) | ("wait", "/v1/agreements/{id}/steps") => unsigned(u64::BITS),
         ("epoch" | "trust", _) => unsigned(u32::BITS),
         ("long" | "partial", _) => text("^(0|1|false|true)?$"),
@@ -235,10 +235,9 @@ mod tests {
                     let is_said = response["description"].as_str().is_some_and(|it| !it.is_empty());
                     assert!(is_said, "{at}: {status}");
                     let is_refusal = status.starts_with('4');
-                    assert!(
-                        !is_refusal || response["content"][PROBLEM].is_object(),
-                        "{at}: {status}"
-                    );
+                    // Clients of InfluxDB accept no other type.
+                    let kind = if at.contains("//query/") { "application/json" } else { PROBLEM };
+                    assert!(!is_refusal || response["content"][kind].is_object(), "{at}: {status}");
                 }
             }
             assert!(value.get("allOf").is_none(), "{at}");

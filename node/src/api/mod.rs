@@ -1,7 +1,8 @@
 //! HTTP API, version 1.
 //!
 //! Queries read snapshots of the store and the published status; no query reaches the machine.
-//! Every error is a problem document (RFC 9457) with a cause and a next step.
+//! Every error is a problem document (RFC 9457) with a cause and a next step. Only `/query` has
+//! the errors of InfluxDB.
 //!
 //! Imports lead one way: [`routes`], [`middleware`] and [`tasks`] use [`context`], which uses
 //! [`services`] and [`views`], which use [`http`].

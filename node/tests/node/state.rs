@@ -82,6 +82,8 @@ async fn readiness_requires_all_checks() {
 const ROUTES: &[&str] = &[
     "/healthz",
     "/metrics",
+    "/ping",
+    "/query",
     "/readyz",
     "/v1/access",
     "/v1/access/tokens",
@@ -136,6 +138,7 @@ const ROUTES: &[&str] = &[
     "/v1/ranges",
     "/v1/readings",
     "/v1/readings.csv",
+    "/v1/series",
     "/v1/status",
     "/v1/status/history",
     "/v1/streams",

@@ -29,8 +29,10 @@ pub(super) fn describe(openapi: &mut OpenApi) {
             Some(RouteClass::Redacted) => &[],
             Some(RouteClass::Streams | RouteClass::Content) | None => &["401", "403"],
         };
-        let refusals = statuses.iter().map(|status| ((*status).to_owned(), RefOr::T(problem())));
-        operation.responses.responses.extend(refusals);
+        for status in statuses {
+            let responses = &mut operation.responses.responses;
+            responses.entry((*status).to_owned()).or_insert_with(|| RefOr::T(problem()));
+        }
         let scheme = |name| SecurityRequirement::new(name, [""; 0]);
         // The empty requirement stands for open nodes.
         let choices = vec![SecurityRequirement::default(), scheme(HEADER), scheme(QUERY)];

@@ -127,7 +127,7 @@ fn summarise(story: &Story) {
     assert!(read("--mean").iter().map(|row| row["mean"].as_f64()).eq([Some(-11.0), Some(21.0)]));
     let newest =
         |options| Vec::from_iter(read(options).iter().map(|it| it["values"][1]["value"].as_f64()));
-    assert_eq!(newest("--field t"), [Some(-4.0), Some(21.0)]);
+    assert_eq!(newest("--field t --per-series"), [Some(-4.0), Some(21.0)]);
     assert_eq!(newest("--tag room=freezer --last 2"), [Some(-18.0), Some(-4.0)]);
     dev.run(&format!("read hall-2/air --mean {BOB}")).fails(4, &["sealed"]);
     dev.run(&format!("export hall-2/air --tag room=freezer {BOB}")).fails(4, &["sealed"]);

@@ -31,7 +31,10 @@ pub(super) fn routes() -> Routes {
 }
 
 /// Answers the connection test of InfluxDB clients.
-#[cfg_attr(test, utoipa::path(get, path = "/ping", tag = "query", responses((status = 204))))]
+#[cfg_attr(test, utoipa::path(
+    get, path = "/ping", tag = "query",
+    responses((status = 204, description = "The node runs"))
+))]
 async fn ping() -> impl IntoResponse {
     (StatusCode::NO_CONTENT, [influx::VERSION])
 }
@@ -47,7 +50,13 @@ async fn ping() -> impl IntoResponse {
         ("epoch" = Option<String>, Query, description = "Unit of times. Default: RFC 3339."),
         ("params" = Option<String>, Query, description = "JSON object with each `$name`"),
     ),
-    responses((status = 200, body = Object), (status = 400, body = Object))
+    responses(
+        (status = 200, body = Object),
+        (status = 400, body = Object),
+        (status = 401, body = Object),
+        (status = 403, body = Object),
+        (status = 503, body = Object),
+    )
 ))]
 async fn query(
     State(api): State<SharedApi>,
@@ -64,7 +73,13 @@ async fn query(
 #[cfg_attr(test, utoipa::path(
     post, path = "/query", tag = "query",
     request_body(content = String, content_type = "application/x-www-form-urlencoded"),
-    responses((status = 200, body = Object), (status = 400, body = Object))
+    responses(
+        (status = 200, body = Object),
+        (status = 400, body = Object),
+        (status = 401, body = Object),
+        (status = 403, body = Object),
+        (status = 503, body = Object),
+    )
 ))]
 async fn query_by_form(
     api: State<SharedApi>,
