@@ -43,7 +43,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "receipt-stale-ledger",
         invariant: "R4 a gateway without a current commit releases no key",
         package: "market",
-        function: "LedgerView::authenticate",
+        function: "LedgerView::check_key",
         change: If(0, "false"),
         tests: SESSIONS,
     },
