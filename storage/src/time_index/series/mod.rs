@@ -4,7 +4,7 @@
 //! node builds them while the time index serves, and an earlier release ignores them.
 //!
 //! A *group* is the series of one issuer in one stream that have the same tags. Each write appends
-//! a small *run* to a group, and [`RUNS_MAX`] runs are packed into the blocks of that group.
+//! a small *run* to a group, and some dozen runs are packed into the blocks of that group.
 //!
 //! Invariant: each row is in one run or one block. The blocks of a group do not overlap, while a
 //! run can have any times.
