@@ -234,7 +234,7 @@ class Abilities(unittest.TestCase):
         operations = set(re.findall(r"(?<!hidden\)\])\n    pub async fn (\w+)", methods))
         present = (
             "address balance balance_of buy flush follow post post_batches post_many proof read "
-            "range_proof send streams"
+            "range_proof send series streams"
         )
         self.assertLess(set(present.split()), operations)
         key = site().new_key()
