@@ -10,6 +10,7 @@
 mod credentials;
 mod cursor;
 mod exit;
+mod mark;
 
 use std::{net::SocketAddr, path::PathBuf};
 
@@ -23,6 +24,7 @@ pub use self::{
     credentials::{CREDENTIALS_FILE, parse_credentials},
     cursor::CursorFile,
     exit::Exit,
+    mark::{CommitMark, NodeHistory},
 };
 
 /// Version of both programs.
@@ -39,7 +41,7 @@ pub struct Job<T = Task> {
     pub task: T,
 }
 
-/// A [`Job`] with the series that it selects, for which the released type has no field.
+/// A [`Job`] with its series and [`Options`], for which the released type has no fields.
 #[derive(Serialize, Deserialize)]
 pub struct SeriesJob {
     #[serde(flatten)]
@@ -48,12 +50,38 @@ pub struct SeriesJob {
     tags: Tags,
     #[serde(default)]
     fields: Vec<String>,
+    #[serde(default)]
+    options: Options,
+}
+
+/// Further options of a task.
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Options {
+    /// Whether [`Task::Export`] compares the tables with its source, in place of an export.
+    pub check: bool,
+    /// Whether the comparison adds the missing rows.
+    pub repair: bool,
+    /// Whether [`Task::Forward`] continues at the cursor of another target or selection.
+    pub adopt_cursor: bool,
 }
 
 impl SeriesJob {
     /// Only [`Task::Forward`] applies the selector.
     pub fn new(job: Job, selector: Selector) -> Self {
-        Self { job, tags: selector.tags, fields: selector.fields }
+        Self { job, tags: selector.tags, fields: selector.fields, options: Options::default() }
+    }
+
+    /// Replaces the options.
+    #[must_use]
+    pub fn with_options(self, options: Options) -> Self {
+        Self { options, ..self }
+    }
+
+    /// The options.
+    pub const fn options(&self) -> Options {
+        self.options
     }
 
     /// The job and its selector.

@@ -12,6 +12,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 use weft_client::host::codes;
+use weft_job::{CommitMark, NodeHistory};
 use weft_sdk::{
     Client, Decoded, ErrorKind, FollowCursor, FollowEvent, FollowOptions, Follower, ReadOptions,
     SeriesSelector, Share,
@@ -75,17 +76,25 @@ impl Feed {
         }
     }
 
-    /// Continues at the position, or at the newest readings if there is none or it `is_pruned`.
+    /// Continues at the position, or at the newest readings if there is none, if it `is_pruned`,
+    /// or if the node has another history.
     async fn follow(&mut self, is_pruned: &mut bool) -> Result<Infallible, Failure> {
-        let (network, now) = self.ledger_time().await?;
+        let (network, now) = self.last_commit().await?;
         if let Some(stored) = self.position.as_ref().filter(|stored| stored.network != network) {
             let cause = format!("the state file belongs to another network, {}", stored.network);
             return Err(Failure::usage(cause)
                 .with_code(OTHER_NETWORK)
                 .next("check --node, or select another file with --state"));
         }
-        let resumed = self.position.clone().filter(|_| !*is_pruned);
-        let start = Position { network, cursor: FollowCursor::end_of(now.commit) };
+        let mut resumed = self.position.clone().filter(|_| !*is_pruned);
+        if let Some(mark) = resumed.as_ref().and_then(|stored| stored.commit)
+            && mark.compare(self.client.node()).await? == NodeHistory::Other
+        {
+            self.output.note(&format!("note: {}", mark.describe_conflict()));
+            resumed = None;
+        }
+        let start =
+            Position { network, cursor: FollowCursor::end_of(now.index), commit: Some(now) };
         let position = resumed.clone().unwrap_or(start);
         let mut options = FollowOptions::after(position.cursor);
         options.issuer.clone_from(&self.definition.issuer);
@@ -97,7 +106,7 @@ impl Feed {
             let newest = self.newest().await?;
             let count = BTreeSet::from_iter(newest.iter().map(|sample| &sample.sensor)).len();
             self.output.note(&format!("watching {subject}; sensors so far: {count}"));
-            self.send(Input::Start(now, newest), &position).await?;
+            self.send(Input::Start(ledger_time(now), newest), &position).await?;
             *is_pruned = false;
         } else if self.cause.is_none() {
             self.output.note(&format!("watching {subject}; continuing from the state file"));
@@ -126,12 +135,13 @@ impl Feed {
                 FollowEvent::Complete(complete) => {
                     let is_due = asked_at.is_none_or(|at| at.elapsed() >= CLOCK_INTERVAL);
                     if awaited.is_none() && is_due {
-                        awaited = Some(self.ledger_time().await?.1);
+                        awaited = Some(self.last_commit().await?.1);
                         asked_at = Some(Instant::now());
                     }
-                    if let Some(at) = awaited.take_if(|at| at.commit <= complete) {
-                        position.cursor = position.cursor.max(FollowCursor::end_of(at.commit));
-                        self.send(Input::Progress(at), &position).await?;
+                    if let Some(at) = awaited.take_if(|at| at.index <= complete) {
+                        position.cursor = position.cursor.max(FollowCursor::end_of(at.index));
+                        position.commit = Some(at);
+                        self.send(Input::Progress(ledger_time(at)), &position).await?;
                     }
                 }
                 // The next connection can reach a new network at the same address.
@@ -141,10 +151,9 @@ impl Feed {
     }
 
     /// The id of the genesis, and the last commit of the node.
-    async fn ledger_time(&self) -> Result<(String, LedgerTime), Failure> {
+    async fn last_commit(&self) -> Result<(String, CommitMark), Failure> {
         let status = self.client.node().status().await?;
-        let now = LedgerTime { commit: status.finality.committed, time: status.finality.time };
-        Ok((status.genesis.to_string(), now))
+        Ok((status.genesis.to_string(), CommitMark::of_last(&status.finality)))
     }
 
     /// The newest reading of each sensor, for each named field. Has one sensor more than the alarms
@@ -219,4 +228,8 @@ impl Feed {
             self.output.note(&format!("note: {cause}; retrying"));
         }
     }
+}
+
+const fn ledger_time(mark: CommitMark) -> LedgerTime {
+    LedgerTime { commit: mark.index, time: mark.time }
 }

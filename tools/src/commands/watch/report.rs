@@ -46,7 +46,7 @@ pub(super) enum Finding {
     NoMatch,
     /// The watch has excluded a series, because of its own limits.
     Overflow,
-    /// The node has pruned the readings after the ledger time `since`.
+    /// The node has pruned or lost the readings after the ledger time `since`.
     Gap { since: u64 },
 }
 
@@ -157,7 +157,8 @@ impl Report {
             }
             Finding::Gap { since } => {
                 let text = format!(
-                    "the node has pruned readings after {}; continuing with the newest readings",
+                    "the node has pruned readings after {}, or lost them in a restore; \
+                     continuing with the newest readings",
                     date(*since)
                 );
                 (subject.into(), text)

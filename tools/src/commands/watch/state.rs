@@ -7,7 +7,7 @@ use std::{collections::VecDeque, fs::TryLockError, path::PathBuf};
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
 use serde_json::{Value, json};
 use siphasher::sip::SipHasher24;
-use weft_job::CursorFile;
+use weft_job::{CommitMark, CursorFile};
 use weft_sdk::{FollowCursor, Tags, text::hex};
 
 use super::{
@@ -37,6 +37,9 @@ pub(super) struct Position {
     pub(super) network: String,
     #[serde(deserialize_with = "parse_cursor")]
     pub(super) cursor: FollowCursor,
+    /// The last commit that the watch has completed. Earlier programs store none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) commit: Option<CommitMark>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]

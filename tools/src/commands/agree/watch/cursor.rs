@@ -12,15 +12,16 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::agreements::StepCursor;
-use weft_job::CursorFile;
+use tokio::time::sleep;
+use weft_client::host::{ClientError, NodeClient, agreements::StepCursor};
+use weft_job::{CommitMark, CursorFile, NodeHistory};
 
-use crate::failure::Failure;
+use crate::{failure::Failure, output::Output};
 
 /// Minimum interval between two syncs while steps arrive.
 const STORE_EVERY: Duration = Duration::from_secs(1);
 
-/// The subject of a watcher, with the position in its steps. This is the content of the file.
+/// The subject of a watcher, with the position in its steps.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub(super) enum Position {
@@ -28,8 +29,18 @@ pub(super) enum Position {
     Account { account: String, after: StepCursor },
 }
 
-pub(super) struct Cursor {
+/// Content of the file.
+#[derive(Serialize, Deserialize)]
+struct State {
+    #[serde(flatten)]
     position: Position,
+    /// The last commit of the node at that position. Earlier programs store none.
+    commit: Option<CommitMark>,
+}
+
+pub(super) struct Cursor {
+    state: State,
+    compared_at: Option<Instant>,
     file: Option<CursorFile>,
     is_changed: bool,
     stored_at: Instant,
@@ -48,8 +59,9 @@ impl fmt::Display for Position {
 impl Cursor {
     /// Continues at the position in `file`, or begins at `start`.
     pub(super) fn open(file: Option<PathBuf>, start: Position) -> Result<Self, Failure> {
+        let (state, stored_at) = (State { position: start, commit: None }, Instant::now());
         let mut cursor =
-            Self { position: start, file: None, is_changed: false, stored_at: Instant::now() };
+            Self { state, compared_at: None, file: None, is_changed: false, stored_at };
         let Some(path) = file else { return Ok(cursor) };
         let name = path.display();
         let unusable = |cause| Failure::usage(cause).next("select another file with --cursor");
@@ -61,21 +73,55 @@ impl Cursor {
             }
         })?;
         let invalid = |error| unusable(format!("{name} is not a cursor: {error}"));
-        if let Some(stored) = file.load::<Position>().map_err(invalid)? {
-            if stored.to_string() != cursor.position.to_string() {
-                return Err(unusable(format!("{name} is the cursor of {stored}")));
+        if let Some(stored) = file.load::<State>().map_err(invalid)? {
+            if stored.position.to_string() != cursor.position().to_string() {
+                return Err(unusable(format!("{name} is the cursor of {}", stored.position)));
             }
-            cursor.position = stored;
+            cursor.state = stored;
         }
         Ok(Self { file: Some(file), ..cursor })
     }
 
     pub(super) const fn position(&self) -> &Position {
-        &self.position
+        &self.state.position
+    }
+
+    /// Returns the commit of the cursor if the node has another history. Otherwise the cursor takes
+    /// the last commit of the node. Waits for a node that lags, and asks at most once per
+    /// [`STORE_EVERY`].
+    pub(super) async fn find_conflict(
+        &mut self,
+        node: &NodeClient,
+        output: Output,
+    ) -> Result<Option<CommitMark>, ClientError> {
+        if self.compared_at.is_some_and(|at| at.elapsed() < STORE_EVERY) {
+            return Ok(None);
+        }
+        let mut is_noted = false;
+        while let Some(mark) = self.state.commit {
+            match mark.compare(node).await? {
+                NodeHistory::Other => return Ok(Some(mark)),
+                NodeHistory::Behind(_) if mem::replace(&mut is_noted, true) => {
+                    sleep(STORE_EVERY).await
+                }
+                NodeHistory::Behind(_) => {
+                    output.note("note: the node is behind the cursor; waiting")
+                }
+                _ => break,
+            }
+        }
+        self.state.commit = Some(CommitMark::of_last(&node.status().await?.finality));
+        self.compared_at = Some(Instant::now());
+        Ok(None)
+    }
+
+    /// Makes the next [`Self::find_conflict`] ask the node.
+    pub(super) const fn distrust_node(&mut self) {
+        self.compared_at = None;
     }
 
     pub(super) fn advance(&mut self, position: Position) -> Result<(), Failure> {
-        (self.position, self.is_changed) = (position, true);
+        (self.state.position, self.is_changed) = (position, true);
         if self.stored_at.elapsed() < STORE_EVERY { Ok(()) } else { self.store() }
     }
 
@@ -84,6 +130,6 @@ impl Cursor {
         self.stored_at = Instant::now();
         let is_changed = mem::take(&mut self.is_changed);
         let Some(file) = self.file.as_ref().filter(|_| is_changed) else { return Ok(()) };
-        file.store(&self.position).map_err(Failure::failed)
+        file.store(&self.state).map_err(Failure::failed)
     }
 }

@@ -150,6 +150,9 @@ impl Watcher {
                 Position::Account { account, after } => self.read_events(account, after).await,
             };
             self.cursor.store()?;
+            if followed.is_err() {
+                self.cursor.distrust_node();
+            }
             match followed {
                 Ok(()) => {}
                 Err(Interruption::Node(error)) if error.is_transient() => {
@@ -165,13 +168,23 @@ impl Watcher {
         }
     }
 
+    async fn check_history(&mut self) -> Result<(), Interruption> {
+        let Some(mark) = self.cursor.find_conflict(&self.node, self.output).await? else {
+            return Ok(());
+        };
+        let next = "select a node with the earlier history, or begin again without the cursor file";
+        Err(Failure::usage(mark.describe_conflict()).next(next).into())
+    }
+
     async fn read_page(&mut self, id: &str, from: u64) -> Result<(), Interruption> {
+        self.check_history().await?;
         let agreement = id.parse().map_err(Failure::failed)?;
         let page = match self.node.final_steps(&agreement, from, Some(POLL)).await {
             Err(error) if error.has_code(codes::PRUNED) => return self.skip(agreement, from).await,
             page => page?,
         };
         for step in page {
+            self.check_history().await?;
             let (id, next, ended) = (id.to_owned(), step.number + 1, step.ends);
             self.handle(Some(&step), Position::Agreement { id, next, ended }).await?;
         }
@@ -199,8 +212,10 @@ impl Watcher {
         account: String,
         after: StepCursor,
     ) -> Result<(), Interruption> {
+        self.check_history().await?;
         let mut events = pin!(self.node.agreement_events(Some(&account), after).await?);
         while let Some(event) = events.try_next().await? {
+            self.check_history().await?;
             let position = Position::Account { account: account.clone(), after: event.cursor };
             self.handle(event.step.as_ref(), position).await?;
         }

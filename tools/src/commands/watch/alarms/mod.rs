@@ -89,6 +89,8 @@ impl Alarms {
         };
         match input {
             Input::Start(at, newest) => {
+                // In another history, a later commit can have a lower index.
+                clock.ledger.commit = clock.ledger.commit.min(at.commit);
                 reports.extend(self.advance(&mut clock, *at));
                 reports.extend(self.take(newest, &clock, rules));
             }
