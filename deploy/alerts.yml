@@ -158,6 +158,12 @@ groups:
         annotations:
           summary: "the ledger time differs at {{ $labels.instance }}: check the clocks with NTP"
 
+      - alert: WeftSamplesLost
+        # `weft forward` writes this metric beside the readings.
+        expr: sum by (cause, stream) (sum_over_time(weft_forward_lost_samples[15m])) > 0
+        annotations:
+          summary: "samples of {{ $labels.stream }} are lost ({{ $labels.cause }}): check its clock"
+
       - alert: WeftExpiresSoon
         expr: weft_expiry_seconds < 14 * 86400 or weft_gateway_expiry_seconds < 14 * 86400
         annotations:

@@ -186,3 +186,16 @@ tests:
         eval_time: 2m
         exp_samples:
           - {labels: '{alertname="WeftRecoveryReported", instance="a"}', value: 1}
+
+  - name: a connector loses samples once
+    interval: 1m
+    input_series:
+      - {series: 'weft_forward_lost_samples{cause="refused", stream="a"}', values: "_ 3 _x30"}
+    promql_expr_test:
+      - expr: count by (alertname, cause, stream) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="WeftSamplesLost", cause="refused", stream="a"}', value: 1}
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples: []

@@ -19,7 +19,7 @@ pub(crate) const BUILD_SQL: &str =
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     builds().iter().try_for_each(|build| shell.run(build))?;
     shell.run(&with_lints("test"))?;
-    process_tests(shell, "test_tables test_fleet test_webhook")?;
+    process_tests(shell, "test_tables test_fleet test_webhook test_restore")?;
     shell.run(&setup::DENY.command(shell, &format!("{MANIFEST} {}", deny::CHECKS))?)?;
     Ok(Passed::default())
 }

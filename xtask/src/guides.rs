@@ -39,7 +39,7 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     Ok(Passed { note: format!("{} pages", SHORT_PAGES.len()), unchecked: None })
 }
 
-/// Runs all pages. The page on analyses needs `weft-data`, Prometheus, Polars and Spark.
+/// Runs all pages. The pages on tables need `weft-data`, Prometheus and the query engines.
 pub(crate) fn all_step(shell: &Shell) -> Result<Passed> {
     let installs = ["sh xtask/setup.sh release", "sh testing/history/install.sh"];
     for command in

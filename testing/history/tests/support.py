@@ -145,6 +145,17 @@ class NetworkTest(unittest.TestCase):
     @classmethod
     def weft(cls, words: str, *more: str, code: int = 0, **env: Any) -> str:
         """Run `weft`. Return its output, or its errors if `code` is not 0."""
+        out, errors = cls.run_weft(words, *more, code=code, **env)
+        return errors if code else out
+
+    @classmethod
+    def notes(cls, words: str, *more: str, **env: Any) -> str:
+        """Run `weft`, and return its notes."""
+        return cls.run_weft(words, *more, **env)[1]
+
+    @classmethod
+    def run_weft(cls, words: str, *more: str, code: int = 0, **env: Any) -> tuple[str, str]:
+        """Run `weft`, and return standard output and standard error."""
         environment = cls.env | env
         program = shutil.which("weft", path=environment["PATH"])
         assert program, "weft is not in PATH"
@@ -152,7 +163,14 @@ class NetworkTest(unittest.TestCase):
         weft.environment = environment
         ended = weft.run(*words.split(), *more)
         assert ended.code == code, f"{ended.command}: {ended.code} {ended.err}"
-        return ended.err if code else ended.out.decode()
+        return ended.out.decode(), ended.err
+
+    @classmethod
+    def compare(cls, place: str, flags: str = "", **env: Any) -> dict[str, dict[str, Any]]:
+        """Return the result of `weft export --check` for each table."""
+        out, _ = cls.run_weft(f"export --to {place} --check --json {flags}", **env)
+        events = [json.loads(line) for line in out.splitlines()]
+        return {event["table"]: event for event in events if event["event"] == "checked"}
 
     @classmethod
     def post(cls, stream: str, lines: list[str], flags: str = "") -> None:

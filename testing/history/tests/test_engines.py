@@ -15,7 +15,6 @@ from pathlib import Path
 from typing import Any
 
 import boto3
-import deltalake
 import duckdb
 import pandas
 import polars
@@ -118,21 +117,6 @@ class Engines(NetworkTest):
         if not python and not find_spec("ballista"):
             self.skipTest("ballista is not installed")
         self.check_script(python or [sys.executable], BALLISTA)
-
-    def test_the_exporter_continues_after_another_engine_has_merged_the_files(self) -> None:
-        """OPTIMIZE, VACUUM and a checkpoint of delta-rs."""
-        shutil.copytree(self.folder / "history", self.folder / "merged")
-        table = deltalake.DeltaTable(self.folder / "merged/readings")
-        table.optimize.compact()
-        table.vacuum(retention_hours=0, enforce_retention_duration=False, dry_run=False)
-        table.create_checkpoint()
-        self.weft("post merged --data 1e12")
-        self.weft("export --to merged --once")
-        values = polars.read_delta(str(self.folder / "merged/readings")).filter(
-            polars.col("stream").is_in([*STREAMS, "merged"])
-        )["value"]
-        self.assertEqual(len(values), self.expected[0] + 1)
-        self.assertEqual(self.rows("merged", "--history merged"), self.rows("merged"))
 
     def test_s3(self) -> None:
         """SeaweedFS, with credentials in a file."""

@@ -1,51 +1,18 @@
 """Fleet chunks: from devices through a gateway into tables. Needs no other program."""
 
 import json
-import urllib.request
 
-from support import NetworkTest, free_port, until
+from fleet import FleetTest
+from support import until
 
 
-class Fleet(NetworkTest):
+class Fleet(FleetTest):
     """`queue.seal = "fleet"` with `weft export --gateway` and `weft grant read`."""
-
-    def start_gateway(self, *settings: str) -> None:
-        """Start the gateway, and note its addresses."""
-        listeners = [f"{name}.listen=127.0.0.1:0" for name in ["mqtt", "http", "coap"]]
-        settings = (*listeners, "queue.seal=fleet", "queue.batch_wait_ms=300", *settings)
-        self.gateway = self.spawn("weft", "gateway", "--json", *(f"--set={it}" for it in settings))
-        self.ready = json.loads(self.read_line(self.gateway))
-        self.source = f"--gateway {self.ready['fleet']} --key weft-gateway.key"
-
-    def request(self, device: str, path: str, text: str = "") -> dict:
-        """Send a request with the token of a device."""
-        headers = {"authorization": f"Bearer {self.tokens[device]}"}
-        request = urllib.request.Request(self.ready["http"] + path, text.encode() or None, headers)
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with opener.open(request) as response:
-            return json.load(response)
-
-    def send(self, values: range, wait: bool = True) -> None:
-        """Send each value from both devices."""
-        for value in values:
-            for device in self.tokens:
-                message = self.request(device, f"/up/{device}/temp", str(value))["messages"][0]
-        receipt = f"/receipts/{device}/{message}"
-        until("finality", lambda: not wait or self.request(device, receipt)["state"] == "final")
-
-    def values(self, stream: str, history: str = "history") -> list:
-        """Return the exported values of a stream."""
-        return [int(row["value"]) for row in self.rows(stream, f"--history {history}")]
 
     def test_readings_reach_tables_proofs_and_readers_with_a_grant(self) -> None:
         """One story, because each step needs the chunks of the previous one."""
         self.weft("network upgrade --yes --key net/node0/node.key")
-        made = {name: json.loads(self.weft(f"device new {name} --json")) for name in "ab"}
-        self.tokens = {name: device["token"] for name, device in made.items()}
-        self.weft("key new a.key")
-        self.weft("device claim --device-key a.key --name a")
-        endpoint = f"listen = '127.0.0.1:{free_port() + 100}'\nseed = '{'1' * 64}'\ndevices = []\n"
-        (self.folder / "private.toml").write_text(endpoint)
+        self.add_devices()
         self.start_gateway()
         self.send(range(5))
         self.weft(f"export --to history --once {self.source}")
@@ -108,8 +75,11 @@ class Fleet(NetworkTest):
         until("deletion", lambda: not self.weft("grant read fleet --key weft-gateway.key"))
         self.kill(self.gateway)
         self.start_gateway()
-        self.send(range(11, 12))
         export = f"export --to history --once {self.source}"
         self.assertIn("--accept-gap", self.weft(export, code=5))
-        self.weft(f"{export} --accept-gap")
+        self.send(range(11, 12))
+        self.assertIn("has gaps", self.weft(f"{export} --accept-gap"))
         self.assertEqual(self.values("a/temp"), [*range(10), 11])
+        read = "export a/temp --history history --since"
+        self.assertIn("has a gap at sealed-", self.notes(f"{read} 1h"))
+        self.assertIn("outside of the range: 1", self.notes(f"{read} 2100-01-01"))

@@ -55,6 +55,30 @@ class Maintenance(NetworkTest):
         self.assertEqual(self.table.protocol().min_writer_version, 3)
         self.check_export()
 
+    def test_features_and_columns_that_the_exporter_can_honour(self) -> None:
+        """A checkpoint of the exporter keeps the features."""
+        self.table.alter.set_table_properties({"delta.enableChangeDataFeed": "true"})
+        self.table.alter.add_columns([deltalake.Field("note", "string")])
+        self.check_export()
+        features = [deltalake.TableFeatures.DeletionVectors, deltalake.TableFeatures.AppendOnly]
+        self.table.update_incremental()
+        self.table.alter.add_feature(features, allow_protocol_versions_increase=True)
+        while self.table.version() < 499:
+            self.table.alter.set_table_properties({"delta.appendOnly": "false"})
+        self.post("counter", ["1"])
+        self.weft(self.export)
+        self.assertTrue((self.log / f"{500:020}.checkpoint.parquet").exists())
+        self.assertEqual(deltalake.DeltaTable(self.log.parent).protocol(), self.table.protocol())
+        self.check_rows()
+
+    def test_other_partitions_are_refused(self) -> None:
+        """New files would have no stream."""
+        rows, layout = self.table.to_pyarrow_dataset().to_table(), ["commit_day", "stream"]
+        deltalake.write_deltalake(
+            self.table, rows, mode="overwrite", schema_mode="overwrite", partition_by=layout
+        )
+        self.assertIn("partitioned by stream", self.weft(self.export, code=2))
+
     def test_expiring_cursors_are_refused(self) -> None:
         """The rows stay readable."""
         name = "delta.setTransactionRetentionDuration"

@@ -6,13 +6,14 @@ import json
 import shutil
 from typing import Any
 
-from support import STREAMS, NetworkTest, free_port, until
+from fleet import FleetTest
+from support import STREAMS, free_port, until
 
 # A new node loads a snapshot if it lacks more rounds than the keep window of 1,264.
 ROUNDS_BEFORE_SNAPSHOT = 1_700
 
 
-class Nodes(NetworkTest):
+class Nodes(FleetTest):
     """A validator, and a node that joins later."""
 
     # Later protocols have shorter rounds, and a keep window of ten times as many.
@@ -28,14 +29,22 @@ class Nodes(NetworkTest):
         peer = f"{self.status(validator)['node']}@127.0.0.1:{peer_port}"
         listen = f"--set api.listen=127.0.0.1:{port} --set p2p.listen=127.0.0.1:{port + 100}"
         self.weft(f"init --out second --join net/genesis.toml --peer {peer} {listen}")
-        self.read_line(self.spawn("weft", "node", "--config", "second/node.toml"))
+        self.start_second()
         return f"http://127.0.0.1:{port}"
+
+    def start_second(self) -> None:
+        """Start the node without a vote on its files."""
+        self.second = self.spawn("weft", "node", "--config", "second/node.toml")
+        self.read_line(self.second)
 
     def test_a_node_that_joined_by_snapshot_continues_with_equal_files(self) -> None:
         """The node refuses a table whose next transaction is older than its snapshot."""
         validator, export = self.env["WEFT_NODE"], "export --once --file-rows 100 --to"
         self.weft("post early --data 1")
         self.weft(f"{export} stale")
+        self.add_devices()
+        self.start_gateway()
+        self.send(range(2))
         while self.status(validator)["finality"]["round"] < ROUNDS_BEFORE_SNAPSHOT:
             self.post("early", ["1"] * 5)
         second, last = self.join(validator), self.status(validator)["finality"]["committed"]
@@ -51,6 +60,43 @@ class Nodes(NetworkTest):
         self.assertEqual(self.files("a"), self.files("b"))
         for stream in STREAMS:
             self.assertEqual(self.rows(stream, "--history b"), self.rows(stream))
+        self.check_gap(second)
+        self.check_unproved_chunks(second)
+        self.check_lag(second)
+
+    def check_gap(self, second: str) -> None:
+        """The validator still has the data of a recorded gap."""
+        self.weft("export --to stale --once --accept-gap", WEFT_NODE=second)
+        self.assertIn("has a gap", self.notes("export early --history stale"))
+        self.assertEqual(self.compare("stale", WEFT_NODE=second)["readings"]["missing"], 0)
+        self.assertGreater(self.compare("stale", code=5)["readings"]["missing"], 0)
+        self.compare("stale", "--repair")
+        self.assertNotIn("gap", self.notes("export early --history stale"))
+        self.assertEqual(self.rows("early", "--history stale"), self.rows("early"))
+
+    def check_unproved_chunks(self, second: str) -> None:
+        """The second node lacks the first batches."""
+        self.send(range(2, 4))
+        self.weft(f"export --to b --once {self.source}", WEFT_NODE=second)
+        rows = self.rows("a/temp", "--history b")
+        found = [(row["value"], row["commit"] == "0") for row in rows]
+        self.assertEqual(found, [("0", True), ("1", True), ("2", False), ("3", False)])
+        self.assertIn("not proved, with the commit 0: 2", self.notes("export a/temp --history b"))
+        self.compare("b", f"--repair {self.source}")
+        self.assertEqual(self.rows("a/temp", "--history b"), rows)
+
+    def check_lag(self, second: str) -> None:
+        """The exporter waits until its node has the commit of the cursor."""
+        self.kill(self.second)
+        self.post("late", ["1"])
+        self.weft("export --to b --once")
+        self.kill(self.node)
+        self.start_second()
+        exporter = self.spawn("weft", "export", "--to", "b", "--once", WEFT_NODE=second)
+        errors = self.folder / "errors.log"
+        until("the wait", lambda: "waiting: the node is at commit" in errors.read_text())
+        self.start_node()
+        self.assertEqual(exporter.wait(120), 0)
 
     def files(self, table: str) -> dict[str, int]:
         """Return the number of rows in each file of the table `readings`."""

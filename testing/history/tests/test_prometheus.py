@@ -34,7 +34,9 @@ class Prometheus(ForwardTest):
     def forward(self, stream: str, flags: str = "", scheme: str = "http", **env: Any) -> str:
         """Forward a stream with its own cursor."""
         command = f"forward prometheus+{scheme}://127.0.0.1:{self.port} --once {flags}"
-        return self.weft(f"{command} --streams {stream} --cursor {stream}", **env).strip()
+        return self.weft(
+            f"{command} --streams {stream} --cursor {stream.replace('/', '-')}", **env
+        ).strip()
 
     def post_ages(self, stream: str, ages: range) -> None:
         """Post one text and one number per age in seconds."""
@@ -62,6 +64,7 @@ class Prometheus(ForwardTest):
         self.post_ages("late", range(50, 0, -1))
         # The field `at` is a number too.
         self.assertEqual(self.forward("late"), "sent 200 messages; 1100 refused, 650 skipped")
+        self.assertEqual(self.losses(), {("refused", "late"): "1100"})
         counts = re.findall(r'requests_total{.*"/api/v1/write"} (\d+)', self.fetch("metrics"))
         self.assertIn(requests := sum(map(int, counts)), range(1, 200))
         self.check_ages("late", range(200, 0, -1))
@@ -69,6 +72,21 @@ class Prometheus(ForwardTest):
         self.forward("late")
         self.check_ages("late", range(200, 0, -1))
         print(f"1100 old samples, {requests} requests", end=" ", flush=True)
+
+    def test_a_clock_that_is_ahead_costs_no_other_stream_a_sample(self) -> None:
+        """The sample from the future would end the time in which late samples count."""
+        self.post("clock/ahead", [json.dumps({"at": self.now + 3_500})], "--time at")
+        self.post_ages("clock/right", range(900, 890, -1))
+        self.assertIn("sent 0 messages; 0 refused, 1 skipped", self.forward("clock/ahead"))
+        self.forward("clock/right")
+        self.check_ages("clock/right", range(900, 890, -1))
+        self.assertEqual(self.losses(), {("clock_ahead", "clock/ahead"): "1"})
+
+    def losses(self) -> dict[tuple[str, str], str]:
+        """Return the lost samples by cause and stream."""
+        query = urllib.parse.quote("sum_over_time(weft_forward_lost_samples[15m])")
+        found = json.loads(self.fetch(f"api/v1/query?query={query}"))["data"]["result"]
+        return {(it["metric"]["cause"], it["metric"]["stream"]): it["value"][1] for it in found}
 
     def test_each_tag_set_and_record_is_a_series(self) -> None:
         """Samples of equal time do not collide, and no tag replaces a label of the connector."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from support import NetworkTest, cells
+from support import ROOT, NetworkTest, cells
 
 
 class Sql(NetworkTest):
@@ -40,6 +40,22 @@ class Sql(NetworkTest):
             "selec 1",
         ]:
             self.assertIn("next:", self.weft("sql --history history", statement, code=2))
+
+    def test_a_query_names_the_gaps_that_its_filters_reach(self) -> None:
+        """The sample has one gap after its first reading."""
+        history = f"--history={ROOT / 'tools/data/tests/compat/gaps/history'}"
+        for condition, is_reached in [
+            ("value > 0", True),
+            ("time > '2020-01-01'", True),
+            ("time > '2100-01-01'", False),
+            ("commit_day < '2020-01-01'", False),
+            ("commit > 100000000", False),
+        ]:
+            notes = self.notes(
+                "sql --offline", history, f"select * from readings where {condition}"
+            )
+            self.assertEqual("has a gap at" in notes, is_reached, condition)
+            self.assertIn("the table readings ends with commit", notes)
 
     def test_filters_skip_files(self) -> None:
         """A file is damaged, so each query fails that opens the file."""

@@ -107,6 +107,36 @@ class Tables(NetworkTest):
         found = [path.relative_to(log.parent) for path in log.parent.glob("commit_day=*/*")]
         self.assertEqual(sorted(logged), sorted(map(str, found)))
 
+    def test_a_check_names_the_rows_of_a_lost_entry_and_a_repair_adds_them(self) -> None:
+        """The tables for proofs are new in the second run, and begin with the others."""
+        self.weft("export --to lost --once --no-proofs")
+        self.weft("export --to lost --once")
+        for table in ["readings", "commits", "proofs"]:
+            entries = sorted((self.folder / "lost" / table / "_delta_log").glob("*.json"))
+            entry = next(entry for entry in entries if '{"add"' in entry.read_text())
+            lines = entry.read_text().splitlines()
+            entry.write_text("\n".join(line for line in lines if not line.startswith('{"add"')))
+        found = self.compare("lost", code=5)
+        self.assertEqual([it["missing"] > 0 for it in found.values()], [1, 0, 0, 1, 1])
+        added = self.compare("lost", "--repair")
+        for table, again in self.compare("lost").items():
+            self.assertEqual(
+                (added[table]["added"], again["missing"]), (found[table]["missing"], 0)
+            )
+        rows = self.rows(STREAMS[0], "--history lost")
+        self.assertEqual(rows, self.rows(STREAMS[0]))
+        self.weft(f"proof --history lost --at {rows[0]['commit']}.{rows[0]['leaf']} --out a.proof")
+        self.weft("verify a.proof --committee net/genesis.toml")
+
+    def test_a_read_says_where_the_tables_end_if_its_range_goes_further(self) -> None:
+        """The sample has a start and a gap."""
+        read = "export hall/room --history history"
+        self.assertIn("the table readings ends with commit", self.notes(read))
+        self.assertEqual(self.notes(f"{read} --until 2025-11-01"), "")
+        sample = ROOT / "tools/data/tests/compat/gaps"
+        notes = self.notes("export hall/temp --history", str(sample / "history"))
+        self.assertEqual(notes, (sample / "notes.txt").read_text())
+
     def test_bad_input_names_cause_and_next_step(self) -> None:
         """Nothing is written."""
         (self.folder / "file").write_text("x")
@@ -127,6 +157,8 @@ class Tables(NetworkTest):
             ("export --to new --node 127.0.0.1:1", {}, 3, "cannot reach"),
             ("export hall/room --to new", {}, 2, "cannot be used"),
             ("export hall/room --once", {}, 2, "need --to"),
+            ("export --to new --check", {}, 5, "no table readings"),
+            ("export --to new --repair", {}, 2, "--check"),
             ("export hall/room --history new --out new.csv", {}, 5, "no table readings"),
             ("export hall/room --history history --out new.jsonl", {}, 2, "content as sent"),
             ("export unknown --out new.parquet", {}, 5, "unknown stream"),

@@ -82,6 +82,29 @@ class Webhook(WebhookTest):
         self.weft(f"forward {self.url} --once --from-now --cursor new", **SIGNED)
         self.assertEqual(len(self.received), 2)
 
+    def test_a_cursor_belongs_to_one_path_and_one_selection(self) -> None:
+        """The file of an earlier program takes the job of its first use."""
+        self.listen()
+        file, job = self.folder / "job", "--streams odd* --streams none"
+
+        def forward(url: str, flags: str, code: int = 0) -> str:
+            return self.weft(f"forward {url} --once --cursor job {flags}", code=code, **SIGNED)
+
+        forward(self.url, job)
+        forward(f"{self.url}/", "--streams none --streams odd*")
+        stored = json.loads(file.read_text())
+        self.assertNotIn("secret-path", file.read_text())
+        others = [(f"{self.url}-2", job), (f"{self.url}?a", job), (self.url, f"{job} --tag a=b")]
+        for url, flags in [*others, (self.url, ""), (self.url, f"{job} --field t")]:
+            self.assertIn("--adopt-cursor", forward(url, flags, code=2))
+        forward(self.url, "--adopt-cursor")
+        forward(self.url, job, code=2)
+        del stored["receiver"], stored["selection"], stored["commit"]
+        file.write_text(json.dumps(stored))
+        forward(*others[0])
+        forward(self.url, job, code=2)
+        self.assertEqual(len(self.received), 3)
+
     def test_a_client_certificate(self) -> None:
         """The key is in a file of its own, or in that of the certificate."""
         self.listen(is_tls=True)

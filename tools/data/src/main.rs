@@ -10,6 +10,7 @@
 
 mod bucket;
 mod convert;
+mod coverage;
 mod delta;
 mod export;
 mod failure;
@@ -27,7 +28,7 @@ use std::{env, io, process::ExitCode};
 
 use serde::de::IgnoredAny;
 use weft_formats::series::Selector;
-use weft_job::{Job, SeriesJob, Task, VERSION};
+use weft_job::{Job, Options, SeriesJob, Task, VERSION};
 
 use crate::{failure::Failure, output::Output};
 
@@ -37,9 +38,9 @@ fn main() -> ExitCode {
         let is_version = env::args_os().nth(1).is_some_and(|flag| flag == "--version");
         return ExitCode::from(if is_version { 0 } else { 2 });
     }
-    let (output, result) = match read_job().map(SeriesJob::into_parts) {
-        Ok((job, selector)) => {
-            (Output::new(job.json), run(job.task, &selector, Output::new(job.json)))
+    let (output, result) = match read_job().map(|job| (job.options(), job.into_parts())) {
+        Ok((options, (job, selector))) => {
+            (Output::new(job.json), run(job.task, &selector, options, Output::new(job.json)))
         }
         Err(failure) => (Output::new(false), Err(failure)),
     };
@@ -57,17 +58,20 @@ fn read_job() -> Result<SeriesJob, Failure> {
     serde_json::from_str(&line).ok().filter(|_| job.version == VERSION).ok_or(other(&job.version))
 }
 
-fn run(task: Task, selector: &Selector, output: Output) -> Result<(), Failure> {
+fn run(task: Task, selector: &Selector, options: Options, output: Output) -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let runtime =
         runtime.map_err(|error| Failure::failed(format!("cannot start threads: {error}")))?;
     runtime.block_on(async {
         match task {
+            Task::Export(job) if options.check => {
+                export::check::run(&job, options.repair, output).await
+            }
             Task::Export(job) => export::run(&job, output).await,
-            Task::Forward(job) => forward::run(&job, selector, output).await,
+            Task::Forward(job) => forward::run(&job, selector, options, output).await,
             Task::Sql(job) => query::sql::run(&job, output).await,
             Task::Proof(job) => query::proof::run(&job, output).await,
-            Task::Readings(job) => query::readings::run(&job).await,
+            Task::Readings(job) => query::readings::run(&job, output).await,
             Task::Parquet => convert::run(),
         }
     })

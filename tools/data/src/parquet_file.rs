@@ -78,6 +78,13 @@ impl StoredFile {
         Ok(Self { builder, store: store.clone(), name: name.to_owned() })
     }
 
+    /// Opens a file that is in memory.
+    pub(crate) async fn of_bytes(name: &str, bytes: Bytes) -> Result<Self, Failure> {
+        let (store, size) = (HistoryStore::in_memory(), bytes.len() as u64);
+        store.replace(name, bytes).await?;
+        Self::open(&store, name, size).await
+    }
+
     /// Returns a value of the footer.
     pub(crate) fn property(&self, key: &str) -> Option<&str> {
         let pairs = self.builder.metadata().file_metadata().key_value_metadata()?;
@@ -127,10 +134,13 @@ pub(crate) fn column<'a, T: Array + 'static>(
     batch: &'a RecordBatch,
     name: &str,
 ) -> Result<&'a T, Failure> {
-    batch.column_by_name(name).and_then(|found| found.as_any().downcast_ref()).ok_or_else(|| {
-        Failure::failed(format!("a file of the table lacks the column {name}, or has another type"))
-            .next("read files of other writers with `weft sql`")
-    })
+    let found = batch.column_by_name(name).and_then(|found| found.as_any().downcast_ref());
+    found.ok_or_else(|| missing_column(name))
+}
+
+pub(crate) fn missing_column(name: &str) -> Failure {
+    Failure::failed(format!("a file of the table lacks the column {name}, or has another type"))
+        .next("read files of other writers with `weft sql`")
 }
 
 /// Selects microseconds for times of the type `int96`, which Spark writes by default.

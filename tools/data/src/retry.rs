@@ -25,6 +25,11 @@ impl Retry {
         Self { began: Instant::now(), backoff: BACKOFF, output }
     }
 
+    /// Begins the time of the outage again.
+    pub(crate) fn note_progress(&mut self) {
+        self.began = Instant::now();
+    }
+
     /// Pauses before the next try. Returns `failure` if the outage has lasted too long.
     pub(crate) async fn wait(&mut self, failure: Failure) -> Result<(), Failure> {
         if self.began.elapsed() > OUTAGE_MAX {

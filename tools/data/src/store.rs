@@ -13,7 +13,8 @@ use std::{
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use object_store::{
-    Error, ObjectStore, ObjectStoreExt as _, PutMode, local::LocalFileSystem, path::Path,
+    Error, ObjectStore, ObjectStoreExt as _, PutMode, local::LocalFileSystem, memory::InMemory,
+    path::Path,
 };
 use url::Url;
 use weft_job::Remote;
@@ -67,12 +68,11 @@ impl HistoryStore {
         Ok(Self::new(Arc::new(LocalFileSystem::new().with_fsync(true)), url, root, Some(folder)))
     }
 
-    pub(crate) fn new(
-        objects: Arc<dyn ObjectStore>,
-        url: &str,
-        root: Path,
-        folder: Option<PathBuf>,
-    ) -> Self {
+    pub(crate) fn in_memory() -> Self {
+        Self::new(Arc::new(InMemory::new()), "memory", Path::default(), None)
+    }
+
+    fn new(objects: Arc<dyn ObjectStore>, url: &str, root: Path, folder: Option<PathBuf>) -> Self {
         Self { objects, url: url.to_owned(), root, folder, is_conditional: true, retries: None }
     }
 

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use weft_client::host::StreamFilter;
-use weft_job::{Forward, Task};
+use weft_job::{Forward, Options, Task};
 
 use crate::{
     args::series::SeriesArgs,
@@ -39,9 +39,13 @@ pub(crate) struct Args {
     streams: Vec<StreamFilter>,
     #[command(flatten)]
     series: SeriesArgs,
-    /// File with the position of the last acknowledged message; one file per target
+    /// File with the position of the last acknowledged message; one file per target and selection
     #[arg(long, value_name = "FILE", default_value = "weft-forward.cursor")]
     cursor: PathBuf,
+    /// Continue at the cursor although the URL of the target or the selection has changed; earlier
+    /// readings are not sent again
+    #[arg(long)]
+    adopt_cursor: bool,
     /// Without a cursor file, begin with new readings [default: with the oldest stored reading]
     #[arg(long)]
     from_now: bool,
@@ -66,5 +70,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         from_now: args.from_now,
         skip: args.skip,
     });
-    data::run_selected(task, selector, output)
+    let mut options = Options::default();
+    options.adopt_cursor = args.adopt_cursor;
+    data::run_with(task, selector, options, output)
 }

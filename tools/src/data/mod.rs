@@ -10,7 +10,7 @@ use std::{
 
 use serde_json::Value;
 use weft_client::host::series::Selector;
-use weft_job::{Job, SeriesJob, Task, VERSION};
+use weft_job::{Job, Options, SeriesJob, Task, VERSION};
 use weft_keys::committee_file::VARIABLE;
 use weft_sdk::files::committee_file;
 
@@ -28,12 +28,17 @@ const JOB_BYTES_MAX: usize = 16_384;
 
 /// Replaces this process by `weft-data`. Returns only on failure.
 pub(crate) fn run(task: Task, output: Output) -> Result<(), Failure> {
-    run_selected(task, Selector::default(), output)
+    run_with(task, Selector::default(), Options::default(), output)
 }
 
-/// As [`run`], for some series.
-pub(crate) fn run_selected(task: Task, selector: Selector, output: Output) -> Result<(), Failure> {
-    let line = encode(task, selector, output.is_json())?;
+/// As [`run`], for some series and with options.
+pub(crate) fn run_with(
+    task: Task,
+    selector: Selector,
+    options: Options,
+    output: Output,
+) -> Result<(), Failure> {
+    let line = encode(task, selector, options, output.is_json())?;
     if line.len() > JOB_BYTES_MAX {
         let cause = format!("the arguments are too long: {} bytes", line.len());
         return Err(Failure::usage(cause).next(format!("use at most {JOB_BYTES_MAX} bytes")));
@@ -61,20 +66,21 @@ impl DataProcess {
         let mut command = Command::new(program::find(PROGRAM));
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut process = Self(command.spawn().map_err(not_started)?);
-        let line = encode(task, Selector::default(), true)?;
+        let line = encode(task, Selector::default(), Options::default(), true)?;
         process.0.stdin.iter_mut().try_for_each(|it| it.write_all(&line)).map_err(not_started)?;
         Ok(process)
     }
 
-    /// Closes the input, waits for the end, and returns the error of the process.
-    pub(crate) fn finish(&mut self) -> Result<(), Failure> {
+    /// Closes the input, waits for the end, and returns the notes or the error of the process.
+    pub(crate) fn finish(&mut self) -> Result<Vec<String>, Failure> {
         drop(self.0.stdin.take());
         let mut errors = String::new();
         let read =
             self.0.stderr.iter_mut().try_for_each(|it| it.read_to_string(&mut errors).map(drop));
         let status = read.and_then(|()| self.0.wait()).map_err(not_started)?;
         if status.success() {
-            return Ok(());
+            let lines = errors.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+            return Ok(lines.filter_map(|it| Some(it.get("note")?.as_str()?.to_owned())).collect());
         }
         let last = errors.lines().last().unwrap_or_default();
         let report: Value = serde_json::from_str(last).unwrap_or_default();
@@ -99,9 +105,14 @@ impl Drop for DataProcess {
     }
 }
 
-fn encode(task: Task, selector: Selector, json: bool) -> Result<Vec<u8>, Failure> {
+fn encode(
+    task: Task,
+    selector: Selector,
+    options: Options,
+    json: bool,
+) -> Result<Vec<u8>, Failure> {
     let job = SeriesJob::new(Job { version: VERSION.to_owned(), json, task }, selector);
-    let mut line = serde_json::to_vec(&job).map_err(Failure::usage)?;
+    let mut line = serde_json::to_vec(&job.with_options(options)).map_err(Failure::usage)?;
     line.push(b'\n');
     Ok(line)
 }

@@ -1,4 +1,4 @@
-//! Actions of the Delta log, with the fields of reader version 1 and writer version 2.
+//! Actions of the Delta log, with the fields that a reader needs or a checkpoint must keep.
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -29,14 +29,20 @@ pub(crate) struct Action {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) txn: Option<Txn>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) domain_metadata: Option<Domain>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) commit_info: Option<Value>,
 }
 
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Protocol {
     pub(crate) min_reader_version: i32,
     pub(crate) min_writer_version: i32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) reader_features: Option<Vec<String>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) writer_features: Option<Vec<String>>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -71,6 +77,10 @@ pub(crate) struct Add {
     pub(crate) data_change: bool,
     /// JSON with the number of rows and the bounds of columns.
     pub(crate) stats: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) tags: Option<Properties>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) deletion_vector: Option<Box<DeletionVector>>,
 }
 
 /// Tombstone of a file that another program has merged or deleted.
@@ -79,7 +89,29 @@ pub(crate) struct Add {
 pub(crate) struct Remove {
     pub(crate) path: String,
     pub(crate) deletion_timestamp: Option<u64>,
+    /// False if the rows moved to other files.
     pub(crate) data_change: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) deletion_vector: Option<Box<DeletionVector>>,
+}
+
+/// Place of a list of deleted rows. A file is identified by its path together with this place.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct DeletionVector {
+    storage_type: String,
+    path_or_inline_dv: String,
+    offset: Option<i32>,
+    size_in_bytes: i32,
+    cardinality: i64,
+}
+
+/// Settings of another engine.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Domain {
+    pub(crate) domain: String,
+    configuration: String,
+    pub(crate) removed: bool,
 }
 
 /// Progress of an application.

@@ -59,16 +59,25 @@ fn schema() -> SchemaRef {
     let group = |name, fields: Vec<Field>| Field::new_struct(name, fields, true);
     let key = || Field::new("key", DataType::Utf8, false);
     let map = |name| Field::new_map(name, "key_value", key(), text("value"), false, true);
+    let list = |name| Field::new_list(name, text("element"), true);
     let metadata = vec![
         text("id"),
         text("name"),
         text("description"),
         group("format", vec![text("provider"), map("options")]),
         text("schemaString"),
-        Field::new_list("partitionColumns", text("element"), true),
+        list("partitionColumns"),
         map("configuration"),
         long("createdTime"),
     ];
+    let vector = vec![
+        text("storageType"),
+        text("pathOrInlineDv"),
+        int("offset"),
+        int("sizeInBytes"),
+        long("cardinality"),
+    ];
+    let vector = group("deletionVector", vector);
     let add = vec![
         text("path"),
         map("partitionValues"),
@@ -76,12 +85,21 @@ fn schema() -> SchemaRef {
         long("modificationTime"),
         flag("dataChange"),
         text("stats"),
+        map("tags"),
+        vector.clone(),
+    ];
+    let protocol = vec![
+        int("minReaderVersion"),
+        int("minWriterVersion"),
+        list("readerFeatures"),
+        list("writerFeatures"),
     ];
     Arc::new(Schema::new(vec![
         group("txn", vec![text("appId"), long("version"), long("lastUpdated")]),
         group("add", add),
-        group("remove", vec![text("path"), long("deletionTimestamp"), flag("dataChange")]),
+        group("remove", vec![text("path"), long("deletionTimestamp"), flag("dataChange"), vector]),
         group("metaData", metadata),
-        group("protocol", vec![int("minReaderVersion"), int("minWriterVersion")]),
+        group("protocol", protocol),
+        group("domainMetadata", vec![text("domain"), text("configuration"), flag("removed")]),
     ]))
 }

@@ -50,15 +50,18 @@ impl DeltaLog {
     async fn write_checkpoint(&self, version: u64) -> Result<(), Failure> {
         let none = Action::default;
         let head = [
-            Action { protocol: Some(self.protocol), ..none() },
+            Action { protocol: Some(self.protocol.clone()), ..none() },
             Action { meta_data: self.metadata.clone(), ..none() },
         ];
         let cursors = self.cursors.values().map(|it| Action { txn: Some(it.clone()), ..none() });
         let files = self.files.values().map(|it| Action { add: Some(it.clone()), ..none() });
         let removed =
             self.tombstones.values().map(|it| Action { remove: Some(it.clone()), ..none() });
-        let size = head.len() + cursors.len() + files.len() + removed.len();
-        let bytes = checkpoint::encode(head.into_iter().chain(cursors).chain(files).chain(removed));
+        let domains = self.domains.values().filter(|it| !it.removed);
+        let domains = domains.map(|it| Action { domain_metadata: Some(it.clone()), ..none() });
+        let all = head.into_iter().chain(cursors).chain(domains).chain(files).chain(removed);
+        let mut size = 0;
+        let bytes = checkpoint::encode(all.inspect(|_| size += 1));
         self.store.create(&self.checkpoint_name(version), bytes.map_err(Failure::failed)?).await?;
         let pointer = json!({ "version": version, "size": size }).to_string();
         self.store.replace(&self.name(POINTER), pointer.into()).await

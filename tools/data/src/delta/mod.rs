@@ -3,11 +3,13 @@
 //! Invariant: an entry is created only if its number is free, and only after all earlier entries
 //! were read. So of two writers that append for the same cursor, one succeeds.
 //!
-//! Left out on purpose: all optional features of Delta. A table that needs one is refused.
+//! Left out on purpose: the optional features of Delta that change how rows are written or read.
+//! A table that uses one is refused.
 
 pub(crate) mod action;
 mod checkpoint;
 mod compaction;
+mod entries;
 mod replay;
 mod support;
 
@@ -17,14 +19,23 @@ use bytes::Bytes;
 use serde_json::json;
 use weft_client::host::machine_time;
 
-use self::action::{Action, Add, Format, Metadata, Properties, Protocol, Remove, Txn, decode_path};
+use self::action::{
+    Action, Add, DeletionVector, Domain, Format, Metadata, Properties, Protocol, Remove, Txn,
+    decode_path,
+};
+pub(crate) use self::entries::Deletions;
 use crate::{
     failure::{Exit, Failure},
     rows::{PARTITION, Table},
     store::{HistoryStore, random_name},
 };
 
-const PROTOCOL: Protocol = Protocol { min_reader_version: 1, min_writer_version: 2 };
+const PROTOCOL: Protocol = Protocol {
+    min_reader_version: 1,
+    min_writer_version: 2,
+    reader_features: None,
+    writer_features: None,
+};
 
 /// Table property with the version of the rules.
 pub(crate) const RULES_PROPERTY: &str = "weft.rules";
@@ -44,12 +55,18 @@ pub(crate) struct DeltaLog {
     metadata: Option<Metadata>,
     cursors: BTreeMap<String, Txn>,
     files: BTreeMap<String, Add>,
-    tombstones: BTreeMap<String, Remove>,
+    tombstones: BTreeMap<(String, Option<Box<DeletionVector>>), Remove>,
+    domains: BTreeMap<String, Domain>,
 }
 
 impl DeltaLog {
-    /// Reads the log of a table that must exist.
+    /// Reads the log of a table whose rows are needed.
     pub(crate) async fn open(store: &HistoryStore, table: Table) -> Result<Self, Failure> {
+        let log = Self::require(store, table).await?;
+        log.check_rows_readable().map(|()| log)
+    }
+
+    async fn require(store: &HistoryStore, table: Table) -> Result<Self, Failure> {
         Self::load(store, table).await?.ok_or_else(|| {
             Failure::new(Exit::NotFound, format!("{} has no table {}", store.url, table.name()))
                 .next("check the location; `weft export --to` creates the tables")
@@ -110,6 +127,11 @@ impl DeltaLog {
         self.cursors.get(app_id).map(|txn| txn.version)
     }
 
+    /// The newest `txn` of each application.
+    pub(crate) const fn txns(&self) -> &BTreeMap<String, Txn> {
+        &self.cursors
+    }
+
     /// The files of the table, with their names in the store.
     pub(crate) fn files(&self) -> impl Iterator<Item = (String, &Add)> {
         self.files.iter().map(|(path, add)| (format!("{}/{path}", self.table.name()), add))
@@ -121,7 +143,7 @@ impl DeltaLog {
         self.read_entries().await?;
         // Another engine can have deleted the entry with its successors, or have replaced it.
         if known.is_none() || self.store.read(&name).await? != known {
-            *self = Self::open(&self.store, self.table).await?;
+            *self = Self::require(&self.store, self.table).await?;
         }
         self.check_writable()
     }
@@ -161,20 +183,28 @@ impl DeltaLog {
             cursors,
             files,
             tombstones,
+            domains: BTreeMap::new(),
         }
     }
 
     fn apply(&mut self, action: Action) {
-        self.protocol = action.protocol.unwrap_or(self.protocol);
+        if let Some(protocol) = action.protocol {
+            self.protocol = protocol;
+        }
+        self.domains.extend(action.domain_metadata.map(|it| (it.domain.clone(), it)));
         self.metadata = action.meta_data.or(self.metadata.take());
         self.cursors.extend(action.txn.map(|txn| (txn.app_id.clone(), txn)));
         if let Some(add) = action.add {
-            self.tombstones.remove(&decode_path(&add.path));
+            self.tombstones.remove(&(decode_path(&add.path), add.deletion_vector.clone()));
             self.files.insert(decode_path(&add.path), add);
         }
         if let Some(remove) = action.remove {
-            self.files.remove(&decode_path(&remove.path));
-            self.tombstones.insert(decode_path(&remove.path), remove);
+            // The same entry can have added the path again, with another deletion vector.
+            let (path, vector) = (decode_path(&remove.path), remove.deletion_vector.clone());
+            if self.files.get(&path).is_some_and(|add| add.deletion_vector == vector) {
+                self.files.remove(&path);
+            }
+            self.tombstones.insert((path, vector), remove);
         }
     }
 

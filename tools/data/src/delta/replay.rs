@@ -2,9 +2,10 @@
 //!
 //! Invariant: `_last_checkpoint` only saves a listing. A missing or outdated one changes no result.
 
+use bytes::Bytes;
 use serde::Deserialize;
 
-use super::{DeltaLog, checkpoint};
+use super::{DeltaLog, action::Action, checkpoint};
 use crate::{failure::Failure, rows::Table, store::HistoryStore};
 
 /// File that names the newest checkpoint.
@@ -61,13 +62,22 @@ impl DeltaLog {
     /// Reads entries up to the first missing one.
     pub(super) async fn read_entries(&mut self) -> Result<(), Failure> {
         loop {
-            let name = self.entry_name(self.next);
-            let Some(entry) = self.store.read(&name).await? else { return Ok(()) };
-            for action in serde_json::Deserializer::from_slice(&entry).into_iter() {
-                self.apply(action.map_err(|error| self.store.damaged(&name, error))?);
-            }
+            let Some((entry, actions)) = self.read_entry(self.next).await? else { return Ok(()) };
+            actions.into_iter().for_each(|action| self.apply(action));
             (self.next, self.last_entry) = (self.next + 1, Some(entry));
         }
+    }
+
+    /// The bytes and the actions of an entry; `None` if the entry does not exist.
+    pub(super) async fn read_entry(
+        &self,
+        version: u64,
+    ) -> Result<Option<(Bytes, Vec<Action>)>, Failure> {
+        let name = self.entry_name(version);
+        let Some(entry) = self.store.read(&name).await? else { return Ok(None) };
+        let actions = serde_json::Deserializer::from_slice(&entry).into_iter();
+        let actions: Result<_, _> = actions.collect();
+        Ok(Some((entry, actions.map_err(|error| self.store.damaged(&name, error))?)))
     }
 
     /// Returns `None` if a part of the checkpoint is missing.

@@ -10,17 +10,19 @@ use parquet::file::metadata::KeyValue;
 use serde_json::{Value, json};
 use weft_client::host::machine_time;
 use weft_core::time::Time;
+use weft_job::CommitMark;
 
 use crate::{
     delta::{DeltaLog, RULES_PROPERTY, action::Add},
     failure::Failure,
-    output::format_time,
+    output::{Output, format_time},
     parquet_file::{self, StoredFile, column},
     rows::PARTITION,
 };
 
-/// Keys in the footer: the last position, and the statistics for the log.
-const LAST: &str = "weft.last";
+/// Keys in the footer: the last position, its commit, and the statistics for the log.
+pub(crate) const LAST: &str = "weft.last";
+const MARK: &str = "weft.commit";
 const STATS: &str = "weft.stats";
 
 /// File in the store that the log may lack.
@@ -28,6 +30,8 @@ pub(super) struct SpanFile {
     pub(super) add: Add,
     /// Last position that the file covers.
     pub(super) last: u64,
+    /// Commit of that position, if it is known.
+    pub(super) mark: Option<CommitMark>,
     pub(super) rows: u64,
 }
 
@@ -36,7 +40,7 @@ impl SpanFile {
     pub(super) async fn create(
         log: &DeltaLog,
         (stem, committed): (&str, Time),
-        last: u64,
+        (last, mark): (u64, Option<CommitMark>),
         batches: impl Iterator<Item = RecordBatch>,
     ) -> Result<Self, Failure> {
         let day: String = format_time(committed.as_millis()).chars().take(10).collect();
@@ -50,7 +54,8 @@ impl SpanFile {
         }
         let (rows, stats) = (bounds.rows, bounds.stats().to_string());
         let rules = log.rules()?.number().to_string();
-        for (key, value) in [(RULES_PROPERTY, &rules), (LAST, &last.to_string()), (STATS, &stats)] {
+        let ends = [(LAST, &last.to_string()), (MARK, &json!(mark).to_string())];
+        for (key, value) in [(RULES_PROPERTY, &rules), (STATS, &stats)].into_iter().chain(ends) {
             writer.append_key_value_metadata(KeyValue::new(key.to_owned(), value.to_owned()));
         }
         let bytes = bytes::Bytes::from(writer.into_inner()?);
@@ -61,11 +66,13 @@ impl SpanFile {
             modification_time: machine_time().as_millis(),
             data_change: true,
             stats: Some(stats.to_owned()),
+            tags: None,
+            deletion_vector: None,
         };
         // A store can report a conflict with a write that fails afterwards.
         let size = loop {
             if store.create(&name, bytes.clone()).await? {
-                return Ok(Self { add: add(bytes.len() as u64, &stats), last, rows });
+                return Ok(Self { add: add(bytes.len() as u64, &stats), last, mark, rows });
             }
             if let Some(size) = store.size(&name).await? {
                 break size;
@@ -74,13 +81,22 @@ impl SpanFile {
         let found = StoredFile::open(store, &name, size).await?;
         let found_rows = found.builder.metadata().file_metadata().num_rows().unsigned_abs();
         let found_last = found.property(LAST).and_then(|text| text.parse().ok());
+        let mark = found.property(MARK).and_then(|text| serde_json::from_str(text).ok());
         match (found.property(RULES_PROPERTY) == Some(&rules), found_last, found.property(STATS)) {
             (true, Some(found), Some(stats)) if found != last || found_rows == rows => {
-                Ok(Self { add: add(size, stats), last: found, rows: found_rows })
+                Ok(Self { add: add(size, stats), last: found, mark, rows: found_rows })
             }
             _ => Err(store.damaged(&name, format!("other rules, or {found_rows} rows for {rows}"))),
         }
     }
+}
+
+/// Reports a file that the log has got.
+pub(super) fn show_file(log: &DeltaLog, file: &SpanFile, output: Output) {
+    let (name, rows) = (format!("{}/{}", log.table.name(), file.add.path), file.rows);
+    let noun = if rows == 1 { "row" } else { "rows" };
+    let value = json!({ "event": "file", "file": name, "rows": rows });
+    output.show(&value, || format!("wrote {name}: {rows} {noun}"));
 }
 
 /// Number of rows, and minimum and maximum of the columns by which queries skip files.

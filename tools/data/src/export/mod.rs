@@ -3,28 +3,31 @@
 //! Each table has its own cursor. The source continues at the lowest cursor, and a table skips the
 //! records that it has.
 
-mod file;
+pub(crate) mod check;
+pub(crate) mod file;
 pub(crate) mod network;
 mod table;
+mod tables;
 #[cfg(test)]
 mod tests;
 
-use std::time::Duration;
+use std::{slice, time::Duration};
 
 use serde_json::json;
-use weft_client::host::machine_time;
 use weft_job::Export;
 
 use self::{
     network::NetworkFiles,
-    table::{Progress, TableSettings, TableWriter},
+    table::{Progress, TableSettings},
+    tables::TableSet,
 };
 use crate::{
+    coverage::{Coverage, describe_gaps},
     delta::DeltaLog,
     failure::Failure,
     output::Output,
     rows::Table,
-    source::{Feed, Record, Source},
+    source::{Feed, Source},
     store::HistoryStore,
 };
 
@@ -46,59 +49,55 @@ pub(crate) async fn run(job: &Export, output: Output) -> Result<(), Failure> {
         file_rows: job.file_rows,
         accept_gap: job.source.accept_gap,
     };
-    let mut writers = Vec::new();
-    for table in Table::ALL.into_iter().filter(|table| is_written(*table, &source.feed, job.proofs))
-    {
-        writers.push(TableWriter::open(&store, table, &settings, output).await?);
-    }
+    let written = tables_of(&source.feed, job.proofs);
+    let mut tables = TableSet::open(&store, written, &settings, output).await?;
     let mut network = NetworkFiles::create(&store, &source, output).await?;
-    source.seek(lowest_cursor(&writers));
+    source.resume(tables.resume()).await?;
     if !job.source.once {
+        report_gaps(&Vec::from_iter(tables.coverages()), output);
         output.note(&format!("exporting to {}; a file appears at the end of its span", store.url));
     }
     loop {
         let records = source.next().await?;
         network.add_handovers(records.as_deref().unwrap_or_default()).await?;
-        match write(&mut writers, records.as_deref()).await? {
-            Progress::Moved => source.seek(lowest_cursor(&writers)),
+        match tables.write(records.as_deref()).await? {
+            Progress::Moved => source.resume(tables.resume()).await?,
             Progress::InOrder if records.is_none() => break,
             Progress::InOrder => {}
         }
     }
-    let until = lowest_cursor(&writers).map(|cursor| source.feed.name(cursor));
-    output.show(&json!({ "event": "done", "until": until }), || match &until {
-        Some(until) => format!("{} is complete up to {until}", store.url),
+    let gaps = report_gaps(&Vec::from_iter(tables.coverages()), output);
+    let (url, until) = (&store.url, tables.resume().cursor.map(|it| source.feed.name(it)));
+    output.show(&json!({ "event": "done", "until": until, "gaps": gaps }), || match &until {
+        Some(until) if gaps > 0 => format!("{url} ends with {until}, and has gaps"),
+        Some(until) => format!("{url} is complete up to {until}"),
         None => "nothing is final yet".to_owned(),
     });
     Ok(())
 }
 
-const fn is_written(table: Table, feed: &Feed, proofs: bool) -> bool {
-    match feed {
+/// The tables that get rows of a feed.
+fn tables_of(feed: &Feed, proofs: bool) -> impl Iterator<Item = Table> {
+    Table::ALL.into_iter().filter(move |table| match feed {
         Feed::Ledger => proofs || !table.is_for_proofs(),
         Feed::Sealed(_) => matches!((table, proofs), (Table::Readings, _) | (Table::Chunks, true)),
-    }
+    })
 }
 
-/// A new table begins where the others continue.
-fn lowest_cursor(writers: &[TableWriter]) -> Option<u64> {
-    writers.iter().filter_map(TableWriter::cursor).min()
-}
-
-/// Passes one result of the source to the tables. `None` is the end of the source.
-async fn write(
-    writers: &mut [TableWriter],
-    records: Option<&[Record]>,
-) -> Result<Progress, Failure> {
-    for writer in writers {
-        let progress = match records {
-            None => writer.flush().await?,
-            Some([]) => writer.handle_idle(machine_time()).await?,
-            Some(records) => writer.push_all(records).await?,
-        };
-        if progress == Progress::Moved {
-            return Ok(progress);
-        }
+/// Names the gaps of all tables and the start of the first, which all share. Returns the number of
+/// gaps.
+fn report_gaps(tables: &[(Table, Coverage)], output: Output) -> usize {
+    for (number, (table, coverage)) in tables.iter().enumerate() {
+        let notes =
+            describe_gaps(*table, slice::from_ref(coverage), |it| it.first() > 0 || number == 0);
+        notes.iter().for_each(|note| output.note(note));
     }
-    Ok(Progress::InOrder)
+    let gaps = tables.iter().map(|(_, coverage)| coverage.gaps.len()).sum();
+    if gaps > 0 {
+        output.note(
+            "note: `weft export --to .. --check --repair` fills gaps from a source that \
+             has the data",
+        );
+    }
+    gaps
 }

@@ -1,17 +1,18 @@
 //! Table writer: cuts the records of a feed into spans, and appends one file per span.
 //!
 //! Invariant: one log entry adds a file and moves the cursor past its records, and only if the
-//! cursor is before the first row of the file. So each row is in the table exactly once.
+//! cursor is still the one before these records. So each row is in the table exactly once.
 
-use serde_json::json;
 use weft_core::{
     address::NetworkKind,
     time::{Span, Time},
 };
 use weft_formats::Rules;
+use weft_job::CommitMark;
 
-use super::file::SpanFile;
+use super::file::{SpanFile, show_file};
 use crate::{
+    coverage::{Coverage, Gap},
     delta::{DeltaLog, GENESIS_PROPERTY, RULES_PROPERTY, action::Action},
     failure::Failure,
     output::Output,
@@ -53,6 +54,8 @@ pub(super) struct TableWriter {
     file_rows: usize,
     /// Last position in the table or in `rows`.
     cursor: Option<u64>,
+    /// Commit of the last record in the table or in `rows`.
+    mark: Option<CommitMark>,
     /// Number of the open span since 1970.
     span: Option<u64>,
     /// Position and commit time of the first record in `rows`.
@@ -93,8 +96,10 @@ impl TableWriter {
             }
             actual.max(1)
         });
+        let Coverage { cursor, mark, .. } = Coverage::of(&log, &settings.feed);
         Ok(Self {
-            cursor: log.cursor(&settings.feed.app_id()),
+            cursor,
+            mark,
             rows: RowBuffer::new(table, settings.kind, log.rules()?),
             log,
             settings: settings.clone(),
@@ -109,6 +114,19 @@ impl TableWriter {
     /// Position after which the writer needs records; `None` for a new table.
     pub(super) const fn cursor(&self) -> Option<u64> {
         self.cursor
+    }
+
+    pub(super) const fn mark(&self) -> Option<CommitMark> {
+        self.mark
+    }
+
+    pub(super) const fn table(&self) -> Table {
+        self.log.table
+    }
+
+    /// The part of the feed that the log has.
+    pub(super) fn coverage(&self) -> Coverage {
+        Coverage::of(&self.log, &self.settings.feed)
     }
 
     pub(super) async fn push_all(&mut self, records: &[Record]) -> Result<Progress, Failure> {
@@ -134,27 +152,59 @@ impl TableWriter {
         let (Some(last), Some(_)) = (self.cursor, self.span.take()) else {
             return Ok(Progress::InOrder);
         };
-        let before = self.logged();
+        let (before, end) = (self.logged(), (last, self.mark));
         self.log.refresh().await?;
         match (self.first.take(), self.rows.take()) {
-            _ if self.logged() < before => {}
-            (None, _) => self.advance(last, last, Vec::new()).await.map(drop)?,
-            (Some((first, _)), _) if self.logged() >= Some(first) => {}
+            _ if self.logged() != before || before == Some(last) => {}
+            (None, _) => self.advance(end, Vec::new()).await.map(drop)?,
             (Some((first, committed)), batches) => {
                 let stem = self.settings.feed.name(first);
-                let file = SpanFile::create(&self.log, (&stem, committed), last, batches).await?;
-                let (name, rows) =
-                    (format!("{}/{}", self.log.table.name(), file.add.path), file.rows);
-                let add = Action { add: Some(file.add), ..Action::default() };
-                if self.advance(first, file.last, vec![add]).await? {
-                    let value = json!({ "event": "file", "file": name, "rows": rows });
-                    let noun = if rows == 1 { "row" } else { "rows" };
-                    self.output.show(&value, || format!("wrote {name}: {rows} {noun}"));
+                let file = SpanFile::create(&self.log, (&stem, committed), end, batches).await?;
+                let add = Action { add: Some(file.add.clone()), ..Action::default() };
+                if self.advance((file.last, file.mark), vec![add]).await? {
+                    show_file(&self.log, &file, self.output);
                 }
             }
         }
-        self.cursor = self.logged();
-        Ok(if self.cursor == Some(last) { Progress::InOrder } else { Progress::Moved })
+        self.rewind();
+        let is_own = (self.cursor, self.mark) == (Some(last), end.1);
+        Ok(if is_own { Progress::InOrder } else { Progress::Moved })
+    }
+
+    /// Sets the first cursor of the feed, unless the table has one.
+    pub(super) async fn begin(&mut self, start: &Gap) -> Result<(), Failure> {
+        if self.cursor.is_none() {
+            self.log.refresh().await?;
+            if self.logged().is_none() {
+                self.advance((start.last(), None), start.actions(&self.settings.feed)).await?;
+            }
+            self.rewind();
+        }
+        Ok(())
+    }
+
+    /// The positions before the first record of the table, if the log tells them.
+    pub(super) async fn start(&self) -> Result<Option<Gap>, Failure> {
+        Ok(Coverage::with_start(&self.log, &self.settings.feed).await?.start)
+    }
+
+    /// Gives the table the `start` of the whole history. A table that `begins` later gets a gap.
+    pub(super) async fn extend(&mut self, begins: &Gap, start: &Gap) -> Result<(), Failure> {
+        let (feed, recorded) = (self.settings.feed.clone(), self.coverage().start);
+        if recorded.as_ref().is_some_and(|own| own.last() <= start.last()) {
+            return Ok(());
+        }
+        let mut actions = start.actions(&feed);
+        let gap = Gap { positions: start.last() + 1..=begins.last(), ..begins.clone() };
+        if !gap.positions.is_empty() {
+            actions.extend(gap.actions(&feed));
+        }
+        self.log.refresh().await?;
+        while self.coverage().start == recorded {
+            self.log.try_append("WRITE", actions.clone()).await?;
+        }
+        self.rewind();
+        Ok(())
     }
 
     async fn push(&mut self, record: &Record) -> Result<Progress, Failure> {
@@ -167,56 +217,60 @@ impl TableWriter {
             return Ok(Progress::Moved);
         }
         if !is_next {
-            self.skip_to(before).await?;
+            self.skip_to(before, record.committed).await?;
             if self.cursor != Some(before) {
                 return Ok(Progress::Moved);
             }
         }
         self.rows.add(record);
         (self.cursor, self.span) = (Some(record.cursor), Some(span));
+        self.mark = record.mark.or(self.mark);
         if self.rows.rows() > 0 {
             self.first.get_or_insert((record.position, record.committed));
         }
         if self.rows.is_full(self.file_rows) { self.flush().await } else { Ok(Progress::InOrder) }
     }
 
-    /// Sets the first cursor of the feed, or records a gap, unless another exporter moves the
-    /// cursor.
-    async fn skip_to(&mut self, cursor: u64) -> Result<(), Failure> {
+    /// Records a gap up to `last`, unless another exporter moves the cursor.
+    async fn skip_to(&mut self, last: u64, until: Time) -> Result<(), Failure> {
         self.log.refresh().await?;
         let feed = self.settings.feed.clone();
-        match self.cursor {
-            _ if self.logged() != self.cursor => {}
-            None => self.advance(0, cursor, Vec::new()).await.map(drop)?,
-            Some(old) if self.settings.accept_gap => {
-                let gap = Action::txn(format!("{}.gap.{}", feed.app_id(), old + 1), cursor);
-                if self.advance(old + 1, cursor, vec![gap]).await? {
-                    let (table, cause) = (self.log.table.name(), feed.gap(old, cursor + 1).cause);
-                    self.output.note(&format!("note: gap in the table {table}: {cause}"));
-                }
+        if let Some(old) = self.cursor.filter(|_| self.logged() == self.cursor) {
+            let failure = feed.gap(old, last + 1);
+            if !self.settings.accept_gap {
+                return Err(failure);
             }
-            Some(old) => return Err(feed.gap(old, cursor + 1)),
+            let since = self.mark.map_or(0, |mark| mark.time);
+            let gap = Gap { positions: old + 1..=last, since, until: until.as_millis() };
+            if self.advance((last, None), gap.actions(&feed)).await? {
+                let table = self.log.table.name();
+                self.output.note(&format!("note: gap in the table {table}: {}", failure.cause));
+            }
         }
-        self.cursor = self.logged();
+        self.rewind();
         Ok(())
     }
 
-    /// Appends `actions` and sets the cursor to `last`, unless the cursor has reached `first`.
+    /// Appends `actions` and sets the cursor, unless another exporter moves the cursor first. The
+    /// history of that exporter must be compared with that of the source.
     async fn advance(
         &mut self,
-        first: u64,
-        last: u64,
+        (last, mark): (u64, Option<CommitMark>),
         mut actions: Vec<Action>,
     ) -> Result<bool, Failure> {
-        actions.push(Action::txn(self.settings.feed.app_id(), last));
-        // A cursor that has moved back needs the earlier records first.
-        let expected = self.logged()..Some(first);
-        while expected.contains(&self.logged()) {
+        actions.extend(Coverage::advance(&self.settings.feed, last, mark));
+        let expected = self.logged();
+        while self.logged() == expected {
             if self.log.try_append("WRITE", actions.clone()).await? {
                 return Ok(true);
             }
         }
         Ok(false)
+    }
+
+    /// Continues at the cursor of the log. No span is open.
+    fn rewind(&mut self) {
+        Coverage { cursor: self.cursor, mark: self.mark, .. } = self.coverage();
     }
 
     fn logged(&self) -> Option<u64> {

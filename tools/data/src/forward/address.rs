@@ -1,6 +1,10 @@
 //! Address of a target: its protocol, and the URL of each of its servers.
 
+use data_encoding::HEXLOWER;
+use percent_encoding::percent_decode_str;
+use serde_json::json;
 use url::{Position, Url};
+use weft_core::digest::Hasher;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Protocol {
@@ -76,6 +80,16 @@ impl TargetAddress {
         })
     }
 
+    /// A digest of the parts of the URL that select a receiver, and that [`Self::name`] omits.
+    pub(super) fn private_digest(&self) -> String {
+        let path = if self.protocol == Protocol::Webhook { self.url.path() } else { "" };
+        let mut query = Vec::from_iter(self.url.query_pairs());
+        query.sort();
+        let parts = json!([percent_decode_str(path.trim_matches('/')).decode_utf8_lossy(), query]);
+        let digest = Hasher::personal(b"weft.url").chain(parts.to_string().as_bytes()).finish();
+        HEXLOWER.encode(digest.split_at(8).0)
+    }
+
     /// The path of a webhook can be a secret.
     fn public_path(&self) -> &str {
         if self.protocol == Protocol::Webhook { "" } else { self.url.path() }
@@ -100,6 +114,17 @@ mod tests {
         for text in ["nats://a,", "nats://a,mqtt://b", "nats://a,nats://u:p@b", "https://a,b/"] {
             assert!(TargetAddress::parse(text).is_none(), "{text}");
         }
+    }
+
+    #[test]
+    fn path_and_query_select_a_receiver_whatever_their_spelling() {
+        let digest = |url: &str| TargetAddress::parse(url).unwrap().private_digest();
+        let first = digest("http://a/hook/ä?site=1&to=b");
+        assert_eq!(digest("https://user@a/hook/%C3%A4/?to=b&site=1"), first);
+        for other in ["http://a/hook/a?site=1&to=b", "http://a/hook/ä?site=2&to=b", "http://a/"] {
+            assert_ne!(digest(other), first, "{other}");
+        }
+        assert_ne!(digest("prometheus+http://a/w?db=1"), digest("prometheus+http://a/w?db=2"));
     }
 
     #[test]

@@ -1,19 +1,34 @@
 //! Cursor file of a connector: the last position whose messages the target has acknowledged.
 
 use std::{
+    collections::BTreeSet,
     fs::TryLockError,
     time::{Duration, Instant},
 };
 
 use serde::{Deserialize, Serialize};
-use weft_formats::Rules;
-use weft_job::{CursorFile, Forward};
+use serde_json::json;
+use weft_formats::{
+    Rules,
+    series::{Selector, Tags},
+};
+use weft_job::{CommitMark, CursorFile, Forward};
 
 use super::{address::TargetAddress, partitioner::Partitioner};
-use crate::{failure::Failure, source::Source};
+use crate::{
+    failure::Failure,
+    source::{Resume, Source},
+};
 
 /// Interval at which the cursor passes records without messages.
 const IDLE_INTERVAL: Duration = Duration::from_secs(10);
+
+const JOB_CHOICES: &str = "select another file with --cursor FILE to send all stored readings, or \
+                           pass --adopt-cursor to continue at this position";
+
+const HISTORY_CHOICES: &str = "select a node with the history of the cursor with --node, or begin \
+                               again with another --cursor FILE; new messages can then have the \
+                               ids of lost ones";
 
 pub(super) struct Cursor {
     file: CursorFile,
@@ -28,19 +43,47 @@ struct State {
     genesis: String,
     feed: String,
     target: String,
+    /// Digest of path and query. Earlier programs store no receiver, selection or commit.
+    receiver: Option<String>,
+    selection: Option<Selection>,
     position: Option<u64>,
+    commit: Option<CommitMark>,
     #[serde(default)]
     partitioner: Partitioner,
     /// Version of the decoding rules; 1 if missing.
     rules: Option<u16>,
 }
 
+/// The arguments that select messages, in any order.
+#[derive(PartialEq, Serialize, Deserialize)]
+struct Selection {
+    streams: BTreeSet<String>,
+    tags: Tags,
+    fields: BTreeSet<String>,
+}
+
+impl State {
+    /// Describes the job of this state, if that job differs from the `wanted` one.
+    fn other_job(&self, wanted: &Self, target: &TargetAddress) -> Option<String> {
+        if !target.is_named(&self.target) {
+            return Some(format!("it is for {}", self.target));
+        }
+        if self.receiver.is_some() && self.receiver != wanted.receiver {
+            return Some(format!("it is for another path or query at {}", self.target));
+        }
+        let is_other = self.selection.is_some() && self.selection != wanted.selection;
+        is_other.then(|| format!("it is for the selection {}", json!(self.selection)))
+    }
+}
+
 impl Cursor {
-    /// Refuses the file of another connector, whose position would skip messages.
+    /// Refuses the file of another job, whose position would skip messages, unless the user adopts
+    /// it. A file of an earlier program gets the parts of the job that it lacks.
     pub(super) fn open(
-        job: &Forward,
+        (job, selector): (&Forward, &Selector),
         source: &Source,
         target: &TargetAddress,
+        adopt: bool,
     ) -> Result<Self, Failure> {
         let name = job.cursor.display();
         let unusable = |cause: &dyn std::fmt::Display| {
@@ -51,21 +94,43 @@ impl Cursor {
             TryLockError::WouldBlock => unusable(&"another connector uses the file"),
             TryLockError::Error(error) => unusable(&error),
         })?;
-        let (genesis, feed) = (source.genesis.id().to_string(), source.feed.app_id());
-        let (partitioner, rules) = (Partitioner::Murmur2, Some(Rules::LATEST.number()));
-        let mut state =
-            State { genesis, feed, target: target.name(), position: None, partitioner, rules };
+        let mut state = State {
+            genesis: source.genesis.id().to_string(),
+            feed: source.feed.app_id(),
+            target: target.name(),
+            receiver: Some(target.private_digest()),
+            selection: Some(Selection {
+                streams: job.streams.iter().cloned().collect(),
+                tags: selector.tags.clone(),
+                fields: selector.fields.iter().cloned().collect(),
+            }),
+            position: None,
+            commit: None,
+            partitioner: Partitioner::Murmur2,
+            rules: Some(Rules::LATEST.number()),
+        };
         if let Some(found) = file.load::<State>().map_err(|error| unusable(&error))? {
-            let State { target: name, feed, genesis, .. } = &found;
-            if (genesis, feed) != (&state.genesis, &state.feed) || !target.is_named(name) {
+            let State { target: name, feed, genesis, position, commit, partitioner, rules, .. } =
+                &found;
+            if (genesis, feed) != (&state.genesis, &state.feed) {
                 return Err(unusable(&format!("it is for {name}, {feed}, genesis {genesis}")));
             }
-            state = State { target: state.target, ..found };
+            if let Some(other) = found.other_job(&state, target).filter(|_| !adopt) {
+                return Err(unusable(&other).next(JOB_CHOICES));
+            }
+            (state.position, state.commit) = (*position, *commit);
+            (state.partitioner, state.rules) = (*partitioner, *rules);
         }
         let rules = state.rules.map_or(Some(Rules::V1), Rules::from_number);
         let rules =
             rules.ok_or_else(|| unusable(&"unknown rules").next("upgrade weft and weft-data"))?;
         Ok(Self { file, state, rules, stored: None })
+    }
+
+    /// The place at which the source continues.
+    pub(super) fn resume(&self) -> Resume {
+        let State { position: cursor, commit, .. } = self.state;
+        Resume { cursor, marks: Vec::from_iter(commit), choices: HISTORY_CHOICES }
     }
 
     pub(super) const fn position(&self) -> Option<u64> {
@@ -80,11 +145,33 @@ impl Cursor {
         self.stored.is_none_or(|stored| stored.elapsed() > IDLE_INTERVAL)
     }
 
-    pub(super) fn store(&mut self, position: u64) -> Result<(), Failure> {
+    /// Keeps the earlier commit if the record has none.
+    pub(super) fn store(
+        &mut self,
+        position: u64,
+        commit: Option<CommitMark>,
+    ) -> Result<(), Failure> {
+        self.state.commit = commit.or(self.state.commit);
         (self.state.position, self.stored) = (Some(position), Some(Instant::now()));
         self.file.store(&self.state).map_err(|error| {
             Failure::failed(error)
                 .next("free disk space and start again; some messages are then repeated")
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::Value;
+
+    use super::*;
+
+    #[test]
+    fn the_sample_opens_whole_and_fits_its_target() {
+        let text = include_str!("../../../../testing/compat/files/forward.cursor");
+        let state: State = serde_json::from_str(text).unwrap();
+        assert_eq!(json!(state), serde_json::from_str::<Value>(text).unwrap());
+        let target = TargetAddress::parse(&format!("{}/billing?site=1", state.target)).unwrap();
+        assert_eq!(state.receiver, Some(target.private_digest()));
     }
 }

@@ -57,7 +57,7 @@ pub(super) struct Totals {
     pub(super) accepted: usize,
     /// Samples that Prometheus does not store.
     pub(super) refused: usize,
-    /// Messages of `--skip`, and for Prometheus those without a number or with too long tags.
+    /// Messages of `--skip`, and those that Prometheus does not get.
     pub(super) skipped: usize,
 }
 

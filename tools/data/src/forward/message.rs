@@ -5,12 +5,14 @@ use std::{cell::Cell, ptr, rc::Rc};
 use data_encoding::HEXLOWER;
 use percent_encoding::{AsciiSet, utf8_percent_encode};
 use serde::Serialize;
+use weft_core::{digest::Hasher, time::Time};
 use weft_formats::series::{Selector, Tags};
 use weft_job::ExportedReading;
 
 use crate::{
     output::format_time,
     rows::readings::{self, ReadingRow},
+    source::UNPROVED,
 };
 
 /// Maximum length of the names and values of all tags, in bytes. Each message of a reading repeats
@@ -18,7 +20,7 @@ use crate::{
 const TAGS_BYTES_MAX: usize = 1_024;
 
 pub(super) struct Message {
-    /// `COMMIT.LEAF.ITEM.PART`.
+    /// `COMMIT.LEAF.ITEM.PART`, with a fifth part if the row is not proved.
     pub(super) id: String,
     pub(super) stream: String,
     pub(super) issuer: String,
@@ -32,6 +34,8 @@ pub(super) struct Message {
     /// Times in ms since the Unix epoch.
     pub(super) time: u64,
     pub(super) committed: u64,
+    /// A time at which the reading was final. A later `time` comes from a wrong clock.
+    pub(super) final_by: Option<Time>,
     pub(super) json: String,
     /// Set for Kafka, whose partitions fail separately. A retry omits such a message.
     pub(super) is_acknowledged: Cell<bool>,
@@ -53,11 +57,17 @@ struct MessageJson<'a> {
     data: Option<String>,
     field: Option<&'a str>,
     tags: Option<&'a Tags>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    proved: Option<bool>,
 }
 
 impl Message {
     /// The messages of a reading. A selector with fields omits each other row.
-    pub(super) fn selected(reading: &ExportedReading, selector: &Selector) -> Vec<Self> {
+    pub(super) fn selected(
+        reading: &ExportedReading,
+        selector: &Selector,
+        final_by: Option<Time>,
+    ) -> Vec<Self> {
         let (decoded, data) = (&reading.decoded, readings::binary(reading));
         let series = decoded.series();
         if !selector.matches_tags(&series.tags) {
@@ -74,7 +84,8 @@ impl Message {
             let record = field.filter(|field| decoded.separate_unit(field.value).is_none());
             is_selected.then(|| {
                 let own = record.map(|field| field.name.as_str()).filter(|own| *own != row.name);
-                Self::of(&row, own, field.map(|field| field.name.as_str()), tags.clone())
+                let field = field.map(|field| field.name.as_str());
+                Self { final_by, ..Self::of(&row, own, field, tags.clone()) }
             })
         };
         readings::rows(reading, data.as_deref()).filter_map(message).collect()
@@ -87,7 +98,14 @@ impl Message {
         tags: Option<Rc<Tags>>,
     ) -> Self {
         let ReadingRow { time, committed, stream, issuer, name, value, unit, text, .. } = *row;
-        let id = format!("{}.{}.{}.{}", row.commit, row.leaf, row.item, row.part);
+        let mut id = format!("{}.{}.{}.{}", row.commit, row.leaf, row.item, row.part);
+        let is_proved = row.commit != UNPROVED.0;
+        if !is_proved {
+            // The leaf is the sequence of a chunk, which each sealed stream counts from 0.
+            let hasher = Hasher::personal(b"weft.unp").chain(issuer.as_bytes());
+            let digest = hasher.chain(stream.as_bytes()).finish();
+            id = format!("{id}.{}", HEXLOWER.encode(digest.split_at(8).0));
+        }
         let json = serde_json::to_string(&MessageJson {
             id: &id,
             time: format_time(time),
@@ -102,6 +120,7 @@ impl Message {
             data: row.data.map(|data| HEXLOWER.encode(data)),
             field,
             tags: tags.as_deref(),
+            proved: (!is_proved).then_some(false),
         });
         let [stream, issuer, name] = [stream, issuer, name].map(str::to_owned);
         let (unit, json) = (unit.map(str::to_owned), json.expect("texts and numbers are JSON"));
@@ -116,6 +135,7 @@ impl Message {
             value,
             time,
             committed,
+            final_by: None,
             json,
             is_acknowledged: Cell::new(false),
         }

@@ -18,10 +18,10 @@ mod webhook;
 use std::time::Duration;
 
 use serde_json::json;
-use weft_client::host::StreamFilter;
-use weft_core::units::CommitIndex;
+use weft_client::host::{StreamFilter, machine_time};
+use weft_core::{time::Span, units::CommitIndex};
 use weft_formats::{history::HistoryPosition, series::Selector};
-use weft_job::Forward;
+use weft_job::{CommitMark, Forward, Options};
 
 use self::{
     cursor::Cursor,
@@ -46,12 +46,20 @@ const NETWORK_DIGITS: usize = 8;
 /// Pause between requests for the newest commits.
 const PAUSE: Duration = Duration::from_millis(50);
 
-pub(crate) async fn run(job: &Forward, selector: &Selector, output: Output) -> Result<(), Failure> {
+/// Age of a commit below which a connector has no backlog.
+const CAUGHT_UP: Span = Span::from_secs(60);
+
+pub(crate) async fn run(
+    job: &Forward,
+    selector: &Selector,
+    options: Options,
+    output: Output,
+) -> Result<(), Failure> {
     let patterns = job.streams.iter().map(|text| text.parse()).collect::<Result<_, _>>();
     let patterns = patterns.map_err(Failure::usage)?;
     let address = target::address(&job.target)?;
     let mut source = Source::open(&job.source, false, PAUSE, output).await?;
-    let mut cursor = Cursor::open(job, &source, &address)?;
+    let mut cursor = Cursor::open((job, selector), &source, &address, options.adopt_cursor)?;
     let endpoint = Endpoint {
         remote: &job.target,
         address,
@@ -65,24 +73,38 @@ pub(crate) async fn run(job: &Forward, selector: &Selector, output: Output) -> R
             return Err(Failure::usage("--from-now needs the ledger").next("omit --from-now"));
         }
         let last = CommitIndex(source.node.status().await?.finality.committed);
-        cursor.store(HistoryPosition::end_of(last).0)?;
+        cursor.store(HistoryPosition::end_of(last).0, None)?;
     }
-    source.seek(cursor.position());
+    source.resume(cursor.resume()).await?;
+    cursor.position().into_iter().try_for_each(|position| cursor.store(position, None))?;
     output.note(&format!(
         "forwarding to {}; the cursor is in {}",
         target.name(),
         job.cursor.display()
     ));
     let queued = cursor.position();
-    let mut sender =
-        Sender { job, patterns, selector, target, cursor, queued, messages: Vec::new(), bytes: 0 };
+    let mut sender = Sender {
+        job,
+        patterns,
+        selector,
+        target,
+        cursor,
+        queued,
+        mark: None,
+        messages: Vec::new(),
+        bytes: 0,
+    };
     while let Some(records) = source.next().await? {
         for record in &records {
             sender.add(record, &source, output).await?;
         }
         sender.flush().await?;
+        if records.last().is_none_or(|last| last.committed + CAUGHT_UP > machine_time()) {
+            sender.target.report_losses().await;
+        }
     }
-    sender.queued.into_iter().try_for_each(|position| sender.cursor.store(position))?;
+    sender.queued.into_iter().try_for_each(|it| sender.cursor.store(it, sender.mark))?;
+    sender.target.report_losses().await;
     report(sender.target.totals, output);
     Ok(())
 }
@@ -105,6 +127,8 @@ struct Sender<'a> {
     cursor: Cursor,
     /// Last position whose messages are all acknowledged or in `messages`.
     queued: Option<u64>,
+    /// Commit of that position.
+    mark: Option<CommitMark>,
     messages: Vec<Message>,
     bytes: usize,
 }
@@ -126,7 +150,7 @@ impl Sender<'_> {
         let (patterns, mut messages) = (&self.patterns, Vec::new());
         readings::for_each_reading(record, source.genesis.kind, self.cursor.rules, |reading| {
             if patterns.is_empty() || patterns.iter().any(|it| it.matches(&reading.stream)) {
-                messages.extend(Message::selected(reading, self.selector));
+                messages.extend(Message::selected(reading, self.selector, record.final_by()));
             }
         });
         for message in messages {
@@ -142,7 +166,7 @@ impl Sender<'_> {
             self.bytes += length;
             self.messages.push(message);
         }
-        self.queued = Some(record.cursor);
+        (self.queued, self.mark) = (Some(record.cursor), record.mark.or(self.mark));
         Ok(())
     }
 
@@ -154,7 +178,9 @@ impl Sender<'_> {
         self.bytes = 0;
         self.messages.clear();
         match self.queued {
-            Some(position) if has_messages || self.cursor.is_stale() => self.cursor.store(position),
+            Some(position) if has_messages || self.cursor.is_stale() => {
+                self.cursor.store(position, self.mark)
+            }
             _ => Ok(()),
         }
     }

@@ -11,7 +11,7 @@ use super::{
     message::Message,
     mqtt::Mqtt,
     nats::Nats,
-    prometheus::Prometheus,
+    prometheus::{Losses, Prometheus},
     webhook::Webhook,
 };
 use crate::{
@@ -27,6 +27,8 @@ const BROKER_TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) struct Target<'a> {
     endpoint: Endpoint<'a>,
     pub(super) totals: Totals,
+    /// Lost samples that Prometheus does not know of yet.
+    losses: Losses,
     /// `None` after a failure.
     connection: Option<Connection>,
     output: Output,
@@ -57,7 +59,8 @@ pub(super) fn address(remote: &Remote) -> Result<TargetAddress, Failure> {
 impl<'a> Target<'a> {
     /// Connects once, so that a wrong address is reported at the start.
     pub(super) async fn open(endpoint: Endpoint<'a>, output: Output) -> Result<Self, Failure> {
-        let mut target = Self { endpoint, totals: Totals::default(), connection: None, output };
+        let (totals, losses) = Default::default();
+        let mut target = Self { endpoint, totals, losses, connection: None, output };
         target.connection = Some(target.connect().await.map_err(|error| target.failure(error))?);
         Ok(target)
     }
@@ -86,6 +89,14 @@ impl<'a> Target<'a> {
         Ok(())
     }
 
+    /// Tells Prometheus of lost samples. The report has the present time, so it would make the
+    /// samples of a backlog too old. After a failure, the next call reports them.
+    pub(super) async fn report_losses(&mut self) {
+        if let Some(Connection::Prometheus(prometheus)) = &self.connection {
+            prometheus.report(&mut self.losses).await;
+        }
+    }
+
     async fn send(&mut self, messages: &[Message]) -> Result<(), SendError> {
         let mut connection = match self.connection.take() {
             Some(connection) => connection,
@@ -98,7 +109,7 @@ impl<'a> Target<'a> {
             Connection::Nats(nats) => nats.send(messages).await.map(all),
             Connection::Kafka(kafka) => kafka.send(&self.endpoint, messages).await.map(all),
             Connection::Webhook(webhook) => webhook.send(messages).await.map(all),
-            Connection::Prometheus(prometheus) => prometheus.send(messages).await,
+            Connection::Prometheus(prometheus) => prometheus.send(messages, &mut self.losses).await,
         }?;
         self.totals.accepted += sent.accepted;
         self.totals.refused += sent.refused;

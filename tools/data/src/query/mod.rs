@@ -1,5 +1,6 @@
 //! Queries on the tables of a history. Each one reads the files that the Delta log names.
 
+mod file_rows;
 pub(crate) mod proof;
 pub(crate) mod readings;
 #[cfg(feature = "sql")]

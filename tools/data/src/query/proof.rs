@@ -1,8 +1,15 @@
 //! `weft proof --history`: assembles the proof file of a transaction from the tables.
 
-use std::{collections::BTreeMap, fs, io::Write as _, path::Path as FilePath};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    io::Write as _,
+    path::Path as FilePath,
+};
 
-use arrow_array::{Array as _, BinaryArray, Int32Array, Int64Array, RecordBatch};
+use arrow_array::{
+    Array as _, BinaryArray, Int32Array, Int64Array, RecordBatch, TimestampMicrosecondArray,
+};
 use serde_json::json;
 use weft_core::{
     codec::{Decode, Encode as _},
@@ -26,6 +33,7 @@ use crate::{
     output::Output,
     parquet_file::{StoredFile, column, may_overlap},
     rows::Table,
+    source::UNPROVED,
     store::HistoryStore,
 };
 
@@ -54,22 +62,21 @@ pub(crate) async fn run(job: &ProofQuery, output: Output) -> Result<(), Failure>
 
 async fn assemble(store: &HistoryStore, at: HistoryPosition) -> Result<Proof, Failure> {
     let missing = || {
+        let next = if at.commit() == UNPROVED {
+            "select another row; the node had deleted the batches of the rows with the commit 0"
+        } else {
+            "check commit and leaf; the proofs of a span appear at its end, `weft export --to .. \
+             --check` finds missing ones, and an erased transaction has none"
+        };
         Failure::new(Exit::NotFound, format!("{} has no proof of a transaction at {at}", store.url))
-            .next(
-                "check commit and leaf; the proofs of a span appear at its end, and an exporter \
-                 without protocol 8 writes none for a commit with a bundle",
-            )
+            .next(next)
     };
     let commits = rows_of(store, Table::Commits, at).await?;
     let row = commits.first().ok_or_else(missing)?;
     let record: CommitRecord = decode(row, "record")?.ok_or_else(missing)?;
     let link: CommitLink = decode(row, "link")?.ok_or_else(missing)?;
     let certified: CertifiedCommit = decode(row, "certificate")?.ok_or_else(missing)?;
-    let mut transactions = BTreeMap::new();
-    for row in rows_of(store, Table::Proofs, at).await? {
-        let ordered: HistoryTransaction = decode(&row, "transaction")?.ok_or_else(missing)?;
-        transactions.insert(leaf(&row)?, (ordered, row));
-    }
+    let mut transactions = transactions_of(store, at).await?;
     let leaves = Vec::from_iter(transactions.values().map(|(ordered, _)| ordered.leaf));
     let is_complete = leaves.len() == record.leaves as usize;
     let (ordered, row) =
@@ -88,6 +95,26 @@ async fn assemble(store: &HistoryStore, at: HistoryPosition) -> Result<Proof, Fa
         later: is_later.then_some(Linked { record: certified.record, path: link.path }),
         certificate: certified.certificate,
     })
+}
+
+/// The transactions of the commit of `at` with their rows, by leaf.
+///
+/// After a repair, the table can also have the projection of the commit. There, the members of a
+/// bundle are transactions, later transactions have higher leaves, and some lack their bodies.
+async fn transactions_of(
+    store: &HistoryStore,
+    at: HistoryPosition,
+) -> Result<BTreeMap<u32, (HistoryTransaction, RecordBatch)>, Failure> {
+    let mut all = Vec::new();
+    for row in rows_of(store, Table::Proofs, at).await? {
+        if let Some(ordered) = decode::<HistoryTransaction>(&row, "transaction")? {
+            all.push((leaf(&row)?, (ordered, row)));
+        }
+    }
+    all.sort_by_key(|(leaf, (ordered, _))| (*leaf, ordered.sealed.is_none()));
+    let members = all.iter().flat_map(|(_, (ordered, _))| ordered.members());
+    let mut known = BTreeSet::from_iter(members.map(|member| member.leaf.tx));
+    Ok(all.into_iter().filter(|(_, (ordered, _))| known.insert(ordered.leaf.tx)).collect())
 }
 
 /// Reduces the proof of a bundle to the member that has the reading `item`.
@@ -155,7 +182,8 @@ async fn prove_reading(
         .next("export the chunks with --gateway; for a public reading, omit --path"))
 }
 
-/// Returns the rows of the commit of `at`, each as a batch.
+/// Returns the rows of the commit of `at`, each as a batch. If an earlier program has exported two
+/// histories, the rows are those of the later one.
 async fn rows_of(
     store: &HistoryStore,
     table: Table,
@@ -171,6 +199,11 @@ async fn rows_of(
             rows.extend(commits.filter(|it| it.1 == Some(commit)).map(|it| batch.slice(it.0, 1)));
         }
     }
+    let time = |row: &RecordBatch| {
+        column::<TimestampMicrosecondArray>(row, "committed").ok().map(|it| it.value(0))
+    };
+    let latest = rows.iter().map(time).max().flatten();
+    rows.retain(|row| time(row) == latest);
     Ok(rows)
 }
 

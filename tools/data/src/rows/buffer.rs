@@ -85,7 +85,7 @@ impl RowBuffer {
         for (item, output) in (0..).zip(transfer.outputs()) {
             let receiver = output.to.text(self.kind);
             let cells = [
-                Cell::Int(record.at.leaf()),
+                Cell::Int(record.leaf),
                 Cell::Int(item),
                 Cell::Text(Some(&issuer)),
                 Cell::Text(Some(&receiver)),
@@ -114,7 +114,7 @@ impl RowBuffer {
     ) {
         let (issuer, bytes) = (issuer.text(self.kind), batch.to_bytes());
         let cells = [
-            Cell::Int(record.at.leaf()),
+            Cell::Int(record.leaf),
             Cell::Text(Some(stream.as_str())),
             Cell::Text(Some(&issuer)),
             Cell::Long(batch.chunk),
@@ -136,7 +136,7 @@ impl RowBuffer {
         let (id, outcome) = (ordered.leaf.tx.to_string(), ordered.leaf.outcome.to_string());
         let (bytes, key) = (ordered.to_bytes(), key.as_ref().map(|key| key.to_bytes()));
         let cells = [
-            Cell::Int(record.at.leaf()),
+            Cell::Int(record.leaf),
             Cell::Text(Some(&id)),
             Cell::Text(Some(&outcome)),
             Cell::Binary(Some(&bytes)),
@@ -148,7 +148,7 @@ impl RowBuffer {
 
     /// Adds a row that begins with `committed` and `commit`.
     fn push(&mut self, record: &Record, rest: &[Cell<'_>], bytes: usize) {
-        let first = [Cell::Time(record.committed.as_millis()), Cell::Long(record.at.commit().0)];
+        let first = [Cell::Time(record.committed.as_millis()), Cell::Long(record.commit())];
         self.plain.push(&[&first, rest].concat());
         self.plain_bytes += ROW_BYTES + bytes;
     }

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use arrow_schema::{DataType, Field, Schema, SchemaRef, TimeUnit};
 use serde_json::json;
 
-pub(crate) use self::{batch::BatchBuilder, buffer::RowBuffer};
+pub(crate) use self::{batch::BatchBuilder, buffer::RowBuffer, sorted::SortedReadings};
 
 /// Partition column: the UTC day of `committed`. Its values are in the names of folders only.
 pub(crate) const PARTITION: &str = "commit_day";
@@ -71,11 +71,22 @@ impl Table {
 
     /// Schema of the Delta log, with the partition column.
     pub(crate) fn delta_schema(self) -> String {
-        let columns = self.columns().iter().map(|(name, kind)| (*name, kind.delta()));
         let field =
             |(name, kind)| json!({ "name": name, "type": kind, "nullable": true, "metadata": {} });
-        let fields = Vec::from_iter(columns.chain([(PARTITION, "date")]).map(field));
+        let fields = Vec::from_iter(self.delta_columns().map(field));
         json!({ "type": "struct", "fields": fields }).to_string()
+    }
+
+    /// Names and Delta types of the columns, with the partition column.
+    pub(crate) fn delta_columns(self) -> impl Iterator<Item = (&'static str, &'static str)> {
+        let columns = self.columns().iter().map(|(name, kind)| (*name, kind.delta()));
+        columns.chain([(PARTITION, "date")])
+    }
+
+    /// Whether each row of an exporter has a value in this column.
+    pub(crate) fn always_fills(self, column: &str) -> bool {
+        !matches!(column, "value" | "unit" | "text" | "data" | "content" | "key")
+            && self.delta_columns().any(|(name, _)| name == column)
     }
 
     #[rustfmt::skip]

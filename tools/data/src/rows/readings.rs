@@ -1,5 +1,9 @@
 //! Rows of the table `readings`: one row per value, with the decoder that nodes use.
 
+use arrow_array::{
+    Array as _, BinaryArray, Float64Array, Int32Array, Int64Array, RecordBatch, StringArray,
+    TimestampMicrosecondArray,
+};
 use data_encoding::HEXLOWER;
 use weft_core::{
     address::NetworkKind,
@@ -10,7 +14,11 @@ use weft_job::ExportedReading;
 use weft_market::access::FleetReading;
 
 use super::batch::Cell;
-use crate::source::{Content, OpenedChunk, Record, TransactionPart};
+use crate::{
+    failure::Failure,
+    parquet_file::column,
+    source::{Content, OpenedChunk, Record, TransactionPart},
+};
 
 /// Value of a reading without values, such as binary content.
 static NO_VALUE: [NamedValue; 1] =
@@ -54,6 +62,55 @@ impl<'a> ReadingRow<'a> {
             Cell::Int(self.part.into()),
         ]
     }
+
+    /// The row as a reading with at most one value.
+    pub(crate) fn to_reading(self) -> ExportedReading {
+        let Self { time, committed, content_type, commit, leaf, item, part, value, .. } = self;
+        let [text, unit] = [self.text, self.unit].map(|text| text.map(str::to_owned));
+        let named = NamedValue { name: self.name.to_owned(), value, text, unit };
+        let values = Vec::from_iter(Some(named).filter(|it| *it != NamedValue::default()));
+        let data = self.data.map(|data| HEXLOWER.encode(data));
+        let decoded = Decoded { time, item, part, content_type, text: None, data, values };
+        let [stream, issuer] = [self.stream, self.issuer].map(str::to_owned);
+        ExportedReading { decoded, stream, issuer, commit, leaf, committed }
+    }
+}
+
+/// The rows of a batch from a file.
+pub(crate) fn of_batch<'a>(
+    batch: &'a RecordBatch,
+) -> Result<impl Iterator<Item = ReadingRow<'a>>, Failure> {
+    let times = |name| column::<TimestampMicrosecondArray>(batch, name);
+    let (texts, ints) =
+        (|it| column::<StringArray>(batch, it), |it| column::<Int32Array>(batch, it));
+    let (time, committed, stream) = (times("time")?, times("committed")?, texts("stream")?);
+    let (issuer, name, unit, text) =
+        (texts("issuer")?, texts("name")?, texts("unit")?, texts("text")?);
+    let (kind, leaf, item, part) = (ints("type")?, ints("leaf")?, ints("item")?, ints("part")?);
+    let (value, commit) =
+        (column::<Float64Array>(batch, "value")?, column::<Int64Array>(batch, "commit")?);
+    let data = column::<BinaryArray>(batch, "data")?;
+    Ok((0..batch.num_rows()).map(move |at| {
+        let optional = |it: &'a StringArray| it.is_valid(at).then(|| it.value(at));
+        let small = |it: &Int32Array| u16::try_from(it.value(at)).unwrap_or(u16::MAX);
+        let ms = |it: &TimestampMicrosecondArray| it.value(at).max(0).unsigned_abs() / 1_000;
+        ReadingRow {
+            time: ms(time),
+            committed: ms(committed),
+            stream: stream.value(at),
+            issuer: issuer.value(at),
+            name: name.value(at),
+            value: value.is_valid(at).then(|| value.value(at)),
+            unit: optional(unit),
+            text: optional(text),
+            content_type: small(kind),
+            data: data.is_valid(at).then(|| data.value(at)),
+            commit: commit.value(at).unsigned_abs(),
+            leaf: leaf.value(at).unsigned_abs(),
+            item: small(item),
+            part: small(part),
+        }
+    }))
 }
 
 /// Calls `visit` with each row of a record, in the order of `item` and `part`.
@@ -87,8 +144,8 @@ pub(crate) fn for_each_reading(
         decoded: Decoded::default(),
         stream: String::new(),
         issuer: issuer.text(kind),
-        commit: record.at.commit().0,
-        leaf: record.at.leaf(),
+        commit: record.commit(),
+        leaf: record.leaf,
         committed: record.committed.as_millis(),
     };
     for (stream, all) in readings {

@@ -14,7 +14,7 @@ const NAME_BYTES: usize = 64;
 
 /// Rows in the order of their arrival.
 #[derive(Default)]
-pub(super) struct SortedReadings {
+pub(crate) struct SortedReadings {
     rows: Vec<PackedRow>,
     origins: Vec<Origin>,
     /// Streams, issuers, names and units, with their numbers.
@@ -60,16 +60,16 @@ enum ContentKind {
 }
 
 impl SortedReadings {
-    pub(super) const fn rows(&self) -> usize {
+    pub(crate) const fn rows(&self) -> usize {
         self.rows.len()
     }
 
     /// Size of text, data and distinct names, in bytes. Equal at every exporter.
-    pub(super) const fn bytes(&self) -> usize {
+    pub(crate) const fn bytes(&self) -> usize {
         self.text.len() + self.data.len() + self.name_bytes
     }
 
-    pub(super) fn push(&mut self, row: ReadingRow<'_>) {
+    pub(crate) fn push(&mut self, row: ReadingRow<'_>) {
         let ReadingRow { time, committed, commit, leaf, content_type, item, part, .. } = row;
         let origin = Origin { committed, commit, leaf, issuer: self.intern(row.issuer) };
         if self.origins.last() != Some(&origin) {
@@ -103,7 +103,7 @@ impl SortedReadings {
     }
 
     /// Returns the rows, sorted by stream, time and ledger position.
-    pub(super) fn into_batches(mut self) -> impl Iterator<Item = RecordBatch> {
+    pub(crate) fn into_batches(mut self) -> impl Iterator<Item = RecordBatch> {
         let mut names = Vec::from_iter(self.names.drain());
         names.sort_unstable();
         let mut ranks = Vec::from_iter((0..).zip(&names).map(|(rank, name)| (name.1, rank)));

@@ -10,6 +10,7 @@ use weft_formats::{
     BodyItems,
     history::{HistoryCommit, HistoryPage, HistoryPosition},
 };
+use weft_job::CommitMark;
 
 use super::{Content, Record, Transaction, TransactionPart};
 
@@ -58,91 +59,25 @@ fn split(record: &CommitRecord, transactions: Vec<Transaction>) -> impl Iterator
         contents.push((0, Content::Empty));
     }
     let CommitRecord { index, time: committed, .. } = *record;
-    let count = contents.len();
+    let (count, mark) = (contents.len(), Some(CommitMark::of(record)));
     (0..).zip(contents).map(move |(number, (leaf, content))| {
         let position = HistoryPosition::new(index, number).0;
         let is_last = number as usize + 1 == count;
         let cursor = if is_last { HistoryPosition::end_of(index).0 } else { position };
-        Record { position, cursor, at: HistoryPosition::new(index, leaf), committed, content }
+        Record { position, cursor, mark, leaf, committed, content }
     })
 }
 
 #[cfg(test)]
 mod tests {
-    use weft_core::{
-        address::{Address, NetworkKind},
-        checkpoint::CheckpointRef,
-        commit::Leaf,
-        committee::Author,
-        digest::{BodyId, CheckpointId, CommitId, KeyId, TxId},
-        market::batch::Reading,
-        outcome::Outcome,
-        time::Time,
-        tx::{
-            Body, Bundle, BundleMember, CommitRef, ContentType, Data, NetworkId, Payload,
-            StreamName,
-        },
-        units::{CommitIndex, Round, Sequence},
-    };
-    use weft_formats::{Rules, batch, history::HistoryTransaction};
+    use weft_core::{address::NetworkKind, tx::Payload, units::CommitIndex};
+    use weft_formats::Rules;
 
     use super::*;
-    use crate::rows::{RowBuffer, Table, readings};
-
-    const TIME: Time = Time::from_millis(1_790_000_000_000);
-
-    /// A reading, or a batch of `count` readings.
-    fn data(count: usize) -> Data {
-        let reading = Reading { time: TIME, content_type: ContentType::TEXT, bytes: b"7".into() };
-        let packed = batch::pack(vec![reading; count]).pop().unwrap().content;
-        let stream = StreamName::parse("a/b").unwrap();
-        Data { stream, content_type: packed.content_type, bytes: packed.bytes.into() }
-    }
-
-    fn bundle(counts: &[usize]) -> Payload {
-        let members = counts.iter().map(|count| BundleMember { time: TIME, data: data(*count) });
-        Payload::Bundle(Bundle::new([0; 16], members.collect()).unwrap())
-    }
-
-    /// The records of commit 0, which arrives in one page per transaction.
-    fn records(payloads: Vec<Payload>) -> Vec<Record> {
-        let record = CommitRecord {
-            network: NetworkId([0; 4]),
-            index: CommitIndex(0),
-            previous: CommitId::ZERO,
-            leader: CheckpointRef { round: Round(1), author: Author(0), id: CheckpointId::ZERO },
-            time: TIME,
-            last: true,
-            leaves: payloads.len().try_into().unwrap(),
-            order_root: [0; 32],
-            history_root: [0; 32],
-            state_root: None,
-            window_root: None,
-        };
-        let mut buffer = CommitBuffer::default();
-        let add = |(first_leaf, payload)| {
-            let body = Body {
-                network: record.network,
-                issuer: Address::of(KeyId::ZERO),
-                signer: None,
-                sequence: Sequence(1),
-                time: TIME,
-                expires: Time::ZERO,
-                beacon: CommitRef::NONE,
-                payload,
-            };
-            let leaf = Leaf { tx: TxId::ZERO, body: BodyId::ZERO, outcome: Outcome::Applied };
-            let commit = HistoryCommit {
-                record: record.clone(),
-                confirmed: None,
-                first_leaf,
-                link: None,
-                transactions: vec![HistoryTransaction { leaf, body: Some(body), sealed: None }],
-            };
-            buffer.add(HistoryPage { commits: vec![commit], ..HistoryPage::default() })
-        };
-        (0..).zip(payloads).flat_map(add).collect()
-    }
+    use crate::{
+        rows::{RowBuffer, Table, readings},
+        source::samples::{bundle, commit, data},
+    };
 
     /// Position, leaf and item of each row of `readings`, and the number of rows of `proofs`.
     fn rows(records: &[Record]) -> (Vec<(u64, u32, u16)>, usize) {
@@ -161,7 +96,7 @@ mod tests {
 
     #[test]
     fn each_member_has_a_position_and_its_rows_keep_the_leaf() {
-        let records = records(vec![bundle(&[1, 2, 1]), Payload::Data(data(2))]);
+        let records = commit(0, vec![bundle(&[1, 2, 1]), Payload::Data(data(2))]);
         let expected = vec![(0, 0, 0), (1, 0, 1), (1, 0, 2), (2, 0, 3), (3, 1, 0), (3, 1, 1)];
         assert_eq!(rows(&records), (expected, 2));
     }
@@ -170,6 +105,6 @@ mod tests {
     fn a_commit_whose_members_fill_all_positions_keeps_each_row() {
         let row = |at, item| (u64::from(at * 512 + u32::from(item)), at, item);
         let expected = (0..8_u32).flat_map(|at| (0..512).map(move |item| row(at, item)));
-        assert_eq!(rows(&records(vec![bundle(&[1; 512]); 8])), (Vec::from_iter(expected), 8));
+        assert_eq!(rows(&commit(0, vec![bundle(&[1; 512]); 8])), (Vec::from_iter(expected), 8));
     }
 }

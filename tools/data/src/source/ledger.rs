@@ -7,7 +7,7 @@ use weft_client::host::{NodeClient, codes};
 use weft_core::units::CommitIndex;
 use weft_formats::history::{HistoryCommit, HistoryPosition};
 
-use super::{Record, ask_node, commit::CommitBuffer};
+use super::{Record, ask_node, commit::CommitBuffer, history::HistoryGuard};
 use crate::{failure::Failure, output::Output};
 
 /// Longest wait of a job with `once` for transactions that are not ordered yet.
@@ -62,7 +62,10 @@ impl LedgerReader {
         self.cursor = cursor;
     }
 
-    pub(super) async fn next(&mut self) -> Result<Option<Vec<Record>>, Failure> {
+    pub(super) async fn next(
+        &mut self,
+        guard: &mut HistoryGuard,
+    ) -> Result<Option<Vec<Record>>, Failure> {
         while self.end.is_none() || self.after < self.end {
             sleep_until(self.not_before).await;
             let (node, proofs, output) = (&self.node, self.proofs, self.output);
@@ -75,6 +78,10 @@ impl LedgerReader {
                 self.not_before = Instant::now() + self.pause;
             }
             let is_idle = page.commits.is_empty();
+            if is_idle {
+                guard.confirm().await?;
+            }
+            page.commits.iter().try_for_each(|commit| guard.follow(&commit.record))?;
             self.after = page.commits.last().map(HistoryCommit::last).or(self.after);
             let mut records = self.buffer.add(page);
             records.retain(|record| Some(record.position) > self.cursor);

@@ -4,7 +4,10 @@
 //! origin has deleted data. Consumers detect that gap, and [`Feed::gap`] describes it.
 
 mod commit;
+mod history;
 mod ledger;
+#[cfg(test)]
+pub(crate) mod samples;
 mod sealed;
 
 use std::{sync::Arc, time::Duration};
@@ -18,13 +21,16 @@ use weft_core::{
     market::batch::{Chunk, SealedBatch},
     time::Time,
     tx::{BodyReading, StreamName},
+    units::CommitIndex,
 };
 use weft_formats::{
     BodyItems,
     history::{CertifiedCommit, CommitLink, HistoryPosition, HistoryTransaction},
 };
+use weft_job::CommitMark;
 
-use self::{ledger::LedgerReader, sealed::SealedReader};
+pub(crate) use self::history::Resume;
+use self::{history::HistoryGuard, ledger::LedgerReader, sealed::SealedReader};
 use crate::{
     failure::{Exit, Failure},
     output::Output,
@@ -32,14 +38,21 @@ use crate::{
     retry::Retry,
 };
 
+/// The commit of a chunk whose batch the node has deleted. The chunk is not proved.
+pub(crate) const UNPROVED: CommitIndex = CommitIndex(0);
+
+const SEALED_PREFIX: &str = "weft.sealed-";
+
 /// Transaction, member of a bundle, empty commit or chunk.
 pub(crate) struct Record {
     /// Position in the feed, above 0.
     pub(crate) position: u64,
-    /// Last position that the record covers.
+    /// Last position that the record covers; one below `position` if the record only ends a gap.
     pub(crate) cursor: u64,
-    /// Position of the transaction in the ledger.
-    pub(crate) at: HistoryPosition,
+    /// The commit of the transaction; `None` for a chunk that is not proved.
+    pub(crate) mark: Option<CommitMark>,
+    /// Index of the transaction in its commit; for a chunk that is not proved, its sequence.
+    pub(crate) leaf: u32,
     /// Ledger time of the commit.
     pub(crate) committed: Time,
     pub(crate) content: Content,
@@ -70,7 +83,7 @@ pub(crate) struct Transaction {
     pub(crate) commit: Option<(CommitRecord, CommitLink, Arc<CertifiedCommit>)>,
 }
 
-/// Decrypted chunk whose batch is on the ledger.
+/// Decrypted chunk.
 pub(crate) struct OpenedChunk {
     pub(crate) issuer: Address,
     pub(crate) stream: StreamName,
@@ -94,11 +107,28 @@ pub(crate) struct Source {
     pub(crate) genesis: Genesis,
     pub(crate) feed: Feed,
     reader: Reader,
+    guard: HistoryGuard,
 }
 
 enum Reader {
     Ledger(Box<LedgerReader>),
     Sealed(Box<SealedReader>),
+}
+
+impl Record {
+    /// Index of the commit.
+    pub(crate) fn commit(&self) -> u64 {
+        self.mark.map_or(UNPROVED.0, |mark| mark.index)
+    }
+
+    /// A time at which the record was final, if the source has one. `committed` is none, because
+    /// that time stands still with the network.
+    pub(crate) fn final_by(&self) -> Option<Time> {
+        match &self.content {
+            Content::Transaction(part) => part.whole.confirmed,
+            Content::Empty | Content::Chunk(_) => None,
+        }
+    }
 }
 
 impl TransactionPart {
@@ -119,7 +149,23 @@ impl Feed {
     pub(crate) fn app_id(&self) -> String {
         match self {
             Self::Ledger => "weft.ledger".to_owned(),
-            Self::Sealed(id) => format!("weft.sealed-{id}"),
+            Self::Sealed(id) => format!("{SEALED_PREFIX}{id}"),
+        }
+    }
+
+    /// The feed whose cursor has this name.
+    pub(crate) fn of_app_id(app_id: &str) -> Option<Self> {
+        match app_id.strip_prefix(SEALED_PREFIX) {
+            Some(id) => (!id.contains('.')).then(|| Self::Sealed(id.to_owned())),
+            None => Some(Self::Ledger).filter(|ledger| ledger.app_id() == app_id),
+        }
+    }
+
+    /// The position before the first record of the feed.
+    pub(crate) const fn origin(&self) -> u64 {
+        match self {
+            Self::Ledger => HistoryPosition::end_of(CommitIndex(0)).0,
+            Self::Sealed(_) => 0,
         }
     }
 
@@ -136,7 +182,7 @@ impl Feed {
         let (wanted, oldest) = (self.name(cursor + 1), self.name(position));
         let (cause, other) = match self {
             Self::Ledger => ("the node has deleted", "select an archive node with --node"),
-            Self::Sealed(_) => ("the gateway or the node has deleted", "restore the deleted data"),
+            Self::Sealed(_) => ("the gateway has deleted", "restore the deleted data"),
         };
         Failure::new(Exit::NotFound, format!("{cause} {wanted}, and continues with {oldest}"))
             .next(format!("{other}, or pass --accept-gap to continue without this data"))
@@ -169,23 +215,24 @@ impl Source {
                 (Feed::Ledger, Reader::Ledger(Box::new(reader)))
             }
         };
-        Ok(Self { node, genesis, feed, reader })
+        Ok(Self { guard: HistoryGuard::new(&node, output), node, genesis, feed, reader })
     }
 
-    /// Continues after `cursor`; without a cursor, with the oldest stored record.
-    pub(crate) fn seek(&mut self, cursor: Option<u64>) {
+    /// Continues after a cursor. Waits for a node that lags, and refuses another history.
+    pub(crate) async fn resume(&mut self, resume: Resume) -> Result<(), Failure> {
         match &mut self.reader {
-            Reader::Ledger(reader) => reader.seek(cursor),
-            Reader::Sealed(reader) => reader.seek(cursor),
+            Reader::Ledger(reader) => reader.seek(resume.cursor),
+            Reader::Sealed(reader) => reader.seek(resume.cursor),
         }
+        self.guard.resume(resume).await
     }
 
     /// Returns the next records, which are none after about 20 s without data. Returns `None` at
     /// the end of a job with `once`.
     pub(crate) async fn next(&mut self) -> Result<Option<Vec<Record>>, Failure> {
         match &mut self.reader {
-            Reader::Ledger(reader) => reader.next().await,
-            Reader::Sealed(reader) => reader.next().await,
+            Reader::Ledger(reader) => reader.next(&mut self.guard).await,
+            Reader::Sealed(reader) => reader.next(&mut self.guard).await,
         }
     }
 }

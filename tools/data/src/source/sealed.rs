@@ -1,12 +1,12 @@
 //! Sealed reader: receives chunks from a gateway, and looks up their batches on the ledger.
 //!
-//! Invariant: a chunk becomes a record only if the account of the gateway posted its batch.
+//! Invariant: a record names a commit only if the account of the gateway posted its batch there.
 
 use std::{sync::Arc, time::Duration};
 
 use data_encoding::HEXLOWER;
 use tokio::time::timeout;
-use weft_client::host::{NodeClient, codes, market::BuyerEndpoint};
+use weft_client::host::{NodeClient, codes, machine_time, market::BuyerEndpoint};
 use weft_core::{
     address::{Address, NetworkKind},
     codec::Encode as _,
@@ -18,8 +18,7 @@ use weft_core::{
     proof::Proof,
     tx::StreamName,
 };
-use weft_formats::history::HistoryPosition;
-use weft_job::SealedStream;
+use weft_job::{CommitMark, SealedStream};
 use weft_keys::{Fault, Key, Seed, committee_file};
 use weft_market::{
     access::{
@@ -29,7 +28,7 @@ use weft_market::{
     seal,
 };
 
-use super::{Content, Feed, OpenedChunk, Record, ask_node};
+use super::{Content, Feed, OpenedChunk, Record, ask_node, history::HistoryGuard};
 use crate::{
     failure::{Exit, Failure},
     output::Output,
@@ -43,6 +42,10 @@ const IDLE_TIME: Duration = Duration::from_secs(20);
 const PROOF_TRIES: u32 = 3_000;
 const PROOF_INTERVAL: Duration = Duration::from_millis(200);
 
+/// Requests before a batch counts as deleted. A node that has pruned also reports a body as pruned
+/// that has not arrived yet.
+const PRUNED_TRIES: u32 = 25;
+
 pub(super) struct SealedReader {
     node: NodeClient,
     trust: Option<Trust>,
@@ -54,6 +57,10 @@ pub(super) struct SealedReader {
     session: Option<AccessClient>,
     /// Sequence of the next chunk.
     next: u64,
+    /// Whether the consumer has a cursor, so that deleted chunks are a gap.
+    has_begun: bool,
+    /// Whether the node has deleted the batch of the previous chunk.
+    is_unproved: bool,
     output: Output,
 }
 
@@ -92,7 +99,18 @@ impl SealedReader {
             device => node.device(&device.text(kind)).await?.generation,
         };
         let (node, trust) = (node.clone(), trusted_committee()?);
-        Ok(Self { node, trust, dialer, issuer, generation, session: None, next: 0, output })
+        Ok(Self {
+            node,
+            trust,
+            dialer,
+            issuer,
+            generation,
+            session: None,
+            next: 0,
+            has_begun: false,
+            is_unproved: false,
+            output,
+        })
     }
 
     pub(super) fn feed(&self) -> Feed {
@@ -106,17 +124,20 @@ impl SealedReader {
     }
 
     pub(super) fn seek(&mut self, cursor: Option<u64>) {
-        (self.session, self.next) = (None, cursor.unwrap_or(0));
+        (self.session, self.next, self.has_begun) = (None, cursor.unwrap_or(0), cursor.is_some());
     }
 
-    pub(super) async fn next(&mut self) -> Result<Option<Vec<Record>>, Failure> {
+    pub(super) async fn next(
+        &mut self,
+        guard: &mut HistoryGuard,
+    ) -> Result<Option<Vec<Record>>, Failure> {
         let mut retry = Retry::new(self.output);
         loop {
             match self.receive().await {
                 Ok(Some(ChunkEvent::Chunk(chunk, _))) => {
-                    let record = self.locate(*chunk).await?;
-                    self.next += 1;
-                    return Ok(Some(Vec::from_iter(record)));
+                    let record = self.locate(*chunk, guard).await?;
+                    (self.next, self.has_begun) = (self.next + 1, true);
+                    return Ok(Some(vec![record]));
                 }
                 Ok(Some(ChunkEvent::Pruned(first))) => {
                     let (from, last) = (self.next, first - 1);
@@ -125,6 +146,9 @@ impl SealedReader {
                          them in a restore"
                     ));
                     self.next = first;
+                    if self.has_begun {
+                        return Ok(Some(vec![end_of_gap(first)]));
+                    }
                 }
                 Ok(Some(ChunkEvent::UpToDate)) if !self.dialer.query.follow => return Ok(None),
                 Ok(Some(ChunkEvent::UpToDate) | None) => return Ok(Some(Vec::new())),
@@ -155,27 +179,48 @@ impl SealedReader {
         timeout(IDLE_TIME, session.next_event()).await.ok().transpose()
     }
 
-    /// Returns `None` if the node has deleted the batch.
-    async fn locate(&self, released: ReleasedChunk) -> Result<Option<Record>, Failure> {
+    /// Opens a chunk. The gateway has the only copy, so a chunk whose batch the node has deleted
+    /// becomes a record too.
+    async fn locate(
+        &mut self,
+        released: ReleasedChunk,
+        guard: &mut HistoryGuard,
+    ) -> Result<Record, Failure> {
         let ReleasedChunk { body, batch, key, ciphertext } = released;
-        let Some(proof) = self.proof(body).await? else {
-            self.output.note(&format!("note: the node has deleted batch {}", batch.chunk));
-            return Ok(None);
-        };
-        let (issuer, stream) = (self.issuer, self.dialer.query.stream.clone());
-        let data = proof.body.payload.reading().filter(|data| data.stream == stream);
-        let is_posted = (proof.body.issuer, proof.outcome) == (issuer, Outcome::Applied);
-        if !is_posted || data.and_then(|data| data.sealed_batch()).as_ref() != Some(&batch) {
-            let cause = format!("chunk {} differs from its batch on the ledger", batch.chunk);
-            return Err(Failure::new(Exit::NotProven, cause).next("tell the gateway's operator"));
+        guard.confirm().await?;
+        let proof = self.proof(body).await?;
+        if proof.is_none() && !self.is_unproved {
+            self.output.note(&format!(
+                "note: the node has deleted the batch of chunk {}; the rows of such chunks are not \
+                 proved, and have the commit 0",
+                batch.chunk
+            ));
         }
+        self.is_unproved = proof.is_none();
+        let (issuer, stream) = (self.issuer, self.dialer.query.stream.clone());
+        let (mark, leaf, committed) = match proof {
+            Some(proof) => {
+                let data = proof.body.payload.reading().filter(|data| data.stream == stream);
+                let is_posted = (proof.body.issuer, proof.outcome) == (issuer, Outcome::Applied);
+                if !is_posted || data.and_then(|it| it.sealed_batch()).as_ref() != Some(&batch) {
+                    let cause =
+                        format!("chunk {} differs from its batch on the ledger", batch.chunk);
+                    let next = "tell the gateway's operator";
+                    return Err(Failure::new(Exit::NotProven, cause).next(next));
+                }
+                guard.follow(&proof.record)?;
+                (Some(CommitMark::of(&proof.record)), proof.leaf, proof.record.time)
+            }
+            // The column `leaf` has 31 bits.
+            None => (None, (batch.chunk & 0x7fff_ffff) as u32, batch.last),
+        };
         let chunk = seal::open(&batch, &key, &ciphertext).map_err(AccessClientError::from)?;
-        let (position, at) =
-            (batch.chunk + 1, HistoryPosition::new(proof.record.index, proof.leaf));
+        let position = batch.chunk + 1;
         let content = Content::Chunk(Box::new(OpenedChunk { issuer, stream, batch, chunk }));
-        Ok(Some(Record { position, cursor: position, at, committed: proof.record.time, content }))
+        Ok(Record { position, cursor: position, mark, leaf, committed, content })
     }
 
+    /// Returns `None` if the node has deleted the batch.
     async fn proof(&self, body: BodyId) -> Result<Option<Proof>, Failure> {
         let mut tries = 0;
         loop {
@@ -192,8 +237,8 @@ impl SealedReader {
                 Err(error) => error,
             };
             tries += 1;
-            // A node that has pruned also reports a body as pruned that has not arrived yet.
-            if error.has_code(codes::PRUNED) && self.node.readiness().await?.ready {
+            let has_waited = self.is_unproved || tries >= PRUNED_TRIES;
+            if error.has_code(codes::PRUNED) && has_waited && self.node.readiness().await?.ready {
                 return Ok(None);
             }
             if tries > PROOF_TRIES || error.problem().is_none_or(|problem| problem.status != 404) {
@@ -210,6 +255,12 @@ impl SealedReader {
         let cause = format!("the node's proof of batch {body} does not hold: {cause}");
         Err(Failure::new(Exit::NotProven, cause).next("use another node of the network"))
     }
+}
+
+/// A record without content after deleted chunks, so that their gap needs no further chunk.
+fn end_of_gap(cursor: u64) -> Record {
+    let (committed, content) = (machine_time(), Content::Empty);
+    Record { position: cursor + 1, cursor, mark: None, leaf: 0, committed, content }
 }
 
 /// The committee that `weft` passes in the variable.

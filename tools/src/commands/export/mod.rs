@@ -33,7 +33,7 @@ use self::{
 };
 use crate::{
     args::query::QueryArgs,
-    data::{self, RemoteArgs, SourceArgs},
+    data::{RemoteArgs, SourceArgs},
     failure::{Exit, Failure},
     files::destination::Destination,
     output::Output,
@@ -159,7 +159,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     match (&args.stream, &args.to) {
         (_, Some(url)) => {
             let history = args.remote.remote(url, target)?;
-            data::run(args.tables.task(args.source.source(target).await?, history), output)
+            args.tables.run(args.source.source(target).await?, history, output)
         }
         (Some(stream), None) if !args.source.is_used() => write_file(stream, &args, output).await,
         _ => Err(Failure::usage("--once, --accept-gap and --gateway need --to")

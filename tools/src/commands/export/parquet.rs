@@ -32,7 +32,7 @@ impl Parquet {
     /// Waits for the process. An error of the destination ends the process too, and comes first.
     fn end(&mut self) -> io::Result<()> {
         let flushed = self.input.take().map_or(Ok(()), |mut input| input.flush());
-        let ended = self.process.finish();
+        let ended = self.process.finish().map(drop);
         self.copy.take().map_or(Ok(()), |copy| copy.join().expect("copying does not panic"))?;
         ended.map_err(|failure| io::Error::other(failure.cause()))?;
         flushed.map_err(io::Error::other)

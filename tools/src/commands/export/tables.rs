@@ -6,12 +6,16 @@ use std::{
 };
 
 use clap::value_parser;
-use weft_client::host::time_text::parse_span;
+use weft_client::host::{series::Selector, time_text::parse_span};
 use weft_core::time::Time;
-use weft_job::{Export, ExportedReading, ReadingQuery, Remote, Source, Task};
+use weft_job::{Export, ExportedReading, Options, ReadingQuery, Remote, Source, Task};
 use weft_sdk::query::{Query, wildcard_filter};
 
-use crate::{data::DataProcess, failure::Failure, output::Output};
+use crate::{
+    data::{self, DataProcess},
+    failure::Failure,
+    output::Output,
+};
 
 /// Arguments for the tables of `--to`.
 #[derive(Debug, clap::Args)]
@@ -29,13 +33,29 @@ pub(super) struct TableArgs {
     /// Allow a store that ignores conditional writes; then only one exporter may run
     #[arg(long, requires = "to")]
     single_writer: bool,
+    /// Compare the existing tables with the ledger, as far as the node has it, and write nothing;
+    /// missing rows give exit code 5
+    #[arg(long, requires = "to", conflicts_with_all = ["span", "file_rows", "accept_gap"])]
+    check: bool,
+    /// Add the rows that --check finds missing; rows that another engine has deleted stay deleted
+    #[arg(long, requires = "check")]
+    repair: bool,
 }
 
 impl TableArgs {
-    pub(super) const fn task(&self, source: Source, history: Remote) -> Task {
-        let Self { span: span_ms, file_rows, no_proofs, single_writer } = *self;
-        let proofs = !no_proofs;
-        Task::Export(Export { source, history, span_ms, file_rows, proofs, single_writer })
+    /// Replaces this process by the exporter.
+    pub(super) fn run(
+        &self,
+        source: Source,
+        history: Remote,
+        output: Output,
+    ) -> Result<(), Failure> {
+        let Self { span: span_ms, file_rows, no_proofs, single_writer, check, repair } = *self;
+        let (source, proofs) = (Source { once: source.once || check, ..source }, !no_proofs);
+        let job = Export { source, history, span_ms, file_rows, proofs, single_writer };
+        let mut options = Options::default();
+        (options.check, options.repair) = (check, repair);
+        data::run_with(Task::Export(job), Selector::default(), options, output)
     }
 }
 
@@ -72,7 +92,7 @@ pub(super) fn read(
             issuers.insert(reading.issuer);
         }
     }
-    process.finish()?;
+    process.finish()?.iter().for_each(|note| output.note(note));
     if issuers.is_empty() && wildcard_filter(query.stream.as_str()).is_some() {
         let cause =
             format!("no readings of a stream named '{}'; --history takes no pattern", query.stream);

@@ -1,11 +1,10 @@
 //! Exactly-once export: two writers, crashes between file and log, gaps, and checkpoints.
 
-use std::sync::Arc;
-
 use arrow_array::Float64Array;
 use futures_util::TryStreamExt as _;
-use object_store::{ObjectStoreExt as _, memory::InMemory, path::Path};
+use object_store::{ObjectStoreExt as _, path::Path};
 use proptest::{collection::vec, prelude::*};
+use serde_json::json;
 use weft_client::host::machine_time;
 use weft_core::{
     address::{Address, NetworkKind},
@@ -14,14 +13,14 @@ use weft_core::{
     time::Time,
     tx::{ContentType, StreamName},
 };
-use weft_formats::history::HistoryPosition;
 
-use super::table::{Progress, TableSettings, TableWriter};
 use crate::{
+    coverage::Gap,
     delta::{
         DeltaLog,
         action::{Action, Remove},
     },
+    export::table::{Progress, TableSettings, TableWriter},
     failure::{Exit, Failure},
     output::Output,
     parquet_file::{StoredFile, column},
@@ -55,7 +54,7 @@ fn record(position: u64) -> Record {
     };
     let has_row = !position.is_multiple_of(3);
     let content = if has_row { Content::Chunk(Box::new(opened)) } else { Content::Empty };
-    Record { position, cursor: position, at: HistoryPosition(position), committed: time, content }
+    Record { position, cursor: position, mark: None, leaf: 0, committed: time, content }
 }
 
 fn expected(positions: impl Iterator<Item = u64>) -> Vec<f64> {
@@ -63,10 +62,6 @@ fn expected(positions: impl Iterator<Item = u64>) -> Vec<f64> {
         .filter(|position| !position.is_multiple_of(3))
         .map(|position| position as f64)
         .collect()
-}
-
-fn memory() -> HistoryStore {
-    HistoryStore::new(Arc::new(InMemory::new()), "memory", Path::default(), None)
 }
 
 async fn open(
@@ -77,7 +72,9 @@ async fn open(
     let (genesis, kind, feed) = (genesis.to_owned(), NetworkKind::Test, Feed::Ledger);
     let settings =
         TableSettings { genesis, kind, feed, span_ms: None, file_rows: Some(2), accept_gap };
-    TableWriter::open(store, Table::Readings, &settings, Output::new(true)).await
+    let mut writer =
+        TableWriter::open(store, Table::Readings, &settings, Output::new(true)).await?;
+    writer.begin(&Gap::start(0, 0)).await.map(|()| writer)
 }
 
 /// Writes the records up to `end`, as the loop of an exporter does.
@@ -136,7 +133,7 @@ proptest! {
         steps in vec((0..2_usize, 0..5, 1..5_u64), 0..16),
     ) {
         tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(async {
-            let store = memory();
+            let store = HistoryStore::in_memory();
             let start = async || open(&store, "a", false).await.unwrap();
             let mut writers = [start().await, start().await];
             for (index, action, count) in steps {
@@ -167,7 +164,7 @@ proptest! {
 
 #[tokio::test]
 async fn a_gap_ends_the_export_unless_it_is_accepted_and_recorded() {
-    let store = memory();
+    let store = HistoryStore::in_memory();
     let mut writer = open(&store, "a", false).await.unwrap();
     export(&mut writer, 4).await;
     let failure = writer.push_all(&[record(10)]).await.unwrap_err();
@@ -183,7 +180,7 @@ async fn a_gap_ends_the_export_unless_it_is_accepted_and_recorded() {
 
 #[tokio::test]
 async fn a_checkpoint_replaces_the_entries_before_it() {
-    let store = memory();
+    let store = HistoryStore::in_memory();
     complete(&mut open(&store, "a", false).await.unwrap(), 330).await;
     let entries = objects(&store, ".json").await;
     assert!(entries.len() > 100);
@@ -205,7 +202,7 @@ async fn a_checkpoint_replaces_the_entries_before_it() {
 
 #[tokio::test]
 async fn an_idle_writer_does_not_write_into_the_gap_of_a_cleanup() {
-    let store = memory();
+    let store = HistoryStore::in_memory();
     let mut idle = open(&store, "a", false).await.unwrap();
     complete(&mut idle, 4).await;
     append_entries(&store, 110).await;
@@ -219,7 +216,7 @@ async fn an_idle_writer_does_not_write_into_the_gap_of_a_cleanup() {
 #[tokio::test]
 async fn the_rows_of_a_replaced_entry_are_added_again() {
     for end in 1..8 {
-        let store = memory();
+        let store = HistoryStore::in_memory();
         let mut writer = open(&store, "a", false).await.unwrap();
         complete(&mut writer, end).await;
         let (last, _) = objects(&store, ".json").await.pop().unwrap();
@@ -231,11 +228,16 @@ async fn the_rows_of_a_replaced_entry_are_added_again() {
 
 #[tokio::test]
 async fn old_checkpoints_and_tombstones_are_deleted() {
-    let store = memory();
+    let store = HistoryStore::in_memory();
     open(&store, "a", false).await.unwrap();
     let remove = |(path, days): (&str, u64)| {
         let deletion_timestamp = Some(machine_time().as_millis() - days * 86_400_000);
-        let remove = Remove { path: path.to_owned(), deletion_timestamp, data_change: false };
+        let remove = Remove {
+            path: path.to_owned(),
+            deletion_timestamp,
+            data_change: false,
+            deletion_vector: None,
+        };
         Action { remove: Some(remove), ..Action::default() }
     };
     let mut log = DeltaLog::open(&store, Table::Readings).await.unwrap();
@@ -245,18 +247,23 @@ async fn old_checkpoints_and_tombstones_are_deleted() {
     names.retain(|name| name.ends_with(".parquet"));
     assert_eq!(names, [400, 500].map(|version| format!("{version:020}.checkpoint.parquet")));
     let pointer = store.read("readings/_delta_log/_last_checkpoint").await.unwrap().unwrap();
-    assert_eq!(pointer, r#"{"size":3,"version":500}"#, "protocol, metadata and one tombstone");
+    assert_eq!(pointer, r#"{"size":6,"version":500}"#, "protocol, metadata, 3 txns, 1 tombstone");
 }
 
 #[tokio::test]
 async fn a_table_that_cannot_be_written_is_still_read() {
     for (old, new, cause) in [
-        (r#"WriterVersion":2"#, r#"WriterVersion":7"#, "optional features"),
+        (r#"WriterVersion":2"#, r#"WriterVersion":8"#, "later version"),
+        (r#"WriterVersion":2"#, r#"WriterVersion":7,"writerFeatures":["rowTracking"]"#, "rowTr"),
+        (r#"{},\"name\":\"value"#, r#"{\"delta.invariants\":1},\"name\":\"value"#, "invariant"),
+        (r#"unit\",\"nullable\":true"#, r#"unit\",\"nullable\":false"#, "NOT NULL"),
+        (r#"["commit_day"]"#, "[]", "not partitioned"),
+        ("weft.span_ms", "delta.enableInCommitTimestamps", "ascending times"),
         ("weft.span_ms", "delta.constraints.positive", "constraint positive"),
         ("weft.span_ms", "delta.setTransactionRetentionDuration", "can expire"),
         ("weft.ledger", "another", "lost its cursors"),
     ] {
-        let store = memory();
+        let store = HistoryStore::in_memory();
         complete(&mut open(&store, "a", false).await.unwrap(), 4).await;
         for (name, _) in objects(&store, ".json").await {
             let entry = String::from_utf8(store.read(&name).await.unwrap().unwrap().into());
@@ -269,14 +276,56 @@ async fn a_table_that_cannot_be_written_is_still_read() {
 
 #[tokio::test]
 async fn tables_of_another_network_or_of_unknown_versions_are_refused() {
-    let (store, first) = (memory(), "readings/_delta_log/00000000000000000000.json");
+    let (store, first) =
+        (HistoryStore::in_memory(), "readings/_delta_log/00000000000000000000.json");
     open(&store, "a", false).await.unwrap();
     assert_eq!(open(&store, "b", false).await.err().unwrap().exit, Exit::Usage);
     let entry = String::from_utf8(store.read(first).await.unwrap().unwrap().into()).unwrap();
-    for (old, new) in
-        [(r#"rules":"3""#, r#"rules":"99""#), (r#"ReaderVersion":1"#, r#"ReaderVersion":3"#)]
-    {
+    for (old, new) in [
+        (r#"rules":"3""#, r#"rules":"99""#),
+        (r#"ReaderVersion":1"#, r#"ReaderVersion":3,"readerFeatures":["v2Checkpoint"]"#),
+        ("double", "float"),
+    ] {
         store.replace(first, entry.replace(old, new).into()).await.unwrap();
         assert_eq!(open(&store, "a", false).await.err().unwrap().exit, Exit::Usage, "{new}");
+    }
+}
+
+#[tokio::test]
+async fn a_checkpoint_keeps_what_other_engines_need() {
+    let store = HistoryStore::in_memory();
+    let mut writer = open(&store, "a", false).await.unwrap();
+    complete(&mut writer, 4).await;
+    let mut log = DeltaLog::open(&store, Table::Readings).await.unwrap();
+    let file = serde_json::to_value(log.files().next().unwrap().1).unwrap();
+    let mut masked = file.clone();
+    masked.as_object_mut().unwrap().insert(
+        "deletionVector".to_owned(),
+        json!({ "storageType": "i", "pathOrInlineDv": "x", "sizeInBytes": 1, "cardinality": 1 }),
+    );
+    let actions = json!([
+        { "protocol": {
+            "minReaderVersion": 3, "minWriterVersion": 7, "readerFeatures": ["deletionVectors"],
+            "writerFeatures": ["deletionVectors", "domainMetadata", "changeDataFeed"],
+        } },
+        { "domainMetadata": { "domain": "other", "configuration": "{}", "removed": false } },
+        { "add": masked },
+        { "remove": file },
+    ]);
+    log.try_append("DELETE", serde_json::from_value(actions).unwrap()).await.unwrap();
+    complete(&mut writer, 330).await;
+    for (name, _) in objects(&store, ".json").await.into_iter().take(100) {
+        store.discard(&name).await;
+    }
+    let refusal = DeltaLog::open(&store, Table::Readings).await.err().unwrap();
+    assert!(refusal.cause.contains("deletion vectors"), "{}", refusal.cause);
+    let name = format!("readings/_delta_log/{:020}.checkpoint.parquet", 100);
+    let file = StoredFile::of_bytes("copy", store.read(&name).await.unwrap().unwrap()).await;
+    let batch = file.unwrap().read(|_| true).unwrap().next().await.unwrap().unwrap();
+    let mut lines = arrow_json::LineDelimitedWriter::new(Vec::new());
+    lines.write(&batch).unwrap();
+    let text = String::from_utf8(lines.into_inner()).unwrap();
+    for part in [r#""domain":"other""#, r#""changeDataFeed"]"#, r#""cardinality":1"#] {
+        assert!(text.contains(part), "{part}");
     }
 }

@@ -8,14 +8,14 @@ const RECENT_MS: u64 = 3_600_000;
 
 /// Writes `samples`, whose times ascend. `write` returns the reason of a refusal.
 ///
-/// Returns the number of refused samples, and the last reason.
+/// Returns the refused samples, and the last reason.
 pub(super) async fn write_all<T, E>(
     mut samples: &[T],
     time: fn(&T) -> u64,
     now_ms: u64,
     mut write: impl AsyncFnMut(&[T]) -> Result<Option<String>, E>,
-) -> Result<(usize, String), E> {
-    let (mut size, mut refused, mut reason) = (samples.len(), 0, String::new());
+) -> Result<(Vec<&T>, String), E> {
+    let (mut size, mut refused, mut reason) = (samples.len(), Vec::new(), String::new());
     while let (part @ [_, ..], later) = samples.split_at(size.min(samples.len())) {
         match write(part).await? {
             None => (samples, size) = (later, part.len() * 2),
@@ -28,7 +28,9 @@ pub(super) async fn write_all<T, E>(
                 {
                     count = run.len();
                 }
-                (samples, refused, reason) = (samples.split_at(count).1, refused + count, cause);
+                let (run, later) = samples.split_at(count);
+                refused.extend(run);
+                (samples, reason) = (later, cause);
             }
         }
     }
@@ -69,7 +71,7 @@ mod tests {
             Ok::<_, Infallible>(refusal)
         };
         let Ok((refused, _)) = write_all(samples, |it| *it, NOW_MS, write).now_or_never().unwrap();
-        (stored, refused, requests)
+        (stored, refused.len(), requests)
     }
 
     proptest! {

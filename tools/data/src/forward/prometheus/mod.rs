@@ -4,6 +4,7 @@
 
 mod isolate;
 mod labels;
+mod losses;
 
 use std::{collections::BTreeMap, mem, time::Duration};
 
@@ -14,6 +15,8 @@ use prometheus_remote_write::{
 use reqwest::{Client, header, redirect::Policy};
 use weft_client::host::machine_time;
 
+use self::losses::Cause;
+pub(super) use self::losses::Losses;
 use super::{
     endpoint::{Endpoint, SendError, Totals},
     message::Message,
@@ -56,20 +59,31 @@ impl Prometheus {
         })
     }
 
-    pub(super) async fn send(&self, messages: &[Message]) -> Result<Totals, SendError> {
-        let is_sample = |message: &&Message| message.value.is_some() && message.tags.is_some();
-        let mut numbers = Vec::from_iter(messages.iter().filter(is_sample));
+    pub(super) async fn send(
+        &self,
+        messages: &[Message],
+        losses: &mut Losses,
+    ) -> Result<Totals, SendError> {
+        let (now, mut numbers, mut lost) = (machine_time(), Vec::new(), Vec::new());
+        for message in messages.iter().filter(|message| message.value.is_some()) {
+            match Cause::to_omit(message, now) {
+                Some(cause) => lost.push((cause, message)),
+                None => numbers.push(message),
+            }
+        }
         numbers.sort_by_key(|message| message.time);
         let mut is_checked = false;
         let write = async |part: &[&Message]| {
-            let refusal = self.write(part).await?;
+            let refusal = self.write(to_series(part)).await?;
             if refusal.is_some() && !mem::replace(&mut is_checked, true) {
                 self.check_empty_request().await?;
             }
             Ok::<_, SendError>(refusal)
         };
-        let now_ms = machine_time().as_millis();
+        let now_ms = now.as_millis();
         let (refused, reason) = isolate::write_all(&numbers, |it| it.time, now_ms, write).await?;
+        lost.extend(refused.iter().map(|message| (Cause::Refused, **message)));
+        let refused = refused.len();
         if refused > 0 {
             // The server can have changed since the first refusal.
             self.check_empty_request().await?;
@@ -82,21 +96,38 @@ impl Prometheus {
             self.output
                 .note(&format!("note: Prometheus refused {refused} samples ({reason}){hint}"));
         }
+        let mut early = lost.iter().filter(|(cause, _)| *cause == Cause::ClockAhead);
+        if let Some((_, Message { stream, .. })) = early.next() {
+            let count = 1 + early.count();
+            self.output.note(&format!(
+                "note: omitted {count} samples from the future; correct the clock of {stream:?}"
+            ));
+        }
+        lost.iter().for_each(|(cause, message)| losses.add(*cause, &message.stream));
         let skipped = messages.len() - numbers.len();
         Ok(Totals { accepted: numbers.len() - refused, refused, skipped })
     }
 
+    /// Empties `losses` if the server accepts their report.
+    pub(super) async fn report(&self, losses: &mut Losses) {
+        let series = losses.to_series(machine_time());
+        if !series.is_empty() && matches!(self.write(series).await, Ok(None)) {
+            *losses = Losses::default();
+        }
+    }
+
     /// HTTP 400 is also the answer of a port with TLS, or of another service.
     async fn check_empty_request(&self) -> Result<(), SendError> {
-        let Some(text) = self.write(&[]).await? else { return Ok(()) };
+        let Some(text) = self.write(Vec::new()).await? else { return Ok(()) };
         Err(Failure::new(Exit::Refused, format!("Prometheus refuses all requests: {text}"))
             .next("check the URL; a server with TLS needs prometheus+https://")
             .into())
     }
 
     /// Returns the reason if the server refuses the content.
-    async fn write(&self, messages: &[&Message]) -> Result<Option<String>, SendError> {
-        let request = self.client.post(&self.url).body(encode(messages)?);
+    async fn write(&self, timeseries: Vec<TimeSeries>) -> Result<Option<String>, SendError> {
+        let body = WriteRequest { timeseries }.encode_compressed().map_err(Failure::failed)?;
+        let request = self.client.post(&self.url).body(body);
         let request = request.header(header::CONTENT_TYPE, CONTENT_TYPE);
         let request = request.header(header::CONTENT_ENCODING, "snappy");
         let request = request.header(HEADER_NAME_REMOTE_WRITE_VERSION, REMOTE_WRITE_VERSION_01);
@@ -128,7 +159,7 @@ impl Prometheus {
     }
 }
 
-fn encode(messages: &[&Message]) -> Result<Vec<u8>, Failure> {
+fn to_series(messages: &[&Message]) -> Vec<TimeSeries> {
     let mut series = BTreeMap::<_, Vec<_>>::new();
     for Message { stream, issuer, name, own_name, tags, unit, value, time, .. } in messages {
         let [field, unit] = [own_name, unit].map(|text| text.as_deref().unwrap_or_default());
@@ -140,5 +171,5 @@ fn encode(messages: &[&Message]) -> Result<Vec<u8>, Failure> {
         labels: labels::of_series(own, tags.iter().flat_map(|tags| tags.iter())),
         samples,
     });
-    WriteRequest { timeseries: timeseries.collect() }.encode_compressed().map_err(Failure::failed)
+    timeseries.collect()
 }

@@ -17,7 +17,14 @@ use url::Url;
 use weft_job::Sql;
 
 use self::table::LoggedTable;
-use crate::{delta::DeltaLog, failure::Failure, output::Output, rows::Table, store::HistoryStore};
+use crate::{
+    coverage::{Coverage, describe_ends},
+    delta::DeltaLog,
+    failure::Failure,
+    output::Output,
+    rows::Table,
+    store::HistoryStore,
+};
 
 /// Memory of a query, in bytes. Sorts and aggregations continue on disk above this size.
 const MEMORY_BYTES: usize = 1 << 30;
@@ -39,8 +46,12 @@ pub(crate) async fn run(job: &Sql, output: Output) -> Result<(), Failure> {
         logs.push(DeltaLog::open(&store, *table).await?);
     }
     let recent = recent::read(job, &logs, output).await?;
-    for (log, recent) in logs.iter().zip(recent) {
-        context.register_table(log.table.name(), Arc::new(LoggedTable::new(log, &base, recent)))?;
+    let is_continued = recent.is_some();
+    let (mut recent, mut tables) = (recent.unwrap_or_default().into_iter(), Vec::new());
+    for log in &logs {
+        let table = Arc::new(LoggedTable::new(log, &base, recent.next().unwrap_or_default()));
+        context.register_table(log.table.name(), table.clone())?;
+        tables.push(table);
     }
     let options = SQLOptions::new().with_allow_ddl(false).with_allow_dml(false);
     let frame = context.sql_with_options(&job.query, options.with_allow_statements(false)).await;
@@ -48,7 +59,15 @@ pub(crate) async fn run(job: &Sql, output: Output) -> Result<(), Failure> {
         let tables = Table::ALL.map(Table::name).join(", ");
         Failure::usage(error.strip_backtrace()).next(format!("write one query on {tables}"))
     })?;
-    print::print(frame.execute_stream().await?, job.csv, output).await
+    print::print(frame.execute_stream().await?, job.csv, output).await?;
+    for (log, table) in logs.iter().zip(tables) {
+        let ends = describe_ends(log.table, &Coverage::all(log), u64::MAX);
+        table.describe_gaps().iter().chain(&ends).for_each(|note| output.note(note));
+    }
+    if is_continued {
+        output.note("note: the result also has the later rows of the ledger, from the node");
+    }
+    Ok(())
 }
 
 impl From<DataFusionError> for Failure {

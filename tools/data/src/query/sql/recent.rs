@@ -6,11 +6,12 @@ use arrow_array::RecordBatch;
 use weft_job::Sql;
 
 use crate::{
+    coverage::Coverage,
     delta::DeltaLog,
     failure::{Exit, Failure},
     output::Output,
     rows::RowBuffer,
-    source::{Feed, Source},
+    source::{Feed, Resume, Source},
 };
 
 /// Maximum number of rows per table.
@@ -21,16 +22,15 @@ pub(super) async fn read(
     job: &Sql,
     logs: &[DeltaLog],
     output: Output,
-) -> Result<Vec<Vec<RecordBatch>>, Failure> {
-    let none = || vec![Vec::new(); logs.len()];
-    let Some(node) = job.node.as_ref().filter(|_| !logs.is_empty()) else { return Ok(none()) };
+) -> Result<Option<Vec<Vec<RecordBatch>>>, Failure> {
+    let Some(node) = job.node.as_ref().filter(|_| !logs.is_empty()) else { return Ok(None) };
     let node =
         weft_job::Node { url: node.url.clone(), ca: node.ca.clone(), token: node.token.clone() };
     let source = weft_job::Source { node, sealed: None, accept_gap: false, once: true };
     match fetch(&source, logs, output).await {
         Err(failure) if failure.exit != Exit::Failed => {
             output.note(&format!("note: the result has only exported rows: {}", failure.cause));
-            Ok(none())
+            Ok(None)
         }
         result => result,
     }
@@ -40,7 +40,7 @@ async fn fetch(
     job: &weft_job::Source,
     logs: &[DeltaLog],
     output: Output,
-) -> Result<Vec<Vec<RecordBatch>>, Failure> {
+) -> Result<Option<Vec<Vec<RecordBatch>>>, Failure> {
     let proofs = logs.iter().any(|log| log.table.is_for_proofs());
     let mut source = Source::open(job, proofs, Duration::ZERO, output).await?;
     let mut tables = Vec::new();
@@ -53,9 +53,15 @@ async fn fetch(
     }
     // A table without this cursor has only sealed streams.
     let Some(mut cursor) = tables.iter().filter_map(|(cursor, _)| *cursor).min() else {
-        return Ok(vec![Vec::new(); logs.len()]);
+        return Ok(None);
     };
-    source.seek(Some(cursor));
+    let marks = Vec::from_iter(logs.iter().filter_map(|it| Coverage::of(it, &Feed::Ledger).mark));
+    let last = source.node.status().await?.finality.committed;
+    // A query does not wait for the node.
+    if marks.iter().any(|mark| mark.index > last) {
+        return Err(Failure::usage("the node lacks commits that the tables have"));
+    }
+    source.resume(Resume { cursor: Some(cursor), marks, choices: "" }).await?;
     while let Some(records) = source.next().await? {
         if records.is_empty() {
             return Err(Failure::new(Exit::Refused, "the node certifies no commits"));
@@ -73,5 +79,5 @@ async fn fetch(
             return Err(Failure::usage("the tables are too far behind; run `weft export --to`"));
         }
     }
-    Ok(tables.iter_mut().map(|(_, rows)| rows.take().collect()).collect())
+    Ok(Some(tables.iter_mut().map(|(_, rows)| rows.take().collect()).collect()))
 }

@@ -1,6 +1,12 @@
 //! Table provider: opens only the files whose statistics in the log can match a query's filters.
 
-use std::sync::Arc;
+use std::{
+    ops::Range,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
 
 use arrow_array::RecordBatch;
 use arrow_schema::{DataType, Field, FieldRef, SchemaBuilder, SchemaRef};
@@ -19,10 +25,13 @@ use datafusion::{
     prelude::{Expr, ParquetReadOptions, SessionContext, cast, col},
 };
 use url::Url;
+use weft_formats::history::HistoryPosition;
 
 use crate::{
+    coverage::{Coverage, Gap, describe_gaps},
     delta::{DeltaLog, action::Add},
     rows::{PARTITION, Table},
+    source::Feed,
 };
 
 /// Number of files whose statistics are in memory at once.
@@ -37,6 +46,9 @@ pub(super) struct LoggedTable {
     /// The files with their URLs.
     files: Vec<(String, Add)>,
     recent: Vec<RecordBatch>,
+    feeds: Vec<Coverage>,
+    /// Each gap with its commits, and whether a scan would have opened a file in its place.
+    gaps: Vec<(Gap, Range<u64>, AtomicBool)>,
 }
 
 impl LoggedTable {
@@ -46,18 +58,52 @@ impl LoggedTable {
             url.path_segments_mut().expect("the URL has a host").extend(path.parts());
             (url.into(), add.clone())
         });
-        Self { table: log.table, files: files.collect(), recent }
+        let feeds = Coverage::all(log);
+        let gaps = feeds.iter().flat_map(|it| it.missing().map(|gap| (gap, &it.feed)));
+        let gaps = gaps.map(|(gap, feed)| {
+            let [first, last] = [gap.first(), gap.last()].map(|it| HistoryPosition(it).commit().0);
+            let commits = if *feed == Feed::Ledger { first..last + 1 } else { 0..u64::MAX };
+            (gap.clone(), commits, AtomicBool::new(false))
+        });
+        Self { table: log.table, files: files.collect(), recent, gaps: gaps.collect(), feeds }
     }
 
-    /// Whether each file can have a matching row; `None` if statistics cannot decide the filters.
-    fn prune(&self, state: &dyn Session, filters: &[Expr]) -> Option<Vec<bool>> {
+    /// Notes on the gaps that can have rows for the planned query.
+    pub(super) fn describe_gaps(&self) -> Vec<String> {
+        describe_gaps(self.table, &self.feeds, |gap| {
+            self.gaps
+                .iter()
+                .any(|(own, _, is_needed)| own == gap && is_needed.load(Ordering::Relaxed))
+        })
+    }
+
+    fn mark_gaps(&self, state: &dyn Session, filters: &[Expr]) {
+        let needed = self.prune(state, filters, &self.gaps, |(gap, commits, _), name| match name {
+            "commit" => commits.clone(),
+            _ => gap.since..gap.until.max(gap.since + 1),
+        });
+        let needed = needed.unwrap_or_else(|| vec![true; self.gaps.len()]);
+        for ((.., flag), is_needed) in self.gaps.iter().zip(needed) {
+            flag.fetch_or(is_needed, Ordering::Relaxed);
+        }
+    }
+
+    /// Whether each part can have a matching row; `None` if statistics cannot decide the filters.
+    fn prune<T>(
+        &self,
+        state: &dyn Session,
+        filters: &[Expr],
+        parts: &[T],
+        range: impl Fn(&T, &str) -> Range<u64>,
+    ) -> Option<Vec<bool>> {
         let (filter, schema) = (conjunction(filters.iter().cloned())?, self.schema());
         let filter = state.create_physical_expr(filter, &schema.clone().try_into().ok()?).ok()?;
         let builder = PruningPredicateBuilder::new().with_file_schema(schema.clone());
         let (predicate, mut needed) = (builder.try_build(filter).ok()?, Vec::new());
-        for files in self.files.chunks(PRUNED_AT_ONCE) {
-            let known = files.iter().map(|(_, add)| {
-                let column_statistics = schema.fields().iter().map(|it| bounds(add, it)).collect();
+        for parts in parts.chunks(PRUNED_AT_ONCE) {
+            let known = parts.iter().map(|part| {
+                let of_field = |field| bounds(|name| range(part, name), field);
+                let column_statistics = schema.fields().iter().map(of_field).collect();
                 Arc::new(Statistics { column_statistics, ..Statistics::default() })
             });
             let known = PrunableStatistics::new(known.collect(), schema.clone());
@@ -93,7 +139,9 @@ impl TableProvider for LoggedTable {
         filters: &[Expr],
         limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        let needed = self.prune(state, filters).unwrap_or_else(|| vec![true; self.files.len()]);
+        self.mark_gaps(state, filters);
+        let needed = self.prune(state, filters, &self.files, |(_, add), name| add.bounds(name));
+        let needed = needed.unwrap_or_else(|| vec![true; self.files.len()]);
         let files = self.files.iter().zip(needed).filter(|(_, is_needed)| *is_needed);
         let urls = Vec::from_iter(files.map(|((url, _), _)| url.clone()));
         let own: &SessionState = state.as_any().downcast_ref().expect("the only kind of session");
@@ -110,21 +158,21 @@ impl TableProvider for LoggedTable {
 }
 
 /// Minimum and maximum of a column. A bound beyond the range of the type is null, so unknown.
-fn bounds(add: &Add, field: &FieldRef) -> ColumnStatistics {
+fn bounds(range_of: impl Fn(&str) -> Range<u64>, field: &FieldRef) -> ColumnStatistics {
     let (min, max) = match (field.name().as_str(), field.data_type()) {
         (PARTITION, _) => {
             let day = |ms| ScalarValue::Date32(i32::try_from(ms / DAY_MS).ok());
-            let range = add.bounds("committed");
+            let range = range_of("committed");
             (day(range.start), day(range.end - 1))
         }
         (name, DataType::Timestamp(_, zone)) => {
             let micros = |ms: u64| i64::try_from(ms.saturating_mul(1_000)).ok();
             let time = |ms| ScalarValue::TimestampMicrosecond(micros(ms), zone.clone());
-            let range = add.bounds(name);
+            let range = range_of(name);
             (time(range.start), time(range.end))
         }
         (name @ "commit", _) => {
-            let range = add.bounds(name);
+            let range = range_of(name);
             (i64::try_from(range.start).ok().into(), i64::try_from(range.end - 1).ok().into())
         }
         _ => return ColumnStatistics::new_unknown(),

@@ -1,0 +1,118 @@
+//! `weft export --to --check`: compares tables with their source, and adds missing rows on request.
+//!
+//! The ledger is compared row by row. A sealed feed is read only where the tables record a gap,
+//! because each read leaves an access receipt.
+
+mod identity;
+pub(super) mod table;
+
+use std::time::Duration;
+
+use serde_json::json;
+use weft_job::Export;
+
+use self::table::{TableCheck, Tally};
+use super::{network::NetworkFiles, report_gaps, tables::CHOICES, tables_of};
+use crate::{
+    delta::DeltaLog,
+    failure::{Exit, Failure},
+    output::Output,
+    rows::Table,
+    source::{Resume, Source},
+    store::HistoryStore,
+};
+
+pub(crate) async fn run(job: &Export, repair: bool, output: Output) -> Result<(), Failure> {
+    let mut store = HistoryStore::open(&job.history)?;
+    let mut source = Source::open(&job.source, job.proofs, Duration::ZERO, output).await?;
+    let genesis = source.genesis.id().to_string();
+    DeltaLog::open(&store, Table::Readings).await?.check_network(&genesis)?;
+    let mut network = None;
+    if repair {
+        store.prepare(job.single_writer, output).await?;
+        network = Some(NetworkFiles::create(&store, &source, output).await?);
+    }
+    let (mut checks, mut unwritten) = (Vec::new(), Vec::new());
+    for table in tables_of(&source.feed, job.proofs) {
+        match DeltaLog::load(&store, table).await? {
+            Some(log) if log.cursor(&source.feed.app_id()).is_some() => {
+                log.check_network(&genesis)?;
+                let (feed, kind) = (&source.feed, source.genesis.kind);
+                checks.push(TableCheck::open(log, feed, kind, repair, output).await?);
+            }
+            // A history of `--no-proofs` has no such table.
+            None if table.is_for_proofs() => {}
+            _ => unwritten.push(table.name()),
+        }
+    }
+    let marks = checks.iter().filter_map(|check| check.coverage().mark).collect();
+    let needed = Vec::from_iter(checks.iter().filter_map(TableCheck::needed));
+    let cursor = needed.iter().map(|(after, _)| *after).min().flatten();
+    source.resume(Resume { cursor, marks, choices: CHOICES }).await?;
+    let (end, mut reached) = (needed.iter().map(|(_, last)| *last).max(), None);
+    while reached < end
+        && let Some(records) = source.next().await?
+    {
+        if let Some(network) = &mut network {
+            network.add_handovers(&records).await?;
+        }
+        for check in &mut checks {
+            check.push_all(&records).await?;
+        }
+        reached = records.last().map(|record| record.cursor).or(reached);
+    }
+    let (mut missing, mut coverages) = (0, Vec::new());
+    for check in &mut checks {
+        let tally = check.finish().await?;
+        report(check, &tally, repair, output);
+        missing += tally.missing;
+        coverages.push((check.table(), check.coverage().clone()));
+    }
+    report_gaps(&coverages, output);
+    conclude(&store.url, if repair { 0 } else { missing }, &unwritten)
+}
+
+fn report(check: &TableCheck, tally: &Tally, repair: bool, output: Output) {
+    let Tally { rows, missing, deleted, undecided, foreign, .. } = *tally;
+    let (table, feed) = (check.table().name(), &check.coverage().feed);
+    let names = |(first, last)| [first, last].map(|position| feed.name(position));
+    let (compared, lacking) = (tally.compared.map(names), tally.lacking.map(names));
+    let value = json!({
+        "event": "checked", "table": table, "compared": compared, "rows": rows,
+        "missing": missing, "missing_between": lacking, "added": if repair { missing } else { 0 },
+        "deleted": deleted, "undecided": undecided, "of_another_history": foreign,
+    });
+    output.show(&value, || {
+        let Some([first, last]) = &compared else { return format!("{table}: nothing to compare") };
+        let mut text = format!("{table}: {rows} rows from {first} to {last}; {missing} ");
+        text.push_str(if repair { "added" } else { "missing" });
+        text.extend(lacking.iter().map(|[first, last]| format!(", between {first} and {last}")));
+        let others = [
+            (deleted, "deleted or updated by another engine"),
+            (undecided, "absent, but the log no longer tells whether they were deleted"),
+            (foreign, "further rows of another history"),
+        ];
+        text.extend(
+            others.iter().filter(|it| it.0 > 0).map(|(rows, what)| format!("; {rows} {what}")),
+        );
+        text
+    });
+    if missing > 0 && check.may_have_deletions() {
+        output.note(&format!(
+            "note: the log of {table} cannot show which sensors were erased; repeat each erasure \
+             after a repair"
+        ));
+    }
+}
+
+fn conclude(url: &str, missing: u64, unwritten: &[&str]) -> Result<(), Failure> {
+    if !unwritten.is_empty() {
+        let cause = format!("{url} has no export of this source in: {}", unwritten.join(", "));
+        return Err(Failure::new(Exit::NotFound, cause).next("run the command without --check"));
+    }
+    if missing > 0 {
+        return Err(Failure::new(Exit::NotFound, format!("rows that {url} lacks: {missing}"))
+            .next("add them with --check --repair"));
+    }
+    Ok(())
+}
