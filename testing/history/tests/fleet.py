@@ -10,11 +10,9 @@ class FleetTest(NetworkTest):
     """A node, and the steps of a gateway with `queue.seal = "fleet"`."""
 
     def add_devices(self) -> None:
-        """Add the devices a and b. The first one has an owner."""
+        """Add the devices a and b."""
         made = {name: json.loads(self.weft(f"device new {name} --json")) for name in "ab"}
         self.tokens = {name: device["token"] for name, device in made.items()}
-        self.weft("key new a.key")
-        self.weft("device claim --device-key a.key --name a")
         endpoint = f"listen = '127.0.0.1:{free_port() + 100}'\nseed = '{'1' * 64}'\ndevices = []\n"
         (self.folder / "private.toml").write_text(endpoint)
 

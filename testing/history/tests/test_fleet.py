@@ -13,6 +13,8 @@ class Fleet(FleetTest):
         """One story, because each step needs the chunks of the previous one."""
         self.weft("network upgrade --yes --key net/node0/node.key")
         self.add_devices()
+        self.weft("key new a.key")
+        self.weft("device claim --device-key a.key --name a")
         self.start_gateway()
         self.send(range(5))
         self.weft(f"export --to history --once {self.source}")

@@ -68,7 +68,8 @@ class Nodes(FleetTest):
         """The validator still has the data of a recorded gap."""
         self.weft("export --to stale --once --accept-gap", WEFT_NODE=second)
         self.assertIn("has a gap", self.notes("export early --history stale"))
-        self.assertEqual(self.compare("stale", WEFT_NODE=second)["readings"]["missing"], 0)
+        self.assertEqual(self.compare("stale", code=5, WEFT_NODE=second)["readings"]["missing"], 0)
+        self.compare("stale", "--accept-gap", WEFT_NODE=second)
         self.assertGreater(self.compare("stale", code=5)["readings"]["missing"], 0)
         self.compare("stale", "--repair")
         self.assertNotIn("gap", self.notes("export early --history stale"))

@@ -41,7 +41,7 @@ class Restore(test_webhook.WebhookTest):
         running = [self.spawn("weft", *command.split(), **SIGNED) for command in following]
         watch = "weft watch temp --above 5 --json --state watch.state"
         watcher = self.spawn(*watch.split())
-        files = ["live/network/genesis", "live.cursor", "steps.cursor", "watch.state"]
+        files = [f"live/proofs/_delta_log/{1:020}.json", "live.cursor", "steps.cursor", "watch.state"]
         until("the cursors", lambda: all((self.folder / file).exists() for file in files))
         last = self.committed()
         self.replace_store("backup", "net/node0/store")
@@ -51,6 +51,7 @@ class Restore(test_webhook.WebhookTest):
             for command in commands:
                 self.assertIn("another history", self.weft(command, code=2, **SIGNED))
         self.assertEqual([process.wait(60) for process in running], [2, 2, 2])
+        self.assertEqual([row["value"] for row in self.rows("temp", "--history live")], ["1", "2"])
         kinds = set()
         while "limit" not in kinds:
             kinds.add(json.loads(self.read_line(watcher))["kind"])

@@ -50,6 +50,13 @@ impl CommitMark {
         Self::new(finality.committed, id_prefix(&finality.commit), finality.time)
     }
 
+    /// The mark of the last certified commit, which no committee recovery drops. `None` if the node
+    /// does not show that commit.
+    pub async fn of_certified(node: &NodeClient) -> Result<Option<Self>, ClientError> {
+        let Finality { certified, committed, .. } = node.status().await?.finality;
+        Self::fetch(node, certified.min(committed)).await
+    }
+
     /// Whether one history can have this commit and that of `record`.
     pub fn admits(self, record: &CommitRecord) -> bool {
         let is_next = record.index.0.checked_sub(1) == Some(self.index);
@@ -66,19 +73,13 @@ impl CommitMark {
         if last.index < self.index {
             return Ok(NodeHistory::Behind(last.index));
         }
-        // The genesis has no record.
-        if last.index == self.index || self.index == 0 {
-            return Ok(NodeHistory::Reached);
-        }
-        match node.commit(Some(self.index)).await {
-            Ok(commit) if id_prefix(&commit.id) != self.id => Ok(NodeHistory::Other),
-            Ok(_) => Ok(NodeHistory::Reached),
-            // The commit is pruned, or the token does not open it.
-            Err(error) if error.problem().is_some_and(|it| (401..=404).contains(&it.status)) => {
-                Ok(NodeHistory::Reached)
-            }
-            Err(error) => Err(error),
-        }
+        let found =
+            if last.index == self.index { None } else { Self::fetch(node, self.index).await? };
+        Ok(if found.is_none_or(|it| it.id == self.id) {
+            NodeHistory::Reached
+        } else {
+            NodeHistory::Other
+        })
     }
 
     /// The cause of an error for [`NodeHistory::Other`].
@@ -88,6 +89,20 @@ impl CommitMark {
              a validator may have been restored from a backup",
             self.index, self.id
         )
+    }
+
+    /// `None` for the genesis, for a pruned commit, and with a token that does not open commits.
+    async fn fetch(node: &NodeClient, index: u64) -> Result<Option<Self>, ClientError> {
+        if index == 0 {
+            return Ok(None);
+        }
+        match node.commit(Some(index)).await {
+            Ok(commit) => Ok(Some(Self::new(index, id_prefix(&commit.id), commit.time))),
+            Err(error) if error.problem().is_some_and(|it| (401..=404).contains(&it.status)) => {
+                Ok(None)
+            }
+            Err(error) => Err(error),
+        }
     }
 
     /// In one history, the times of commits ascend with their indexes.

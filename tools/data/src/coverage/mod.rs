@@ -75,6 +75,11 @@ impl Gap {
     }
 }
 
+/// The start of a history: the earliest one of its tables.
+pub(crate) fn earliest_start<'a>(tables: impl Iterator<Item = &'a Coverage>) -> Option<Gap> {
+    tables.filter_map(|table| table.start.clone()).min_by_key(Gap::last)
+}
+
 impl Coverage {
     pub(crate) fn of(log: &DeltaLog, feed: &Feed) -> Self {
         let id = feed.app_id();
@@ -117,6 +122,16 @@ impl Coverage {
     /// The gaps, after the part before the start unless the table begins with its feed.
     pub(crate) fn missing(&self) -> impl Iterator<Item = &Gap> {
         self.start.iter().filter(|start| start.last() > self.feed.origin()).chain(&self.gaps)
+    }
+
+    /// Takes the `start` of the whole history. If the table begins later, the rest becomes a gap,
+    /// which is returned.
+    pub(crate) fn extend(&mut self, start: &Gap) -> Option<Gap> {
+        let own = self.start.take_if(|own| own.last() > start.last())?;
+        let gap = Gap { positions: start.last() + 1..=own.last(), ..own };
+        self.start = Some(start.clone());
+        self.gaps.insert(0, gap.clone());
+        Some(gap)
     }
 
     /// Removes the positions of `filled` from the gaps. Returns the actions that record this.

@@ -24,7 +24,7 @@ use self::{
 use crate::{
     coverage::{Coverage, describe_gaps},
     delta::DeltaLog,
-    failure::Failure,
+    failure::{Exit, Failure},
     output::Output,
     rows::Table,
     source::{Feed, Source},
@@ -58,8 +58,15 @@ pub(crate) async fn run(job: &Export, output: Output) -> Result<(), Failure> {
         output.note(&format!("exporting to {}; a file appears at the end of its span", store.url));
     }
     loop {
-        let records = source.next().await?;
-        network.add_handovers(records.as_deref().unwrap_or_default()).await?;
+        let fetch = async {
+            let records = source.next().await?;
+            network.add_handovers(records.as_deref().unwrap_or_default()).await.map(|()| records)
+        };
+        let records = match fetch.await {
+            Ok(records) => records,
+            // If the node has lost its store, the open spans are the only copy of their rows.
+            Err(failure) => return tables.flush().await.and(Err(failure)),
+        };
         match tables.write(records.as_deref()).await? {
             Progress::Moved => source.resume(tables.resume()).await?,
             Progress::InOrder if records.is_none() => break,
@@ -73,6 +80,11 @@ pub(crate) async fn run(job: &Export, output: Output) -> Result<(), Failure> {
         Some(until) => format!("{url} is complete up to {until}"),
         None => "nothing is final yet".to_owned(),
     });
+    if tables.has_found_gap && !job.source.accept_gap {
+        let cause =
+            format!("an earlier export has left out rows of {url}; the gap is now recorded");
+        return Err(Failure::new(Exit::NotFound, cause).next("add the rows with --check --repair"));
+    }
     Ok(())
 }
 

@@ -183,28 +183,27 @@ impl TableWriter {
         Ok(())
     }
 
-    /// The positions before the first record of the table, if the log tells them.
-    pub(super) async fn start(&self) -> Result<Option<Gap>, Failure> {
-        Ok(Coverage::with_start(&self.log, &self.settings.feed).await?.start)
+    /// The coverage, also with the start of a table of an earlier program.
+    pub(super) async fn coverage_with_start(&self) -> Result<Coverage, Failure> {
+        Coverage::with_start(&self.log, &self.settings.feed).await
     }
 
-    /// Gives the table the `start` of the whole history. A table that `begins` later gets a gap.
-    pub(super) async fn extend(&mut self, begins: &Gap, start: &Gap) -> Result<(), Failure> {
-        let (feed, recorded) = (self.settings.feed.clone(), self.coverage().start);
-        if recorded.as_ref().is_some_and(|own| own.last() <= start.last()) {
-            return Ok(());
+    /// Records the `start` of the whole history. Returns whether the table begins later than that,
+    /// by its coverage `own`, and so gets a gap.
+    pub(super) async fn extend(&mut self, mut own: Coverage, start: &Gap) -> Result<bool, Failure> {
+        let (recorded, gap) = (self.coverage().start, own.extend(start));
+        if own.start.is_none() || own.start == recorded {
+            return Ok(false);
         }
-        let mut actions = start.actions(&feed);
-        let gap = Gap { positions: start.last() + 1..=begins.last(), ..begins.clone() };
-        if !gap.positions.is_empty() {
-            actions.extend(gap.actions(&feed));
-        }
+        let parts = own.start.iter().chain(&gap);
+        let actions = Vec::from_iter(parts.flat_map(|part| part.actions(&own.feed)));
         self.log.refresh().await?;
-        while self.coverage().start == recorded {
-            self.log.try_append("WRITE", actions.clone()).await?;
+        let mut is_written = false;
+        while !is_written && self.coverage().start == recorded {
+            is_written = self.log.try_append("WRITE", actions.clone()).await?;
         }
         self.rewind();
-        Ok(())
+        Ok(is_written && gap.is_some())
     }
 
     async fn push(&mut self, record: &Record) -> Result<Progress, Failure> {

@@ -7,7 +7,7 @@ use weft_client::host::machine_time;
 
 use super::table::{Progress, TableSettings, TableWriter};
 use crate::{
-    coverage::{Coverage, Gap},
+    coverage::{Coverage, Gap, earliest_start},
     failure::Failure,
     output::Output,
     rows::Table,
@@ -19,7 +19,12 @@ use crate::{
 pub(super) const CHOICES: &str = "select a node with the history of the tables with --node, or \
                                   keep these tables and export to a new location";
 
-pub(super) struct TableSet(Vec<TableWriter>);
+pub(super) struct TableSet {
+    writers: Vec<TableWriter>,
+    /// Whether this run has recorded that an earlier program began a table too late.
+    pub(super) has_found_gap: bool,
+    output: Output,
+}
 
 impl TableSet {
     /// Opens the tables, or creates them.
@@ -29,28 +34,28 @@ impl TableSet {
         settings: &TableSettings,
         output: Output,
     ) -> Result<Self, Failure> {
-        let mut set = Self(Vec::new());
+        let mut set = Self { writers: Vec::new(), has_found_gap: false, output };
         for table in tables {
-            set.0.push(TableWriter::open(store, table, settings, output).await?);
+            set.writers.push(TableWriter::open(store, table, settings, output).await?);
         }
         set.align().await.map(|()| set)
     }
 
     /// The place at which the source continues. A table without a cursor needs the oldest record.
     pub(super) fn resume(&self) -> Resume {
-        let marks = self.0.iter().filter_map(TableWriter::mark).collect();
-        let cursor = self.0.iter().map(TableWriter::cursor).min().flatten();
+        let marks = self.writers.iter().filter_map(TableWriter::mark).collect();
+        let cursor = self.writers.iter().map(TableWriter::cursor).min().flatten();
         Resume { cursor, marks, choices: CHOICES }
     }
 
     pub(super) fn coverages(&self) -> impl Iterator<Item = (Table, Coverage)> {
-        self.0.iter().map(|writer| (writer.table(), writer.coverage()))
+        self.writers.iter().map(|writer| (writer.table(), writer.coverage()))
     }
 
     /// Passes one result of the source to the tables. `None` is the end of the source.
     pub(super) async fn write(&mut self, records: Option<&[Record]>) -> Result<Progress, Failure> {
         if let Some([oldest, ..]) = records
-            && let Some(new) = self.0.iter_mut().find(|writer| writer.cursor().is_none())
+            && let Some(new) = self.writers.iter_mut().find(|writer| writer.cursor().is_none())
         {
             // The first log decides between exporters whose nodes have other oldest records.
             let start = Gap::start(oldest.position - 1, oldest.committed.as_millis());
@@ -60,7 +65,7 @@ impl TableSet {
                 return Ok(Progress::Moved);
             }
         }
-        for writer in &mut self.0 {
+        for writer in &mut self.writers {
             let progress = match records {
                 None => writer.flush().await?,
                 Some([]) => writer.handle_idle(machine_time()).await?,
@@ -73,17 +78,32 @@ impl TableSet {
         Ok(Progress::InOrder)
     }
 
+    /// Writes the open span of each table, whatever other exporters have done.
+    pub(super) async fn flush(&mut self) -> Result<(), Failure> {
+        while self.write(None).await? == Progress::Moved {}
+        Ok(())
+    }
+
     /// Gives all tables the earliest start that one of them has.
     async fn align(&mut self) -> Result<(), Failure> {
-        let mut starts = Vec::new();
-        for writer in &self.0 {
-            starts.push(writer.start().await?);
+        let mut coverages = Vec::new();
+        for writer in &self.writers {
+            coverages.push(writer.coverage_with_start().await?);
         }
-        let Some(start) = starts.iter().flatten().min_by_key(|it| it.last()) else { return Ok(()) };
-        for (writer, own) in self.0.iter_mut().zip(&starts) {
-            match own {
-                Some(own) => writer.extend(own, start).await?,
-                None => writer.begin(start).await?,
+        let Some(start) = earliest_start(coverages.iter()) else { return Ok(()) };
+        let has_rows = coverages.iter().any(|it| it.cursor > Some(start.last()));
+        for (writer, own) in self.writers.iter_mut().zip(coverages) {
+            if own.cursor.is_some() {
+                self.has_found_gap |= writer.extend(own, &start).await?;
+                continue;
+            }
+            writer.begin(&start).await?;
+            if has_rows {
+                let name = writer.table().name();
+                self.output.note(&format!(
+                    "note: the table {name} begins with the others; if you have erased a sensor, \
+                     repeat that after this export"
+                ));
             }
         }
         Ok(())

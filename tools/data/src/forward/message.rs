@@ -5,14 +5,14 @@ use std::{cell::Cell, ptr, rc::Rc};
 use data_encoding::HEXLOWER;
 use percent_encoding::{AsciiSet, utf8_percent_encode};
 use serde::Serialize;
-use weft_core::{digest::Hasher, time::Time};
+use weft_core::time::Time;
 use weft_formats::series::{Selector, Tags};
 use weft_job::ExportedReading;
 
 use crate::{
     output::format_time,
     rows::readings::{self, ReadingRow},
-    source::UNPROVED,
+    source::{Feed, UNPROVED},
 };
 
 /// Maximum length of the names and values of all tags, in bytes. Each message of a reading repeats
@@ -66,7 +66,7 @@ impl Message {
     pub(super) fn selected(
         reading: &ExportedReading,
         selector: &Selector,
-        final_by: Option<Time>,
+        (feed, final_by): (&Feed, Option<Time>),
     ) -> Vec<Self> {
         let (decoded, data) = (&reading.decoded, readings::binary(reading));
         let series = decoded.series();
@@ -85,14 +85,14 @@ impl Message {
             is_selected.then(|| {
                 let own = record.map(|field| field.name.as_str()).filter(|own| *own != row.name);
                 let field = field.map(|field| field.name.as_str());
-                Self { final_by, ..Self::of(&row, own, field, tags.clone()) }
+                Self { final_by, ..Self::of((feed, &row), own, field, tags.clone()) }
             })
         };
         readings::rows(reading, data.as_deref()).filter_map(message).collect()
     }
 
     fn of(
-        row: &ReadingRow<'_>,
+        (feed, row): (&Feed, &ReadingRow<'_>),
         own_name: Option<&str>,
         field: Option<&str>,
         tags: Option<Rc<Tags>>,
@@ -100,11 +100,9 @@ impl Message {
         let ReadingRow { time, committed, stream, issuer, name, value, unit, text, .. } = *row;
         let mut id = format!("{}.{}.{}.{}", row.commit, row.leaf, row.item, row.part);
         let is_proved = row.commit != UNPROVED.0;
-        if !is_proved {
-            // The leaf is the sequence of a chunk, which each sealed stream counts from 0.
-            let hasher = Hasher::personal(b"weft.unp").chain(issuer.as_bytes());
-            let digest = hasher.chain(stream.as_bytes()).finish();
-            id = format!("{id}.{}", HEXLOWER.encode(digest.split_at(8).0));
+        // The leaf is then the sequence of a chunk, which each feed counts from 0.
+        if let (false, Feed::Sealed(feed)) = (is_proved, feed) {
+            id = format!("{id}.{feed}");
         }
         let json = serde_json::to_string(&MessageJson {
             id: &id,

@@ -150,7 +150,11 @@ impl Sender<'_> {
         let (patterns, mut messages) = (&self.patterns, Vec::new());
         readings::for_each_reading(record, source.genesis.kind, self.cursor.rules, |reading| {
             if patterns.is_empty() || patterns.iter().any(|it| it.matches(&reading.stream)) {
-                messages.extend(Message::selected(reading, self.selector, record.final_by()));
+                messages.extend(Message::selected(
+                    reading,
+                    self.selector,
+                    (&source.feed, record.final_by()),
+                ));
             }
         });
         for message in messages {

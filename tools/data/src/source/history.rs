@@ -98,3 +98,27 @@ impl HistoryGuard {
         Failure::usage(mark.describe_conflict()).next(self.choices)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::source::samples::empty_commit;
+
+    #[test]
+    fn a_mark_admits_only_commits_of_its_history() {
+        let own = empty_commit(5);
+        let mark = CommitMark::of(&own);
+        let next = CommitRecord { previous: own.id(), ..empty_commit(6) };
+        for record in [empty_commit(4), own.clone(), next, empty_commit(7)] {
+            assert!(mark.admits(&record), "{}", record.index);
+        }
+        for record in [
+            CommitRecord { time: empty_commit(9).time, ..empty_commit(4) },
+            CommitRecord { leaves: 1, ..own },
+            empty_commit(6),
+            CommitRecord { time: own.time, ..empty_commit(7) },
+        ] {
+            assert!(!mark.admits(&record), "{}", record.index);
+        }
+    }
+}

@@ -56,19 +56,7 @@ pub(crate) fn ledger(last: u64) -> Vec<Record> {
 
 /// The records of a commit, which arrives in one page per transaction.
 pub(crate) fn commit(index: u64, payloads: Vec<Payload>) -> Vec<Record> {
-    let record = CommitRecord {
-        network: NetworkId([0; 4]),
-        index: CommitIndex(index),
-        previous: CommitId::ZERO,
-        leader: CheckpointRef { round: Round(1), author: Author(0), id: CheckpointId::ZERO },
-        time: Time::from_millis(TIME.as_millis() + index * 1_020_000),
-        last: true,
-        leaves: payloads.len().try_into().unwrap(),
-        order_root: [0; 32],
-        history_root: [0; 32],
-        state_root: None,
-        window_root: None,
-    };
+    let record = CommitRecord { leaves: payloads.len().try_into().unwrap(), ..empty_commit(index) };
     let vote = Vote { index: record.index, id: record.id() };
     let certificate = Certificate { vote, signers: Vec::new() };
     let certified = vec![CertifiedCommit { record: record.clone(), certificate }];
@@ -84,6 +72,22 @@ pub(crate) fn commit(index: u64, payloads: Vec<Payload>) -> Vec<Record> {
         buffer.add(HistoryPage { commits, certified: certified.clone(), ..HistoryPage::default() })
     };
     (0..).zip(parts).flat_map(add).collect()
+}
+
+pub(crate) fn empty_commit(index: u64) -> CommitRecord {
+    CommitRecord {
+        network: NetworkId([0; 4]),
+        index: CommitIndex(index),
+        previous: CommitId::ZERO,
+        leader: CheckpointRef { round: Round(1), author: Author(0), id: CheckpointId::ZERO },
+        time: Time::from_millis(TIME.as_millis() + index * 1_020_000),
+        last: true,
+        leaves: 0,
+        order_root: [0; 32],
+        history_root: [0; 32],
+        state_root: None,
+        window_root: None,
+    }
 }
 
 fn transaction(payload: Payload) -> HistoryTransaction {

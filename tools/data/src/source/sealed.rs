@@ -16,6 +16,7 @@ use weft_core::{
     message::PeerAddress,
     outcome::Outcome,
     proof::Proof,
+    time::{Span, Time},
     tx::StreamName,
 };
 use weft_job::{CommitMark, SealedStream};
@@ -42,8 +43,10 @@ const IDLE_TIME: Duration = Duration::from_secs(20);
 const PROOF_TRIES: u32 = 3_000;
 const PROOF_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Requests before a batch counts as deleted. A node that has pruned also reports a body as pruned
-/// that has not arrived yet.
+/// A node that has pruned also reports a body as pruned that has not arrived yet. So a batch counts
+/// as deleted only at this age by the ledger time of the node, and the first one only after these
+/// requests, because its readings can be a backlog.
+const PRUNED_AGE: Span = Span::from_secs(60);
 const PRUNED_TRIES: u32 = 25;
 
 pub(super) struct SealedReader {
@@ -188,7 +191,7 @@ impl SealedReader {
     ) -> Result<Record, Failure> {
         let ReleasedChunk { body, batch, key, ciphertext } = released;
         guard.confirm().await?;
-        let proof = self.proof(body).await?;
+        let proof = self.proof(body, batch.last).await?;
         if proof.is_none() && !self.is_unproved {
             self.output.note(&format!(
                 "note: the node has deleted the batch of chunk {}; the rows of such chunks are not \
@@ -220,8 +223,8 @@ impl SealedReader {
         Ok(Record { position, cursor: position, mark, leaf, committed, content })
     }
 
-    /// Returns `None` if the node has deleted the batch.
-    async fn proof(&self, body: BodyId) -> Result<Option<Proof>, Failure> {
+    /// Returns `None` if the node has deleted the batch, whose readings end at `last`.
+    async fn proof(&self, body: BodyId, last: Time) -> Result<Option<Proof>, Failure> {
         let mut tries = 0;
         loop {
             // Without a trusted committee, the node decides, as for public readings.
@@ -238,7 +241,11 @@ impl SealedReader {
             };
             tries += 1;
             let has_waited = self.is_unproved || tries >= PRUNED_TRIES;
-            if error.has_code(codes::PRUNED) && has_waited && self.node.readiness().await?.ready {
+            if error.has_code(codes::PRUNED)
+                && has_waited
+                && self.node.status().await?.finality.time > (last + PRUNED_AGE).as_millis()
+                && self.node.readiness().await?.ready
+            {
                 return Ok(None);
             }
             if tries > PROOF_TRIES || error.problem().is_none_or(|problem| problem.status != 404) {

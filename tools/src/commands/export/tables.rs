@@ -34,8 +34,8 @@ pub(super) struct TableArgs {
     #[arg(long, requires = "to")]
     single_writer: bool,
     /// Compare the existing tables with the ledger, as far as the node has it, and write nothing;
-    /// missing rows give exit code 5
-    #[arg(long, requires = "to", conflicts_with_all = ["span", "file_rows", "accept_gap"])]
+    /// missing rows give exit code 5, and so do gaps without --accept-gap
+    #[arg(long, requires = "to", conflicts_with_all = ["span", "file_rows"])]
     check: bool,
     /// Add the rows that --check finds missing; rows that another engine has deleted stay deleted
     #[arg(long, requires = "check")]

@@ -7,20 +7,21 @@ use arrow_array::{
     cast::AsArray as _,
     types::{Decimal128Type, Float64Type, Int32Type, Int64Type, TimestampMicrosecondType},
 };
+use weft_core::{codec::Decode as _, commit::Leaf, outcome::Outcome};
 
 use crate::{failure::Failure, parquet_file::missing_column, rows::Table};
 
-/// Bytes of `transaction` that count: the leaf, and the tag that tells which parts follow.
-const TRANSACTION_BYTES: usize = 66;
+/// Length of the leaf with which the column `transaction` begins, in bytes.
+const LEAF_BYTES: usize = 65;
 
 /// The identity of each row. Equal rows have equal identities.
 pub(super) fn of_rows(table: Table, batch: &RecordBatch) -> Result<Vec<u64>, Failure> {
     let mut hashers = vec![DefaultHasher::new(); batch.num_rows()];
     let schema = table.schema();
     for name in schema.fields().iter().map(|it| it.name()).filter(|it| !varies(table, it)) {
-        let bytes_max = if name == "transaction" { TRANSACTION_BYTES } else { usize::MAX };
+        let part: fn(&[u8]) -> &[u8] = if name == "transaction" { start_of } else { |all| all };
         let column = batch.column_by_name(name);
-        let hashed = column.and_then(|column| hash_cells(column, bytes_max, &mut hashers));
+        let hashed = column.and_then(|column| hash_cells(column, part, &mut hashers));
         hashed.ok_or_else(|| missing_column(name))?;
     }
     Ok(hashers.iter().map(DefaultHasher::finish).collect())
@@ -37,8 +38,20 @@ fn varies(table: Table, column: &str) -> bool {
     }
 }
 
+/// The leaf. For an applied transaction also the next byte, which tells a whole transaction from its
+/// projection. Nodes differ in the bodies of other transactions.
+fn start_of(transaction: &[u8]) -> &[u8] {
+    let leaf = transaction.get(..LEAF_BYTES).and_then(|bytes| Leaf::from_bytes(bytes).ok());
+    let is_applied = leaf.is_some_and(|leaf| leaf.outcome == Outcome::Applied);
+    transaction.get(..LEAF_BYTES + usize::from(is_applied)).unwrap_or(transaction)
+}
+
 /// Returns `None` for a type that no table has.
-fn hash_cells(column: &dyn Array, bytes_max: usize, hashers: &mut [DefaultHasher]) -> Option<()> {
+fn hash_cells(
+    column: &dyn Array,
+    part: fn(&[u8]) -> &[u8],
+    hashers: &mut [DefaultHasher],
+) -> Option<()> {
     fn add<T: Hash>(cells: impl IntoIterator<Item = T>, hashers: &mut [DefaultHasher]) {
         cells.into_iter().zip(hashers).for_each(|(cell, hasher)| cell.hash(hasher));
     }
@@ -57,7 +70,7 @@ fn hash_cells(column: &dyn Array, bytes_max: usize, hashers: &mut [DefaultHasher
         add(cells, hashers);
     } else {
         let cells = column.as_binary_opt::<i32>()?.iter();
-        add(cells.map(|cell| cell.map(|bytes| bytes.get(..bytes_max).unwrap_or(bytes))), hashers);
+        add(cells.map(|cell| cell.map(part)), hashers);
     }
     Some(())
 }

@@ -14,6 +14,7 @@ use weft_job::Export;
 use self::table::{TableCheck, Tally};
 use super::{network::NetworkFiles, report_gaps, tables::CHOICES, tables_of};
 use crate::{
+    coverage::{Coverage, earliest_start},
     delta::DeltaLog,
     failure::{Exit, Failure},
     output::Output,
@@ -61,15 +62,31 @@ pub(crate) async fn run(job: &Export, repair: bool, output: Output) -> Result<()
         }
         reached = records.last().map(|record| record.cursor).or(reached);
     }
-    let (mut missing, mut coverages) = (0, Vec::new());
+    let mut missing = 0;
     for check in &mut checks {
         let tally = check.finish().await?;
         report(check, &tally, repair, output);
         missing += tally.missing;
-        coverages.push((check.table(), check.coverage().clone()));
     }
-    report_gaps(&coverages, output);
-    conclude(&store.url, if repair { 0 } else { missing }, &unwritten)
+    if missing > 0 && checks.iter().any(TableCheck::may_have_deletions) {
+        output
+            .note("note: a repair can add rows of an erased sensor; repeat each erasure after it");
+    }
+    let gaps = report_gaps(&aligned(&checks), output);
+    let (missing, gaps) =
+        (if repair { 0 } else { missing }, if job.source.accept_gap { 0 } else { gaps });
+    conclude(&store.url, &unwritten, missing, gaps)
+}
+
+/// The coverages as an exporter would record them: a table that begins late has a gap.
+fn aligned(checks: &[TableCheck]) -> Vec<(Table, Coverage)> {
+    let mut tables = Vec::from_iter(checks.iter().map(|it| (it.table(), it.coverage().clone())));
+    if let Some(start) = earliest_start(checks.iter().map(TableCheck::coverage)) {
+        for (_, coverage) in &mut tables {
+            coverage.extend(&start);
+        }
+    }
+    tables
 }
 
 fn report(check: &TableCheck, tally: &Tally, repair: bool, output: Output) {
@@ -97,15 +114,9 @@ fn report(check: &TableCheck, tally: &Tally, repair: bool, output: Output) {
         );
         text
     });
-    if missing > 0 && check.may_have_deletions() {
-        output.note(&format!(
-            "note: the log of {table} cannot show which sensors were erased; repeat each erasure \
-             after a repair"
-        ));
-    }
 }
 
-fn conclude(url: &str, missing: u64, unwritten: &[&str]) -> Result<(), Failure> {
+fn conclude(url: &str, unwritten: &[&str], missing: u64, gaps: usize) -> Result<(), Failure> {
     if !unwritten.is_empty() {
         let cause = format!("{url} has no export of this source in: {}", unwritten.join(", "));
         return Err(Failure::new(Exit::NotFound, cause).next("run the command without --check"));
@@ -113,6 +124,10 @@ fn conclude(url: &str, missing: u64, unwritten: &[&str]) -> Result<(), Failure> 
     if missing > 0 {
         return Err(Failure::new(Exit::NotFound, format!("rows that {url} lacks: {missing}"))
             .next("add them with --check --repair"));
+    }
+    if gaps > 0 {
+        let next = "run --check --repair with a source that has the data, or pass --accept-gap";
+        return Err(Failure::new(Exit::NotFound, format!("gaps of {url}: {gaps}")).next(next));
     }
     Ok(())
 }

@@ -7,6 +7,7 @@
 
 use std::{
     collections::{BTreeMap, HashMap},
+    mem,
     ops::Range,
 };
 
@@ -60,6 +61,8 @@ pub(in crate::export) struct TableCheck {
     repairs: Option<u64>,
     window: Option<Window>,
     rows: RowBuffer,
+    /// The last commit of the previous window, with the identities of its rows there.
+    shared: (u64, Vec<u64>),
     tally: Tally,
     output: Output,
 }
@@ -90,6 +93,7 @@ impl TableCheck {
             deletions: log.deletions().await?,
             repairs: repair.then(|| log.cursor(REPAIRS).unwrap_or(0)),
             window: None,
+            shared: Default::default(),
             rows: RowBuffer::new(log.table, kind, log.rules()?),
             tally: Tally::default(),
             log,
@@ -161,6 +165,9 @@ impl TableCheck {
             expected.push((batch, identities));
         }
         if self.coverage.feed == Feed::Ledger {
+            // A gap can begin inside a commit. A stored row stands for one row of the commit.
+            let earlier = self.replace_shared(&window, &expected)?;
+            earlier.into_iter().for_each(|identity| *absent.entry(identity).or_default() += 1);
             self.subtract_stored(&window, &mut absent).await?;
         }
         let (mut missing, mut digest) = (Vec::new(), 0_u64);
@@ -182,6 +189,22 @@ impl TableCheck {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Keeps the rows of the last commit of a window. Returns those of its first commit that belong
+    /// to the previous window.
+    fn replace_shared(
+        &mut self,
+        window: &Window,
+        rows: &[(RecordBatch, Vec<u64>)],
+    ) -> Result<Vec<u64>, Failure> {
+        let (last, mut kept) = (HistoryPosition(window.records.last()).commit().0, Vec::new());
+        for (batch, identities) in rows {
+            let all = identities.iter().zip(column::<Int64Array>(batch, "commit")?.values());
+            kept.extend(all.filter(|(_, commit)| commit.unsigned_abs() == last).map(|it| *it.0));
+        }
+        let (commit, earlier) = mem::replace(&mut self.shared, (last, kept));
+        Ok(if window.times.contains_key(&commit) { earlier } else { Vec::new() })
     }
 
     /// Removes the rows that the table has from `absent`.
@@ -245,8 +268,7 @@ impl TableCheck {
         digest: u64,
     ) -> Result<(), Failure> {
         let (records, expected) = (&window.records, self.repairs.unwrap_or(0));
-        let mut actions = self.coverage.fill(records);
-        actions.push(Action::txn(REPAIRS.to_owned(), expected + 1));
+        let mut actions = vec![Action::txn(REPAIRS.to_owned(), expected + 1)];
         self.log.refresh().await?;
         let mut file = None;
         if !rows.is_empty() {
@@ -258,7 +280,15 @@ impl TableCheck {
             actions.push(Action { add: Some(created.add.clone()), ..Action::default() });
         }
         while self.log.cursor(REPAIRS).unwrap_or(0) == expected {
-            if self.log.try_append("WRITE", actions.clone()).await? {
+            // An exporter can have turned a part of the start into a gap.
+            let mut current = Coverage::of(&self.log, &self.coverage.feed);
+            current.start = current.start.or_else(|| self.coverage.start.clone());
+            if self
+                .log
+                .try_append("WRITE", [current.fill(records), actions.clone()].concat())
+                .await?
+            {
+                self.coverage.fill(records);
                 self.repairs = Some(expected + 1);
                 file.inspect(|file| show_file(&self.log, file, self.output));
                 return Ok(());

@@ -105,9 +105,13 @@ async fn a_table_that_an_earlier_program_began_late_gets_a_gap_and_its_rows() {
         edit_log(&store, table.name(), |_, line| !line.contains("weft.ledger.")).await;
     }
     assert_eq!(check_all(&store, &records, false).await, [0, 0, 0, 2, 4]);
-    export(&store, &records, true, false).await.unwrap();
+    let begun_earlier = open(&store, Table::Proofs, true).await;
+    assert!(export(&store, &records, true, false).await.unwrap().has_found_gap);
     assert_eq!(gaps(&store, Table::Proofs).await, ["1.0-2.4095"]);
     assert_eq!(gaps(&store, Table::Readings).await, [""; 0]);
+    finish(begun_earlier, &records).await.unwrap();
+    assert_eq!(gaps(&store, Table::Proofs).await, [""; 0]);
+    assert!(!export(&store, &records, true, false).await.unwrap().has_found_gap);
     check_all(&store, &records, true).await;
     assert_eq!(rows(&store).await, expected_rows(&records).await);
 }
@@ -148,4 +152,15 @@ async fn of_two_repairs_one_adds_the_rows_and_a_later_deletion_holds() {
     assert_eq!(delete_oldest_file(&store).await, 6);
     let tally = finish(open(&store, Table::Readings, true).await, &records).await.unwrap();
     assert_eq!((tally.missing, tally.deleted), (0, 6));
+}
+
+#[tokio::test]
+async fn a_gap_inside_a_commit_of_equal_readings_gets_its_rows() {
+    let (records, store) = (ledger(6), HistoryStore::in_memory());
+    let first_member = records.iter().position(|record| record.commit() == 2).unwrap();
+    export(&store, records.split_at(first_member + 1).0, true, false).await.unwrap();
+    export(&store, from_commit(&records, 4), true, true).await.unwrap();
+    assert_eq!(gaps(&store, Table::Readings).await, ["2.1-3.4095"]);
+    assert_eq!(check_all(&store, &records, true).await, [4, 1, 0, 1, 2]);
+    assert_eq!(rows(&store).await, expected_rows(&records).await);
 }

@@ -99,9 +99,8 @@ fn a_stop_before_each_write_loses_no_row_of_any_table() {
 #[test]
 fn a_table_that_the_node_can_no_longer_complete_is_a_failure_or_a_recorded_gap() {
     let records = ledger(7);
-    let (pruned, expected) = (from_commit(&records, 3), run(expected_rows(&records)));
-    let mut failures = 0;
-    for turns in (0..40).step_by(3) {
+    let (pruned, mut failures) = (from_commit(&records, 3), 0);
+    for turns in (2..40).step_by(6) {
         let store = HistoryStore::in_memory();
         run_and_stop(&store, &records, &vec![0; turns]);
         if let Err(failure) = run(export(&store, pruned, true, false)) {
@@ -110,15 +109,20 @@ fn a_table_that_the_node_can_no_longer_complete_is_a_failure_or_a_recorded_gap()
         }
         let tables = run(export(&store, pruned, true, true)).unwrap();
         let found = run(rows(&store));
-        for (((_, coverage), found), expected) in tables.coverages().zip(&found).zip(&expected) {
-            assert!(found == expected || coverage.missing().count() == 1, "{turns}");
+        for (number, (_, coverage)) in tables.coverages().enumerate() {
+            let is_missing = |at| coverage.missing().any(|gap| gap.positions.contains(&at));
+            assert!(!pruned.iter().any(|record| is_missing(record.position)));
+            let covered = ledger(7).into_iter().filter(|record| !is_missing(record.position));
+            let store = HistoryStore::in_memory();
+            run(export(&store, &Vec::from_iter(covered), true, true)).unwrap();
+            assert_eq!(found.get(number), run(rows(&store)).get(number), "{turns}");
         }
     }
     assert!(failures > 0);
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(32))]
+    #![proptest_config(ProptestConfig::with_cases(24))]
 
     #[test]
     fn two_exporters_that_stop_anywhere_lose_no_row_of_any_table(

@@ -34,7 +34,7 @@ pub(super) enum Position {
 struct State {
     #[serde(flatten)]
     position: Position,
-    /// The last commit of the node at that position. Earlier programs store none.
+    /// The last certified commit at that position. Earlier programs store none.
     commit: Option<CommitMark>,
 }
 
@@ -87,7 +87,7 @@ impl Cursor {
     }
 
     /// Returns the commit of the cursor if the node has another history. Otherwise the cursor takes
-    /// the last commit of the node. Waits for a node that lags, and asks at most once per
+    /// the last certified commit. Waits for a node that lags, and asks at most once per
     /// [`STORE_EVERY`].
     pub(super) async fn find_conflict(
         &mut self,
@@ -110,7 +110,7 @@ impl Cursor {
                 _ => break,
             }
         }
-        self.state.commit = Some(CommitMark::of_last(&node.status().await?.finality));
+        self.state.commit = CommitMark::of_certified(node).await?.or(self.state.commit);
         self.compared_at = Some(Instant::now());
         Ok(None)
     }
