@@ -101,6 +101,14 @@ class NetworkTest(unittest.TestCase):
         cls.node = cls.spawn(*command.split())
         cls.read_line(cls.node)
 
+    def replace_store(self, source: str, target: str) -> None:
+        """Copy the store while the node is stopped."""
+        self.node.terminate()
+        self.node.wait()
+        shutil.rmtree(self.folder / target, ignore_errors=True)
+        shutil.copytree(self.folder / source, self.folder / target)
+        self.start_node()
+
     @classmethod
     def spawn(cls, *command: str, **env: str) -> subprocess.Popen[str]:
         """Start a process that ends with the class."""

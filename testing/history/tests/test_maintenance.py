@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import shutil
+from pathlib import Path
 
 import deltalake
 import polars
@@ -70,6 +71,23 @@ class Maintenance(NetworkTest):
         self.assertTrue((self.log / f"{500:020}.checkpoint.parquet").exists())
         self.assertEqual(deltalake.DeltaTable(self.log.parent).protocol(), self.table.protocol())
         self.check_rows()
+
+    def test_a_repair_adds_what_a_rollback_or_a_lost_file_took(self) -> None:
+        """A deleted row stays deleted, and a copy of a row is counted."""
+        self.table.delete("value = 0")
+        version = self.table.version()
+        self.post("counter", ["1", "2"])
+        self.weft(self.export)
+        self.table.update_incremental()
+        self.table.restore(version)
+        Path(self.table.file_uris()[0]).unlink()
+        self.table.repair()
+        found = self.compare(self.id(), "--repair")["readings"]
+        self.assertEqual((found["added"], found["deleted"]), (3, 1))
+        self.assertEqual(self.rows("counter", f"--history {self.id()}"), self.rows("counter")[1:])
+        copy = self.table.to_pyarrow_dataset().head(1)
+        deltalake.write_deltalake(self.log.parent, copy, mode="append")
+        self.assertEqual(self.compare(self.id())["readings"]["repeated"], 1)
 
     def test_other_partitions_are_refused(self) -> None:
         """New files would have no stream."""

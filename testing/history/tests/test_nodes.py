@@ -13,6 +13,24 @@ from support import STREAMS, free_port, until
 ROUNDS_BEFORE_SNAPSHOT = 1_700
 
 
+class LostBatch(FleetTest):
+    """A restored validator lacks a batch. The exporter waits a minute before it decides so."""
+
+    def test_the_chunk_is_not_proved_and_later_ones_follow(self) -> None:
+        """The gateway has the only copy of all three."""
+        self.add_devices()
+        self.start_gateway()
+        self.send(range(1))
+        self.replace_store("net/node0/store", "backup")
+        self.send(range(1, 2))
+        self.replace_store("backup", "net/node0/store")
+        self.send(range(2, 3))
+        self.weft(f"export --to history --once {self.source}")
+        rows = self.rows("b/temp", "--history history")
+        found = [(row["value"], row["commit"] == "0") for row in rows]
+        self.assertEqual(found, [("0", False), ("1", True), ("2", False)])
+
+
 class Nodes(FleetTest):
     """A validator, and a node that joins later."""
 

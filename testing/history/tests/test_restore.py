@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shutil
 
 import test_webhook
 from support import until
@@ -16,14 +15,6 @@ class Restore(test_webhook.WebhookTest):
     def committed(self) -> int:
         """Return the last commit of the node."""
         return int(json.loads(self.weft("status --json"))["status"]["finality"]["committed"])
-
-    def replace_store(self, source: str, target: str) -> None:
-        """Copy the store while the node is stopped."""
-        self.node.terminate()
-        self.node.wait()
-        shutil.rmtree(self.folder / target, ignore_errors=True)
-        shutil.copytree(self.folder / source, self.folder / target)
-        self.start_node()
 
     def test_no_cursor_continues_in_another_history(self) -> None:
         """Neither before the node has reached the index of the cursor, nor after that."""
@@ -41,7 +32,12 @@ class Restore(test_webhook.WebhookTest):
         running = [self.spawn("weft", *command.split(), **SIGNED) for command in following]
         watch = "weft watch temp --above 5 --json --state watch.state"
         watcher = self.spawn(*watch.split())
-        files = [f"live/proofs/_delta_log/{1:020}.json", "live.cursor", "steps.cursor", "watch.state"]
+        files = [
+            f"live/proofs/_delta_log/{1:020}.json",
+            "live.cursor",
+            "steps.cursor",
+            "watch.state",
+        ]
         until("the cursors", lambda: all((self.folder / file).exists() for file in files))
         last = self.committed()
         self.replace_store("backup", "net/node0/store")

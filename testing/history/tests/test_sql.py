@@ -63,7 +63,8 @@ class Sql(NetworkTest):
             self.post("years", [json.dumps({"at": f"{year}-01-01T00:00Z", "n": 1})], "--time at")
             self.weft("export --to years --once --no-proofs")
         files = self.folder.glob("years/readings/commit_day=*/*")
-        max(files, key=lambda file: float(file.stem)).write_text("damaged")
+        damaged = max(files, key=lambda file: float(file.stem))
+        damaged.write_text("damaged")
         command = "sql --history years --offline --csv"
         query = "select count(*) as n from readings where stream = 'years' and name = 'n' and "
         commit = self.rows("years")[0]["commit"]
@@ -77,3 +78,5 @@ class Sql(NetworkTest):
             self.assertEqual(self.weft(command, query + condition), f"n\n{count}\n", condition)
         for condition in ["time <= '2002-01-01'", "(time < '2002-01-01' or value = 1)"]:
             self.weft(command, query + condition, code=1)
+        damaged.unlink()
+        self.assertIn(damaged.name, self.weft(command, query + "value = 1", code=1))

@@ -12,6 +12,9 @@ use super::{
 };
 use crate::{failure::Failure, source::Feed};
 
+/// Operations that remove files without selecting rows: a rollback, and the cleanup of lost files.
+const LOSSES: [&str; 2] = ["RESTORE", "FSCK"];
+
 /// The commits whose rows another engine may have deleted or updated.
 #[derive(Debug, Default)]
 pub(crate) struct Deletions {
@@ -59,7 +62,9 @@ impl DeltaLog {
                 found.known_from = oldest_cursor.map_or(0, |it| HistoryPosition(it).commit().0 + 1);
                 break;
             };
-            let removes = actions.iter().filter_map(|it| it.remove.as_ref());
+            let operation = actions.iter().find_map(|it| it.commit_info.as_ref()?.get("operation"));
+            let is_loss = operation.is_some_and(|name| LOSSES.iter().any(|loss| name == loss));
+            let removes = actions.iter().filter_map(|it| it.remove.as_ref()).filter(|_| !is_loss);
             removed.extend(removes.filter(|it| it.data_change).map(|it| decode_path(&it.path)));
             for action in actions {
                 let add = action.add.filter(|add| removed.contains(&decode_path(&add.path)));

@@ -6,6 +6,9 @@ use serde_json::json;
 use url::{Position, Url};
 use weft_core::digest::Hasher;
 
+/// Path of a URL of Prometheus that has none.
+pub(super) const REMOTE_WRITE_PATH: &str = "/api/v1/write";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Protocol {
     Nats,
@@ -92,7 +95,11 @@ impl TargetAddress {
 
     /// The path of a webhook can be a secret.
     fn public_path(&self) -> &str {
-        if self.protocol == Protocol::Webhook { "" } else { self.url.path() }
+        match (self.protocol, self.url.path()) {
+            (Protocol::Webhook, _) => "",
+            (Protocol::Prometheus, "" | "/") => REMOTE_WRITE_PATH,
+            (_, path) => path,
+        }
     }
 }
 
@@ -135,5 +142,7 @@ mod tests {
         for other in ["kafka://a:1/other", "kafka://a:2/topic", "nats://a:1/topic"] {
             assert!(!address.is_named(other), "{other}");
         }
+        let short = TargetAddress::parse("prometheus+http://a").unwrap();
+        assert!(short.is_named("prometheus+http://a/api/v1/write"));
     }
 }

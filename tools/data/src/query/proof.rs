@@ -63,7 +63,7 @@ pub(crate) async fn run(job: &ProofQuery, output: Output) -> Result<(), Failure>
 async fn assemble(store: &HistoryStore, at: HistoryPosition) -> Result<Proof, Failure> {
     let missing = || {
         let next = if at.commit() == UNPROVED {
-            "select another row; the node had deleted the batches of the rows with the commit 0"
+            "select another row; the node lacked the batches of the rows with the commit 0"
         } else {
             "check commit and leaf; the proofs of a span appear at its end, `weft export --to .. \
              --check` finds missing ones, and an erased transaction has none"

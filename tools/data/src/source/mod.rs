@@ -38,7 +38,7 @@ use crate::{
     retry::Retry,
 };
 
-/// The commit of a chunk whose batch the node has deleted. The chunk is not proved.
+/// The commit of a chunk whose batch the node lacks. The chunk is not proved.
 pub(crate) const UNPROVED: CommitIndex = CommitIndex(0);
 
 const SEALED_PREFIX: &str = "weft.sealed-";

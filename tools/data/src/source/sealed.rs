@@ -43,11 +43,11 @@ const IDLE_TIME: Duration = Duration::from_secs(20);
 const PROOF_TRIES: u32 = 3_000;
 const PROOF_INTERVAL: Duration = Duration::from_millis(200);
 
-/// A node that has pruned also reports a body as pruned that has not arrived yet. So a batch counts
-/// as deleted only at this age by the ledger time of the node, and the first one only after these
-/// requests, because its readings can be a backlog.
-const PRUNED_AGE: Span = Span::from_secs(60);
-const PRUNED_TRIES: u32 = 25;
+/// A node answers alike for a body that has not arrived yet, and for one that it has pruned or lost
+/// in a restore. So a batch counts as lost only at this age by the ledger time of the node, and the
+/// first one only after these requests, because its readings can be a backlog.
+const LOST_AGE: Span = Span::from_secs(60);
+const LOST_TRIES: u32 = 50;
 
 pub(super) struct SealedReader {
     node: NodeClient,
@@ -62,7 +62,7 @@ pub(super) struct SealedReader {
     next: u64,
     /// Whether the consumer has a cursor, so that deleted chunks are a gap.
     has_begun: bool,
-    /// Whether the node has deleted the batch of the previous chunk.
+    /// Whether the node has deleted or lost the batch of the previous chunk.
     is_unproved: bool,
     output: Output,
 }
@@ -182,7 +182,7 @@ impl SealedReader {
         timeout(IDLE_TIME, session.next_event()).await.ok().transpose()
     }
 
-    /// Opens a chunk. The gateway has the only copy, so a chunk whose batch the node has deleted
+    /// Opens a chunk. The gateway has the only copy, so a chunk whose batch the node lacks
     /// becomes a record too.
     async fn locate(
         &mut self,
@@ -194,7 +194,7 @@ impl SealedReader {
         let proof = self.proof(body, batch.last).await?;
         if proof.is_none() && !self.is_unproved {
             self.output.note(&format!(
-                "note: the node has deleted the batch of chunk {}; the rows of such chunks are not \
+                "note: the node has deleted or lost the batch of chunk {}; such rows are not \
                  proved, and have the commit 0",
                 batch.chunk
             ));
@@ -223,7 +223,7 @@ impl SealedReader {
         Ok(Record { position, cursor: position, mark, leaf, committed, content })
     }
 
-    /// Returns `None` if the node has deleted the batch, whose readings end at `last`.
+    /// Returns `None` if the node has deleted or lost the batch, whose readings end at `last`.
     async fn proof(&self, body: BodyId, last: Time) -> Result<Option<Proof>, Failure> {
         let mut tries = 0;
         loop {
@@ -240,13 +240,16 @@ impl SealedReader {
                 Err(error) => error,
             };
             tries += 1;
-            let has_waited = self.is_unproved || tries >= PRUNED_TRIES;
-            if error.has_code(codes::PRUNED)
+            let has_waited = self.is_unproved || tries >= LOST_TRIES;
+            if (error.has_code(codes::PRUNED) || error.has_code(codes::NOT_FOUND))
                 && has_waited
-                && self.node.status().await?.finality.time > (last + PRUNED_AGE).as_millis()
+                && self.node.status().await?.finality.time > (last + LOST_AGE).as_millis()
                 && self.node.readiness().await?.ready
             {
                 return Ok(None);
+            }
+            if tries == LOST_TRIES {
+                self.output.note(&format!("waiting: the node has no proof of batch {body} yet"));
             }
             if tries > PROOF_TRIES || error.problem().is_none_or(|problem| problem.status != 404) {
                 return Err(error.into());

@@ -19,7 +19,7 @@ use crate::{
     failure::{Exit, Failure},
     output::Output,
     rows::Table,
-    source::{Resume, Source},
+    source::{Feed, Resume, Source},
     store::HistoryStore,
 };
 
@@ -90,23 +90,30 @@ fn aligned(checks: &[TableCheck]) -> Vec<(Table, Coverage)> {
 }
 
 fn report(check: &TableCheck, tally: &Tally, repair: bool, output: Output) {
-    let Tally { rows, missing, deleted, undecided, foreign, .. } = *tally;
+    let Tally { rows, missing, deleted, undecided, repeated, foreign, .. } = *tally;
     let (table, feed) = (check.table().name(), &check.coverage().feed);
     let names = |(first, last)| [first, last].map(|position| feed.name(position));
     let (compared, lacking) = (tally.compared.map(names), tally.lacking.map(names));
     let value = json!({
         "event": "checked", "table": table, "compared": compared, "rows": rows,
         "missing": missing, "missing_between": lacking, "added": if repair { missing } else { 0 },
-        "deleted": deleted, "undecided": undecided, "of_another_history": foreign,
+        "deleted": deleted, "undecided": undecided, "repeated": repeated,
+        "of_another_history": foreign,
     });
     output.show(&value, || {
-        let Some([first, last]) = &compared else { return format!("{table}: nothing to compare") };
+        let Some([first, last]) = &compared else {
+            return match feed {
+                Feed::Ledger => format!("{table}: the node has none of its commits"),
+                Feed::Sealed(_) => format!("{table}: no gap to fill; other chunks are not checked"),
+            };
+        };
         let mut text = format!("{table}: {rows} rows from {first} to {last}; {missing} ");
         text.push_str(if repair { "added" } else { "missing" });
         text.extend(lacking.iter().map(|[first, last]| format!(", between {first} and {last}")));
         let others = [
             (deleted, "deleted or updated by another engine"),
             (undecided, "absent, but the log no longer tells whether they were deleted"),
+            (repeated, "further copies of rows"),
             (foreign, "further rows of another history"),
         ];
         text.extend(

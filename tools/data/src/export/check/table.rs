@@ -47,6 +47,8 @@ pub(in crate::export) struct Tally {
     pub(in crate::export) missing: u64,
     pub(in crate::export) deleted: u64,
     pub(in crate::export) undecided: u64,
+    /// Further copies of rows in the table.
+    pub(super) repeated: u64,
     /// Rows of the table whose commit has another time in the ledger.
     pub(in crate::export) foreign: u64,
 }
@@ -215,6 +217,8 @@ impl TableCheck {
     ) -> Result<(), Failure> {
         let [first, last] = [window.records.first(), window.records.last()]
             .map(|position| HistoryPosition(position).commit().0);
+        // The next window can have equal rows of the last commit.
+        let whole = first..HistoryPosition(window.records.last()).next().commit().0;
         let commits = first.cast_signed()..last.cast_signed() + 1;
         for (name, size, _) in self.files.iter().filter(|it| it.2.start <= last && first < it.2.end)
         {
@@ -225,7 +229,9 @@ impl TableCheck {
                 let times = column::<TimestampMicrosecondArray>(&batch, "committed")?.values();
                 let rows = identity::of_rows(self.log.table, &batch)?.into_iter();
                 for (identity, (commit, micros)) in rows.zip(indexes.iter().zip(times)) {
-                    take_one(absent, identity);
+                    let is_whole = whole.contains(&commit.unsigned_abs());
+                    let is_repeated = !take_one(absent, identity) && absent.contains_key(&identity);
+                    self.tally.repeated += u64::from(is_repeated && is_whole);
                     let expected = window.times.get(&commit.unsigned_abs());
                     let is_foreign =
                         expected.is_some_and(|ms| *ms != micros.unsigned_abs() / 1_000);

@@ -18,6 +18,7 @@ use weft_client::host::machine_time;
 use self::losses::Cause;
 pub(super) use self::losses::Losses;
 use super::{
+    address::REMOTE_WRITE_PATH,
     endpoint::{Endpoint, SendError, Totals},
     message::Message,
 };
@@ -48,7 +49,7 @@ impl Prometheus {
             if url.host_str().is_some_and(is_local) { builder.no_proxy() } else { builder };
         url.set_username("").expect("the URL has a host");
         if url.path().len() <= 1 {
-            url.set_path("/api/v1/write");
+            url.set_path(REMOTE_WRITE_PATH);
         }
         let url = url.as_str().trim_start_matches("prometheus+").to_owned();
         Ok(Self {
@@ -93,8 +94,9 @@ impl Prometheus {
             } else {
                 ""
             };
-            self.output
-                .note(&format!("note: Prometheus refused {refused} samples ({reason}){hint}"));
+            self.output.note(&format!(
+                "note: Prometheus refused {refused} samples (last: {reason}){hint}"
+            ));
         }
         let mut early = lost.iter().filter(|(cause, _)| *cause == Cause::ClockAhead);
         if let Some((_, Message { stream, .. })) = early.next() {

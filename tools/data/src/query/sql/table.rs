@@ -17,13 +17,15 @@ use datafusion::{
         ColumnStatistics, Result, ScalarValue, Statistics, pruning::PrunableStatistics,
         stats::Precision,
     },
-    datasource::{MemTable, TableType},
+    datasource::{MemTable, TableType, listing::ListingTableUrl},
     execution::SessionState,
     logical_expr::{TableProviderFilterPushDown, utils::conjunction},
     physical_optimizer::pruning::PruningPredicateBuilder,
     physical_plan::ExecutionPlan,
     prelude::{Expr, ParquetReadOptions, SessionContext, cast, col},
 };
+use futures_util::future::try_join_all;
+use object_store::ObjectStoreExt as _;
 use url::Url;
 use weft_formats::history::HistoryPosition;
 
@@ -36,6 +38,9 @@ use crate::{
 
 /// Number of files whose statistics are in memory at once.
 const PRUNED_AT_ONCE: usize = 1_024;
+
+/// Number of requests for the existence of files that run at once.
+const CHECKED_AT_ONCE: usize = 32;
 
 const DAY_MS: u64 = 86_400_000;
 
@@ -144,6 +149,7 @@ impl TableProvider for LoggedTable {
         let needed = needed.unwrap_or_else(|| vec![true; self.files.len()]);
         let files = self.files.iter().zip(needed).filter(|(_, is_needed)| *is_needed);
         let urls = Vec::from_iter(files.map(|((url, _), _)| url.clone()));
+        check_files(state, &urls).await?;
         let own: &SessionState = state.as_any().downcast_ref().expect("the only kind of session");
         let (context, schema) = (SessionContext::new_with_state(own.clone()), self.table.schema());
         let recent = MemTable::try_new(schema.clone(), vec![self.recent.clone()])?;
@@ -155,6 +161,20 @@ impl TableProvider for LoggedTable {
         let frame = frame.with_column(PARTITION, cast(col("committed"), DataType::Date32))?;
         frame.into_view().scan(state, projection, filters, limit).await
     }
+}
+
+/// The engine would take the URL of a missing file for an empty folder.
+async fn check_files(state: &dyn Session, urls: &[String]) -> Result<()> {
+    for some in urls.chunks(CHECKED_AT_ONCE) {
+        let mut requests = Vec::new();
+        for url in some {
+            let url = ListingTableUrl::parse(url)?;
+            let store = state.runtime_env().object_store(&url)?;
+            requests.push(async move { store.head(url.prefix()).await });
+        }
+        try_join_all(requests).await?;
+    }
+    Ok(())
 }
 
 /// Minimum and maximum of a column. A bound beyond the range of the type is null, so unknown.
