@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 import test_webhook
-from support import until
+from support import until, until_above
 from test_webhook import SIGNED
 
 
@@ -43,7 +43,7 @@ class Restore(test_webhook.WebhookTest):
         self.replace_store("backup", "net/node0/store")
         self.post("temp", ["11"])
         for lowest in [0, last + 1]:
-            until("further commits", lambda lowest=lowest: self.committed() > lowest)
+            until_above("further commits", self.committed, lowest)
             for command in commands:
                 self.assertIn("another history", self.weft(command, code=2, **SIGNED))
         self.assertEqual([process.wait(60) for process in running], [2, 2, 2])

@@ -38,8 +38,8 @@ fn varies(table: Table, column: &str) -> bool {
     }
 }
 
-/// The leaf. For an applied transaction also the next byte, which tells a whole transaction from its
-/// projection. Nodes differ in the bodies of other transactions.
+/// The leaf. For an applied transaction also the next byte, which tells a whole transaction from
+/// its projection. Nodes differ in the bodies of other transactions.
 fn start_of(transaction: &[u8]) -> &[u8] {
     let leaf = transaction.get(..LEAF_BYTES).and_then(|bytes| Leaf::from_bytes(bytes).ok());
     let is_applied = leaf.is_some_and(|leaf| leaf.outcome == Outcome::Applied);
