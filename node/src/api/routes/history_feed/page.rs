@@ -69,14 +69,10 @@ impl PageRequest {
             let first = HistoryPosition::new(CommitIndex(1), 0);
             let from = self.after.map_or(oldest, |after| after.next().max(first));
             let (page, keys) = Default::default();
-            let read = PageReader { request: self, store, page, keys, bytes: 0 }.read(from);
-            // Checked afterwards, because pruning can remove a commit during the reads.
-            let (wanted, lowest) = (from.commit(), archive.lowest());
-            if wanted >= lowest {
-                return read;
-            }
-            if self.after.is_some() {
-                return Err(PageError::Pruned { wanted, lowest });
+            let reader = PageReader { request: self, store, page, keys, bytes: 0 };
+            match reader.require_stored(from.commit()).and_then(|()| reader.read(from)) {
+                Err(PageError::Pruned { .. }) if self.after.is_none() => {}
+                read => return read,
             }
         }
     }
@@ -95,14 +91,26 @@ impl PageReader<'_> {
     fn read(mut self, mut from: HistoryPosition) -> Result<HistoryPage, PageError> {
         while from.commit() <= self.request.last && self.bytes < PAGE_BYTES {
             let index = from.commit();
-            let record = Archive::new(self.store).record(index).ok_or(PageError::Missing(index))?;
-            let Some(commit) = self.read_commit(record, from.leaf())? else { break };
+            let record = Archive::new(self.store).record(index).ok_or(PageError::Missing(index));
+            let commit = record.and_then(|record| self.read_commit(record, from.leaf()));
+            // Pruning can remove a commit during its reads. A check of the whole page would never
+            // pass at a node that prunes more often than it reads a page.
+            match self.require_stored(index) {
+                Err(_) if !self.page.commits.is_empty() => break,
+                stored => stored?,
+            }
+            let Some(commit) = commit? else { break };
             from = commit.last().next();
             if commit.first_leaf == 0 || !commit.transactions.is_empty() {
                 self.page.commits.push(commit);
             }
         }
         Ok(HistoryPage { more: self.bytes >= PAGE_BYTES, ..self.page })
+    }
+
+    fn require_stored(&self, wanted: CommitIndex) -> Result<(), PageError> {
+        let lowest = Archive::new(self.store).lowest();
+        if wanted < lowest { Err(PageError::Pruned { wanted, lowest }) } else { Ok(()) }
     }
 
     /// `None` if the commit needs a certificate or a confirmation time that does not exist yet.
