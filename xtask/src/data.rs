@@ -2,6 +2,9 @@
 //!
 //! The tests with other engines and servers need downloads; they are the step `history`.
 
+use std::panic::resume_unwind;
+use std::thread;
+
 use anyhow::Result;
 
 use crate::compat::BUILD;
@@ -43,9 +46,16 @@ pub(crate) fn sql_step(shell: &Shell) -> Result<Passed> {
     Ok(Passed::default())
 }
 
-/// Runs tests with real processes that need only Python.
+/// Runs tests with real processes that need only Python. They mostly wait for their nodes, so the
+/// files run side by side.
 fn process_tests(shell: &Shell, files: &str) -> Result<()> {
     shell.run(&Command::new(BUILD))?;
-    let tests = Command::new(&format!("python3 -B -m unittest {files}"));
-    shell.run(&tests.env("PYTHONPATH", "testing/history/tests"))
+    let run = |file: &str| {
+        let tests = Command::new(&format!("python3 -B -m unittest {file}"));
+        shell.run(&tests.env("PYTHONPATH", "testing/history/tests"))
+    };
+    thread::scope(|scope| {
+        let runs = Vec::from_iter(files.split(' ').map(|file| scope.spawn(move || run(file))));
+        runs.into_iter().try_for_each(|run| run.join().unwrap_or_else(|it| resume_unwind(it)))
+    })
 }
