@@ -57,21 +57,8 @@ pub(crate) async fn run(job: &Export, output: Output) -> Result<(), Failure> {
         report_gaps(&Vec::from_iter(tables.coverages()), output);
         output.note(&format!("exporting to {}; a file appears at the end of its span", store.url));
     }
-    loop {
-        let fetch = async {
-            let records = source.next().await?;
-            network.add_handovers(records.as_deref().unwrap_or_default()).await.map(|()| records)
-        };
-        let records = match fetch.await {
-            Ok(records) => records,
-            // If the node has lost its store, the open spans are the only copy of their rows.
-            Err(failure) => return tables.flush().await.and(Err(failure)),
-        };
-        match tables.write(records.as_deref()).await? {
-            Progress::Moved => source.resume(tables.resume()).await?,
-            Progress::InOrder if records.is_none() => break,
-            Progress::InOrder => {}
-        }
+    if let Err(failure) = copy(&mut source, &mut network, &mut tables).await {
+        return Err(tables.close_after(failure).await);
     }
     let gaps = report_gaps(&Vec::from_iter(tables.coverages()), output);
     let (url, until) = (&store.url, tables.resume().cursor.map(|it| source.feed.name(it)));
@@ -86,6 +73,23 @@ pub(crate) async fn run(job: &Export, output: Output) -> Result<(), Failure> {
         return Err(Failure::new(Exit::NotFound, cause).next("add the rows with --check --repair"));
     }
     Ok(())
+}
+
+/// Writes records up to the end of the source.
+async fn copy(
+    source: &mut Source,
+    network: &mut NetworkFiles,
+    tables: &mut TableSet,
+) -> Result<(), Failure> {
+    loop {
+        let records = source.next().await?;
+        network.add_handovers(records.as_deref().unwrap_or_default()).await?;
+        match tables.write(records.as_deref()).await? {
+            Progress::Moved => source.resume(tables.resume()).await?,
+            Progress::InOrder if records.is_none() => return Ok(()),
+            Progress::InOrder => {}
+        }
+    }
 }
 
 /// The tables that get rows of a feed.

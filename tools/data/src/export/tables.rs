@@ -8,7 +8,7 @@ use weft_client::host::machine_time;
 use super::table::{Progress, TableSettings, TableWriter};
 use crate::{
     coverage::{Coverage, Gap, earliest_start},
-    failure::Failure,
+    failure::{Exit, Failure},
     output::Output,
     rows::Table,
     source::{Record, Resume},
@@ -78,10 +78,20 @@ impl TableSet {
         Ok(Progress::InOrder)
     }
 
-    /// Writes the open span of each table, whatever other exporters have done.
-    pub(super) async fn flush(&mut self) -> Result<(), Failure> {
-        while self.write(None).await? == Progress::Moved {}
-        Ok(())
+    /// Writes the open spans after the `failure` that ends the export, unless the store has failed.
+    /// If the node has pruned or lost their records, the spans are the only copy.
+    pub(super) async fn close_after(&mut self, mut failure: Failure) -> Failure {
+        for writer in &mut self.writers {
+            if failure.exit == Exit::Failed {
+                break;
+            }
+            match writer.flush().await {
+                Err(later) if later.exit == Exit::Failed => failure = later,
+                Err(refusal) => self.output.note(&format!("note: {}", refusal.cause)),
+                Ok(_) => {}
+            }
+        }
+        failure
     }
 
     /// Gives all tables the earliest start that one of them has.

@@ -136,3 +136,15 @@ proptest! {
         assert_eq!(run(rows(&store)), run(expected_rows(&records)));
     }
 }
+
+#[test]
+fn a_gap_that_ends_the_export_loses_no_open_span_of_any_table() {
+    let (records, store) = (ledger(9), HistoryStore::in_memory());
+    let mut tables = run(export(&store, &[], true, false)).unwrap();
+    run(tables.write(Some(&ledger(3)))).unwrap();
+    let gap = run(tables.write(Some(from_commit(&records, 7)))).unwrap_err();
+    let expected = run(expected_rows(&ledger(3)));
+    assert_ne!(run(rows(&store)), expected);
+    assert_eq!(run(tables.close_after(gap)).exit, Exit::NotFound);
+    assert_eq!(run(rows(&store)), expected);
+}
