@@ -24,6 +24,7 @@ const LOCKS = {
   name: ["Bond of the name", bodyLink],
   offer: ["Bond of the offer", bodyLink],
   recovery: ["Bond of the recovery policy", plainId],
+  selector: ["Bond of a selector", plainId],
 };
 const LOCK_COLUMNS = [["Purpose", "wide"], ["Amount", "number"], ["Locked until", ""], ["Id", ""]];
 

@@ -28,6 +28,7 @@ pub const fn lock_text(kind: LockKind) -> (&'static str, &'static str) {
         LockKind::AgreementBond => ("bond of the agreement", "30 days after its end"),
         LockKind::AgreementDeposit => ("deposit of the agreement", "it is paid or returned"),
         LockKind::Count => ("bond of the counted streams", "366 days after their counts end"),
+        LockKind::Selector => ("bond of the selector", "30 days after the end of the agreement"),
         _ => ("lock", "it ends"),
     }
 }

@@ -36,7 +36,7 @@ pub struct AccountLocks {
 pub struct Lock {
     /// Purpose of the lock.
     pub kind: LockKind,
-    /// Id of the object; an address for a device or a recovery policy.
+    /// Id of the object; an address for a device or a recovery policy, a stream for a selector.
     pub id: String,
     /// Amount in base units, as a decimal string.
     #[serde(with = "text")]
@@ -76,6 +76,8 @@ pub enum LockKind {
     AgreementDeposit,
     /// Bond of a counted stream.
     Count = 10,
+    /// Bond of the selector of a source.
+    Selector = 11,
     /// A purpose that only a newer program knows.
     #[serde(other)]
     Other = 9,

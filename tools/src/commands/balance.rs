@@ -57,6 +57,7 @@ fn locks_text(locked: &AccountLocks) -> String {
             (LockKind::Recovery, _) => String::new(),
             (LockKind::Device, None) => format!(" {}", labelled(id)),
             (LockKind::Device, Some(name)) => format!(" {name}"),
+            (LockKind::Selector, _) => format!(" {id:.15}"),
             (_, Some(name)) => format!(" {name} ({id:.8})"),
             (_, None) => format!(" {id:.8}"),
         };

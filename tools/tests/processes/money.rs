@@ -63,6 +63,9 @@ fn stated_locks_equal_those_of_the_ledger() {
     for days in [1, 9] {
         run_locking(&dev, &trip(days, &address), BOB);
     }
+    let tagged = format!("{} --field t --tag room={}", trip(2, &bob), "r".repeat(60));
+    run_locking(&dev, &tagged, own);
+    assert!(dev.run(&format!("balance {own}")).ok().contains("bond of the selector series-"));
     let (balance, locked) = funds(&dev, own);
     assert_eq!(balance + locked, 1_000_000);
 }

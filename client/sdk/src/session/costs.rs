@@ -51,7 +51,7 @@ impl Payer {
             }
             Payload::SelectorPublication(publication) => {
                 let bytes = publication.selector.as_str().len();
-                vec![(LockKind::Other, agreement::bond(self.dust().await?, bytes))]
+                vec![(LockKind::Selector, agreement::bond(self.dust().await?, bytes))]
             }
             Payload::ChannelOpen(open) => vec![(LockKind::Channel, open.deposit)],
             Payload::ChannelTopUp(more) => vec![(LockKind::Channel, more.amount)],

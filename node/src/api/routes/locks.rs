@@ -6,6 +6,7 @@ use std::{collections::BTreeSet, mem};
 
 use axum::{Extension, Json, extract::State};
 use weft_client::host::{
+    derived::is_selector,
     locks::{AccountLocks, Lock, LockKind},
     names::PublishedName,
 };
@@ -15,7 +16,7 @@ use weft_core::{
     device::GrantState,
     digest::{BodyId, ModuleId, StreamId},
     machine::{Reads, Table},
-    object::ObjectKey,
+    object::{Object, ObjectKey},
 };
 
 #[cfg(test)]
@@ -50,11 +51,10 @@ async fn locks(
     Segment(address): Segment<String>,
 ) -> ApiResult<Json<AccountLocks>> {
     let account = api.address(&address)?;
-    let (modules, is_complete) = api.read(|store| due_modules(store)).await?;
+    let (publications, is_complete) = api.read(|store| due_publications(store)).await?;
     let found = api.read_ledger(move |ledger| {
-        let issuers = BTreeSet::from([account]);
-        let mut search =
-            LockSearch { ledger, account, modules, issuers, locks: Vec::new(), is_complete };
+        let (issuers, locks) = (BTreeSet::from([account]), Vec::new());
+        let mut search = LockSearch { ledger, account, publications, issuers, locks, is_complete };
         search.add_devices();
         search.add_grants();
         search.add_market();
@@ -64,7 +64,7 @@ async fn locks(
         } else {
             search.is_complete = false;
         }
-        search.add_modules();
+        search.add_publications();
         AccountLocks::new(
             account.text(ledger.kind),
             ledger.commit,
@@ -75,24 +75,25 @@ async fn locks(
     Ok(Json(found.await?))
 }
 
-/// The modules of all holders, and whether the search was complete. Only the index of due objects
-/// lists modules: its keys end with the id, and its values are the keys of the objects.
-fn due_modules(reads: &dyn Reads) -> (BTreeSet<ModuleId>, bool) {
+/// Keys that include the modules and selectors of all holders, and whether the search was complete.
+/// Only the index of due objects lists both: its keys end with the id, and its values are the keys
+/// of the objects. The id of a selector is its key, as for a few other kinds.
+fn due_publications(reads: &dyn Reads) -> (BTreeSet<ObjectKey>, bool) {
     let due = reads.records(Table::Due, &[], DUE_MAX);
-    let modules = due.iter().filter_map(|(place, key)| {
-        let id = ModuleId(*place.last_chunk()?);
-        (ObjectKey::module(&id).0 == **key).then_some(id)
+    let keys = due.iter().filter_map(|(place, key)| {
+        let id = *place.last_chunk()?;
+        [ObjectKey::module(&ModuleId(id)), ObjectKey(id)].into_iter().find(|one| one.0 == **key)
     });
-    let modules = BTreeSet::from_iter(modules.take(OBJECTS_MAX));
-    let is_complete = due.len() < DUE_MAX && modules.len() < OBJECTS_MAX;
-    (modules, is_complete)
+    let keys = BTreeSet::from_iter(keys.take(OBJECTS_MAX));
+    let is_complete = due.len() < DUE_MAX && keys.len() < OBJECTS_MAX;
+    (keys, is_complete)
 }
 
 struct LockSearch<'a> {
     ledger: LedgerState<'a>,
     account: Address,
-    /// Modules that the account may hold.
-    modules: BTreeSet<ModuleId>,
+    /// Keys of the modules and selectors that the account may hold.
+    publications: BTreeSet<ObjectKey>,
     /// Accounts whose counts the account may pay for.
     issuers: BTreeSet<Address>,
     locks: Vec<Lock>,
@@ -186,15 +187,25 @@ impl LockSearch<'_> {
                 let until =
                     if one.has_ended() { one.status_until() } else { end + RESULT_LIFETIME };
                 self.locks.push(Lock::new(LockKind::AgreementBond, id, one.bond, Some(until)));
-                self.modules.insert(one.spec.module);
+                self.publications.insert(ObjectKey::module(&one.spec.module));
+                let streams = one.spec.sources.iter().map(|source| &source.stream);
+                let selectors = streams.filter(|stream| is_selector(stream.as_str()));
+                self.publications.extend(selectors.map(ObjectKey::selector));
             }
         }
     }
 
-    fn add_modules(&mut self) {
-        let modules = self.modules.iter().filter_map(|id| self.ledger.archive.module(id));
-        for one in modules.filter(|module| module.holder == self.account) {
-            self.locks.push(Lock::new(LockKind::Module, &one.id, one.bond, Some(one.expiry)));
-        }
+    fn add_publications(&mut self) {
+        let objects = self.publications.iter().filter_map(|key| self.ledger.archive.object(key));
+        self.locks.extend(objects.filter_map(|object| match object {
+            Object::Module(one) if one.holder == self.account => {
+                Some(Lock::new(LockKind::Module, &one.id, one.bond, Some(one.expiry)))
+            }
+            Object::Selector(one) if one.holder == self.account => {
+                let stream = one.selector.stream();
+                Some(Lock::new(LockKind::Selector, &stream, one.bond, Some(one.expiry)))
+            }
+            _ => None,
+        }));
     }
 }
