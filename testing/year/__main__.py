@@ -18,6 +18,7 @@ from checks import check_all, require_bundle
 from plant import Plant, Record
 from ports import reserve_ports
 from program import StepError
+from stopped_report import require_expired_selector
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -71,6 +72,7 @@ def run(program: Path, folder: Path, validators: int, seed: int) -> None:
             check(plant, stage.__name__, random.uniform(1, STAGE_DAYS_MAX))
         check(plant, "last_day", DAYS - plant.day())
         require_bundle(plant)
+        require_expired_selector(plant)
         plant.close()
     copy = folder.with_name(f"{folder.name}-copy")
     with Plant.open(program, folder, copy) as plant:

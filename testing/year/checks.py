@@ -30,6 +30,7 @@ from plant import (
     Plant,
 )
 from program import StepError
+from stopped_report import check_stopped_report
 from web_buyer import KEY as WEB_KEY
 
 if TYPE_CHECKING:
@@ -53,6 +54,7 @@ def check_all(plant: Plant, random: Random) -> None:
     for other in (check_reader, check_buyer, check_web_buyer, check_subscriber, check_trace):
         require(plant, partial(other, plant))
     require(plant, partial(check_door, plant))
+    check_stopped_report(plant)
     check_accounts(plant, random)
 
 

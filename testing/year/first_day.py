@@ -15,6 +15,7 @@ from plant import (
     SHOP,
     Plant,
 )
+from stopped_report import set_up_stopped_report
 from web_buyer import KEY as WEB_KEY
 
 SLEEPER_FUNDS = 1_000_000
@@ -31,6 +32,7 @@ def set_up(plant: Plant, sleepers: int) -> None:
     _add_devices(plant)
     set_up_door(plant)
     plant.start_billing()
+    set_up_stopped_report(plant)
     access = ("--read", "*", "--to", plant.record.addresses[COLLEAGUE])
     plant.record.grant = plant.weft.value("grant", "create", "lab", *access, "--key", OWNER)[
         "grant"

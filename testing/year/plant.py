@@ -33,6 +33,11 @@ COLLEAGUE = "colleague.key"
 # The account with which the last node buys for its applications.
 SHOP = "shop.key"
 PUBLIC, PRIVATE, METER, SOLD = "hall/temp", "lab/ppm", "meter/energy", "prices"
+# A second stream of the meter, whose report is stopped.
+HEAT = "meter/heat"
+# Tags of the two sensors in each stream of the meter. The agreed one is so long that it needs a
+# selector.
+AGREED_SENSOR, OTHER_SENSOR = "hall-4-main-distribution-board-feeder-12-of-1998", "workshop"
 # A private stream with a retention.
 RETAINED, RETENTION_DAYS = "ward/ppm", 30
 LOT = "B1217"
@@ -70,6 +75,9 @@ class Record:
     agreement: str = ""
     # First value of the meter under the agreement.
     meter_start: int = 0
+    # The stream of the source of the agreement on `HEAT`, and its only reported value.
+    stopped_source: str = ""
+    stopped_value: str = ""
     offer: str = ""
     # Whether `weft committee trust` has set the committee of a recovery.
     is_recovered: bool = False
@@ -209,20 +217,32 @@ class Plant:
 
     def start_billing(self) -> None:
         """Starts an agreement on the meter, for the longest time that the ledger allows."""
-        terms = ("--price", str(KWH_PRICE), "--unit", "kWh", "--rated", "9.8", "--until", "350d")
-        parties = ("--to", self.record.addresses[OWNER], "--sensor", METER, "--key", CUSTOMER)
-        proposal = ("agree", "new", "metered", *terms, "--deposit", str(METER_DEPOSIT), *parties)
-        self.send(METER)
-        path = f"/v1/readings?stream={METER}&since=1h"
-        poll("a reading of the meter", lambda: self.net.get(0, path)["readings"], PATIENCE)
-        self.record.agreement = self.weft.value(*proposal)["agreement"]
-        self.weft.run("agree", "accept", self.record.agreement, "--yes", "--key", OWNER).ok()
-        self.record.meter_start = len(self.record.sent[METER])
-        path = f"/v1/agreements/{self.record.agreement}"
+        self.record.agreement = self.start_metering(METER, "350d", CUSTOMER)
+        self.record.meter_start = int(self.record.sent[METER][-1])
+
+    def start_metering(self, stream: str, term: str, customer: str) -> str:
+        """Returns a new agreement on the agreed sensor of `stream`, after its first report."""
+        terms = ("--price", str(KWH_PRICE), "--unit", "kWh", "--rated", "9.8", "--until", term)
+        source = ("--sensor", stream, "--field", "total", "--tag", f"meter_id={AGREED_SENSOR}")
+        money = ("--deposit", str(METER_DEPOSIT), "--to", self.record.addresses[OWNER])
+        self.send(stream)
+        path = f"/v1/readings?stream={stream}&since=1h&final=1"
+        poll("both sensors", lambda: self.net.get(0, path)["readings"][1:], PATIENCE)
+        proposal = ("agree", "new", "metered", *terms, *source, *money, "--key", customer)
+        agreement = str(self.weft.value(*proposal)["agreement"])
+        self.weft.run("agree", "accept", agreement, "--yes", "--key", OWNER).ok()
+        if not self.source_of(agreement).startswith("series-"):
+            raise StepError(f"the source of {agreement} has no selector")
+        path = f"/v1/agreements/{agreement}"
         steps = self.net.get(0, path)["steps"]
-        self.send(METER)
+        self.send(stream)
         # After a jump of the clock, the module would ignore this reading as late.
         poll("the first report", lambda: self.net.get(0, path)["steps"] > steps, PATIENCE)
+        return agreement
+
+    def source_of(self, agreement: str) -> str:
+        """Returns the stream of the only source of an agreement."""
+        return str(self.net.get(0, f"/v1/agreements/{agreement}")["sources"][0]["stream"])
 
     def bill(self) -> int:
         """Returns the price of the energy under the running agreement."""
@@ -244,10 +264,20 @@ class Plant:
             self.send(PUBLIC)
 
     def send(self, stream: str) -> None:
-        """Sends the next reading of a device, until the gateway acknowledges it."""
+        """Sends the next reading of a device. The meter also sends one of its other sensor."""
         text = self._next_text(stream)
+        if stream in (METER, HEAT):
+            for sensor, value in ((OTHER_SENSOR, int(text) + 1000), (AGREED_SENSOR, int(text))):
+                payload = json.dumps({"meter_id": sensor, "total": value})
+                self._upload(stream, f"{sensor}-{text}", payload)
+        else:
+            self._upload(stream, text, text)
+        self.record.sent[stream].append(text)
+
+    def _upload(self, stream: str, name: str, text: str) -> None:
+        """Repeats a message until the gateway acknowledges it."""
         token = self.record.tokens[stream.split("/")[0]]
-        headers = {"Authorization": f"Bearer {token}", "Idempotency-Key": f"{stream}-{text}"}
+        headers = {"Authorization": f"Bearer {token}", "Idempotency-Key": f"{stream}-{name}"}
         answers = []
 
         def is_acknowledged() -> bool:
@@ -259,7 +289,6 @@ class Plant:
             poll(f"the gateway to accept a reading of {stream}", is_acknowledged, PATIENCE)
         except StepError as error:
             raise StepError(f"{error}: {answers[-1:]}") from error
-        self.record.sent[stream].append(text)
 
     def sell(self) -> None:
         """Gives the seller the next reading, and waits until the reading is for sale."""
@@ -304,7 +333,7 @@ class Plant:
     def _next_text(self, stream: str) -> str:
         """Texts are distinct among all streams. The meter counts one kWh per reading."""
         number = len(self.record.sent.setdefault(stream, []))
-        return str(number) if stream == METER else f"{stream.split('/')[0]}-{number:04}"
+        return str(number) if stream in (METER, HEAT) else f"{stream.split('/')[0]}-{number:04}"
 
     def _services(self) -> list[Service]:
         users = [self.capture, self.reader, self.buyer, self.web_buyer]

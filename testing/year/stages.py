@@ -20,6 +20,7 @@ from plant import (
     BANK,
     CUSTOMER,
     GATEWAY_FILES,
+    HEAT,
     LOT,
     METER,
     OWNER,
@@ -47,6 +48,7 @@ def pass_days(plant: Plant, random: Random, days: float) -> None:
     plant.net.settle()
     plant.burst()
     plant.work(random.randint(1, 3))
+    plant.send(HEAT)
     plant.send(METER)
 
 
