@@ -64,3 +64,20 @@ impl WriteBatch<'_> {
         self.insert(key(b'd', stream.as_bytes()), value);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_released_records_of_floor_and_mark_are_read() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = Store::open(dir.path()).unwrap();
+        store.records.insert(b"mderived_floor", b"\x05\0\0\0\0\0\0\0").unwrap();
+        store.records.insert(b"dbox/env#t", b"\x07\x01\0\0\0\0\0\0\x09\x01\0\0\0\0\0\0").unwrap();
+        store.begin_derivations().unwrap();
+        assert_eq!(store.first_underived("box/env#t").unwrap(), MessageId(0x108));
+        assert_eq!(store.derived_mark("box/env#t").unwrap().unwrap().last, MessageId(0x109));
+        assert_eq!(store.first_underived("box/env#h").unwrap(), MessageId(5));
+    }
+}

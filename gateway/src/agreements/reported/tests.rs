@@ -21,6 +21,18 @@ fn the_sample_of_version_1_is_read() {
     assert_eq!([since, end].map(Time::as_millis), [1_798_410_843_250, 1_799_966_042_454]);
 }
 
+#[test]
+fn the_sample_of_a_stopped_report_is_read() {
+    let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../testing/compat/files");
+    let account = "tweft1stpfqxejuutqy7p66e55f8hmcy0cv7wm8g59pdjw3han2fhwzdss7aeaq8";
+    let listed = load(&samples.join("devices.toml"), parse_address(account).unwrap()).unwrap();
+    let (definition, report) = listed.first_key_value().unwrap();
+    assert!(report.is_stop() && report.since.as_millis() == 1_798_728_412_702);
+    // The name that the ledger had for this source.
+    let stream = "series-cdbd2b03cfaea9cd43d3de133454766c47fd75d0d4abca2b3c04f6364";
+    assert_eq!(stream_of(definition).unwrap().as_str(), stream);
+}
+
 fn config(dir: &Path, seal: SealMode) -> Config {
     let mut config = Config::default();
     config.gateway.devices_file = dir.join("devices.toml");
