@@ -70,7 +70,7 @@ fn run(task: Task, selector: &Selector, options: Options, output: Output) -> Res
             Task::Export(job) => export::run(&job, output).await,
             Task::Forward(job) => forward::run(&job, selector, options, output).await,
             Task::Sql(job) => query::sql::run(&job, output).await,
-            Task::Proof(job) => query::proof::run(&job, output).await,
+            Task::Proof(job) => query::proof::run(&job, options, output).await,
             Task::Readings(job) => query::readings::run(&job, output).await,
             Task::Parquet => convert::run(),
         }

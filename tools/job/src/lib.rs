@@ -65,6 +65,8 @@ pub struct Options {
     pub repair: bool,
     /// Whether [`Task::Forward`] continues at the cursor of another target or selection.
     pub adopt_cursor: bool,
+    /// For [`Task::Proof`]: the index of a reading, which selects the member of a bundle.
+    pub member_item: Option<u16>,
 }
 
 impl SeriesJob {
@@ -230,8 +232,6 @@ pub struct ProofQuery {
     pub out: PathBuf,
     /// Index of a sealed reading, and the file for its path.
     pub item: Option<(u16, PathBuf)>,
-    /// Index of a reading in the transaction, which selects the member of a bundle.
-    pub member_item: Option<u16>,
 }
 
 /// Selection of readings from tables.

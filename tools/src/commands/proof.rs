@@ -3,8 +3,8 @@
 use std::{fs, path::PathBuf, time::Duration};
 
 use serde::Serialize;
-use weft_client::host::content::history::HistoryPosition;
-use weft_job::{ProofQuery, Task};
+use weft_client::host::{content::history::HistoryPosition, series::Selector};
+use weft_job::{Options, ProofQuery, Task};
 use weft_sdk::{
     ReadOptions, Share, VerifiedRange,
     counts::download,
@@ -195,10 +195,11 @@ async fn from_history(args: Args, output: Output) -> Result<(), Failure> {
     let trust = args.trusted_epoch().await?;
     let (url, at) = args.history.zip(args.at).expect("the parser requires an id or a history");
     let history = args.remote.remote(&url, &args.target)?;
-    let member_item = args.item.filter(|_| args.path.is_none());
+    let mut options = Options::default();
+    options.member_item = args.item.filter(|_| args.path.is_none());
     let item = args.item.zip(args.path);
-    let query = ProofQuery { history, position: at.0, trust, out: args.out, item, member_item };
-    data::run(Task::Proof(query), output)
+    let query = ProofQuery { history, position: at.0, trust, out: args.out, item };
+    data::run_with(Task::Proof(query), Selector::default(), options, output)
 }
 
 async fn prove_range(stream: &str, args: &Args, output: Output) -> Result<(), Failure> {

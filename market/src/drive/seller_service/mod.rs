@@ -21,7 +21,12 @@ mod router;
 mod start;
 mod task_event;
 
-use std::{any::Any, sync::Arc, time::Duration};
+use std::{
+    any::Any,
+    panic::{RefUnwindSafe, UnwindSafe},
+    sync::Arc,
+    time::Duration,
+};
 
 use tokio::{
     sync::{broadcast, mpsc, oneshot},
@@ -140,6 +145,11 @@ pub struct SellerService {
     writer: GroupCommitWriter,
     actor: JoinHandle<()>,
 }
+
+// The released type has both traits. Only the store behind the port lacks them, and the port never
+// writes to that store.
+impl UnwindSafe for SellerService {}
+impl RefUnwindSafe for SellerService {}
 
 impl SellerService {
     /// Starts the service with the records of an earlier run: sends unfinished batches again, and

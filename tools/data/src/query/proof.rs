@@ -23,7 +23,7 @@ use weft_formats::{
     BodyItems, foreign,
     history::{CertifiedCommit, CommitLink, HistoryPosition, HistoryTransaction},
 };
-use weft_job::ProofQuery;
+use weft_job::{Options, ProofQuery};
 use weft_market::access::ProvenReading;
 
 use crate::{
@@ -37,10 +37,10 @@ use crate::{
     store::HistoryStore,
 };
 
-pub(crate) async fn run(job: &ProofQuery, output: Output) -> Result<(), Failure> {
+pub(crate) async fn run(job: &ProofQuery, options: Options, output: Output) -> Result<(), Failure> {
     let (store, at) = (HistoryStore::open(&job.history)?, HistoryPosition(job.position));
     let linked = link(&store, assemble(&store, at).await?, job.trust).await?;
-    let proof = select(linked, job.member_item, at, output)?.to_bytes();
+    let proof = select(linked, options.member_item, at, output)?.to_bytes();
     if let Some((item, file)) = &job.item {
         let reading = prove_reading(&store, at, *item).await?;
         write(file, &[ProvenReading::FILE_HEADER, &reading.to_bytes()].concat())?;
