@@ -15,6 +15,8 @@ from page import PageError, parse, shares_network
 from runner import POLL_S, REPOSITORY, run_page
 
 GUIDES = REPOSITORY / "docs" / "guide"
+# A reader begins with this page, which shows the balances of a new network.
+FIRST_PAGE = "first-five-minutes"
 # Time for the killed processes of the previous page to release their ports.
 RELEASE_S = 3
 
@@ -46,7 +48,8 @@ def _check_all(args: argparse.Namespace, shared: Path | None) -> int:
 
 
 def _arguments() -> argparse.Namespace:
-    names = sorted(path.stem for path in GUIDES.glob("*.md"))
+    names = [path.stem for path in GUIDES.glob("*.md")]
+    names.sort(key=lambda name: (name != FIRST_PAGE, name))
     parser = argparse.ArgumentParser(prog="cargo xtask guides", description=__doc__)
     parser.add_argument("program", type=Path, help="the program weft; its folder is put in PATH")
     parser.add_argument("pages", nargs="*", default=names, help="names of pages (default: all)")
