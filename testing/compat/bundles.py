@@ -96,7 +96,7 @@ def read_with_released(old: Weft, new: Weft) -> None:
     expected = sorted([*(value for name, value in values if name in names), "end"])
     commands: list[tuple[str, ...]] = [("tail", "--from", "0", "--limit", str(len(expected)))]
     if old.run("export", "--help").code == 0:
-        commands.append(("export", "--jsonl"))
+        commands.append(("export", "--jsonl", "--all-issuers"))
     for command in commands:
         if sorted(found := texts(old, *command, followed)) != expected:
             raise StepError(f"the released `weft {command[0]}` gets {found}")
