@@ -184,7 +184,19 @@ fn one_compaction_frees_all_deleted_checkpoints() {
 fn whole_checkpoints_of_an_earlier_format_count_as_dead_until_compactions_free_them() {
     let dir = tempfile::tempdir().unwrap();
     let mut node = Node::shrunk(dir.path(), SINGLE, WHOLE, 256);
-    (0..600).for_each(|_| node.commit());
+    // Flushes in the background lag on a busy host, and would make too few blob files. So each
+    // compaction ends a file, and all deletions come last.
+    node.snapshot_every = 1_000;
+    for _ in 0..30 {
+        (0..20).for_each(|_| node.commit());
+        node.store.compact().unwrap();
+    }
+    let mut deletions = Batch::default();
+    for key in (1..=580).flat_map(checkpoints) {
+        deletions.records.set(WHOLE, &key, None);
+        node.records.remove(&(WHOLE, key));
+    }
+    node.store.commit(&deletions, false).unwrap();
     node.store.compact().unwrap();
     let dead = node.store.dead_space();
     assert!(node.ratio() > 2.0 && dead.dead_bytes > dead.database_bytes / 2, "{dead:?}");
