@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 import time
+from itertools import product
 from typing import TYPE_CHECKING
 
 from checks import (
@@ -15,7 +16,7 @@ from checks import (
     require,
 )
 from clock import DAY, HOUR, MINUTE
-from network import CLOCK_TOLERANCE
+from network import CLOCK_TOLERANCE, PROTOCOL
 from plant import (
     BANK,
     CUSTOMER,
@@ -59,6 +60,12 @@ def prune(plant: Plant, _random: Random) -> None:
     plant.clock.advance(8 * DAY)
     net.settle()
     net.run_rounds(BANK, lambda: all(net.finality(node)["lowest"] > newest for node in net.indices))
+    # A node still has these bodies. No client must wait for their proofs.
+    bodies = [body for body, _ in plant.record.final.values()]
+    for node, body, route in product(net.indices, bodies, ("proofs", "proofs/reading")):
+        answer = net.get(node, f"/v1/{route}/{body}?protocol={PROTOCOL}")
+        if answer["code"] != "pruned":
+            raise StepError(f"node {node} answers {answer} for the proof of a pruned commit")
 
 
 def replace_stores(plant: Plant, random: Random) -> None:

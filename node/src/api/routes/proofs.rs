@@ -77,11 +77,12 @@ async fn proof(
     Params(ProofParams { trust }): Params<ProofParams>,
 ) -> ApiResult<Response> {
     let trusted = api.epoch(trust.unwrap_or(0)).await?;
+    let as_of = api.as_of();
     let found = api.read(move |store| {
         let located = locate_decisive(store, id)?;
-        let archive = Archive::new(store);
         let body = read_body(store, &store.entry(&located.id)?.body)?;
-        (!archive.is_below(&located.id)).then(|| (located, body, archive.place(&located.id)))
+        let place = Archive::new(store).place(&located.id);
+        (!as_of.has_lost_commit(store, &located.id)).then_some((located, body, place))
     });
     let absent = || api.absent(&format!("transaction or body {id}"));
     let Some((Located { id: tx, member }, body, place)) = found.await? else {

@@ -89,7 +89,7 @@ async fn reading_evidence(
     protocol: ClientProtocol,
     Segment(id): Segment<TxId>,
 ) -> ApiResult<Response> {
-    let recent = api.committed();
+    let (recent, as_of) = (api.committed(), api.as_of());
     let found = api.read(move |store| {
         let Located { id: tx, member } = locate_decisive(store, id)?;
         if let Err(outdated) =
@@ -100,7 +100,7 @@ async fn reading_evidence(
         let archive = Archive::new(store);
         if archive.place(&tx).is_none_or(|place| place.index >= recent) {
             let early = || not_proven(&format!("no commit follows that of {id} yet"));
-            return (!archive.is_below(&tx)).then(|| Err(early()));
+            return (!as_of.has_lost_commit(store, &tx)).then(|| Err(early()));
         }
         let evidence = match member {
             Some(index) => archive.member_evidence(&tx, index, recent).map(|found| octets(&found)),
