@@ -14,14 +14,14 @@ def set_up_stopped_report(plant: Plant) -> None:
     record = plant.record
     record.stopped_source = plant.source_of(plant.start_metering(HEAT, TERM, BANK))
     record.stopped_value = record.sent[HEAT][-1]
+    if (reported := _reported(plant)) != {record.stopped_value}:
+        raise StepError(f"the report has published {sorted(reported)}")
     plant.weft.run("device", "report", HEAT, "--stop").ok()
 
 
 def check_stopped_report(plant: Plant) -> None:
     """No restart, restore or change has resumed the report."""
-    query = f"/v1/readings?stream={plant.record.stopped_source}&issuer=all&limit=1000"
-    reported = {reading["text"] for reading in plant.net.get(0, query)["readings"]}
-    if later := reported - {plant.record.stopped_value}:
+    if later := _reported(plant) - {plant.record.stopped_value}:
         raise StepError(f"the stopped report has published {sorted(later)}")
 
 
@@ -30,3 +30,8 @@ def require_expired_selector(plant: Plant) -> None:
     found = plant.net.get(0, f"/v1/selectors/{plant.record.stopped_source}")
     if found.get("code") != "not_found":
         raise StepError(f"the selector has outlived its agreement: {found}")
+
+
+def _reported(plant: Plant) -> set[str]:
+    query = f"/v1/readings?stream={plant.record.stopped_source}&issuer=all&limit=1000"
+    return {reading["text"] for reading in plant.net.get(0, query)["readings"]}
