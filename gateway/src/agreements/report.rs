@@ -78,3 +78,36 @@ fn parts(entry: &Entry) -> Option<(&str, u32)> {
     let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
     Some((stream, length.saturating_mul(BYTE_FUEL).saturating_add(READING_FUEL)))
 }
+
+#[cfg(test)]
+mod tests {
+    use weft_core::tx::{ContentType, StreamName};
+
+    use super::*;
+    use crate::upload::MessageId;
+
+    /// A body with too little fuel would fail, and be sent again.
+    #[test]
+    fn a_body_has_fuel_for_each_selected_reading() {
+        let (stream, content_type, time) = ("box/temp", ContentType::TEXT, Time::ZERO);
+        let entry = |id| Entry {
+            id: MessageId(id),
+            device: "box".parse().unwrap(),
+            received: time,
+            content: Content::Reading {
+                stream: stream.into(),
+                content_type,
+                time,
+                bytes: "3.5".into(),
+            },
+        };
+        let (report, cost) = (ActiveReport::new(BodyId::ZERO, time, time), 7_000 + 3 * 400);
+        for (waiting, count) in [(1, 1), (5, 5), (10_000, (FUEL_MAX - BASE_FUEL) / cost)] {
+            let selected = report.select((0..waiting).map(entry).collect());
+            let stream = StreamName::parse(stream).unwrap();
+            let data = Data { stream, content_type, bytes: "3.5".into() };
+            let Payload::AgreementCall(call) = report.payload(data, &selected) else { panic!() };
+            assert_eq!((selected.len(), call.fuel), (count as usize, BASE_FUEL + count * cost));
+        }
+    }
+}

@@ -9,11 +9,11 @@ const REPORTS: &str = "--test processes -- reports::";
 pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "report-without-fuel-limit",
-        invariant: "each reported reading causes an event",
+        invariant: "a report has fuel for its readings at the first try",
         package: "gateway",
         function: "ActiveReport::payload",
         change: Swap(".min(FUEL_MAX)", ".min(self.base_fuel)"),
-        tests: REPORTS,
+        tests: "-p weft-gateway --lib -- agreements::report::",
     },
     Mutant {
         name: "report-not-awaited",

@@ -128,6 +128,16 @@ fn timer_runs_after_its_time_and_also_after_a_pause_beyond_the_end() {
 }
 
 #[test]
+fn timer_that_runs_after_the_end_is_the_last_one() {
+    let mut net = Network::new();
+    let at = net.now + DAY;
+    let terms = timer(at, timer(at + 1, proceed(&[pay(0, 1, 5)])));
+    let id = net.start(Spec { terms, ..net.spec() });
+    net.wait(20 * DAY);
+    assert_eq!((net.result(id), net.gains()[1]), (Some(RESULT_EXPIRED), 0));
+}
+
+#[test]
 fn timers_end_at_their_limit() {
     let mut net = Network::new();
     let terms = timer(1, timer(1, timer(1, end(1, &[]))));
