@@ -15,7 +15,7 @@ pub(super) const GROUPS: [&str; 7] =
 
 /// Prefixes of thread names with the index of their group. All other threads belong to the last
 /// group.
-const THREADS: [(&str, usize); 8] = [
+const THREADS: [(&str, usize); 9] = [
     ("weft-check", 0),
     ("weft-ingest", 0),
     ("weft-machine", 1),
@@ -24,6 +24,7 @@ const THREADS: [(&str, usize); 8] = [
     ("weft-writeback", 3),
     ("tokio", 4),
     ("weft-index", 5),
+    ("weft-series", 5),
 ];
 
 /// Resource usage of a process since its start.

@@ -212,11 +212,12 @@ impl Filler {
         while self.count < size - last {
             bare.store(&self.send_portion(size - last, &peer, node).await?)?;
         }
-        let (before, mut measured) = (node.usage()?, Vec::with_capacity(last));
+        // Indexes and merges lag behind a load. That work is part of its cost.
+        let (before, mut measured) = (node.wait_until_idle().await?, Vec::with_capacity(last));
         while self.count < size {
             measured.extend(self.send_portion(size, &peer, node).await?);
         }
-        let after = node.usage()?;
+        let after = node.wait_until_idle().await?;
         let store = bare.store(&measured)?;
         let bound = bound::measure_with(store, &measured, &self.keys, self.work_bits)?;
         Ok(IngestCost { count: last, before, after, bound })
