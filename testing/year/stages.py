@@ -57,15 +57,18 @@ def prune(plant: Plant, _random: Random) -> None:
     """Runs until each node has deleted all that is there now, and has a later snapshot."""
     net = plant.net
     newest = net.finality(0)["committed"]
+    bodies = [body for body, _ in plant.record.final.values()]
+    paths = list(product(("proofs", "proofs/reading", "bodies"), bodies))
+    stored = (net.get(0, f"/v1/bodies/{body}") for body in bodies)
+    paths += [("transactions", answer["id"]) for answer in stored if "id" in answer]
     plant.clock.advance(8 * DAY)
     net.settle()
     net.run_rounds(BANK, lambda: all(net.finality(node)["lowest"] > newest for node in net.indices))
-    # A node still has these bodies. No client must wait for their proofs.
-    bodies = [body for body, _ in plant.record.final.values()]
-    for node, body, route in product(net.indices, bodies, ("proofs", "proofs/reading")):
-        answer = net.get(node, f"/v1/{route}/{body}?protocol={PROTOCOL}")
-        if answer["code"] != "pruned":
-            raise StepError(f"node {node} answers {answer} for the proof of a pruned commit")
+    # A node still has these bodies. No client must wait for their proofs, or send them again.
+    for node, (route, name) in product(net.indices, paths):
+        answer = net.get(node, f"/v1/{route}/{name}?protocol={PROTOCOL}")
+        if answer.get("code") != "pruned":
+            raise StepError(f"node {node} answers {answer} at /v1/{route} for a pruned commit")
 
 
 def replace_stores(plant: Plant, random: Random) -> None:

@@ -95,3 +95,27 @@ async fn a_poster_sends_its_own_copy_if_the_next_node_lacks_or_withholds_a_body(
     let sent = second.requests("POST /v1/bodies");
     assert_eq!(sent.iter().map(|sent| sent.sealed_body().body.id()).collect::<Vec<_>>(), [body; 2]);
 }
+
+#[tokio::test]
+async fn a_poster_sends_a_pruned_body_again_only_if_its_sequence_is_unused() {
+    let skipped = json!([{ "first": 1, "end": 2 }]);
+    for (consumed, gaps, posts) in [(1, json!([]), 2), (3, skipped, 2), (3, json!([]), 1)] {
+        let account = json!({ "address": "tweft1x", "next": 1, "registered": true,
+            "consumed": consumed, "gaps": gaps });
+        let applied = json!({ "outcome": { "code": "applied", "detail": "" } });
+        let node = node(move |request, before| match (request.route().as_str(), before) {
+            ("GET /v1/tips", _) => tips(&[1]),
+            ("POST /v1/bodies", _) => stored(request),
+            (route, _) if route.contains("accounts") => Reply::Json(200, account.clone()),
+            (_, 0) => problem(404, "pruned", 1),
+            (route, _) => described(route, &applied),
+        })
+        .await;
+        let key = Arc::new(HostKey::from_seed(Scheme::MlDsa44, &[1; 32]).unwrap());
+        let poster = Poster::open(client(&[&node]), key, Attach::AtNode).await.unwrap();
+        let body = poster.post(reading()).await.unwrap().body;
+        let outcome = poster.finish(body, Duration::from_secs(60)).await;
+        assert_eq!(outcome.is_err_and(|error| error.has_code("pruned")), posts == 1);
+        assert_eq!(node.requests("POST /v1/bodies").len(), posts);
+    }
+}

@@ -1,28 +1,31 @@
 //! Responses of a node that pruned a part of its history.
 
 use weft_core::{
+    account::Account as LedgerAccount,
     checkpoint::CheckpointRef,
     codec::Encode as _,
     commit::CommitRecord,
     committee::Author,
-    digest::{CheckpointId, CommitId},
-    machine::{Batch, Table},
+    digest::{CheckpointId, CommitId, TxId},
+    machine::{Batch, Place, Table, Verdict},
+    object::{Object, ObjectKey},
+    outcome::Outcome,
+    replay::SequenceRestart,
     time::Time,
-    units::{CommitIndex, Round},
+    units::{CommitIndex, Round, Sequence},
 };
 use weft_storage::{Config, FjallStore, Store as _};
 
-use crate::support::{World, http::Api};
+use crate::support::{World, account::Account, http::Api};
 
 /// Time of the oldest stored commit.
 const OLDEST_MS: u64 = 1_790_000_000_000;
 
-/// Creates a store in which the commits up to 300 are pruned.
-fn pruned_store(world: &World) {
+/// Writes `batch` to the store, and marks the commits up to 300 as pruned.
+fn prune_store(world: &World, mut batch: Batch) {
     let dir = world.data_dir("a").join("store");
     let opened = FjallStore::open(&dir, Config { cache_bytes: 8 << 20 }).unwrap();
     let floor = [301_u64, 500, 301, 0, 0, 0].map(u64::to_le_bytes).concat();
-    let mut batch = Batch::default();
     batch.records.set(Table::State, b"p", Some(floor.into()));
     let oldest = CommitRecord {
         network: world.genesis.network(),
@@ -44,7 +47,7 @@ fn pruned_store(world: &World) {
 #[tokio::test(flavor = "multi_thread")]
 async fn pruned_items_are_not_reported_as_unknown() {
     let world = World::new();
-    pruned_store(&world);
+    prune_store(&world, Batch::default());
     let mut config = world.config("a", &[]);
     config.node.history = Some("s3://acme-history".parse().unwrap());
     let node = world.start_with("a", config).await;
@@ -76,4 +79,95 @@ async fn pruned_items_are_not_reported_as_unknown() {
     assert_eq!(api.get("/v1/events?kinds=readings&after=0.299").await.code(), (404, "pruned"));
     let problem = api.get("/v1/commits/302").await.expect(404);
     assert_eq!(problem.text("code"), "not_found", "a future commit");
+}
+
+/// The state of a sequence on the ledger.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum SequenceUse {
+    Unused,
+    /// A change of the key has reopened the sequence.
+    Reopened,
+    InPrunedCommit,
+    ByAnotherBody,
+    BySecondAttachment,
+}
+
+/// Sequences of bodies whose first attachment is in no stored commit, each with the outcome of a
+/// second attachment.
+const BODIES: [(u64, SequenceUse, Option<Outcome>); 7] = [
+    (0, SequenceUse::InPrunedCommit, None),
+    (1, SequenceUse::InPrunedCommit, Some(Outcome::SeqUsed)),
+    (2, SequenceUse::InPrunedCommit, Some(Outcome::Expired)),
+    (3, SequenceUse::Unused, None),
+    (4, SequenceUse::ByAnotherBody, None),
+    (5, SequenceUse::BySecondAttachment, Some(Outcome::Applied)),
+    (SequenceRestart::FLOOR_MIN.0, SequenceUse::Reopened, None),
+];
+
+/// The records of the ledger for [`BODIES`].
+fn ledger_records(issuer: &Account, second_attachments: &[TxId]) -> Batch {
+    let (mut batch, mut account) = (Batch::default(), LedgerAccount::default());
+    let mut set = |table, key: &[u8], bytes: Vec<u8>| {
+        batch.records.set(table, key, Some(bytes.into()));
+    };
+    let (address, index) = (issuer.address(), CommitIndex(301));
+    for ((sequence, usage, outcome), second) in BODIES.into_iter().zip(second_attachments) {
+        if let Some(outcome) = outcome {
+            let verdict = Verdict { place: Place { index, number: 0 }, outcome };
+            set(Table::Ordered, second.as_bytes(), verdict.to_bytes());
+        }
+        let key = [address.first_key().as_bytes().as_slice(), &sequence.to_be_bytes()].concat();
+        match usage {
+            SequenceUse::Unused | SequenceUse::Reopened => continue,
+            SequenceUse::InPrunedCommit => {}
+            SequenceUse::ByAnotherBody => set(Table::Consumed, &key, TxId([9; 32]).to_bytes()),
+            SequenceUse::BySecondAttachment => set(Table::Consumed, &key, second.to_bytes()),
+        }
+        account.consume(Sequence(sequence));
+    }
+    set(Table::Object, &ObjectKey::account(&address).0, Object::Account(account).to_bytes());
+    let next = Sequence(SequenceRestart::FLOOR_MIN.0 + 1);
+    let restart = SequenceRestart::after(None, next, (index, Time::ZERO), [].into_iter());
+    let restart = Object::SequenceRestart(restart).to_bytes();
+    set(Table::Object, &ObjectKey::sequence_restart(&address).0, restart);
+    batch
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stored_body_is_pruned_exactly_if_a_deleted_commit_may_have_applied_it() {
+    let world = World::new();
+    let (issuer, node) = (Account::new(&world.genesis, 1), world.start("a", &[]).await);
+    let (api, mut firsts, mut seconds) = (Api::of(&node), Vec::new(), Vec::new());
+    for (sequence, ..) in BODIES {
+        let sealed = issuer.reading_at(sequence, "hall", b"21.4");
+        let first = issuer.attach(sealed.clone(), api.parents().await);
+        api.post_transaction(&first).await.expect(201);
+        let second = issuer.attach(sealed.clone(), [TxId::ZERO, first.id()]);
+        seconds.push(api.post_transaction(&second).await.id());
+        firsts.push((sealed, first));
+    }
+    node.shutdown().await;
+    prune_store(&world, ledger_records(&issuer, &seconds));
+
+    let node = world.start("a", &[]).await;
+    let api = Api::of(&node);
+    let graph = api.stream("/v1/dag?recent=200").await.next().await.unwrap().data.to_string();
+    for (case, (sealed, first)) in BODIES.into_iter().zip(firsts) {
+        let is_pruned = matches!(case.1, SequenceUse::InPrunedCommit | SequenceUse::Reopened);
+        let answers = [
+            (404, api.get(&format!("/v1/bodies/{}", first.body_id())).await),
+            (404, api.get(&format!("/v1/transactions/{}", first.id())).await),
+            (409, api.post_body(&sealed).await),
+        ];
+        assert_eq!(graph.contains(&first.id().to_string()), !is_pruned, "{case:?}");
+        for (status, answer) in answers {
+            let expected = if is_pruned { (status, Some("pruned")) } else { (200, None) };
+            let found = (answer.status.as_u16(), answer.json["code"].as_str());
+            assert_eq!(found, expected, "{case:?}");
+        }
+        if is_pruned {
+            let answer = api.post("/v1/transactions?wait=committed", first.to_bytes()).await;
+            assert_eq!(answer.code(), (409, "pruned"), "{case:?}");
+        }
+    }
 }

@@ -94,7 +94,7 @@ impl Poster {
         let Some(sealed) = self.sent.find(body).filter(|_| is_missing) else { return Err(error) };
         // A pruned body may have taken effect; sent again, it would get the outcome `seq_used`.
         if error.has_code(codes::PRUNED)
-            && (self.node.account(&self.address()).await?.ledger.consumed > sealed.body.sequence.0
+            && (self.node.account(&self.address()).await?.ledger.has_used(sealed.body.sequence)
                 || self.node.precedes_restart(&self.address(), &sealed.body).await?)
         {
             return Err(error);

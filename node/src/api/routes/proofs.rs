@@ -34,6 +34,7 @@ use crate::api::{
     },
     services::{
         members::{Located, locate_body, locate_transaction, read_body},
+        pruned::has_lost_commit,
         reader::Reader,
     },
     views::tx_status::consumer,
@@ -82,7 +83,7 @@ async fn proof(
         let located = locate_decisive(store, id)?;
         let body = read_body(store, &store.entry(&located.id)?.body)?;
         let place = Archive::new(store).place(&located.id);
-        (!as_of.has_lost_commit(store, &located.id)).then_some((located, body, place))
+        (!has_lost_commit(store, &located.id, as_of.round)).then_some((located, body, place))
     });
     let absent = || api.absent(&format!("transaction or body {id}"));
     let Some((Located { id: tx, member }, body, place)) = found.await? else {

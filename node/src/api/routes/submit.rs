@@ -5,6 +5,7 @@
 
 mod batch;
 mod issuers;
+mod pruned;
 
 use std::{
     sync::Arc,
@@ -86,7 +87,7 @@ pub(super) fn routes() -> Routes {
     responses(
         SubmitResponses,
         (status = 201, description = "Attached and on disk", body = Submitted),
-        (status = 409, description = "Unknown parent, or too many attachments of the body",
+        (status = 409, description = "Unknown parent, too many attachments, or a pruned outcome",
             body = Problem),
         (status = 413, description = "Transaction too long", body = Problem),
         (status = 429, description = "The account exceeds its share of the queue", body = Problem),
@@ -197,6 +198,7 @@ impl Api {
     ) -> Acknowledged {
         let (status, Json(submitted)) = acknowledged?;
         let Some(mut finals) = finals else { return Ok((status, Json(submitted))) };
+        self.refuse_pruned_body(body).await?;
         let tx_status = self.await_outcome(body, &mut finals).await?;
         let status = if tx_status.is_settled() { status } else { StatusCode::ACCEPTED };
         Ok((status, Json(Submitted { tx_status: Some(tx_status), ..submitted })))
@@ -231,6 +233,7 @@ impl Api {
         })?;
         let body = sealed.body.id();
         if let Some((entry, bytes)) = self.live_attachment(body).await? {
+            self.refuse_pruned_body(body).await?;
             if self.read(move |store| is_kept(store, &entry)).await?
                 && self.activity.is_synced(entry.position)
             {
@@ -240,7 +243,7 @@ impl Api {
             let candidate = self.checks.parse(bytes)?;
             return Ok(Attachable::Attached(candidate.into()));
         }
-        self.refuse_pruned(sealed).await?;
+        self.refuse_pruned_sequence(sealed).await?;
         self.check_space(&sealed.body.payload)?;
         Ok(Attachable::Due(bits))
     }
@@ -249,26 +252,6 @@ impl Api {
     fn charge(&self, client: Client, bits: u8) -> ApiResult<()> {
         let tries = 1_u64.checked_shl(bits.into()).unwrap_or(u64::MAX);
         self.quota.take(client, tries, Instant::now()).map_err(over_quota)
-    }
-
-    /// Rejects a body whose sequence was consumed by a pruned commit. It may be the very body that
-    /// consumed the sequence; attached again, it would seem to have lost to another one.
-    async fn refuse_pruned(&self, sealed: &SealedBody) -> Result<(), Problem> {
-        let Some(pruned) = self.pruned_at() else { return Ok(()) };
-        let (issuer, sequence) = (sealed.body.issuer, sealed.body.sequence);
-        let is_lost = self.read(move |store| {
-            let archive = Archive::new(store);
-            let is_used = archive.account(&issuer).is_some_and(|it| !it.is_fresh(sequence));
-            is_used && archive.consumer(&issuer, sequence).is_none()
-        });
-        if !is_lost.await? {
-            return Ok(());
-        }
-        let detail = format!(
-            "sequence {sequence} of this account was consumed or skipped, and its transaction is \
-             pruned at commit {pruned}; ask an archive node whether it was this body"
-        );
-        Err(self.pruned_problem(StatusCode::CONFLICT, detail))
     }
 
     /// Attaches a body on behalf of a client.

@@ -30,6 +30,7 @@ use crate::api::{
     services::{
         authenticity::{authenticate, stored_body},
         members::{Located, locate_body, locate_transaction},
+        pruned::{is_body_pruned, is_transaction_pruned},
         reader::Reader,
     },
     views::{TransactionView, tx_status::TxStatus},
@@ -167,7 +168,7 @@ async fn transaction(
     let found = api.read(move |store| {
         let Located { id, member } = locate_transaction(store, id)?;
         let (entry, bytes) = (store.entry(&id)?, store.transaction(&id)?);
-        if Archive::new(store).is_below(&id) {
+        if is_transaction_pruned(store, &id) {
             return None;
         }
         Some((entry, bytes, member, TxStatus::of(store, &id, as_of), is_authentic(store, &entry)))
@@ -233,7 +234,7 @@ async fn body(
         let attachments = store.attachments(&id);
         let first = attachments.first()?;
         let archive = Archive::new(store);
-        if attachments.iter().all(|id| archive.is_below(id)) {
+        if attachments.iter().all(|id| archive.is_below(id)) || is_body_pruned(store, &id) {
             return None;
         }
         let tx_status = TxStatus::of_body(store, &attachments, as_of);

@@ -29,19 +29,6 @@ impl AsOf {
         let anchor = store.entry(id).map(|entry| entry.attachment.anchor.round);
         anchor.is_some_and(|anchor| Archive::new(store).is_stale(anchor, self.round))
     }
-
-    /// Whether a wait for the commit of a stored transaction is in vain, because only a deleted
-    /// commit can have ordered it. The transaction itself stays for some thousand rounds longer.
-    pub(crate) fn has_lost_commit(&self, store: &dyn Store, id: &TxId) -> bool {
-        let archive = Archive::new(store);
-        let Some(entry) = store.entry(id).filter(|_| archive.place(id).is_none()) else {
-            return false;
-        };
-        let oldest = archive.record(archive.lowest()).filter(|oldest| oldest.index.0 > 1);
-        let is_older = oldest.is_some_and(|it| entry.attachment.anchor.round < it.leader.round);
-        let is_open = |id: &TxId| archive.place(id).is_none() && !self.is_stale(store, id);
-        archive.is_below(id) || is_older && !store.attachments(&entry.body).iter().any(is_open)
-    }
 }
 
 /// Status of a transaction or body.

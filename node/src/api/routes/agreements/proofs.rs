@@ -26,7 +26,10 @@ use crate::api::{
         proofs::locate_decisive,
         table::{Routes, routes},
     },
-    services::members::{Located, read_body},
+    services::{
+        members::{Located, read_body},
+        pruned::has_lost_commit,
+    },
 };
 
 /// Longest wait for a certified state root: two periods of state roots. An agreement with frequent
@@ -100,7 +103,7 @@ async fn reading_evidence(
         let archive = Archive::new(store);
         if archive.place(&tx).is_none_or(|place| place.index >= recent) {
             let early = || not_proven(&format!("no commit follows that of {id} yet"));
-            return (!as_of.has_lost_commit(store, &tx)).then(|| Err(early()));
+            return (!has_lost_commit(store, &tx, as_of.round)).then(|| Err(early()));
         }
         let evidence = match member {
             Some(index) => archive.member_evidence(&tx, index, recent).map(|found| octets(&found)),

@@ -9,7 +9,10 @@ use weft_core::{
 use weft_storage::Store;
 
 use crate::api::{
-    services::authenticity::{authenticate, stored_body},
+    services::{
+        authenticity::{authenticate, stored_body},
+        pruned::is_transaction_pruned,
+    },
     views::tx_status::{AsOf, TxStatus},
 };
 
@@ -24,13 +27,15 @@ pub(super) struct StoredVertex {
     pub(super) is_stale: bool,
 }
 
-/// Reads at most `count` newest transactions, parents first.
+/// Reads at most `count` newest transactions, parents first. Leaves out those whose outcome is
+/// deleted.
 pub(super) fn newest(store: &dyn Store, count: usize, as_of: AsOf) -> Vec<StoredVertex> {
     let archive = Archive::new(store);
     let read = |entry: LogEntry| {
         let body = stored_body(store, &entry)?.body;
         let ordered = match archive.verdict(&entry.id) {
             Some(verdict) => Some((archive.record(verdict.place.index)?, verdict.outcome)),
+            None if is_transaction_pruned(store, &entry.id) => return None,
             None => None,
         };
         let is_stale = ordered.is_none() && TxStatus::of(store, &entry.id, as_of).stale;
