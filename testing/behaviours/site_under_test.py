@@ -13,8 +13,8 @@ from typing import Any
 
 import weft_client
 from clients import Adapter, CommandLine, Program, Python
-from network import Network, free_port
-from program import StepError, ask
+from network import Network
+from program import StepError, ask, free_port
 
 EXAMPLES = Path(os.environ["WEFT_BUILD"]) / "examples"
 TYPESCRIPT_ADAPTER = os.environ["WEFT_JS_ADAPTER"]

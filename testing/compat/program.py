@@ -5,8 +5,10 @@ from __future__ import annotations
 import http.client
 import json
 import os
+import socket
 import subprocess
 import time
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from types import TracebackType
@@ -19,6 +21,10 @@ if TYPE_CHECKING:
 
 # Longest time for one command or one answer, in seconds.
 PATIENCE = 60
+
+# The first blocks of testing/support/src/ports.rs, which has the same locks.
+BASE_PORTS = [row + block for row in range(15_000, 19_800, 400) for block in range(0, 100, 10)]
+NODES_MAX = 9
 
 
 class StepError(Exception):
@@ -215,3 +221,21 @@ def wait(url: str, place: str, authorization: dict[str, str], state: str) -> Any
             return receipt
         time.sleep(0.1)
     raise StepError(f"{place} is not {state} after {PATIENCE} s: {receipt}")
+
+
+def free_port() -> int:
+    """Reserves the ports of one network until the process ends, and returns the first.
+
+    They are below the ephemeral range, so no connection takes a port before its server starts.
+    """
+    start = os.getpid() % len(BASE_PORTS)
+    for base in BASE_PORTS[start:] + BASE_PORTS[:start]:
+        with suppress(OSError), socket.socket(type=socket.SOCK_DGRAM) as lock:
+            lock.bind(("127.0.0.1", base + NODES_MAX))
+            for port in range(base, base + NODES_MAX):
+                with socket.socket() as api, socket.socket(type=socket.SOCK_DGRAM) as peer:
+                    api.bind(("127.0.0.1", port))
+                    peer.bind(("127.0.0.1", port + 100))
+            lock.detach()
+            return base
+    raise StepError(f"no ports from {BASE_PORTS[0]} are free; run fewer tests at once")

@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import json
-import socket
 from typing import Any
 
-from program import Server, StepError, Weft, ask, poll
+from program import Server, StepError, Weft, ask, free_port, poll
 
 REGISTRY = "companies/devices.toml"
 FILE = "lot.trace"
@@ -58,11 +57,8 @@ def finish(server: Server, token: str, job: str) -> None:
 
 def make(weft: Weft, facts: dict[str, str], node: str) -> None:
     """Shares an event and revokes the Grant, so that the shop has the event from its store only."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-        probe.bind(("127.0.0.1", 0))
-        listen = f"127.0.0.1:{probe.getsockname()[1]}"
     owner = ("--key", "seller.key", "--devices", REGISTRY)
-    company = ("--private", "--claim", "--listen", listen, *owner)
+    company = ("--private", "--claim", "--listen", f"127.0.0.1:{free_port()}", *owner)
     (weft.folder / REGISTRY).parent.mkdir()
     with gateway(weft, node) as server:
         for name in ("packer", "shop"):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 import os
-import socket
 import subprocess
 import sys
 import tempfile
@@ -17,15 +16,9 @@ from urllib.parse import urlsplit
 import generate
 from influxdb import InfluxDBClient
 from influxdb.exceptions import InfluxDBClientError, InfluxDBServerError
-from program import Weft, poll
+from program import Weft, free_port, poll
 
 QUERIES = 2000
-
-
-def free_port() -> int:
-    """A TCP port without a listener."""
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        return int(probe.getsockname()[1])
 
 
 def connect(port: int | None, password: str, **headers: str) -> Any:

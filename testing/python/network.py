@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import os
-import socket
 import subprocess
 import sys
 import tempfile
 from contextlib import ExitStack
 from pathlib import Path
 
-from program import Server, Weft
+from program import Server, Weft, free_port
 from weft_client import Client
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -72,9 +71,3 @@ class Network(ExitStack):
         self.enter_context(program)
         self.callback(program.kill)
         return program
-
-
-def free_port() -> int:
-    """A TCP port without a listener."""
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        return int(probe.getsockname()[1])

@@ -24,8 +24,8 @@ from unittest.mock import patch
 from urllib.error import HTTPError
 
 import weft_client as weft
-from network import ROOT, Network, free_port
-from program import PATIENCE, Server, ask, poll
+from network import ROOT, Network
+from program import PATIENCE, Server, ask, free_port, poll
 
 FUNDED = "weft-dev/demo0.key"
 

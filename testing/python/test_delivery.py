@@ -15,8 +15,8 @@ from pathlib import Path
 from typing import Any
 
 from journal_sensor import EMPTY, FLASH, OK, PENDING, REJECTED, UNLIMITED, Sensor
-from network import Network, free_port
-from program import ask, poll
+from network import Network
+from program import ask, free_port, poll
 from weft_client import Device, RefusedError, UnreachableError
 
 NODE = "node --config net/node0.toml"

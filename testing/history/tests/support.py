@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "compat"))
-from program import Weft, poll
+from program import Weft, free_port, poll
 
 ROOT = Path(__file__).resolve().parents[3]
 WEFT = Path(os.environ.get("WEFT", ROOT / "target/debug/weft")).resolve()
@@ -28,19 +28,6 @@ DEADLINE_S = 120
 
 # Names with each character that a target treats specially.
 STREAMS = ["hall/room", "hall/senml", "odd name/a.b/#+*>/ä%/", "hall/raw"]
-
-
-def free_port() -> int:
-    """Return a TCP port below the ephemeral range; the port 100 above is free for UDP."""
-    while True:
-        port = random.SystemRandom().randrange(15_000, 20_000)
-        with socket.socket() as tcp, socket.socket(type=socket.SOCK_DGRAM) as udp:
-            try:
-                tcp.bind(("127.0.0.1", port))
-                udp.bind(("127.0.0.1", port + 100))
-            except OSError:
-                continue
-        return port
 
 
 def until(what: str, condition: Callable[[], Any]) -> Any:
