@@ -3,6 +3,8 @@
 use super::*;
 use crate::{
     agreement::{ComputeBudget, FUEL_MAX, RESULT_EXPIRED, RESULT_NOT_ACCEPTED},
+    machine::execution::ledger::{market::ObjectChange, plan},
+    market::terms::DUE_AT_ONCE,
     object::ObjectKey,
 };
 
@@ -84,6 +86,28 @@ fn timers_beyond_their_budget_delay_neither_bodies_nor_other_due_objects() {
     assert_eq!([late, other].map(|id| net.result(id)), [None, Some(RESULT_NOT_ACCEPTED)]);
     net.wait(100);
     assert_eq!(net.result(late), Some(1));
+}
+
+#[test]
+fn timer_after_the_end_ends_its_agreement_ahead_of_other_due_objects() {
+    let mut net = Network::new();
+    let timed = net.start(Spec { terms: timer(net.now + DAY, proceed(&[])), ..net.spec() });
+    let plain = net.start(net.spec());
+    let at = net.moment();
+    let earlier = |number: usize| {
+        let mut id = BodyId::ZERO;
+        id.0[..8].copy_from_slice(&(number as u64).to_be_bytes());
+        let after = Some(Object::RefusedBody { id, until: at.time });
+        ObjectChange { key: ObjectKey::refused_body(&id), before: None, after }
+    };
+    for (ledger, store) in &mut net.ledgers {
+        let objects = (0..DUE_AT_ONCE).map(earlier).collect();
+        ledger.write(plan::Effect { objects, ..Default::default() }, at, &mut store.tables());
+    }
+    net.wait(20 * DAY);
+    assert_eq!([timed, plain].map(|id| net.result(id)), [Some(RESULT_EXPIRED), None]);
+    net.wait(1);
+    assert_eq!(net.result(plain), Some(RESULT_EXPIRED));
 }
 
 #[test]
