@@ -174,9 +174,16 @@ class Plant:
         return str(opened["offer"])
 
     def start_buyer(self, *more: str) -> None:
-        """Starts the buyer of the offer in the record."""
+        """Starts the buyer, and waits for its channel: a jump of the clock would fail its start."""
         terms = ("--max", str(BUDGET), "--dir", "buyer", "--key", CUSTOMER)
+        earlier = len(self.buyer.notes())
         self.buyer.start("market", "buy", self.record.offer, *terms, *more)
+
+        def has_channel() -> bool:
+            self.buyer.require_running()
+            return '"channel ' in self.buyer.notes()[earlier:]
+
+        poll("the channel of the buyer", has_channel, PATIENCE)
 
     def start_web_buyer(self) -> None:
         """Starts the buyer over HTTP, which knows all nodes."""
