@@ -3,7 +3,8 @@
 #   docker compose -f deploy/compose.yml up --detach --wait
 #   docker compose -f deploy/compose.yml exec gateway weft-entry device new thermo-1
 #
-# The ports are open to this machine only, because they have no TLS.
+# The ports are open to this machine only, because they have no TLS. Docker Desktop needs its
+# setting "Enable host networking" for the gateway.
 name: weft
 
 x-weft: &weft
@@ -38,9 +39,15 @@ services:
 
   gateway:
     <<: *weft
-    command: [gateway, --node, "http://node:4811"]
+    command: [gateway, --node, "http://127.0.0.1:4811"]
     volumes: [gateway:/data]
-    ports: ["127.0.0.1:1883:1883", "127.0.0.1:4880:4880", "127.0.0.1:5683:5683/udp"]
+    # Through a published port, a client of this machine has no loopback address. The gateway would
+    # then refuse readers without a login, and command tokens without TLS.
+    network_mode: host
+    environment:
+      WEFT_GATEWAY_MQTT__LISTEN: 127.0.0.1:1883
+      WEFT_GATEWAY_HTTP__LISTEN: 127.0.0.1:4880
+      WEFT_GATEWAY_COAP__LISTEN: 127.0.0.1:5683
     depends_on: [node]
     healthcheck:
       test: [CMD, weft-entry, doctor, --gateway, "http://127.0.0.1:4880"]

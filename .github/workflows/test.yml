@@ -18,11 +18,12 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           # The checks read commit messages, and compare with an earlier commit.
           fetch-depth: 0
           ref: ${{ github.event.pull_request.head.sha }}
+      - uses: ./.github/actions/rust
       # As root, because the script installs Debian packages.
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run
         env:
@@ -36,5 +37,6 @@ jobs:
     runs-on: ${{ matrix.system }}
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/rust
       - run: cargo test --locked --no-fail-fast

@@ -12,6 +12,18 @@ targets="thumbv6m-none-eabi thumbv7em-none-eabi thumbv7em-none-eabihf riscv32imc
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)
 name=weft-tiny-$version
 folder=target/tiny/$name
+url=$(sh deploy/origin.sh url)
+maintainer=$(sh deploy/origin.sh maintainer)
+email=${maintainer#*<}
+
+# fill KEY VALUE: replaces @KEY@ in its input. Without a value, it drops the line.
+fill() {
+    if [ -n "$2" ]; then
+        sed "s/@$1@/$(echo "$2" | sed 's,[&/],\\&,g')/"
+    else
+        sed "/@$1@/d"
+    fi
+}
 
 for target in $targets; do
     if [ ! -d "$(rustc --print target-libdir --target "$target")" ]; then
@@ -34,7 +46,9 @@ cp -R client/c/examples/charging client/c/examples/sensor "$folder/examples"
 # The libraries lack the feature `verify`.
 rm "$folder/include/weft_verify.h"
 for file in cmake/WeftConfigVersion.cmake idf_component.yml library.json; do
-    sed "s/@VERSION@/$version/" "client/c/archive/$file" >"$folder/$file"
+    fill VERSION "$version" <"client/c/archive/$file" | fill URL "$url" |
+        fill NAME "${maintainer% <*}" | fill EMAIL "${email%>}" >"$folder/$file"
 done
+sh deploy/notices.sh "$targets" firmware >"$folder/NOTICES.txt"
 tar -C target/tiny -czf "$out/$name.tar.gz" "$name"
 echo "$out/$name.tar.gz"

@@ -33,6 +33,11 @@ embed weft-wasm.js ""
 # The package does not load this file. Build scripts for version 0.1.0 copy it.
 install -m 644 "$wasm" "$package/dist/weft.wasm"
 cp client/js/package.json client/js/README.md LICENSE "$package"
-(cd "$package" && npm pkg set "version=$(sed -n 's/^version = "\(.*\)"/\1/p' ../../../Cargo.toml)")
+sh deploy/notices.sh wasm32-unknown-unknown npm >"$package/NOTICES.txt"
+version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)
+url=$(sh deploy/origin.sh url)
+maintainer=$(sh deploy/origin.sh maintainer)
+(cd "$package" && npm pkg set "version=$version" ${url:+"homepage=$url"} \
+    ${maintainer:+"maintainers[]=$maintainer"})
 archive=$(npm pack --loglevel error --pack-destination "$out" "./$package")
 echo "$out/$archive"

@@ -1,10 +1,15 @@
 #!/bin/sh
-# Makes the Debian package of a program: sh deploy/debian/build.sh PROGRAM FOLDER [WEFT_DATA]
+# Makes the Debian package: sh deploy/debian/build.sh CONTENTS FOLDER
+#
+# CONTENTS is the unpacked archive of ./package, with weft, NOTICES.txt and optionally weft-data.
 set -eu
 umask 022
-program=$1
-data=${3:-}
+program=$1/weft
+data=$1/weft-data
+[ -f "$data" ] || data=
 here=$(dirname "$0")
+url=$(sh "$here/../origin.sh" url)
+maintainer=$(sh "$here/../origin.sh" maintainer)
 root=$(mktemp -d)
 trap 'rm -rf "$root"' EXIT
 chmod 755 "$root"
@@ -28,9 +33,12 @@ install -D -m 755 "$program" "$root/usr/bin/weft"
 units=$root/usr/lib/systemd/system
 completions=$root/usr/share/bash-completion/completions
 mkdir -p "$units" "$completions" "$root/usr/lib/sysusers.d" "$root/etc/weft" "$root/DEBIAN"
+# In a unit, a single percent sign begins a specifier.
+unit_url=$(echo "$url" | sed 's/%/%%/g')
 for unit in weft-node.service weft-gateway.service weft-seller.service \
     ${data:+weft-data.service weft-forward@.service}; do
     sed 's|/usr/local/bin/weft|/usr/bin/weft|g' "$here/../$unit" >"$units/$unit"
+    [ -z "$url" ] || sed -i "/^Description=/a Documentation=$unit_url" "$units/$unit"
 done
 users=$root/usr/lib/sysusers.d/weft.conf
 echo 'u weft-gateway - "Weft gateway" /var/lib/weft-gateway' >"$users"
@@ -39,7 +47,7 @@ if [ -n "$data" ]; then
     echo 'u weft-data - "Weft exporter" /var/lib/weft-data' >>"$users"
 fi
 echo 'source <(/usr/bin/weft completions bash)' >"$completions/weft"
-install -D -m 644 "$here/../../LICENSE" "$root/usr/share/doc/weft/copyright"
+install -D -m 644 "$1/NOTICES.txt" "$root/usr/share/doc/weft/copyright"
 install -m 755 "$here/postinst" "$here/prerm" "$root/DEBIAN"
 
 version=$(sed -n 's/^version = "\(.*\)"$/\1/p' "$here/../../Cargo.toml")
@@ -47,21 +55,23 @@ cat >"$root/DEBIAN/control" <<END
 Package: weft
 Version: $version
 Architecture: $architecture
-Maintainer: The Weft maintainers
+Maintainer: ${maintainer:-unknown}
 Installed-Size: $(du -sk "$root" | cut -f 1)
 Recommends: ca-certificates
 Section: net
 Priority: optional
-Homepage: https://github.com/weft-ledger/weft
 Description: feeless ledger for machines
  Node, gateway and command line of Weft. The services are installed, but
  not enabled.
  .
  The program weft is linked statically against the GNU C Library (LGPL-2.1+).
 END
+[ -z "$url" ] || echo "Homepage: $url" >>"$root/DEBIAN/control"
 if [ -n "$data" ]; then
-    glibc=$(getconf GNU_LIBC_VERSION | cut -d ' ' -f 2)
-    echo "Depends: libc6 (>= $glibc), libgcc-s1" >>"$root/DEBIAN/control"
+    # The newest version of its symbols, which can be older than the glibc of this machine.
+    glibc=$(readelf --version-info "$data" | sed -n 's/.*Name: GLIBC_\(2[0-9.]*\).*/\1/p' |
+        sort -V | tail -n 1)
+    echo "Depends: libc6${glibc:+ (>= $glibc)}, libgcc-s1" >>"$root/DEBIAN/control"
 fi
 (cd "$root" && find usr -type f -exec md5sum {} + >DEBIAN/md5sums)
 file=$2/weft_${version}_$architecture.deb

@@ -2,7 +2,7 @@
 # Installs each package of Weft, and runs it outside of the repository; those for ARM under qemu.
 #
 #     sh testing/package/run.sh
-#     WEFT_DATA=FILE sh testing/package/run.sh    with this build of weft-data in the package
+#     WEFT_DATA=FILE sh testing/package/run.sh    takes this weft-data instead of building it
 #
 # Only in ./check --release. `cargo install` builds the last commit, not the working tree.
 set -eu
@@ -10,11 +10,24 @@ cd "$(dirname "$0")/../.."
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 export PYTHONPATH=testing/compat
+export PACKAGE_URL=https://example.org/ann/weft
+export PACKAGE_MAINTAINER='Ann & Ben <ann@example.org>'
 
-./package
-ls target/package/weft-client-*.tgz target/package/weft-tiny-*.tar.gz
+python3 -B testing/package/test_sources.py
+if [ "$(uname -m)" = x86_64 ] && command -v micromamba >/dev/null; then
+    sh testing/package/old_glibc.sh
+else
+    echo "not run: a build with an older glibc, which needs x86-64 and micromamba"
+fi
+
+if [ -n "${WEFT_DATA:-}" ]; then
+    ./package
+else
+    ./package --data
+fi
+python3 -B testing/package/contents.py target/package
+python3 -B testing/package/container.py target/package/weft
 dpkg-deb --extract target/package/weft_*.deb "$work/debian"
-[ -z "${WEFT_DATA:-}" ] || [ -x "$work/debian/usr/bin/weft-data" ]
 python3 -B testing/package/installed.py "$work/debian/usr"
 sh testing/package/names.sh target/package/weft
 sh testing/package/python.sh target/package
