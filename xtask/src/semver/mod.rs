@@ -16,17 +16,23 @@ use crate::setup::SEMVER;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
-/// The release whose API must keep working.
-const RELEASED: &str = "f9514399";
+/// The last release of each version. Their APIs must keep working.
+const RELEASES: [&str; 2] = ["f9514399", "6d2d8ec4"];
 const FOLDER: &str = "target/semver";
 const RUSTDOC_FLAGS: &str = "-Z unstable-options --output-format json --document-private-items \
                              --document-hidden-items --cap-lints allow";
 
-/// Fails if a library of the release is gone, or has lost or changed a public item.
+/// Fails if a library of a release is gone, or has lost or changed a public item.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
-    describe(shell, RELEASED, "released")?;
     describe(shell, "HEAD", "current")?;
-    let (mut count, mut broken) = (0, Vec::new());
+    let notes = RELEASES.iter().map(|release| compare(shell, release));
+    Ok(Passed { note: notes.collect::<Result<Vec<_>>>()?.join(", "), unchecked: None })
+}
+
+fn compare(shell: &Shell, release: &str) -> Result<String> {
+    describe(shell, release, "released")?;
+    let mut count = 0;
+    let mut broken = Vec::new();
     for entry in fs::read_dir(shell.root().join(FOLDER).join("released"))? {
         let file = entry?.file_name().display().to_string();
         let Some(library) = file.strip_suffix(".json") else { continue };
@@ -48,9 +54,9 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
         }
         count += 1;
     }
-    ensure!(count > 0, "rustdoc described no library of {RELEASED}");
-    ensure!(broken.is_empty(), "the API of {RELEASED} is broken in {}", broken.join(", "));
-    Ok(Passed { note: format!("{count} libraries as at {RELEASED}"), unchecked: None })
+    ensure!(count > 0, "rustdoc described no library of {release}");
+    ensure!(broken.is_empty(), "the API of {release} is broken in {}", broken.join(", "));
+    Ok(format!("{count} libraries as at {release}"))
 }
 
 /// Writes one JSON file per library of `commit` to the folder `name`.
