@@ -1,4 +1,4 @@
-//! Rules for manifests: adapters use `core`, not each other, and all packages have one version.
+//! Rules for manifests: adapters use `core`, not each other, and versions agree.
 
 use super::source::numbered;
 use super::{Finding, Repo};
@@ -92,6 +92,11 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("simulations/research", &["weft-sim-kernel"]),
 ];
 
+/// The packages in the compiled templates, and their version. Another version reorders the
+/// functions of a template, which would give it a new id on the ledger with each release.
+const IN_TEMPLATES: [&str; 2] = ["modules/sdk/Cargo.toml", "modules/templates/Cargo.toml"];
+const TEMPLATE_VERSION: &str = "version = \"0.2.0\"";
+
 /// Finds dependencies that are not allowed. Tests may use any.
 pub(super) fn directions(repo: &Repo) -> Vec<Finding> {
     let mut findings = Vec::new();
@@ -117,6 +122,8 @@ pub(super) fn versions(repo: &Repo) -> Vec<Finding> {
     let Some((_, expected)) = root else { return Vec::new() };
     let manifests = repo.texts.iter().filter(|(path, _)| path.ends_with("/Cargo.toml"));
     let differing = manifests.filter_map(|(path, manifest)| {
+        let expected =
+            if IN_TEMPLATES.contains(&path.as_str()) { TEMPLATE_VERSION } else { expected };
         let (line, _) =
             numbered(manifest).find(is_version).filter(|(_, text)| *text != expected)?;
         Some(Finding { path: path.clone(), line, text: format!("write {expected}") })
