@@ -4,6 +4,7 @@
 //! Invariant: only authenticated devices can submit messages, and a message is acknowledged only
 //! once it is stored durably.
 
+mod bridge_topics;
 mod bulk;
 mod privacy;
 pub(crate) mod secrets;
@@ -66,6 +67,8 @@ pub(crate) struct Ingest {
     network: OnceLock<NetworkId>,
     /// Devices whose unusable time was logged.
     wrong_times: Mutex<BTreeSet<DeviceName>>,
+    /// Devices whose dropped management topic was logged.
+    bridges: Mutex<BTreeSet<DeviceName>>,
     /// For each device, its last body that a node refused with `unknown_key`.
     unknown_keys: Mutex<BTreeMap<DeviceName, BodyId>>,
     lookup: Arc<Lookup>,
@@ -146,6 +149,7 @@ impl Ingest {
             confirmed_acks: Arc::default(),
             network: OnceLock::new(),
             wrong_times: Mutex::default(),
+            bridges: Mutex::default(),
             unknown_keys: Mutex::default(),
             lookup: Arc::new(lookup),
             metrics,

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use tokio::sync::oneshot;
 use weft_core::{digest::BodyId, time::Time, tx::SealedBody};
 
-use super::{Ingest, Pending, Submission, secrets, stream_name::stream_name, time_field};
+use super::{
+    Ingest, Pending, Submission, bridge_topics, secrets, stream_name::stream_name, time_field,
+};
 use crate::{
     decode::{Decoded, FormatError, decode, is_identity},
     device::{DeviceName, InputSettings},
@@ -31,6 +33,10 @@ impl Ingest {
             self.metrics.ignored();
             return Ok(None);
         };
+        if bridge_topics::is_withheld(upload.topic, input.as_deref()) {
+            self.note_withheld(&upload);
+            return Ok(None);
+        }
         let stream = stream_name(&upload.device, &secrets::mask_text(&stream, upload.token));
         let (content, delivery, sealed) = self.content(&upload, stream, input.as_deref())?;
         let (device, payload_bytes) = (upload.device, upload.payload.len() as u64);
@@ -55,6 +61,18 @@ impl Ingest {
         };
         let lookup = sealed.map(|sealed| self.lookup.spawn(sealed));
         Ok(Some(Submission { incoming, pending: Pending(pending), lookup }))
+    }
+
+    fn note_withheld(&self, upload: &Upload<'_>) {
+        self.metrics.ignored();
+        if lock(&self.bridges).insert(upload.device.clone()) {
+            tracing::warn!(
+                device = %upload.device,
+                topic = &*secrets::mask_text(upload.topic, upload.token),
+                "dropping the answers, logs and settings of this bridge, which can contain keys; \
+                 to keep one topic, run `weft device set DEVICE --topic TOPIC=STREAM`"
+            );
+        }
     }
 
     /// Returns the kind of body that a message of `device` may share with others.

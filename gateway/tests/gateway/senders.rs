@@ -33,6 +33,8 @@ async fn acknowledged_messages_reach_the_ledger_with_their_times_and_without_sec
     let in_ms = r#"[{"n":"t","v":1,"t":1700000000000}]"#;
     for (topic, payload) in [
         ("tasmota/discovery/4F/config", "{}"),
+        ("home/z2m/bridge/response/backup", r#"{"data":{"zip":"UEsDBA=="}}"#),
+        ("up/a/bridge/logging", r#"{"message":"UNLOCK"}"#),
         ("tele/plug/SENSOR", r#"{"ts":1700000000}"#),
         ("up/a/tele/plug/SENSOR", r#"{"ts":"soon"}"#),
         ("spBv1.0/g/NDATA/e", "text\0"),
@@ -42,7 +44,7 @@ async fn acknowledged_messages_reach_the_ledger_with_their_times_and_without_sec
         device.write_all(&publish(topic, 1, payload.as_bytes())).await.unwrap();
         assert_eq!(read(&mut device).await, puback(1));
     }
-    assert_eq!(accepted(&gateway).await, "5", "all but the ignored topic");
+    assert_eq!(accepted(&gateway).await, "5", "all but the ignored topic and those of the bridge");
     assert_eq!(readings(&client, "a/plug", 2).await[0].time, 1_700_000_000_000);
     let sparkplug = readings(&client, "a/spBv1.0/g/NDATA/e", 1).await;
     assert_eq!(sparkplug[0].content.bytes().unwrap(), b"text\0");

@@ -69,8 +69,9 @@ fn text_edits(bytes: &[u8], bare: Secrecy) -> Vec<Edit> {
     if let Some(edits) = text.and_then(|it| form::edits(it).or_else(|| line_protocol::edits(it))) {
         return edits;
     }
-    if bare == Secrecy::Certain && bare.hides(bytes) && !is_number(bytes) {
-        return vec![(0..bytes.len(), vec![MASK; bytes.len()])];
+    if bare == Secrecy::Certain && bare.hides(bytes) {
+        let masked = if is_number(bytes) { b"0".to_vec() } else { vec![MASK; bytes.len()] };
+        return vec![(0..bytes.len(), masked)];
     }
     text::edits(bytes, bytes)
 }

@@ -1,8 +1,7 @@
 //! Credential rule: decides by its name whether a value is a credential, for all formats.
 
 /// Endings of the names of credentials. Names are compared without case and punctuation.
-const ENDINGS: [&str; 14] = [
-    "password",
+const ENDINGS: [&str; 15] = [
     "passwd",
     "pwd",
     "passkey",
@@ -16,7 +15,29 @@ const ENDINGS: [&str; 14] = [
     "secretkey",
     "privatekey",
     "authenticationkey",
+    "networkkey",
+    "installcode",
 ];
+
+/// Endings of credentials that a number can follow. Devices with several networks have `Password1`
+/// and `Password2`, and locks have a PIN for each user, as in `userCode/12`.
+const NUMBERED_ENDINGS: [&str; 12] = [
+    "password",
+    "pincode",
+    "pincodevalue",
+    "usercode",
+    "admincode",
+    "mastercode",
+    "accesscode",
+    "unlockcode",
+    "credentialcode",
+    "accesspin",
+    "masterpin",
+    "userpin",
+];
+
+/// Digits of the shortest PIN.
+const PIN_DIGITS_MIN: usize = 4;
 
 /// Endings that readings have too, as in `pass=12` or `key=humidity`. Such a field is a credential
 /// if its value is no number and has at least this many bytes.
@@ -44,6 +65,8 @@ const COMPARED_BYTES: usize = 24;
 pub(super) enum Secrecy {
     #[default]
     Public,
+    /// The value is a credential if it is a text of digits, and too long for the pin of a chip.
+    Pin,
     /// The value is a credential if it is long enough and no number.
     Possible {
         bytes_min: usize,
@@ -71,9 +94,9 @@ impl Secrecy {
         let letters = name.iter().rev().filter(|byte| byte.is_ascii_alphanumeric());
         end.iter_mut().rev().zip(letters).for_each(|(to, from)| *to = from.to_ascii_lowercase());
         let ends_with = |ending: &str| end.ends_with(ending.as_bytes());
-        // Devices with several networks have `Password1` and `Password2`.
-        let is_numbered = matches!(end.split_last(), Some((b'0'..=b'9', start))
-            if start.ends_with(b"password"));
+        let digits = end.iter().rev().take_while(|byte| byte.is_ascii_digit()).count();
+        let (stem, _) = end.split_at(COMPARED_BYTES - digits);
+        let is_numbered = NUMBERED_ENDINGS.iter().any(|ending| stem.ends_with(ending.as_bytes()));
         if is_numbered || ENDINGS.into_iter().any(ends_with) {
             return Self::Certain;
         }
@@ -81,6 +104,13 @@ impl Secrecy {
         let last_level = name.rsplit(|byte| b"/.:".contains(byte)).next().unwrap_or(name);
         if last_level.eq_ignore_ascii_case(b"pass") {
             return Self::Possible { bytes_min: "false".len() + 1, may_identify: false };
+        }
+        match last_level {
+            // The PIN that was typed at a keypad. Not an ending, because of `transaction_code`.
+            b"action_code" => return Self::Certain,
+            // `Pin` is an input power.
+            b"pin" | b"PIN" => return Self::Pin,
+            _ => {}
         }
         match AMBIGUOUS_ENDINGS.into_iter().find(|(ending, _)| ends_with(ending)) {
             Some((_, bytes_min)) if !PUBLIC_ENDINGS.into_iter().any(ends_with) => {
@@ -94,6 +124,7 @@ impl Secrecy {
     pub(super) fn hides(self, value: &[u8]) -> bool {
         match self {
             Self::Public => false,
+            Self::Pin => value.len() >= PIN_DIGITS_MIN && value.iter().all(u8::is_ascii_digit),
             Self::Possible { bytes_min, may_identify } => {
                 value.len() >= bytes_min
                     && !is_number(value)

@@ -1,0 +1,93 @@
+//! Management topics of bridges: answers, logs and settings, which become no readings.
+//!
+//! A bridge such as Zigbee2MQTT takes its broker for private. It answers a request for a backup
+//! with an archive of its keys, and its log repeats the messages of ignored topics. Masking cannot
+//! see into such content, so the whole message is dropped. That holds for private devices too,
+//! because their readings can be shared and sold.
+
+use crate::device::InputSettings;
+
+/// Whether the messages of `topic` are dropped. A topic rule for exactly this topic keeps them; a
+/// wildcard does not, because its author has not thought of each topic that it matches.
+pub(super) fn is_withheld(topic: &str, input: Option<&InputSettings>) -> bool {
+    is_management(topic) && !input.is_some_and(|input| has_exact_rule(input, topic))
+}
+
+/// The base topic of a bridge is a setting, and can have any number of levels.
+fn is_management(topic: &str) -> bool {
+    let mut levels = topic.split('/');
+    while let Some(level) = levels.next() {
+        let mut below = levels.clone();
+        match (level, below.next(), below.next()) {
+            // Zigbee2MQTT. Extensions and converters are the owner's source code.
+            ("bridge", Some("response" | "request"), Some(_))
+            | ("bridge", Some("logging" | "log" | "info" | "config"), None)
+            | ("bridge", Some("extensions" | "converters"), None)
+            // Z-Wave JS UI.
+            | ("_CLIENTS", Some(_), Some("api"))
+            | ("_EVENTS", Some(_), Some("node" | "controller" | "driver"))
+            // Tasmota, which is also the firmware of Zigbee bridges.
+            | ("LOGGING", None, _) => return true,
+            _ => {}
+        }
+    }
+    false
+}
+
+fn has_exact_rule(input: &InputSettings, topic: &str) -> bool {
+    let mut rules = input.topics.iter().cloned().map(String::from);
+    rules.any(|rule| rule.rsplit_once('=').is_some_and(|(pattern, _)| pattern == topic))
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::{prelude::*, sample::select};
+
+    use super::*;
+
+    const MANAGEMENT: &[&str] = &[
+        "bridge/response/backup",
+        "bridge/response/device/options",
+        "bridge/request/install_code/add",
+        "bridge/logging",
+        "bridge/log",
+        "bridge/info",
+        "bridge/extensions",
+        "_CLIENTS/ZWAVE_GATEWAY-hall/api/backupNVMRaw",
+        "_EVENTS/ZWAVE_GATEWAY-hall/node/node_value_updated",
+        "stat/zbbridge/LOGGING",
+    ];
+
+    const READINGS: &[&str] = &[
+        "door",
+        "bridge/state",
+        "bridge/health",
+        "bridge/strain/3",
+        "bridge/response",
+        "cambridge/log",
+        "_CLIENTS/ZWAVE_GATEWAY-hall/status",
+    ];
+
+    fn with_rule(rule: &str) -> InputSettings {
+        let mut input = InputSettings::default();
+        input.topics.push(rule.parse().unwrap());
+        input
+    }
+
+    proptest! {
+        #[test]
+        fn only_management_topics_are_withheld_under_any_base_topic(
+            base in "((zigbee2mqtt|bridge|Küche 2|)/){0,4}",
+            management in select(MANAGEMENT),
+            reading in select(READINGS),
+        ) {
+            let topic = base.clone() + management;
+            let wildcard = with_rule(&format!("{base}#"));
+            let exact = with_rule(&format!("{topic}=kept"));
+            prop_assert!(is_withheld(&topic, None));
+            prop_assert!(is_withheld(&topic, Some(&wildcard)));
+            prop_assert!(!is_withheld(&topic, Some(&exact)));
+            prop_assert!(!is_withheld(&(base + reading), None));
+        }
+    }
+}
