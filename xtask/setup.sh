@@ -26,12 +26,13 @@ compiles() {
 packages=
 # On Windows, Cargo finds the compiler of Visual Studio by itself.
 [ "${OS:-}" = Windows_NT ] || compiles cc || packages="gcc libc6-dev"
-has git || packages="$packages git ca-certificates"
+# Only the checks need git, so a source archive builds without it.
+[ "${1:-}" != check ] || has git || packages="$packages git ca-certificates"
 
 if [ -n "$packages" ]; then
     install="apt-get install --yes --no-install-recommends $packages"
     if ! has apt-get; then
-        say "a C compiler with headers (cc) and git are needed; please install them"
+        say "please install the equivalents of these Debian packages: $packages"
         exit 1
     elif [ "$(id -u)" -ne 0 ]; then
         say "some system packages are missing; please type"

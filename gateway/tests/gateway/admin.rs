@@ -26,7 +26,7 @@ impl Operator {
         config.devices.cors_origins = vec!["*".to_owned().try_into().unwrap()];
         let gateway = network.gateway_with(config).await;
         let token = fs::read_to_string(network.path("operator.token")).unwrap().trim().to_owned();
-        Self { gateway, client: reqwest::Client::builder().no_proxy().build().unwrap(), token }
+        Self { gateway, client: weft_testing::http_client(), token }
     }
 
     /// `route` is a method and a path.

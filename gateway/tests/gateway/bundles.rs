@@ -31,7 +31,7 @@ const BURST: usize = 6;
 async fn burst(gateway: &Gateway, devices: &[(&str, String)], topic: &str) -> Vec<Vec<String>> {
     let mut locations = vec![Vec::new(); devices.len()];
     // A client per request would be too slow for a burst.
-    let client = reqwest::Client::builder().no_proxy().build().unwrap();
+    let client = weft_testing::http_client();
     for number in 0..BURST {
         for ((name, token), own) in devices.iter().zip(&mut locations) {
             let url = format!("http://{}/up/{name}/{topic}", gateway.addresses().http);

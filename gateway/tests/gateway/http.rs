@@ -103,7 +103,7 @@ async fn all_authentication_methods_work_and_web_pages_are_refused() {
     let token = network.device("a");
     let gateway = network.gateway(&unreachable_node()).await;
     let basic = |user: &str| {
-        let client = reqwest::Client::builder().no_proxy().build().unwrap();
+        let client = weft_testing::http_client();
         let url = format!("http://{}/up/a/t", gateway.addresses().http);
         client.post(url).basic_auth(user, Some(&token)).body("1").send()
     };
@@ -179,7 +179,7 @@ async fn only_listed_origins_pass_a_preflight_and_they_still_need_a_token() {
     config.devices.cors_origins = vec!["HTTPS://Example.org/".to_owned().try_into().unwrap()];
     let gateway = network.gateway_with(config).await;
     let url = format!("http://{}/up/a/t", gateway.addresses().http);
-    let client = reqwest::Client::builder().no_proxy().build().unwrap();
+    let client = weft_testing::http_client();
     let (listed, other) = ("https://example.org", "https://example.org.test");
     for (origin, method, token, status) in [
         (listed, "OPTIONS", "", 204),

@@ -19,7 +19,7 @@ use crate::{
 
 async fn ask(gateway: &Gateway, token: &str, query: &str, range: &str) -> Response {
     let url = format!("http://{}/payments/a?{query}", gateway.addresses().http);
-    let request = reqwest::Client::builder().no_proxy().build().unwrap().get(url);
+    let request = weft_testing::http_client().get(url);
     request.bearer_auth(token).header("range", range).send().await.unwrap()
 }
 

@@ -180,7 +180,7 @@ pub(crate) async fn post(
     body: impl Into<Vec<u8>>,
 ) -> (u16, serde_json::Value) {
     let url = format!("http://{}{path}", gateway.addresses().http);
-    let client = reqwest::Client::builder().no_proxy().build().unwrap();
+    let client = weft_testing::http_client();
     let mut request = client.post(url).header("authorization", format!("Bearer {token}"));
     for (name, value) in headers {
         request = request.header(*name, *value);
@@ -193,7 +193,7 @@ pub(crate) async fn post(
 /// Sends an HTTP GET to the gateway.
 pub(crate) async fn get(gateway: &Gateway, path: &str, token: &str) -> (u16, String) {
     let url = format!("http://{}{path}", gateway.addresses().http);
-    let client = reqwest::Client::builder().no_proxy().build().unwrap();
+    let client = weft_testing::http_client();
     let request = client.get(url).header("authorization", format!("Bearer {token}"));
     let response = request.send().await.unwrap();
     (response.status().as_u16(), response.text().await.unwrap())

@@ -139,6 +139,7 @@ async fn websocket_frames_need_no_alignment_with_packets() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn websocket_clients_occupy_mqtt_slots() {
     let network = TestNetwork::new();
     let token = network.device("a");

@@ -174,7 +174,7 @@ async fn a_peer_that_requests_damaged_data_does_not_stop_the_node() {
     let (stop, stopping) = StopSender::new();
     let (told, cause) = watch::channel(None);
     let (supervisor, _) = parts.run(Clock::start(), stopping, told).await.unwrap();
-    let http = reqwest::Client::builder().no_proxy().build().unwrap();
+    let http = weft_testing::http_client();
     let body = registration(1).to_bytes();
     let posted = http.post(format!("{url}/v1/bodies")).body(body).send().await.unwrap();
     assert_eq!(posted.status(), 201);
@@ -218,7 +218,7 @@ async fn fail_a_write(wake_bytes_min: usize) {
     let (told, mut cause) = watch::channel(None);
     let (supervisor, _) = parts.run(Clock::start(), stopping, told).await.unwrap();
 
-    let http = reqwest::Client::builder().no_proxy().build().unwrap();
+    let http = weft_testing::http_client();
     let post = async |seed| {
         let body = registration(seed).to_bytes();
         http.post(format!("{url}/v1/bodies")).body(body).send().await.unwrap().status()

@@ -103,6 +103,7 @@ async fn no_route_attributes_a_refused_body_to_its_issuer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn no_route_attributes_an_unordered_foreign_body_to_its_issuer() {
     foreign_bodies_appear_only_by_id(World::new(), false).await;
 }

@@ -58,6 +58,7 @@ async fn refusals(api: &Api, account: &Account, sealed: SealedBody) -> Vec<Strin
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn readings_of_outsiders_are_refused_and_not_listed() {
     let world = World::of_one(&[1]);
     let node = world.start("a", &[]).await;

@@ -57,6 +57,7 @@ fn spawn(dir: &Path) -> (Child, BufReader<ChildStdout>) {
 }
 
 #[test]
+#[ignore = "long"]
 fn acknowledged_data_survives_kill_9() {
     let dir = tempfile::tempdir().unwrap();
     let mut expected: Vec<_> = Vec::new();

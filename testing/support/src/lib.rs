@@ -1,9 +1,13 @@
-//! Ports, folders and child processes, for tests and benchmarks.
+//! Ports, folders, child processes and an HTTP client, for tests and benchmarks.
 
 mod folders;
+#[cfg(feature = "http")]
+mod http;
 mod ports;
 mod process;
 
+#[cfg(feature = "http")]
+pub use self::http::http_client;
 pub use self::{
     folders::copy_folder,
     ports::{base_port, reserve_address},

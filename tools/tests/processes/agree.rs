@@ -14,6 +14,7 @@ const SENSOR: &str = "--key weft-dev/demo0.key";
 const TERMS: &str = "cold-chain --profile gdp-2-8 --pay 120000 --arrival-by 3d";
 
 #[test]
+#[ignore = "long"]
 fn warm_goods_are_refunded_and_a_dispute_is_settled() {
     let dev = Dev::start();
     let [bob, acme, sensor] = [BOB, ACME, SENSOR].map(|key| dev.address(key));

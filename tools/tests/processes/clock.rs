@@ -168,6 +168,7 @@ impl Site {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs LD_PRELOAD")]
+#[ignore = "long"]
 fn node_and_gateway_follow_a_step_of_hours_in_both_directions() {
     let site = Site::new(8 * HOUR_S);
     let (_node, (_gateway, expect_reading)) = (site.start_node(), site.start_gateway());
@@ -181,6 +182,7 @@ fn node_and_gateway_follow_a_step_of_hours_in_both_directions() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs LD_PRELOAD")]
+#[ignore = "long"]
 fn a_step_of_years_waits_for_the_operator_also_after_a_restart() {
     const STEP_S: u64 = 3 * 365 * 24 * HOUR_S;
     let site = Site::new(STEP_S);

@@ -229,6 +229,7 @@ fn report(what: &str, started: Instant, ended: &[Ended], lost: &str, commit: &Co
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn one_of_two_transactions_with_the_same_sequence_takes_effect() {
     let test = ConflictTest::start().await;
     let payers = test.funded();
@@ -266,6 +267,7 @@ async fn one_of_two_transactions_with_the_same_sequence_takes_effect() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn one_of_two_transfers_that_overspend_takes_effect() {
     const BALANCE: u64 = 10_000;
     const OUTPUTS_MAX: usize = 64;

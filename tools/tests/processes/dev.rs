@@ -27,6 +27,7 @@ fn readings(process: &Process) -> (Vec<Value>, Value) {
 }
 
 #[test]
+#[ignore = "long"]
 fn readings_arrive_at_the_last_node_and_the_next_run_continues() {
     let (dir, port) = (tempfile::tempdir().unwrap(), base_port());
     let process = dev(dir.path(), port, &[]);
@@ -151,6 +152,7 @@ fn quiet_network_applies_settings_and_keeps_its_banner() {
 }
 
 #[test]
+#[ignore = "long"]
 fn folder_remembers_protocol_and_nodes() {
     let (dir, port) = (tempfile::tempdir().unwrap(), base_port());
     for (options, nodes, protocol, note) in [

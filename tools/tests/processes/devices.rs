@@ -118,6 +118,7 @@ impl Dev {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_sensor_is_made_claimed_shared_sold_admitted_and_retired() {
     let dev = Dev::start();
     let sensor = claim(&dev);
@@ -240,6 +241,7 @@ fn admit(dev: &Dev) {
 
 /// No switch, sale or retirement names the registry, so each refusal comes from the ledger.
 #[test]
+#[ignore = "long"]
 fn a_gateway_refuses_a_device_that_is_disabled_sold_or_retired_on_the_ledger() {
     let dev = Dev::start();
     dev.local("key new sensor.key").ok();

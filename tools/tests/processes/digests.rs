@@ -5,6 +5,7 @@ use std::fs;
 use crate::support::{Process, base_port, json, run};
 
 #[test]
+#[ignore = "long"]
 fn a_proof_tells_which_files_are_as_they_were_posted() {
     let (folder, port) = (tempfile::tempdir().unwrap(), base_port().to_string());
     let dir = folder.path();

@@ -29,8 +29,8 @@
 //! units      the commands of the systemd units with their environment
 //! wallet     one account on all nodes: faucet, transfers, history, key rotation
 //! ```
-//! Tests wait for events, not for fixed times, and fail at a deadline. A test that needs another
-//! program is ignored; `cargo xtask test weft` builds `weft-bench` and runs those tests too.
+//! Tests wait for events, not for fixed times, and fail at a deadline. A test that is long or needs
+//! another program is ignored; `cargo xtask test weft` runs those tests too.
 
 #![cfg(unix)]
 #![expect(

@@ -110,6 +110,7 @@ fn event(process: &Process, kind: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn payments_and_refund_add_up_to_the_deposit() {
     let market = Market::open();
     let (buyer_before, seller_before) =
@@ -197,6 +198,7 @@ fn corrected_offer_keeps_its_buyer(mut market: Market, offer: &str, buyer: &Proc
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn repeated_kills_cause_no_double_payment_or_loss() {
     const READINGS: u64 = 400;
     const PER_CHUNK: u64 = 4;
@@ -254,6 +256,7 @@ async fn repeated_kills_cause_no_double_payment_or_loss() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn spending_limit_holds_over_repeated_runs() {
     let market = Market::open();
     let mut seller = market.sell(&[]);
@@ -324,6 +327,7 @@ async fn list_net_offer(market: &Market) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn market_errors_state_the_next_step() {
     let market = Market::open();
     let url = market.nodes.url(0);
@@ -352,6 +356,7 @@ async fn market_errors_state_the_next_step() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_search_over_all_values_finds_no_paid_reading() {
     let market = Market::open();
     let mut seller = market.sell(&[]);

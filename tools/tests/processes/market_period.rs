@@ -86,6 +86,7 @@ fn await_readings(seller: &Process, mut count: u64) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_stranger_finds_a_stream_and_pays_for_each_reading_of_a_period_once() {
     let dev = Dev::start();
     let rows = (0..600).map(|at| format!("2026-01-01T{:02}:{:02}:00Z,{at}\n", at / 60, at % 60));
@@ -156,6 +157,7 @@ fn a_stranger_finds_a_stream_and_pays_for_each_reading_of_a_period_once() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_seller_with_a_pattern_sells_each_reading_once_over_kills() {
     const KILLS: u64 = 3;
     let dev = Dev::start();

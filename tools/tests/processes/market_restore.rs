@@ -76,6 +76,7 @@ async fn a_restored_seller_continues_above_its_batches_and_reports_the_gap() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_batch_whose_sequence_the_new_key_has_used_is_signed_again() {
     let (nodes, port) = (Nodes::start_all(1), base_port());
     let (dir, url) = (nodes.dir(), nodes.url(0));

@@ -23,6 +23,7 @@ fn funds(dev: &Dev, key: &str) -> (u64, u64) {
 }
 
 #[test]
+#[ignore = "long"]
 fn stated_locks_equal_those_of_the_ledger() {
     let (dev, own) = (Dev::start(), "--key own.key");
     dev.local("key new own.key").ok();

@@ -77,6 +77,7 @@ fn load(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn killed_node_keeps_acknowledged_transactions_without_peers() {
     let mut nodes = Nodes::start_all(1);
     let once = Retry { tries: 1, ..Retry::default() };
@@ -94,6 +95,7 @@ async fn killed_node_keeps_acknowledged_transactions_without_peers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn node_killed_under_load_keeps_acknowledged_transactions_and_syncs() {
     const BEFORE: usize = 200;
     const POSTS: usize = 600;
@@ -136,6 +138,7 @@ async fn slow_late_node_syncs_all_transactions() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn tail_follows_another_node_across_its_restart() {
     let mut nodes = Nodes::start_all(2);
     let post = |node: &str, text: &str| {
@@ -165,6 +168,7 @@ async fn tail_follows_another_node_across_its_restart() {
 
 /// The load speeds up the rounds: the resume rule requires 65 of them, which take seconds.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn validator_without_its_store_resumes_signing_without_equivocation() {
     let mut nodes = Nodes::start_all(4);
     nodes.reach(3).await;

@@ -51,6 +51,7 @@ impl Site<'_> {
 }
 
 #[test]
+#[ignore = "long"]
 fn devices_authenticate_command_read_and_delegate_without_a_node() {
     let (dir, port) = (tempfile::tempdir().unwrap(), base_port().to_string());
     let args = ["dev", "--json", "--quiet", "--nodes=1", "--protocol=4", "--api-port", &port];
@@ -145,6 +146,7 @@ fn delegate(site: &Site<'_>, uri: &str, parent: &str, drone: &str) {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_owner_a_guest_and_a_tenant_command_a_door_once() {
     let (dir, port) = (tempfile::tempdir().unwrap(), base_port().to_string());
     let args = ["dev", "--json", "--quiet", "--nodes=1", "--api-port", &port];

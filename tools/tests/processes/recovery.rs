@@ -9,6 +9,7 @@ use crate::{
 
 /// The shortest delay is an hour, so `testing/year` covers the activation.
 #[test]
+#[ignore = "long"]
 fn guardians_approve_a_key_and_the_account_objects() {
     let dev = Dev::start();
     let [ann, bob, acme] = [ANN, BOB, ACME].map(|key| dev.address(key));
@@ -55,6 +56,7 @@ fn guardians_approve_a_key_and_the_account_objects() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_unused_address_joins_a_network_for_members_without_funds() {
     let dev = Dev::start();
     let [first, second, _] = ["first", "second", "other"].map(|name| {

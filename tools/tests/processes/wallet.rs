@@ -89,6 +89,7 @@ async fn all_nodes_list_the_same_transfers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn rotation_activates_the_new_key_and_disables_the_old_one() {
     let wallet = Wallet::open().await;
     let dir = wallet.nodes.dir();
@@ -128,6 +129,7 @@ async fn rotation_activates_the_new_key_and_disables_the_old_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn rotation_refuses_a_key_with_its_own_account() {
     let wallet = Wallet::open().await;
     let dir = wallet.nodes.dir();

@@ -87,7 +87,7 @@ async fn devices_fetch_over_http_and_coap_and_answer_without_a_reading() {
     let token = &home.tokens[1];
     let fetch = async {
         let url = format!("http://{}/dn/lock/command?wait=60s", gateway.addresses().http);
-        let request = reqwest::Client::builder().no_proxy().build().unwrap().delete(url);
+        let request = weft_testing::http_client().delete(url);
         let response = request.bearer_auth(token).send().await.unwrap();
         assert_eq!(response.headers()["weft-command"], "ring");
         assert_eq!(post(&gateway, "/ctl/lock/command", token, &[], "rang").await.0, 204);

@@ -149,7 +149,7 @@ async fn pages(gateway: &Gateway, company: &Company, query: &str) -> String {
 }
 
 async fn request(gateway: &Gateway, company: &Company, path: &str) -> reqwest::Response {
-    let client = reqwest::Client::builder().no_proxy().build().unwrap();
+    let client = weft_testing::http_client();
     let request = client.get(format!("http://{}{path}", gateway.addresses().http));
     request.header("x-api-key", &company.token).send().await.unwrap()
 }

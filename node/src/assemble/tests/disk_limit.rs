@@ -23,7 +23,7 @@ async fn a_full_archive_signs_and_refuses_readings_until_it_has_space() {
     let (stop, stopping) = StopSender::new();
     let (supervisor, _) =
         parts.run(Clock::start(), stopping, watch::channel(None).0).await.unwrap();
-    let http = reqwest::Client::builder().no_proxy().build().unwrap();
+    let http = weft_testing::http_client();
     let get =
         async |path| http.get(format!("{url}{path}")).send().await.unwrap().text().await.unwrap();
     let post = async |path, bytes: Vec<u8>| -> Value {

@@ -21,7 +21,7 @@ async fn unfunded_issuers_are_limited_once_they_would_displace_funded_readings()
     let (stop, stopping) = StopSender::new();
     let (supervisor, _) =
         parts.run(Clock::start(), stopping, watch::channel(None).0).await.unwrap();
-    let http = reqwest::Client::builder().no_proxy().build().unwrap();
+    let http = weft_testing::http_client();
     let metrics =
         async || http.get(format!("{url}/metrics")).send().await.unwrap().text().await.unwrap();
     let post = async |account, sequence| -> Value {

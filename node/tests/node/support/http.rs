@@ -58,7 +58,7 @@ impl Answer {
 
 impl Api {
     pub(crate) fn of(node: &Node) -> Self {
-        let http = Client::builder().no_proxy().build().unwrap();
+        let http = weft_testing::http_client();
         Self { base: format!("http://{}", node.api_addr()), http }
     }
 

@@ -90,7 +90,7 @@ impl Committee {
                 let (links, tips) = (&self.parents, dag.tips.all());
                 let more: Vec<u32> =
                     tips.iter().copied().filter(|tip| !links.contains(tip)).collect();
-                debug_assert!(linked + more.len() > 0, "there is always a tip");
+                assert!(linked + more.len() > 0, "there is always a tip");
                 self.parents.extend(more);
             }
             Slice::Sliced => {

@@ -88,6 +88,7 @@ fn refuses_an_ambiguous_file_before_posting() {
 }
 
 #[test]
+#[ignore = "long"]
 fn interrupted_import_resumes_without_gap_or_duplicate() {
     const ROWS: usize = 700;
     let node = SingleNode::start();

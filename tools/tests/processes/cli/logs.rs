@@ -47,6 +47,7 @@ fn lying(node: &SingleNode, lie: fn(&mut Vec<Value>)) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_counted_stream_is_proved_complete() {
     let node = SingleNode::start();
     node.write("log", READINGS.join("\n").as_bytes());

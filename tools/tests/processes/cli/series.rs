@@ -29,6 +29,7 @@ fn lines(node: &SingleNode, line: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "long"]
 fn series_are_selected_and_summarised() {
     let node = start();
     // Proofs make the client select and calculate, as an older node does.

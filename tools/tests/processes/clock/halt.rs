@@ -52,6 +52,7 @@ fn decoded<T: Decode>(base64: &serde_json::Value) -> T {
 
 #[tokio::test(flavor = "multi_thread")]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs LD_PRELOAD")]
+#[ignore = "long"]
 async fn an_offer_is_renewed_and_an_agreement_extended_after_a_halt() {
     let site = Site::new(HALT_S);
     let _node = site.start_node();

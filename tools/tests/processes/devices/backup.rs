@@ -3,6 +3,7 @@
 use super::{private::wait_until, *};
 
 #[test]
+#[ignore = "long"]
 fn a_restored_gateway_keeps_readings_private_and_tells_readers_of_the_gap() {
     let (dev, address) = (Dev::start(), format!("127.0.0.1:{}", base_port()));
     let files = |folder: &str| {

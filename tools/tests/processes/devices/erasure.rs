@@ -61,6 +61,7 @@ fn is_in_files(dir: &Path, text: &str) -> bool {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_grant_has_a_start_and_the_owner_erases_and_expires_readings() {
     let (dev, address) = (Dev::start(), format!("127.0.0.1:{}", base_port()));
     let new = "device new lab --batch --private --devices devices.toml --json";

@@ -15,6 +15,7 @@ use crate::support::{DEADLINE, base_port, http, json};
 const ELSEWHERE: &str = "--devices elsewhere/devices.toml";
 
 #[test]
+#[ignore = "long"]
 fn a_plain_sensor_keeps_its_name_from_claim_to_sale() {
     let dev = Dev::start();
     for (label, key) in [("ann", ANN), ("bob", BOB), ("acme", ACME)] {

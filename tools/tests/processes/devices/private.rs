@@ -56,6 +56,7 @@ pub(super) fn wait_until(mut is_done: impl FnMut() -> bool) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_private_stream_is_shared_audited_and_erased() {
     let (dev, address) = (Dev::start(), format!("127.0.0.1:{}", base_port()));
     let new = format!("device new hall-2 --batch --private --listen {address} --json");

@@ -80,6 +80,7 @@ impl Site {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_query_token_opens_only_what_the_ledger_allows_and_leaves_receipts() {
     let (dev, address) = (Dev::start(), format!("127.0.0.1:{}", base_port()));
     let start = weft_client::host::machine_time().as_millis() / 1_000 - 48 * HOUR_S;

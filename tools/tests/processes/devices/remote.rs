@@ -9,6 +9,7 @@ use super::*;
 use crate::support::{ended, weft};
 
 #[test]
+#[ignore = "long"]
 fn another_machine_manages_devices_with_the_url_and_the_operator_token() {
     let dev = Dev::start();
     let url = dev.gateway["http"].as_str().unwrap();

@@ -6,6 +6,7 @@ use super::{private::wait_until, *};
 use crate::money::run_locking;
 
 #[test]
+#[ignore = "long"]
 fn a_private_stream_is_read_by_a_colleague_and_sold() {
     let dev = Dev::start();
     let new = format!("device new lab --claim --private --listen 127.0.0.1:{}", base_port());

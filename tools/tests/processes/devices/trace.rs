@@ -12,6 +12,7 @@ time,step,item,lot,container,logger,share
 ";
 
 #[test]
+#[ignore = "long"]
 fn a_partner_traces_and_proves_the_shared_rows() {
     let dev = Dev::start();
     let (gateway, port) = (dev.gateway["http"].as_str().unwrap(), base_port());

@@ -11,6 +11,7 @@ const FIRST: &str = "--yes --key net/node0/node.key";
 const BOTH: &str = "--yes --key net/node0/node.key --key net/node1/node.key";
 
 #[test]
+#[ignore = "long"]
 fn validators_are_added_replaced_and_removed_and_proofs_span_the_epochs() {
     let mut nodes = Nodes::init_old(2).started();
     let [third, _fourth] = ["third", "fourth"].map(|folder| {

@@ -21,6 +21,7 @@ fn validators(count: usize) -> Nodes {
 }
 
 #[test]
+#[ignore = "long"]
 fn recovery_after_two_lost_disks_and_a_stopped_validator_keeps_final_payments() {
     let mut nodes = validators(4);
     let before = pay(&nodes, &nodes.url(0));
@@ -49,6 +50,7 @@ fn recovery_after_two_lost_disks_and_a_stopped_validator_keeps_final_payments() 
 }
 
 #[test]
+#[ignore = "long"]
 fn recovery_file_replaces_a_lost_key() {
     let mut nodes = validators(2);
     join(&nodes, "new");

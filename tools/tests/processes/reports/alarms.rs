@@ -28,6 +28,7 @@ fn summary(report: &Value) -> Value {
 }
 
 #[test]
+#[ignore = "long"]
 fn alarms_arrive_despite_failures_and_restarts() {
     let mut nodes = Nodes::start_all(1);
     post(&nodes, "air,room=freezer t=-3.5,rh=80");

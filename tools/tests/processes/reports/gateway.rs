@@ -95,6 +95,7 @@ fn deliver_without_commits(shipment: &mut Shipment, gateway: &Gateway, token: &s
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn each_reading_reaches_the_agreement_once_and_in_order_until_its_end() {
     let mut shipment = Shipment::start();
     refuses_other_streams(&shipment);

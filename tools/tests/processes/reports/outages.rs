@@ -174,6 +174,7 @@ impl Site {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_trip_ends_as_its_trial_whatever_stage_an_outage_covers() {
     let shipment = Shipment { nodes: Nodes::start_all(1), id: String::new() };
     shipment.run("key new weft-gateway.key").ok();

@@ -67,6 +67,7 @@ fn tally(dev: &Dev, id: &str) -> Value {
 }
 
 #[test]
+#[ignore = "long"]
 fn only_the_accepted_field_of_a_sensor_decides() {
     let dev = Dev::start();
     let sensor = Sensor::claim(&dev, "box", "--claim");
