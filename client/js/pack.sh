@@ -29,6 +29,8 @@ npm_config_include=dev sh xtask/lint/install.sh
 rm -rf "$package"
 node target/tools/javascript/node_modules/typescript/bin/tsc --project client/js >&2
 embed market-wasm.js market
+# `cargo xtask wasm` compares this module with the one that nodes serve.
+cp "$wasm" target/js/market.wasm
 embed weft-wasm.js ""
 # The package does not load this file. Build scripts for version 0.1.0 copy it.
 install -m 644 "$wasm" "$package/dist/weft.wasm"

@@ -2,7 +2,8 @@
 //!
 //! `core/bare` is a library with its own panic handler. If a dependency of `weft-core` uses `std`,
 //! there is a second handler, and the compiler refuses the build. The last build adds `std` on
-//! purpose and must fail.
+//! purpose and must fail. The compiler finds the second handler before it generates code, so
+//! `cargo check` suffices.
 
 use anyhow::{Result, bail};
 
@@ -19,7 +20,7 @@ const REFUSAL: &str = "duplicate lang item `panic_impl`";
 /// Builds all sets, then the one that must fail.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     lock::take_over(shell, "core/bare")?;
-    builds().iter().try_for_each(|build| shell.run(build))?;
+    SETS.iter().try_for_each(|set| shell.run(&build(set)))?;
     let (built, said) = shell.output(&build(SLIP))?;
     if built {
         bail!("std was added on purpose and the bare build still passed: {}", build(SLIP));
@@ -34,12 +35,7 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     })
 }
 
-/// The builds that must pass.
-pub(crate) fn builds() -> Vec<Command> {
-    SETS.iter().copied().map(build).collect()
-}
-
 fn build(features: &str) -> Command {
     let package = "--manifest-path core/bare/Cargo.toml --target-dir target/bare";
-    Command::new(&format!("cargo build --locked {package} {features}"))
+    Command::new(&format!("cargo check --locked {package} {features}"))
 }

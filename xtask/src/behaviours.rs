@@ -2,14 +2,10 @@
 
 use anyhow::Result;
 
-use crate::compat::BUILD;
+use crate::artefacts::NPM_ARCHIVE;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 use crate::wasm::{TARGET, has_target};
-
-/// The programs over `weft-sdk`. They share all libraries with the build of step `test`.
-const EXAMPLES: &str =
-    "--example weft-behaviours-adapter --example readings --example pay --example agreement";
 
 /// Runs all cases, and a fixed slice of the failing requests.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
@@ -26,7 +22,7 @@ fn run(shell: &Shell, matrix: &str) -> Result<Passed> {
         let line = format!("not checked: behaviours; install python3, npm and the target {TARGET}");
         return Ok(Passed { note: "not run".to_owned(), unchecked: Some(line) });
     }
-    shell.run(&Command::new(&format!("{BUILD} {EXAMPLES}")))?;
-    shell.run(&Command::new("sh testing/behaviours/run.sh").env("WEFT_MATRIX", matrix))?;
+    let suite = Command::new("sh testing/behaviours/run.sh").env("WEFT_MATRIX", matrix);
+    shell.run(&suite.env("WEFT_ARCHIVE", NPM_ARCHIVE))?;
     Ok(Passed::default())
 }

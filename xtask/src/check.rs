@@ -1,24 +1,22 @@
-//! Run of a check: selects the steps, runs them in order, and names each check that did not run.
+//! Run of a check: selects the steps, runs them side by side, and names each omitted check.
 
-use std::collections::BTreeMap;
-use std::io::{Write as _, stdout};
-use std::panic::resume_unwind;
+use std::panic::catch_unwind;
 use std::sync::mpsc::sync_channel;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, bail};
+use anyhow::{Result, anyhow, bail};
 
-use crate::ahead;
 use crate::inputs::Changes;
 use crate::report::tail;
+use crate::schedule::Schedule;
 use crate::shell::Shell;
-use crate::steps::{BACKGROUND, Passed, STEPS, Step, Tier};
+use crate::steps::{Passed, STEPS, Step, Tier, with_artefacts};
 
 /// Extent of a check. Each scope includes the commit tier.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Scope<'a> {
-    /// No further step.
+    /// No further step. This run stops after a failure; the longer ones report all failures.
     Commit,
     /// The steps of the submission tier whose inputs differ from this commit.
     Since(&'a str),
@@ -26,56 +24,58 @@ pub(crate) enum Scope<'a> {
     Data,
     /// The whole submission tier, and the step `sql`.
     All,
-    /// Every step. The run takes hours, so it continues after a failure.
+    /// Every step. The run takes hours.
     Release,
 }
 
 /// Runs the steps of `scope`.
 pub(crate) fn run(scope: Scope<'_>) -> Result<()> {
     let start = Instant::now();
-    let omissions = STEPS.iter().map(|step| omission(step, scope));
-    let omissions = omissions.collect::<Result<Vec<_>>>()?;
     let mut summary = Summary::default();
-    thread::scope(|threads| {
-        let steps = || STEPS.iter().zip(omissions.iter().copied());
-        let selected = || steps().filter(|(_, omission)| omission.is_none()).map(|(step, _)| step);
-        let builds: Vec<_> = selected().flat_map(|step| ahead::builds_of(step.name)).collect();
-        let root = Shell::streaming()?.root().to_owned();
-        let (_until_the_last_step, end) = sync_channel(0);
-        threads.spawn(move || ahead::run(&root, &builds, &end));
-        let mut running = BTreeMap::new();
-        for (step, omission) in steps() {
-            let has_stopped = !summary.failed.is_empty() && scope != Scope::Release;
-            let starts_now = |early: &&Step| BACKGROUND.contains(&(early.name, step.name));
-            for early in selected().filter(starts_now).filter(|_| !has_stopped) {
-                running.insert(early.name, threads.spawn(|| StepRun::of(early)));
-            }
-            if let Some(reason) = omission.or(has_stopped.then_some("an earlier step failed")) {
-                summary.omit(step, reason);
-                continue;
-            }
-            print!("{:<10} ", step.name);
-            // Standard output is buffered by line, and the name must appear before the step ends.
-            stdout().flush()?;
-            let run = match running.remove(step.name) {
-                Some(thread) => thread.join().unwrap_or_else(|panic| resume_unwind(panic)),
-                None => StepRun::of(step),
-            };
-            summary.report(step, run?);
+    let mut selected = Vec::new();
+    for step in STEPS.iter().filter(|step| !step.is_artefact()) {
+        match omission(step, scope)? {
+            Some(reason) => summary.omit(step, reason),
+            None => selected.push(step),
         }
-        anyhow::Ok(())
+    }
+    let mut schedule = Schedule::new(with_artefacts(&selected));
+    println!("Each step gets its line when it ends. The output is in target/check.");
+    println!("{:<11} {:<6} {:>8} {:>8} {:>8}", "step", "result", "start", "time", "CPU");
+    let (sender, ended) = sync_channel(STEPS.len());
+    thread::scope(|threads| {
+        loop {
+            while let Some(step) = schedule.next_start() {
+                let shell = Shell::logging(step.name, step.load)?;
+                let sender = sender.clone();
+                threads.spawn(move || sender.send((step, StepRun::of(step, shell))).is_ok());
+            }
+            if !schedule.is_running() {
+                return anyhow::Ok(());
+            }
+            let (step, run) = ended.recv()?;
+            schedule.handle_end(step);
+            if run.result.is_err() && (scope == Scope::Commit || step.is_artefact()) {
+                for cancelled in schedule.cancel() {
+                    summary.omit(cancelled, "an earlier step failed");
+                }
+            }
+            summary.report(step, run, start);
+        }
     })?;
-    let verdict = if summary.failed.is_empty() { "ok" } else { "FAILED" };
-    println!("{:<10} {verdict:<6} {:>8}", "all", seconds(start.elapsed()));
+    let times = [Duration::ZERO, start.elapsed(), summary.cpu_time];
+    println!("{}", row("all", summary.failed.is_empty(), times));
     summary.end()
 }
 
-/// Runs one step, with its output on the terminal.
+/// Runs one step after its artefacts, with the output on the terminal.
 pub(crate) fn one(step: &Step) -> Result<()> {
-    let passed = (step.run)(&Shell::streaming()?)?;
-    println!("{}: ok {}", step.name, passed.note);
-    if let Some(unchecked) = passed.unchecked {
-        println!("{unchecked}");
+    for step in with_artefacts(&[step]) {
+        let passed = (step.run)(&Shell::streaming()?)?;
+        println!("{}: ok {}", step.name, passed.note);
+        if let Some(unchecked) = passed.unchecked {
+            println!("{unchecked}");
+        }
     }
     Ok(())
 }
@@ -88,7 +88,8 @@ fn omission(step: &Step, scope: Scope<'_>) -> Result<Option<&'static str>> {
             let is_changed = Changes::since(&Shell::streaming()?, base)?.touch(inputs)?;
             (!is_changed).then_some("inputs unchanged")
         }
-        (Tier::Commit | Tier::Submission(_), _) | (Tier::Release, Scope::Release) => None,
+        (Tier::Artefact | Tier::Commit | Tier::Submission(_), _)
+        | (Tier::Release, Scope::Release) => None,
         (Tier::Release, Scope::All) if step.name == "sql" => None,
         (Tier::Release, _) => Some("only with --release"),
     })
@@ -97,15 +98,18 @@ fn omission(step: &Step, scope: Scope<'_>) -> Result<Option<&'static str>> {
 /// A step that ran with its output in a log.
 struct StepRun {
     result: Result<Passed>,
+    start: Instant,
     time: Duration,
     shell: Shell,
 }
 
 impl StepRun {
-    fn of(step: &Step) -> Result<Self> {
-        let (shell, start) = (Shell::logging(step.name)?, Instant::now());
-        let result = (step.run)(&shell);
-        Ok(Self { result, time: start.elapsed(), shell })
+    fn of(step: &Step, shell: Shell) -> Self {
+        let start = Instant::now();
+        // Without a result, the check would wait for ever.
+        let result = catch_unwind(|| (step.run)(&shell));
+        let result = result.unwrap_or_else(|_| Err(anyhow!("the step panicked")));
+        Self { result, start, time: start.elapsed(), shell }
     }
 }
 
@@ -117,6 +121,7 @@ struct Summary {
     /// Names of omitted steps, by reason.
     omitted: Vec<(&'static str, Vec<&'static str>)>,
     failed: Vec<&'static str>,
+    cpu_time: Duration,
 }
 
 impl Summary {
@@ -127,16 +132,18 @@ impl Summary {
         }
     }
 
-    /// Completes the line of a step, and shows the end of the log if the step failed.
-    fn report(&mut self, step: &Step, StepRun { result, time, shell }: StepRun) {
-        let time = seconds(time);
-        match result {
+    /// Prints the line of a step, and the end of the log if the step failed.
+    fn report(&mut self, step: &Step, run: StepRun, check_start: Instant) {
+        let cpu_time = run.shell.cpu_time();
+        self.cpu_time += cpu_time;
+        let row = row(step.name, run.result.is_ok(), [run.start - check_start, run.time, cpu_time]);
+        match run.result {
             Ok(passed) => {
-                println!("{}", format!("ok     {time:>8}  {}", passed.note).trim_end());
+                println!("{}", format!("{row}  {}", passed.note).trim_end());
                 self.unchecked.extend(passed.unchecked);
             }
             Err(error) => {
-                println!("FAILED {time:>8}\n{}{error:#}", tail(&shell.transcript()));
+                println!("{row}\n{}{error:#}", tail(&run.shell.transcript()));
                 self.failed.push(step.name);
             }
         }
@@ -160,8 +167,10 @@ impl Summary {
     }
 }
 
-fn seconds(time: Duration) -> String {
-    format!("{}.{} s", time.as_secs(), time.subsec_millis() / 100)
+fn row(name: &str, has_passed: bool, times: [Duration; 3]) -> String {
+    let verdict = if has_passed { "ok" } else { "FAILED" };
+    let times = times.map(|time| format!("{:>6} s", time.as_secs())).join(" ");
+    format!("{name:<11} {verdict:<6} {times}")
 }
 
 #[cfg(test)]
@@ -176,9 +185,10 @@ mod tests {
     #[test]
     fn each_scope_extends_the_one_before() {
         let scopes = [Scope::Commit, Scope::Data, Scope::All, Scope::Release].map(selected);
-        let last = scopes.each_ref().map(|names| *names.last().unwrap());
-        assert_eq!(last, ["reference", "slow", "sql", "mutants"]);
-        assert!(scopes.windows(2).all(|pair| pair[1].starts_with(&pair[0])), "{scopes:?}");
+        for (pair, added) in scopes.windows(2).zip(["slow", "sql", "mutants"]) {
+            assert!(pair[0].iter().all(|name| pair[1].contains(name)), "{pair:?}");
+            assert!(pair[1].contains(&added) && !pair[0].contains(&added), "{added}");
+        }
         assert_eq!(scopes[3].len(), STEPS.len());
     }
 }

@@ -1,30 +1,23 @@
 //! Compatibility check: programs and files of users of released versions work with this one.
 //!
-//! `testing/compat` runs the program that the tests run, and the library of step `tiny`, so this
-//! step builds next to nothing. Its README says how a new version adds a sample.
+//! The README of `testing/compat` says how a new version adds a sample.
 
 use anyhow::Result;
 
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
-use crate::tiny;
 
-/// The build of step `test`: with an example, dependencies have the same features.
-pub(crate) const BUILD: &str = "cargo build --workspace --all-features --lib --bin weft \
-                                --bin weft-bench --example weft-compat-client";
 const TEST: &str = "python3 -m unittest discover --start-directory testing/compat";
 const CHECK: &str = "python3 testing/compat check --program target/debug/weft \
                      --library target/tiny/release/libweft_client.a \
                      --rust target/debug/examples/weft-compat-client";
 
-/// Builds what is missing and runs the check.
+/// Tests the check, and runs it.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     if !shell.has("python3") {
         let line = "not checked: compatibility with released versions; install python3 first";
         return Ok(Passed { note: "not run".to_owned(), unchecked: Some(line.to_owned()) });
     }
-    shell.run(&Command::new(tiny::BUILD))?;
-    shell.run(&Command::new(BUILD))?;
     shell.run(&Command::new(TEST))?;
     shell.run(&Command::new(CHECK))?;
     let said = shell.transcript();

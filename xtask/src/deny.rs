@@ -23,11 +23,12 @@ const NOT_FETCHED: &str = "failed to fetch advisory database";
 const FOUND: &str = "advisories FAILED";
 
 /// The checks that need no network. The graphs of warnings would hide an error in the log.
-pub(crate) const CHECKS: &str = "check --hide-inclusion-graph bans licenses sources";
+const CHECKS: &str = "check --hide-inclusion-graph bans licenses sources";
 
 /// Runs the checks of `deny.toml`.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     shell.run(&DENY.command(shell, CHECKS)?)?;
+    shell.run(&DENY.command(shell, &format!("--manifest-path tools/data/Cargo.toml {CHECKS}"))?)?;
     let cause = match advisories(shell, &DENY.command(shell, "check advisories")?)? {
         Verdict::Clean => return Ok(Passed::default()),
         Verdict::Failed { cause, is_unreachable: true } => cause,

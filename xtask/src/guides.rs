@@ -5,7 +5,6 @@
 
 use anyhow::Result;
 
-use crate::compat::BUILD;
 use crate::report::skipped;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
@@ -34,7 +33,6 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
         return Ok(Passed { note: "not run".to_owned(), unchecked: Some(line) });
     }
     shell.run(&Command::new(TEST))?;
-    shell.run(&Command::new(BUILD))?;
     run(shell, "target/debug/weft", SHORT_PAGES)?;
     Ok(Passed { note: format!("{} pages", SHORT_PAGES.len()), unchecked: None })
 }

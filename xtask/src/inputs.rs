@@ -1,79 +1,85 @@
 //! Inputs of the steps that a submission runs only after a change.
 //!
-//! An input is a pathspec of git. A list may contain too much, which costs time. A list must not
-//! lack a source of its step.
+//! A step names its packages, and Cargo knows what those depend on. Inputs may contain too much,
+//! which costs time. They must not lack a source of their step.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::{Result, ensure};
 
 use crate::shell::{Command, Shell};
 
-/// Pathspecs that a step depends on, in addition to [`SHARED`].
-pub(crate) type Inputs = &'static [&'static str];
+/// Files that a step depends on, in addition to [`SHARED`].
+#[derive(Clone, Copy)]
+pub(crate) struct Inputs {
+    /// The folders of these packages, and of each package that they or their tests depend on.
+    packages: &'static [&'static str],
+    /// Pathspecs of git.
+    paths: &'static [&'static str],
+}
 
 /// Inputs of all steps: versions of libraries, profiles, and the steps themselves.
-const SHARED: Inputs =
-    &["Cargo.toml", "Cargo.lock", ".cargo", "xtask/setup.sh", ":(glob)xtask/src/*.rs"];
-
-pub(crate) const DEPLOY: Inputs = &["deploy"];
-pub(crate) const HOSTED: Inputs = &[".github"];
-pub(crate) const DEPENDENCIES: Inputs = &["deny.toml", "*/Cargo.toml"];
-pub(crate) const RUST: Inputs = &["*.rs", "*/Cargo.toml", "modules/README.md"];
-pub(crate) const GUIDES: Inputs = &["*.rs", "*/Cargo.toml", "docs/guide", "testing/guides"];
-pub(crate) const CORE: Inputs = &["core", "modules/vm"];
-pub(crate) const CLIENT: Inputs =
-    &["core", "modules/vm", "client", "clippy.toml", "xtask/src/header"];
-pub(crate) const WASM: Inputs =
-    &["core", "modules", "client", "market", "node/explorer", "xtask/lint"];
-pub(crate) const JS: Inputs =
-    &["core", "modules/vm", "client", "market", "node/src/api", "testing/js", "xtask/lint"];
-
-/// The package, the shared code of the commands, and the services that the package talks to.
-pub(crate) const PYTHON: Inputs = &[
-    "core",
-    "client",
-    "market",
-    "node/src/api",
-    "gateway/src",
-    "tools/src",
-    "testing/python",
-    "testing/compat/program.py",
-];
-/// The four clients, their services, and the suite with the modules that it shares.
-pub(crate) const BEHAVIOURS: Inputs = &[
-    "core",
-    "client",
-    "market",
-    "node/src/api",
-    "gateway",
-    "tools/src",
-    "testing/behaviours",
-    "testing/python",
-    "testing/compat/program.py",
-];
-/// The program, and the suite with the module that it shares.
-pub(crate) const YEAR: Inputs =
-    &["*.rs", "*/Cargo.toml", "testing/year", "testing/compat/program.py"];
-/// Tests also read data files, so only docs are no input.
-pub(crate) const TESTED: Inputs = &[".", ":!*.md"];
-
-/// `weft-data`, its libraries, and the code in `weft` and the node that it talks to.
-pub(crate) const DATA: Inputs = &[
-    "core",
-    "modules/vm",
-    "client",
-    "market",
-    "net",
-    "storage/durable",
-    "node/src/api",
-    "gateway",
-    "tools",
-    "testing/history",
-    "testing/compat/program.py",
-    "deny.toml",
+const SHARED: &[&str] = &[
+    "Cargo.toml",
+    "Cargo.lock",
+    ".cargo",
+    ".config",
     "clippy.toml",
+    "xtask/lint",
+    ":(glob)xtask/*.sh",
+    ":(glob)xtask/src/*.rs",
 ];
+
+/// The module with which all suites in Python run the program.
+const RUNNER: &str = "testing/compat/program.py";
+
+pub(crate) const DEPLOY: Inputs = paths(&["deploy"]);
+pub(crate) const HOSTED: Inputs = paths(&[".github", "deploy", "package", "testing/package"]);
+pub(crate) const DEPENDENCIES: Inputs = paths(&["deny.toml", "*/Cargo.toml", "*/Cargo.lock"]);
+pub(crate) const RUST: Inputs = paths(&["*.rs", "*/Cargo.toml", "modules/README.md"]);
+/// Tests also read data files, so only docs are no input.
+pub(crate) const TESTED: Inputs = paths(&[".", ":!*.md"]);
+pub(crate) const CORE: Inputs = Inputs { packages: &["weft-core"], paths: &[] };
+pub(crate) const SIMULATOR: Inputs = Inputs { packages: &["weft-simulations"], paths: &[] };
+pub(crate) const CLIENT: Inputs = Inputs { packages: &["weft-ffi"], paths: &["xtask/src/header"] };
+pub(crate) const WASM: Inputs =
+    Inputs { packages: &["weft-js", "weft-templates", "weft-verifier"], paths: &["node/explorer"] };
+
+// The folder of `weft-client` also has the packages for Python and TypeScript, and the folder of
+// `weft` has `weft-data`.
+pub(crate) const GUIDES: Inputs = program_and(&["docs/guide", "testing/guides"]);
+pub(crate) const JS: Inputs = program_and(&["testing/js", "deploy/*.sh"]);
+pub(crate) const PYTHON: Inputs = program_and(&["testing/python", RUNNER]);
+pub(crate) const BEHAVIOURS: Inputs =
+    program_and(&["testing/behaviours", "testing/python", RUNNER]);
+pub(crate) const YEAR: Inputs = program_and(&["testing/year", RUNNER]);
+pub(crate) const DATA: Inputs = program_and(&["testing/history", "testing/compat/files", RUNNER]);
+
+const fn paths(paths: &'static [&'static str]) -> Inputs {
+    Inputs { packages: &[], paths }
+}
+
+const fn program_and(paths: &'static [&'static str]) -> Inputs {
+    Inputs { packages: &["weft"], paths }
+}
+
+impl Inputs {
+    fn pathspecs(self, root: &Path) -> Result<BTreeSet<String>> {
+        let mut pathspecs = BTreeSet::from_iter(self.paths.iter().map(|path| (*path).to_owned()));
+        let local = format!("({}/", root.display());
+        for package in self.packages {
+            let tree = format!("cargo tree --all-features --prefix none --package {package}");
+            let tree = read(root, &tree)?;
+            let folders =
+                tree.lines().filter_map(|line| line.split_once(&local)?.1.split_once(')'));
+            let folders = Vec::from_iter(folders.map(|(folder, _)| folder.to_owned()));
+            ensure!(!folders.is_empty(), "cargo tree names no folder of {package}");
+            pathspecs.extend(folders);
+        }
+        Ok(pathspecs)
+    }
+}
 
 /// Changes of the working tree against a commit.
 pub(crate) struct Changes<'a> {
@@ -94,7 +100,8 @@ impl<'a> Changes<'a> {
     /// Whether an input was changed, added, moved or removed.
     pub(crate) fn touch(&self, inputs: Inputs) -> Result<bool> {
         // Separately, because an exclusion holds for a whole list.
-        for paths in [SHARED, inputs].map(|paths| paths.join(" ")) {
+        let own = Vec::from_iter(inputs.pathspecs(self.root)?);
+        for paths in [SHARED.join(" "), own.join(" ")] {
             let changed = self.git(&format!("diff --name-only {} -- {paths}", self.base))?;
             let untracked =
                 self.git(&format!("ls-files --others --exclude-standard -- {paths}"))?;
@@ -105,12 +112,15 @@ impl<'a> Changes<'a> {
         Ok(false)
     }
 
-    fn git(&self, arguments: &str) -> Result<Vec<u8>> {
-        let command = Command::new(&format!("git -c safe.directory=* {arguments}"));
-        let output = command.prepare(self.root).output()?;
-        ensure!(output.status.success(), "{command}: {}", String::from_utf8_lossy(&output.stderr));
-        Ok(output.stdout)
+    fn git(&self, arguments: &str) -> Result<String> {
+        read(self.root, &format!("git -c safe.directory=* {arguments}"))
     }
+}
+
+fn read(root: &Path, line: &str) -> Result<String> {
+    let output = Command::new(line).prepare(root).output()?;
+    ensure!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
+    Ok(String::from_utf8(output.stdout)?)
 }
 
 #[cfg(test)]
@@ -126,7 +136,7 @@ mod tests {
         let changes = Changes::since(&shell, "HEAD")?;
         for step in STEPS {
             let Tier::Submission(inputs) = step.tier else { continue };
-            for input in inputs.iter().chain(SHARED) {
+            for input in inputs.paths.iter().chain(SHARED) {
                 let files = changes.git(&format!("ls-files -- {input}"))?;
                 assert!(!files.is_empty(), "{}: no file matches {input}", step.name);
             }
@@ -136,11 +146,20 @@ mod tests {
     }
 
     #[test]
+    fn the_inputs_of_a_package_include_its_dependencies_and_not_its_users() -> Result<()> {
+        let folders = SIMULATOR.pathspecs(Shell::streaming()?.root())?;
+        let has = ["simulations", "core", "modules/vm", "gateway"].map(|it| folders.contains(it));
+        assert_eq!(has, [true, true, true, false], "{folders:?}");
+        Ok(())
+    }
+
+    #[test]
     fn each_kind_of_change_selects_its_steps_only() -> Result<()> {
         let folder = tempfile::tempdir()?;
         let changes = Changes { root: folder.path(), base: "HEAD" };
         let write = |path: &str, text: &str| fs::write(folder.path().join(path), text);
-        let touched = || [CORE, DEPLOY, TESTED].map(|inputs| changes.touch(inputs).unwrap());
+        let touched =
+            || [paths(&["core"]), DEPLOY, TESTED].map(|inputs| changes.touch(inputs).unwrap());
         fs::create_dir(folder.path().join("core"))?;
         write("core/a.rs", "a")?;
         let commit = "-c user.name=a -c user.email=a -c commit.gpgsign=false commit -m a";

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 
-use crate::compat::BUILD;
+use crate::artefacts::NPM_ARCHIVE;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 use crate::wasm::{TARGET, has_target};
@@ -16,8 +16,7 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
         let line = format!("not checked: client/js; install npm and the target {TARGET} first");
         return Ok(Passed { note: "not run".to_owned(), unchecked: Some(line) });
     }
-    shell.run(&Command::new(BUILD))?;
     let tests = Command::new("sh testing/js/run.sh vectors client market");
-    shell.run(&tests.env("WEFT", "target/debug/weft"))?;
+    shell.run(&tests.env("WEFT", "target/debug/weft").env("WEFT_ARCHIVE", NPM_ARCHIVE))?;
     Ok(Passed::default())
 }

@@ -11,10 +11,6 @@ const FEATURE_SETS: &[&str] = &[
     "--package weft-core --no-default-features --features machine",
     "--package weft-client --no-default-features",
     "--package weft-client --features peer",
-    // A workspace of its own, in the folder where `tiny` built its macros and build scripts.
-    "--release --locked --manifest-path client/c/Cargo.toml --target-dir target/tiny",
-    "--release --locked --manifest-path client/c/Cargo.toml --target-dir target/tiny \
-     --features verify",
 ];
 
 /// Checks the format in all workspaces.
@@ -42,7 +38,13 @@ pub(crate) fn features(shell: &Shell) -> Result<Passed> {
 
 /// Runs clippy with these arguments; a warning is an error.
 pub(crate) fn lint(shell: &Shell, arguments: &str) -> Result<()> {
-    shell.run(&Command::new(&format!("cargo clippy {arguments} -- -D warnings")))
+    shell.run(&through_clippy(Command::new(&format!("cargo check {arguments}"))))
+}
+
+/// Lets clippy compile the own packages, as `cargo clippy` does for `cargo check`. All commands
+/// with this setting share their results.
+pub(crate) fn through_clippy(cargo: Command) -> Command {
+    cargo.env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver").env("CLIPPY_ARGS", "-Dwarnings")
 }
 
 /// Builds the docs of public and private items.
@@ -52,6 +54,7 @@ pub(crate) fn doc(shell: &Shell) -> Result<Passed> {
     // them. Without one, cargo checks some fifty packages again.
     let targets =
         "--lib --bin counts --bin weft --bin weft-bench --bin xtask --example weft-compat-client";
-    shell.run(&Command::new(&format!("{doc} {targets}")).env("RUSTDOCFLAGS", "-D warnings"))?;
+    let doc = Command::new(&format!("{doc} {targets}")).env("RUSTDOCFLAGS", "-D warnings");
+    shell.run(&through_clippy(doc))?;
     Ok(Passed::default())
 }

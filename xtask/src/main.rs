@@ -1,6 +1,6 @@
 //! Checks of the whole repository: `cargo xtask check`.
 //!
-//! A laptop and the build server run the same steps in the same order. The steps have three tiers
+//! A laptop and the build server run the same steps, side by side. The steps have three tiers
 //! ([`steps::Tier`]). The last lines of a run name each check that failed or did not run.
 //!
 //! Left out on purpose: checks that change the sources. Separate commands do that.
@@ -13,8 +13,8 @@ use anyhow::{Context as _, Result};
 use crate::check::Scope;
 use crate::shell::Shell;
 
-mod ahead;
 mod alerts;
+mod artefacts;
 mod bare;
 mod behaviours;
 mod check;
@@ -33,6 +33,7 @@ mod nextest;
 mod python;
 mod reference;
 mod report;
+mod schedule;
 mod scripts;
 mod semver;
 mod setup;
@@ -50,13 +51,13 @@ mod year;
 const HELP: &str = "\
 usage: cargo xtask <command>
 
-  check          run the steps of the commit tier, and stop at the first failure
+  check          run the steps of the commit tier, and start no step after a failure
   check --since <commit>
                  also the steps of the submission tier whose inputs differ from that commit
   check --data   also the whole submission tier, which includes weft-data
   check --all    as --data, and weft-data with SQL
   check --release
-                 run every step, and continue after a failure (hours)
+                 run every step (hours)
   check --list   name the steps
   test <package> [name..]
                  run the tests of one package that are not slow, in the build of the checks
@@ -72,7 +73,7 @@ usage: cargo xtask <command>
                  fail if one of them is outdated
   guides <program> [page..]
                  run the commands of docs/guide with this build of weft (minutes)
-  <step>         run one step, its output straight to the terminal
+  <step>         run one step after the builds that it needs, with the output on the terminal
 ";
 
 fn main() -> ExitCode {

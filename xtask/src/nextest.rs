@@ -1,10 +1,12 @@
 //! Tests: `cargo test`, and the other tests of the workspace in cargo-nextest.
 //!
-//! `cargo test` covers the default members, and ignores tests that are slow or need another
+//! `cargo test` covers the default members, and ignores tests that are long, slow or need another
 //! program. The name of a slow test begins with `slow_`. `.config/nextest.toml` has the classes and
 //! their time limits. All selections share one build.
 //!
-//! Invariant: the steps `test`, `workspace` and `slow` together run each test once.
+//! Invariant: the steps `test`, `workspace`, `long`, `slow` and `campaigns` run each test once.
+
+use std::fs;
 
 use anyhow::{Result, ensure};
 
@@ -12,10 +14,27 @@ use crate::report::tests_summary;
 use crate::setup::NEXTEST;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
-use crate::tiny;
 
 /// The selection that all builds for tests share.
 pub(crate) const WORKSPACE: &str = "--workspace --all-features";
+
+/// Descriptions of the built tests. With them, nextest does not wait for the builds of other steps.
+const BINARIES: &str = "target/test-binaries.json";
+const PACKAGES: &str = "target/test-packages.json";
+
+/// The packages of the simulator.
+const CAMPAIGNS: &str = "(package(weft-simulations)+package(weft-research))";
+
+/// Builds the tests of all packages.
+pub(crate) fn build(shell: &Shell) -> Result<Passed> {
+    let list = format!("nextest list {WORKSPACE} --list-type binaries-only --message-format json");
+    let wrapper = shell.root().join("xtask/rustc.sh").display().to_string();
+    let list = NEXTEST.command(shell, &list)?.env("RUSTC_WRAPPER", &wrapper);
+    fs::write(shell.root().join(BINARIES), shell.read(&list)?)?;
+    let metadata = "cargo metadata --all-features --format-version 1 --filter-platform host-tuple";
+    fs::write(shell.root().join(PACKAGES), shell.read(&Command::new(metadata))?)?;
+    Ok(Passed::default())
+}
 
 /// Runs the test command of the README.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
@@ -23,25 +42,34 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     Ok(passed(shell))
 }
 
-/// Runs the tests that `cargo test` leaves out, unless they are slow.
+/// Runs the tests of the packages that `cargo test` leaves out.
 pub(crate) fn workspace_step(shell: &Shell) -> Result<Passed> {
-    // A test of the gateway needs this library, whose build must not count against a time limit.
-    shell.run(&Command::new(tiny::BUILD))?;
     let members = Vec::from_iter(default_members(shell)?.iter().map(|it| format!("package({it})")));
     shell.run(&selection(shell, &format!("--filterset !({})", members.join("+")))?)?;
-    shell.run(&selection(shell, "--run-ignored only")?)?;
     Ok(passed(shell))
 }
 
-/// Runs the slow tests.
+/// Runs the tests that `cargo test` ignores, unless they are slow.
+pub(crate) fn long_step(shell: &Shell) -> Result<Passed> {
+    shell.run(&selection(shell, "--profile long --run-ignored only")?)?;
+    Ok(passed(shell))
+}
+
+/// Runs the slow tests that are no campaigns.
 pub(crate) fn slow_step(shell: &Shell) -> Result<Passed> {
-    shell.run(&selection(shell, "--profile slow --run-ignored all")?)?;
+    shell.run(&selection(shell, &format!("--profile slow --run-ignored all -E !{CAMPAIGNS}"))?)?;
+    Ok(passed(shell))
+}
+
+/// Runs the slow tests of the simulator.
+pub(crate) fn campaigns_step(shell: &Shell) -> Result<Passed> {
+    let arguments = format!("--profile campaigns --run-ignored all -E {CAMPAIGNS}");
+    shell.run(&selection(shell, &arguments)?)?;
     Ok(passed(shell))
 }
 
 /// Runs all tests with random inputs that follow from the commit id.
 pub(crate) fn seeds_step(shell: &Shell) -> Result<Passed> {
-    shell.run(&Command::new(tiny::BUILD))?;
     let seed = fresh_seed(shell).to_string();
     for profile in ["default", "slow"] {
         let tests = selection(shell, &format!("--profile {profile} --run-ignored all"))?;
@@ -56,7 +84,7 @@ pub(crate) fn seeds_step(shell: &Shell) -> Result<Passed> {
 pub(crate) fn run_package(package: &str, names: &[&str]) -> Result<()> {
     let shell = Shell::streaming()?;
     let filter = format!("--run-ignored all --filterset package({package}) {}", names.join(" "));
-    shell.run(&selection(&shell, &filter)?)
+    shell.run(&command(&shell, &format!("{WORKSPACE} {filter}"))?)
 }
 
 /// `cargo nextest run` with these arguments. Installs the program if necessary.
@@ -65,7 +93,8 @@ pub(crate) fn command(shell: &Shell, arguments: &str) -> Result<Command> {
 }
 
 fn selection(shell: &Shell, arguments: &str) -> Result<Command> {
-    command(shell, &format!("{WORKSPACE} {arguments}"))
+    let built = format!("--binaries-metadata {BINARIES} --cargo-metadata {PACKAGES}");
+    command(shell, &format!("{built} {arguments}"))
 }
 
 /// Names of the packages that `cargo test` selects.

@@ -2,7 +2,6 @@
 
 use anyhow::Result;
 
-use crate::compat::BUILD;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
@@ -19,7 +18,6 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
         let line = "not checked: the Python package; install python3 first";
         return Ok(Passed { note: "not run".to_owned(), unchecked: Some(line.to_owned()) });
     }
-    shell.run(&Command::new(BUILD))?;
     let tests = Command::new("sh testing/python/run.sh test_client test_receipts test_series");
     shell.run(&tests.env("WEFT_PYTHON_BUILD", "debug"))?;
     Ok(Passed::default())

@@ -1,21 +1,19 @@
 //! Generated pages of `docs/reference`: written on request, compared by the check.
 //!
 //! `xtask/reference` reads the help of the program that the tests run, and a node's description of
-//! its API, so this step builds next to nothing.
+//! its API.
 
 use anyhow::Result;
 
-use crate::compat::BUILD;
-use crate::nextest;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
+use crate::{artefacts, nextest};
 
 const TEST: &str = "python3 -m unittest discover --start-directory xtask/reference";
 const PAGES: &str = "python3 xtask/reference --program target/debug/weft";
 
 /// Runs the program that makes the pages; `option` is `--check` or empty.
 fn run(shell: &Shell, option: &str) -> Result<()> {
-    shell.run(&Command::new(BUILD))?;
     // The folder with the module that runs the program `weft`.
     let python = |line: &str| Command::new(line).env("PYTHONPATH", "testing/compat");
     shell.run(&python(TEST))?;
@@ -30,6 +28,7 @@ pub(crate) fn write() -> Result<()> {
         nextest::WORKSPACE
     );
     shell.run(&nextest::command(&shell, &openapi)?)?;
+    artefacts::programs(&shell)?;
     run(&shell, "")
 }
 

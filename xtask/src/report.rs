@@ -1,5 +1,7 @@
 //! Summaries of long outputs.
 
+use std::time::Duration;
+
 /// Lines of a failed step's output that are shown. The log has all of them.
 const TAIL_LINES: usize = 200;
 
@@ -27,9 +29,26 @@ pub(crate) fn skipped(text: &str) -> Option<String> {
     (!lines.is_empty()).then(|| lines.join("\n"))
 }
 
+/// Sum of the outputs of the shell's `times`, which has the form `1m2.5s`.
+pub(crate) fn cpu_time(text: &str) -> Duration {
+    let parse = |time: &str| {
+        let (minutes, seconds) = time.strip_suffix('s')?.split_once('m')?;
+        // Bash writes the decimal mark of the locale.
+        let seconds = Duration::try_from_secs_f64(seconds.replace(',', ".").parse().ok()?).ok()?;
+        Some(Duration::from_mins(minutes.parse().ok()?) + seconds)
+    };
+    text.split_whitespace().filter_map(parse).sum()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn user_and_system_times_of_all_programs_add_up() {
+        let text = "0m0.000000s 0m0.250000s\n2m1.500000s 0m3,250s\n";
+        assert_eq!(cpu_time(text), Duration::from_secs(125));
+    }
 
     #[test]
     fn the_tail_keeps_the_last_lines() {

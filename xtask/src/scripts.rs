@@ -118,7 +118,6 @@ fn is_test(folder: &str) -> bool {
 }
 
 fn check_javascript(shell: &Shell, files: &[String]) -> Result<()> {
-    shell.run(&Command::new("sh xtask/lint/install.sh"))?;
     let all = files.join(" ");
     shell.run(&Command::new(&format!("{ESLINT} {all}")))?;
     // It reads exempt files too where others import them: what it says of those does not count.

@@ -3,13 +3,22 @@
 use std::env;
 use std::fmt;
 use std::fs::{self, File};
+use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 use std::process::{self, Stdio};
+use std::thread;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
 
+use crate::report::cpu_time;
+use crate::schedule::Load;
+
 /// Folders of the servers that `setup.sh` unpacks from Debian packages, without their services.
 const UNPACKED: [&str; 2] = ["target/tools/debian/usr/bin", "target/tools/debian/usr/sbin"];
+
+/// Script that runs its arguments, and appends their CPU time to the file `$0`.
+const TIMED: &str = r#""$@"; status=$?; times >>"$0"; exit $status"#;
 
 /// A program with its arguments. `Display` shows the command as one would type it.
 #[derive(Clone)]
@@ -38,11 +47,11 @@ impl Command {
         self
     }
 
-    /// The same command, started by the program and the arguments of `line`.
-    pub(crate) fn through(self, line: &str) -> Self {
-        let mut outer = Self::new(line);
-        outer.args.extend([self.program].into_iter().chain(self.args));
-        Self { env: self.env, ..outer }
+    /// The same command, started by `program` with `options`.
+    fn through(self, program: &str, options: &[&str]) -> Self {
+        let options = options.iter().map(|option| (*option).to_owned());
+        let args = options.chain([self.program]).chain(self.args).collect();
+        Self { program: program.to_owned(), args, env: self.env }
     }
 
     /// Puts `folders`, and the programs that `setup.sh` unpacks, at the start of `PATH`.
@@ -76,22 +85,25 @@ impl fmt::Display for Command {
 pub(crate) struct Shell {
     root: PathBuf,
     log: Option<PathBuf>,
+    load: Load,
 }
 
 impl Shell {
     /// Prints the output to the terminal.
     pub(crate) fn streaming() -> Result<Self> {
-        Ok(Self { root: root()?, log: None })
+        Ok(Self { root: root()?, log: None, load: Load::ALL })
     }
 
     /// Writes the output to `target/check/<name>.log`.
-    pub(crate) fn logging(name: &str) -> Result<Self> {
+    pub(crate) fn logging(name: &str, load: Load) -> Result<Self> {
         let root = root()?;
         let folder = root.join("target/check");
         fs::create_dir_all(&folder).with_context(|| format!("cannot make {folder:?}"))?;
         let log = folder.join(format!("{name}.log"));
-        File::create(&log).with_context(|| format!("cannot write {log:?}"))?;
-        Ok(Self { root, log: Some(log) })
+        for path in [&log, &log.with_extension("times")] {
+            File::create(path).with_context(|| format!("cannot write {path:?}"))?;
+        }
+        Ok(Self { root, log: Some(log), load })
     }
 
     /// The top folder of the repository.
@@ -103,6 +115,12 @@ impl Shell {
     pub(crate) fn transcript(&self) -> String {
         let bytes = self.log.as_ref().and_then(|log| fs::read(log).ok()).unwrap_or_default();
         String::from_utf8_lossy(&bytes).into_owned()
+    }
+
+    /// CPU time of the programs that have ended; zero if the output went to the terminal.
+    pub(crate) fn cpu_time(&self) -> Duration {
+        let times = self.log.as_ref().map(|log| fs::read_to_string(log.with_extension("times")));
+        cpu_time(&times.and_then(Result::ok).unwrap_or_default())
     }
 
     /// Adds a line to the output of the programs.
@@ -118,7 +136,7 @@ impl Shell {
     /// Runs `command`; an error if it fails.
     pub(crate) fn run(&self, command: &Command) -> Result<()> {
         self.say(&format!("$ {command}"))?;
-        let mut child = command.prepare(&self.root);
+        let mut child = self.prepare(command);
         if let Some(log) = &self.log {
             let log = File::options().append(true).open(log)?;
             child.stdout(log.try_clone()?).stderr(log);
@@ -130,6 +148,29 @@ impl Shell {
             bail!("this failed ({status}): {command}");
         }
         Ok(())
+    }
+
+    /// Runs `commands` at the same time; an error if one fails.
+    pub(crate) fn run_side_by_side(&self, commands: &[Command]) -> Result<()> {
+        thread::scope(|scope| {
+            let runs = Vec::from_iter(commands.iter().map(|it| scope.spawn(|| self.run(it))));
+            runs.into_iter().try_for_each(|run| run.join().unwrap_or_else(|it| resume_unwind(it)))
+        })
+    }
+
+    /// Runs `command` and returns its standard output; an error if it fails.
+    pub(crate) fn read(&self, command: &Command) -> Result<String> {
+        self.say(&format!("$ {command}"))?;
+        let errors = match &self.log {
+            Some(log) => File::options().append(true).open(log)?.into(),
+            None => Stdio::inherit(),
+        };
+        let output = self.prepare(command).stderr(errors).output();
+        let output = output.with_context(|| format!("cannot run: {command}"))?;
+        if !output.status.success() {
+            bail!("this failed ({}): {command}", output.status);
+        }
+        Ok(String::from_utf8(output.stdout)?)
     }
 
     /// Replaces `folder` by the files of `commit`.
@@ -153,10 +194,21 @@ impl Shell {
     /// Runs `command` and returns whether it succeeded, with its output.
     pub(crate) fn output(&self, command: &Command) -> Result<(bool, String)> {
         self.say(&format!("$ {command}"))?;
-        let output = command.prepare(&self.root).output();
+        let output = self.prepare(command).output();
         let output = output.with_context(|| format!("cannot run: {command}"))?;
         let said = [output.stdout, output.stderr].concat();
         Ok((output.status.success(), String::from_utf8_lossy(&said).into_owned()))
+    }
+
+    /// In a check, a program has the priority of its step, and its CPU time is recorded.
+    fn prepare(&self, command: &Command) -> process::Command {
+        let Some(log) = &self.log else { return command.prepare(&self.root) };
+        let times = log.with_extension("times").display().to_string();
+        let timed = command.clone().through("sh", &["-c", TIMED, &times]);
+        match self.load {
+            Load::Background => timed.through("nice", &["-n", "10"]).prepare(&self.root),
+            Load::Share(_) => timed.prepare(&self.root),
+        }
     }
 }
 
@@ -179,7 +231,7 @@ mod tests {
 
     #[test]
     fn a_failing_program_is_an_error_that_names_it() -> Result<()> {
-        let shell = Shell { root: root()?, log: None };
+        let shell = Shell::streaming()?;
         let error = shell.run(&Command::new("false")).err().map(|error| error.to_string());
         assert!(error.unwrap_or_default().ends_with(": false"));
         Ok(())

@@ -1,11 +1,12 @@
-//! Steps of the checks, with their tiers and their order.
+//! Steps of the checks, with their tiers, their prerequisites and their load.
 
 use anyhow::Result;
 
+use crate::schedule::Load;
 use crate::shell::Shell;
 use crate::{
-    alerts, bare, behaviours, compat, counts, data, deny, guides, js, lints, mutants, nextest,
-    reference, scripts, semver, suites, tidy, tiny, unit, wasm, workflows, year,
+    alerts, artefacts, bare, behaviours, compat, counts, data, deny, guides, js, lints, mutants,
+    nextest, reference, scripts, semver, suites, tidy, tiny, unit, wasm, workflows, year,
 };
 use crate::{
     inputs::{self, Inputs},
@@ -21,17 +22,25 @@ pub(crate) struct Passed {
     pub(crate) unchecked: Option<String>,
 }
 
-/// A named check.
+/// A named check, or a build that checks need.
 pub(crate) struct Step {
     pub(crate) name: &'static str,
     about: &'static str,
     pub(crate) tier: Tier,
-    pub(crate) run: fn(&Shell) -> Result<Passed>,
+    /// Steps that must have ended. An artefact among them is built for this step; any other step is
+    /// awaited only if it runs anyway.
+    after: &'static [&'static str],
+    pub(crate) load: Load,
+    /// Whether the step builds in `target/debug`, which Cargo locks meanwhile.
+    pub(crate) locks_target: bool,
+    pub(crate) run: Run,
 }
 
 /// The most frequent occasion on which a step runs.
 #[derive(Clone, Copy)]
 pub(crate) enum Tier {
+    /// Whenever another step needs this build.
+    Artefact,
     /// Each commit: `./check`.
     Commit,
     /// Each submission that changes these inputs: `./check --since COMMIT`.
@@ -40,49 +49,155 @@ pub(crate) enum Tier {
     Release,
 }
 
+type Run = fn(&Shell) -> Result<Passed>;
+
+impl Step {
+    pub(crate) const fn is_artefact(&self) -> bool {
+        matches!(self.tier, Tier::Artefact)
+    }
+
+    /// Whether this step waits for the end of `other`. Steps of a release wait for all lower tiers,
+    /// because they replace some artefacts.
+    pub(crate) fn follows(&self, other: &Self) -> bool {
+        let is_release = |step: &Self| matches!(step.tier, Tier::Release);
+        self.after.contains(&other.name) || (is_release(self) && !is_release(other))
+    }
+
+    const fn after(self, after: &'static [&'static str]) -> Self {
+        Self { after, ..self }
+    }
+
+    const fn share(self, percent: u32) -> Self {
+        Self { load: Load::Share(percent), ..self }
+    }
+
+    const fn locking_target(self) -> Self {
+        Self { locks_target: true, ..self }
+    }
+}
+
 const fn commit(name: &'static str, about: &'static str, run: Run) -> Step {
-    Step { name, about, tier: Tier::Commit, run }
+    let load = Load::Background;
+    Step { name, about, tier: Tier::Commit, after: &[], load, locks_target: false, run }
+}
+
+const fn artefact(name: &'static str, about: &'static str, run: Run) -> Step {
+    Step { tier: Tier::Artefact, ..commit(name, about, run) }
 }
 
 const fn submission(name: &'static str, about: &'static str, inputs: Inputs, run: Run) -> Step {
-    Step { name, about, tier: Tier::Submission(inputs), run }
+    Step { tier: Tier::Submission(inputs), ..commit(name, about, run) }
 }
 
 const fn release(name: &'static str, about: &'static str, run: Run) -> Step {
-    Step { name, about, tier: Tier::Release, run }
+    Step { tier: Tier::Release, load: Load::ALL, ..commit(name, about, run) }
 }
 
-type Run = fn(&Shell) -> Result<Passed>;
-
-/// The cheapest steps of a tier are first, so that a small error costs seconds, not minutes.
+/// Steps in the order of their precedence. The cheapest are first, so that a small error costs
+/// seconds. The longest follow, so that no step runs alone at the end. A step without a share runs
+/// in the background.
 pub(crate) const STEPS: &[Step] = &[
-    commit("fmt", "every file is formatted", lints::fmt),
-    commit("tidy", "sizes, language, layers, links, dead files, commit messages", tidy::step),
-    commit("scripts", "linters and types of files in Python and JavaScript", scripts::step),
-    commit("clippy", "no warning, with all features", lints::clippy),
-    commit("test", "`cargo test`: the program and its libraries", nextest::step),
-    commit("workspace", "other packages, and tests with other programs", nextest::workspace_step),
-    commit("compat", "files and programs of users of released versions work", compat::step),
-    commit("reference", "the generated pages of docs/reference are up to date", reference::step),
+    commit("fmt", "every file is formatted", lints::fmt).share(30),
+    commit("tidy", "sizes, language, layers, links, dead files, commit messages", tidy::step)
+        .share(30),
+    artefact("js-tools", "compiler and linter for TypeScript", artefacts::js_tools).share(10),
+    commit("scripts", "linters and types of files in Python and JavaScript", scripts::step)
+        .after(&["js-tools"])
+        .share(30),
+    artefact("programs", "weft, weft-bench and the examples", artefacts::programs)
+        .after(&["fmt", "tidy"])
+        .share(40)
+        .locking_target(),
+    artefact("test-build", "the tests of all packages", nextest::build)
+        .after(&["programs"])
+        .share(40)
+        .locking_target(),
+    submission("tiny", "the C client builds without an allocator", inputs::CLIENT, tiny::step),
+    // The step `tiny` builds other features at the same path.
+    artefact("c-library", "the tiny client for this machine", artefacts::c_library)
+        .after(&["tiny"]),
+    artefact("npm-archive", "the TypeScript package", artefacts::npm_archive).after(&["js-tools"]),
+    commit("test", "`cargo test`: the program and its libraries", nextest::step)
+        .after(&["test-build"])
+        .share(60)
+        .locking_target(),
+    submission("year", "one validator and its users run for a year", inputs::YEAR, year::step)
+        .after(&["programs", "js-tools"])
+        .share(30),
+    commit("compat", "files and programs of users of released versions work", compat::step)
+        .after(&["programs", "c-library"])
+        .share(10),
+    commit("long", "long tests, and tests with other programs", nextest::long_step)
+        .after(&["test-build", "c-library", "test"])
+        .share(60),
+    submission(
+        "slow",
+        "the slow tests, except the simulator's",
+        inputs::TESTED,
+        nextest::slow_step,
+    )
+    .after(&["test-build", "test"])
+    .share(60),
+    submission("guides", "the commands of the short guides work", inputs::GUIDES, guides::step)
+        .after(&["programs"])
+        .share(20),
+    submission("python", "the Python package works with a node", inputs::PYTHON, python::step)
+        .after(&["programs"])
+        .share(20),
+    submission("js", "the TypeScript package works with a node", inputs::JS, js::step)
+        .after(&["programs", "npm-archive"])
+        .share(20),
+    submission("behaviours", "all four clients behave alike", inputs::BEHAVIOURS, behaviours::step)
+        .after(&["programs", "npm-archive"])
+        .share(20),
+    commit("reference", "the generated pages of docs/reference are up to date", reference::step)
+        .after(&["programs"])
+        .share(20),
+    commit("clippy", "no warning, with all features", lints::clippy)
+        .after(&["test"])
+        .locking_target(),
+    artefact("data-build", "weft-data, with its lints and unit tests", data::build)
+        .after(&["test"])
+        .locking_target(),
+    submission("data", "weft-data works with a node", inputs::DATA, data::step)
+        .after(&["programs", "data-build"])
+        .share(40),
+    commit("workspace", "tests of the other packages", nextest::workspace_step)
+        .after(&["test-build", "test"])
+        .share(50),
+    submission(
+        "campaigns",
+        "the simulator's slow tests",
+        inputs::SIMULATOR,
+        nextest::campaigns_step,
+    )
+    .after(&["test-build", "test"])
+    .share(50),
+    submission("doc", "docs of all items build without a warning", inputs::RUST, lints::doc)
+        .after(&["clippy"])
+        .locking_target(),
+    submission("features", "no warning with fewer features", inputs::CLIENT, lints::features)
+        .after(&["clippy"])
+        .locking_target(),
+    submission("bare", "weft-core builds without std", inputs::CORE, bare::step),
+    submission("wasm", "the committed WebAssembly matches the sources", inputs::WASM, wasm::step)
+        .after(&["programs", "npm-archive"]),
+    submission("deny", "licences, sources and advisories", inputs::DEPENDENCIES, deny::step),
     submission("unit", "systemd accepts the units", inputs::DEPLOY, unit::step),
     submission("alerts", "each alert rule can fire", inputs::DEPLOY, alerts::step),
-    submission("workflows", "the hosted workflows are valid", inputs::HOSTED, workflows::step),
-    submission("guides", "the commands of the short guides work", inputs::GUIDES, guides::step),
-    submission("python", "the Python package works with a node", inputs::PYTHON, python::step),
-    submission("js", "the TypeScript package works with a node", inputs::JS, js::step),
-    submission("behaviours", "all four clients behave alike", inputs::BEHAVIOURS, behaviours::step),
-    submission("bare", "weft-core builds without std", inputs::CORE, bare::step),
-    submission("tiny", "the C client builds without an allocator", inputs::CLIENT, tiny::step),
-    submission("wasm", "the committed WebAssembly matches the sources", inputs::WASM, wasm::step),
-    submission("features", "no warning with fewer features", inputs::CLIENT, lints::features),
-    submission("doc", "docs of all items build without a warning", inputs::RUST, lints::doc),
-    submission("deny", "licences, sources and advisories", inputs::DEPENDENCIES, deny::step),
-    submission("data", "weft-data passes lints and tests", inputs::DATA, data::step),
-    submission("year", "one validator and its users run for a year", inputs::YEAR, year::step),
-    submission("slow", "the slow tests", inputs::TESTED, nextest::slow_step),
-    release("sql", "weft-data passes with the feature sql", data::sql_step),
+    submission(
+        "workflows",
+        "hosted workflows and release scripts",
+        inputs::HOSTED,
+        workflows::step,
+    ),
+    release("sql", "weft-data passes with the feature sql", data::sql_step).after(&["programs"]),
     release("counts", "the hot paths take no more instructions", counts::step),
-    release("seeds", "all tests pass with other random inputs", nextest::seeds_step),
+    release("seeds", "all tests pass with other random inputs", nextest::seeds_step).after(&[
+        "test-build",
+        "programs",
+        "c-library",
+    ]),
     release("engines", "V8 and wasmi agree on random modules", suites::engines),
     release("delivery", "clients lose no reading or event in a crash", suites::delivery),
     release("wheel", "Python programs outlast kills, and pass mypy", suites::python),
@@ -93,23 +208,33 @@ pub(crate) const STEPS: &[Step] = &[
     release("fuzz", "no parser fails within a minute of fuzzing", suites::fuzz),
     release("browser", "the explorer works in Chromium", suites::browser),
     release("npm", "TypeScript programs outlast kills, and run in Chromium", suites::js),
-    release("proxy", "results are true whichever request fails", behaviours::full_step),
+    release("proxy", "results are true whichever request fails", behaviours::full_step)
+        .after(&["programs", "npm-archive"]),
     release("history", "real engines and servers read tables and messages", suites::history),
     release("influx", "a node answers queries as InfluxDB does", suites::influx),
     release("all-guides", "the commands of all guides work", guides::all_step),
     release("operators", "four operators, and two partners, on their own hosts", suites::operators),
     release("upgrade", "a running network of each release upgrades", suites::upgrade),
-    release("full-year", "four validators and their users run for a year", year::full_step),
+    release("full-year", "four validators and their users run for a year", year::full_step)
+        .after(&["js-tools"]),
     release("package", "all packages work, also those for ARM", suites::package),
     release("semver", "the released Rust API is unchanged", semver::step),
-    release("mutants", "a test fails for each rule that is broken on purpose", mutants::step),
+    // In a build folder of its own, beside the other steps of a release.
+    release("mutants", "a test fails for each rule that is broken on purpose", mutants::step)
+        .share(0),
 ];
 
-/// Steps that run beside others, each with the step at which it starts. The first three mostly wait
-/// for timers. The year starts after the steps that time a network, and ends before the slow tests.
-/// The mutants have their own build.
-pub(crate) const BACKGROUND: [(&str, &str); 4] =
-    [("guides", "compat"), ("python", "compat"), ("year", "bare"), ("mutants", "sql")];
+/// Returns `selected` and the artefacts that those steps need, in the order of [`STEPS`].
+pub(crate) fn with_artefacts(selected: &[&Step]) -> Vec<&'static Step> {
+    let mut steps: Vec<&Step> = Vec::new();
+    for step in STEPS.iter().rev() {
+        let is_needed = steps.iter().any(|later| later.after.contains(&step.name));
+        if (step.is_artefact() && is_needed) || selected.iter().any(|it| it.name == step.name) {
+            steps.insert(0, step);
+        }
+    }
+    steps
+}
 
 /// The step of that name.
 pub(crate) fn find(name: &str) -> Option<&'static Step> {
@@ -120,11 +245,12 @@ pub(crate) fn find(name: &str) -> Option<&'static Step> {
 pub(crate) fn list() -> String {
     let line = |step: &Step| {
         let tier = match step.tier {
+            Tier::Artefact => "artefact",
             Tier::Commit => "commit",
             Tier::Submission(_) => "submission",
             Tier::Release => "release",
         };
-        format!("  {:<10}  {tier:<10}  {}\n", step.name, step.about)
+        format!("  {:<11}  {tier:<10}  {}\n", step.name, step.about)
     };
     STEPS.iter().map(line).collect()
 }
@@ -145,9 +271,18 @@ mod tests {
     }
 
     #[test]
-    fn a_step_in_the_background_starts_before_its_turn() {
-        let place = |name| STEPS.iter().position(|step| step.name == name).unwrap();
-        assert!(BACKGROUND.iter().all(|(step, start)| place(*start) < place(*step)));
+    fn each_prerequisite_is_an_earlier_step() {
+        let place = |name| STEPS.iter().position(|step| step.name == name).expect(name);
+        for step in STEPS {
+            assert!(step.after.iter().all(|name| place(name) < place(step.name)), "{}", step.name);
+        }
+    }
+
+    #[test]
+    fn a_single_step_gets_its_artefacts_and_no_other_check() {
+        let steps = with_artefacts(&[find("js").unwrap()]);
+        let names = Vec::from_iter(steps.iter().map(|step| step.name));
+        assert_eq!(names, ["js-tools", "programs", "npm-archive", "js"]);
     }
 
     #[test]

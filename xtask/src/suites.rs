@@ -82,7 +82,7 @@ pub(crate) fn upgrade(shell: &Shell) -> Result<Passed> {
 
 /// Folder of `weft-data` after [`crate::data::BUILD_SQL`].
 pub(crate) fn data_folder(shell: &Shell) -> PathBuf {
-    shell.root().join("tools/data/target/debug")
+    shell.root().join("target/debug")
 }
 
 fn run(shell: &Shell, folder: &str) -> Result<Passed> {

@@ -20,8 +20,6 @@ const LOWERED: &str = "target/modules";
 const FLAGS: &str =
     "-C target-cpu=mvp -C target-feature=+bulk-memory -C link-arg=-zstack-size=16384";
 
-/// With the features of the step `test`, so that both steps share one build of the engine.
-const BUILD_LOWER: &str = "cargo build --workspace --all-features --example lower";
 const LOWER: &str = "target/debug/examples/lower";
 
 /// Builds and compares all templates, and returns their number.
@@ -29,7 +27,6 @@ pub(crate) fn compare(shell: &Shell) -> Result<usize> {
     let build = "cargo build --package weft-templates --examples --profile module";
     let flags = format!("{FLAGS} {}", remaps(shell.root()));
     shell.run(&Command::new(&format!("{build} --target {TARGET}")).env("RUSTFLAGS", &flags))?;
-    shell.run(&Command::new(BUILD_LOWER))?;
     fs::create_dir_all(shell.root().join(LOWERED)).context("cannot create target/modules")?;
     let (mut count, mut changed) = (0, Vec::new());
     for entry in fs::read_dir(shell.root().join(ENTRIES)).context("cannot list the templates")? {

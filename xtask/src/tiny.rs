@@ -15,6 +15,7 @@
 use anyhow::{Context as _, Result, bail};
 
 use crate::header;
+use crate::lints;
 use crate::lock;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
@@ -39,10 +40,13 @@ const WORKS: &str = "-u weft_work_init -u weft_work_step -u weft_work_attach";
 const VERIFIES: &str =
     "-u weft_access_check -u weft_committee_advance -u weft_update_init -u weft_update_part";
 
-/// Builds, compares, compiles and measures.
+/// Lints, builds, compares, compiles and measures.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     let items = header::check(shell)?;
     lock::take_over(shell, "client/c")?;
+    for features in ["", "--features verify"] {
+        lints::lint(shell, &format!("{} {features}", BUILD.trim_start_matches("cargo build")))?;
+    }
     let has_mcu = crate::wasm::has_target(shell, MCU)?;
     // First, because later steps use the library without the feature at the same path.
     let verified = check_verify(shell, has_mcu)?;

@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail};
 
+use crate::artefacts::MARKET_MODULE;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 use crate::templates;
@@ -40,9 +41,6 @@ const BYTES_MAX: usize = 512 * 1024;
 const MODULES: [(&str, &str, usize); 2] =
     [("ledger", SERVED, BYTES_MAX), ("trace", "node/explorer/trace.wasm", 1024 * 1024)];
 
-const BUILD_CLIENT: &str = "cargo rustc --package weft-js --profile browser --crate-type cdylib";
-const COMPRESS: &str = "-C link-arg=--compress-relocations";
-const BUILT_CLIENT: &str = "target/wasm32-unknown-unknown/browser/weft_js.wasm";
 const BUNDLE: &str = "target/tools/javascript/node_modules/.bin/esbuild \
     client/js/src/page/index.ts --bundle --minify --format=esm --log-level=warning \
     --external:*-wasm.js";
@@ -50,9 +48,9 @@ const BUNDLED: &str = "target/wasm32-unknown-unknown/browser/client.js";
 
 /// Builds the templates and the verifier, and compares them with the committed files.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
-    if !has_target(shell, TARGET)? {
+    if !shell.has("npm") || !has_target(shell, TARGET)? {
         let add = format!("rustup target add {TARGET}");
-        let line = format!("not checked: {SERVED} and the templates; `{add}` first");
+        let line = format!("not checked: {SERVED} and the templates; install npm, and `{add}`");
         return Ok(Passed { note: "not built".to_owned(), unchecked: Some(line) });
     }
     let (_, compiler) = shell.output(&Command::new("rustc --version"))?;
@@ -62,14 +60,8 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
         let line = format!("not compared: {SERVED} and the templates, which {COMPILER} made");
         Passed { note: "NOT COMPARED".to_owned(), unchecked: Some(line) }
     };
-    if shell.has("node") {
-        shell.run(&Command::new(VECTORS))?;
-        passed.note += ", passes its vectors";
-    } else {
-        let line = format!("not checked: the vectors of {SERVED}; install nodejs first");
-        passed.unchecked =
-            Some(Vec::from_iter(passed.unchecked.into_iter().chain([line])).join("\n"));
-    }
+    shell.run(&Command::new(VECTORS))?;
+    passed.note += ", passes its vectors";
     Ok(passed)
 }
 
@@ -95,17 +87,13 @@ fn compare(shell: &Shell) -> Result<String> {
     Ok(format!("{templates} templates; verifier {}, as served", sizes.join(" and ")))
 }
 
-/// The files of the TypeScript client for the market page. Its bundle needs npm.
+/// The files of the TypeScript client for the market page.
 fn build_client(shell: &Shell) -> Result<Vec<(&'static str, Vec<u8>)>> {
-    let build = format!("{BUILD_CLIENT} --features market --target {TARGET} -- {COMPRESS}");
-    shell.run(&Command::new(&build).env("RUSTFLAGS", &remaps(shell.root())))?;
-    let mut files = vec![("node/explorer/client.wasm", read(shell, BUILT_CLIENT)?)];
-    if shell.has("npm") {
-        shell.run(&Command::new("sh xtask/lint/install.sh"))?;
-        shell.run(&Command::new(&format!("{BUNDLE} --outfile={BUNDLED}")))?;
-        files.push(("node/explorer/client.js", read(shell, BUNDLED)?));
-    }
-    Ok(files)
+    shell.run(&Command::new(&format!("{BUNDLE} --outfile={BUNDLED}")))?;
+    Ok(vec![
+        ("node/explorer/client.wasm", read(shell, MARKET_MODULE)?),
+        ("node/explorer/client.js", read(shell, BUNDLED)?),
+    ])
 }
 
 fn build(shell: &Shell, feature: &str, bytes_max: usize) -> Result<Vec<u8>> {

@@ -1,4 +1,4 @@
-//! Check of the hosted workflows in `.github/workflows`.
+//! Check of the hosted workflows in `.github/workflows`, and of the scripts that make a release.
 
 use anyhow::Result;
 
@@ -9,8 +9,9 @@ use crate::steps::Passed;
 const LINTER: &str = "actionlint";
 const VERSION: &str = "1.7.12";
 
-/// Runs actionlint, if the machine has it or can install it.
+/// Tests the scripts, and runs actionlint if the machine has it or can install it.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
+    shell.run(&Command::new("python3 -B testing/package/test_sources.py"))?;
     let installed = shell.has(LINTER).then(|| LINTER.into());
     let Some(program) = installed.or_else(|| setup::from_conda(shell, LINTER, VERSION)) else {
         let line = format!("not checked: .github/workflows; install {LINTER} first");

@@ -1,15 +1,10 @@
 //! Test of a year: `testing/year` runs real processes through 400 days of a moved clock.
 
-use std::fs;
-
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
-use crate::{compat, suites};
-
-/// Other steps run meanwhile, and can replace the program in `target/debug`.
-const COPY: &str = "target/debug/weft-year";
+use crate::suites;
 
 /// Runs the table of changes and the year, with one validator and the program of step `test`.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
@@ -17,13 +12,8 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
         let line = "not checked: the test of a year; install python3 and npm first";
         return Ok(Passed { note: "not run".to_owned(), unchecked: Some(line.to_owned()) });
     }
-    shell.run(&Command::new(compat::BUILD))?;
-    let root = shell.root();
-    fs::copy(root.join("target/debug/weft"), root.join(COPY))
-        .with_context(|| format!("cannot write {COPY}"))?;
-    for part in ["--changes", "--short"] {
-        shell.run(&Command::new(&format!("sh testing/year/run.sh {COPY} {part}")))?;
-    }
+    let part = |flag| Command::new(&format!("sh testing/year/run.sh target/debug/weft {flag}"));
+    shell.run_side_by_side(&["--changes", "--short"].map(part))?;
     Ok(Passed::default())
 }
 

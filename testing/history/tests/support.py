@@ -23,7 +23,7 @@ from program import Weft, free_port, poll
 
 ROOT = Path(__file__).resolve().parents[3]
 WEFT = Path(os.environ.get("WEFT", ROOT / "target/debug/weft")).resolve()
-WEFT_DATA = Path(os.environ.get("WEFT_DATA", ROOT / "tools/data/target/debug/weft-data")).resolve()
+WEFT_DATA = Path(os.environ.get("WEFT_DATA", ROOT / "target/debug/weft-data")).resolve()
 DEADLINE_S = 120
 
 # Names with each character that a target treats specially.

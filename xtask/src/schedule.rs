@@ -1,0 +1,122 @@
+//! Schedule of a check: decides which steps run side by side. It starts no program itself.
+//!
+//! Tests have deadlines, so their expected load stays within the cores of the machine. Compilers
+//! and linters have none. They run at a low priority, and use the time in which tests wait.
+//!
+//! Invariant: while a step is waiting, at least one step runs.
+
+use crate::steps::Step;
+
+/// Maximum number of steps at the low priority. Each can use all cores, and the second one fills
+/// the serial phases of the first.
+const BACKGROUND_MAX: usize = 2;
+
+/// Use of the processor by a step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Load {
+    /// Idle time only.
+    Background,
+    /// About this share of a machine with two cores, in percent. Test runners scale with the cores,
+    /// so the share holds for larger machines too.
+    Share(u32),
+}
+
+impl Load {
+    /// The step shares the machine only with steps in the background.
+    pub(crate) const ALL: Self = Self::Share(100);
+
+    const fn percent(self) -> u32 {
+        match self {
+            Self::Background => 0,
+            Self::Share(percent) => percent,
+        }
+    }
+}
+
+/// Steps that have not ended.
+pub(crate) struct Schedule<'a> {
+    waiting: Vec<&'a Step>,
+    running: Vec<&'a Step>,
+}
+
+impl<'a> Schedule<'a> {
+    /// Of the steps that can start, the earliest one of `steps` does.
+    pub(crate) const fn new(steps: Vec<&'a Step>) -> Self {
+        Self { waiting: steps, running: Vec::new() }
+    }
+
+    /// Returns a step to start now.
+    pub(crate) fn next_start(&mut self) -> Option<&'a Step> {
+        let place = self.waiting.iter().position(|step| self.is_ready(step) && self.fits(step))?;
+        let step = self.waiting.remove(place);
+        self.running.push(step);
+        Some(step)
+    }
+
+    pub(crate) fn handle_end(&mut self, step: &Step) {
+        self.running.retain(|running| running.name != step.name);
+    }
+
+    /// Removes and returns the steps that have not started.
+    pub(crate) fn cancel(&mut self) -> Vec<&'a Step> {
+        std::mem::take(&mut self.waiting)
+    }
+
+    pub(crate) const fn is_running(&self) -> bool {
+        !self.running.is_empty()
+    }
+
+    fn is_ready(&self, step: &Step) -> bool {
+        !self.waiting.iter().chain(&self.running).any(|other| step.follows(other))
+    }
+
+    fn fits(&self, step: &Step) -> bool {
+        if step.locks_target && self.running.iter().any(|other| other.locks_target) {
+            return false;
+        }
+        let loads = self.running.iter().map(|other| other.load);
+        match step.load {
+            Load::Background => loads.filter(|load| *load == step.load).count() < BACKGROUND_MAX,
+            Load::Share(own) => loads.map(Load::percent).sum::<u32>() + own <= Load::ALL.percent(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+
+    use super::*;
+    use crate::steps::{STEPS, with_artefacts};
+
+    fn draw(seed: u32, step: &Step) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        (seed, step.name).hash(&mut hasher);
+        hasher.finish()
+    }
+
+    #[test]
+    fn any_selection_runs_whole_in_order_and_within_the_limits() {
+        for seed in 0..200 {
+            let selected = STEPS.iter().filter(|step| !draw(seed, step).is_multiple_of(3));
+            let steps = with_artefacts(&Vec::from_iter(selected));
+            let mut schedule = Schedule::new(steps.clone());
+            let mut running = Vec::new();
+            let mut ended = Vec::new();
+            while ended.len() < steps.len() {
+                while let Some(step) = schedule.next_start() {
+                    let mut earlier = steps.iter().filter(|other| step.follows(other));
+                    assert!(earlier.all(|other| ended.contains(&other.name)), "{}", step.name);
+                    running.push(step);
+                }
+                assert!(running.iter().map(|step| step.load.percent()).sum::<u32>() <= 100);
+                assert!(running.iter().filter(|step| step.locks_target).count() <= 1);
+                running.sort_by_key(|step| draw(seed, step));
+                let step = running.pop().expect("steps wait for each other");
+                schedule.handle_end(step);
+                ended.push(step.name);
+            }
+            assert!(!schedule.is_running() && schedule.cancel().is_empty());
+        }
+    }
+}
