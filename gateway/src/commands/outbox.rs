@@ -20,7 +20,7 @@ use weft_client::host::commands::{Command, CommandReport, CommandResult};
 use weft_market::access::ReceiptLog;
 
 use super::{CommandRefusal, Commands, Sender, order::Message};
-use crate::{device::DeviceName, lock::lock};
+use crate::{device::DeviceName, ingest::secrets::mask_answer, lock::lock};
 
 /// Maximum length of a reported answer, in bytes. The rest is cut off.
 const ANSWER_BYTES_MAX: usize = 1_024;
@@ -207,7 +207,8 @@ impl Commands {
         let devices = lock(&self.outbox.devices);
         let open = devices.get(device).map_or(&[][..], |queue| &queue.open);
         open.iter().filter(|one| one.message.answer.as_deref() == Some(topic)).any(|outgoing| {
-            let text = String::from_utf8_lossy(payload.get(..ANSWER_BYTES_MAX).unwrap_or(payload));
+            let answer = mask_answer(topic, payload);
+            let text = String::from_utf8_lossy(answer.get(..ANSWER_BYTES_MAX).unwrap_or(&answer));
             let mut states = [Progress::Taken, Progress::Sent, Progress::Acknowledged].into_iter();
             states.any(|from| outgoing.advance(from, Progress::Answered(text.to_string())))
         })

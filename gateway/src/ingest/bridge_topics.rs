@@ -1,16 +1,18 @@
-//! Management topics of bridges: answers, logs and settings, which become no readings.
+//! Management topics of bridges: answers, logs, settings and PINs, which become no readings.
 //!
 //! A bridge such as Zigbee2MQTT takes its broker for private. It answers a request for a backup
 //! with an archive of its keys, and its log repeats the messages of ignored topics. Masking cannot
 //! see into such content, so the whole message is dropped. That holds for private devices too,
 //! because their readings can be shared and sold.
 
+use super::secrets::names_pin;
 use crate::device::InputSettings;
 
 /// Whether the messages of `topic` are dropped. A topic rule for exactly this topic keeps them; a
 /// wildcard does not, because its author has not thought of each topic that it matches.
 pub(super) fn is_withheld(topic: &str, input: Option<&InputSettings>) -> bool {
-    is_management(topic) && !input.is_some_and(|input| has_exact_rule(input, topic))
+    (is_management(topic) || is_pin(topic))
+        && !input.is_some_and(|input| has_exact_rule(input, topic))
 }
 
 /// The base topic of a bridge is a setting, and can have any number of levels.
@@ -28,10 +30,19 @@ fn is_management(topic: &str) -> bool {
             | ("_EVENTS", Some(_), Some("node" | "controller" | "driver"))
             // Tasmota, which is also the firmware of Zigbee bridges.
             | ("LOGGING", None, _) => return true,
+            // The entries at a Z-Wave keypad, and the list of codes of Nuki Hub.
+            ("entry_control" | "unknownClass_111", Some(_), _)
+            | ("keypad", Some("json" | "codes"), _)
+            | ("keypad", Some(_), Some("code")) => return true,
             _ => {}
         }
     }
     false
+}
+
+/// A bridge can publish each value at a topic of its own, where no name in the payload marks it.
+fn is_pin(topic: &str) -> bool {
+    names_pin(topic.trim_end_matches("/set").as_bytes())
 }
 
 fn has_exact_rule(input: &InputSettings, topic: &str) -> bool {
@@ -55,6 +66,12 @@ mod tests {
         "bridge/extensions",
         "_CLIENTS/ZWAVE_GATEWAY-hall/api/backupNVMRaw",
         "_EVENTS/ZWAVE_GATEWAY-hall/node/node_value_updated",
+        "door/users-0-pin_code",
+        "keypad/action_code",
+        "door/99/0/userCode/12/set",
+        "keypad/unknownClass_111/endpoint_0/3/2",
+        "lock/keypad/json",
+        "lock/keypad/code_0/code",
         "stat/zbbridge/LOGGING",
     ];
 
@@ -64,6 +81,9 @@ mod tests {
         "bridge/health",
         "bridge/strain/3",
         "bridge/response",
+        "keypad/battery",
+        "till/transaction_code",
+        "door/user_code/endpoint_0/userIdStatus/1",
         "cambridge/log",
         "_CLIENTS/ZWAVE_GATEWAY-hall/status",
     ];

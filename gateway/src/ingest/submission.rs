@@ -69,7 +69,7 @@ impl Ingest {
             tracing::warn!(
                 device = %upload.device,
                 topic = &*secrets::mask_text(upload.topic, upload.token),
-                "dropping the answers, logs and settings of this bridge, which can contain keys; \
+                "dropping topics that can contain keys or PINs, such as the log of a bridge; \
                  to keep one topic, run `weft device set DEVICE --topic TOPIC=STREAM`"
             );
         }

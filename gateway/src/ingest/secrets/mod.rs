@@ -12,6 +12,7 @@ mod escapes;
 mod form;
 mod json;
 mod line_protocol;
+mod pin;
 mod rule;
 #[cfg(test)]
 mod tests;
@@ -24,6 +25,7 @@ use weft_core::tx::ContentType;
 use weft_formats::check::check_cbor;
 
 pub(crate) use self::form::is_credential;
+pub(super) use self::pin::names_pin;
 use self::rule::{Secrecy, is_number};
 
 /// Byte that replaces each byte of a secret.
@@ -60,6 +62,13 @@ pub(super) fn remove(stream: &str, content_type: ContentType, bytes: &mut Vec<u8
     mask(bytes, token);
 }
 
+/// Returns the answer of a device to a command without its credentials. The sender can be a guest.
+pub(crate) fn mask_answer(topic: &str, answer: &[u8]) -> Vec<u8> {
+    let mut bytes = answer.to_vec();
+    apply(text_edits(answer, Secrecy::of(topic.as_bytes())), &mut bytes);
+    bytes
+}
+
 /// Finds the secrets of a text, in the format that nodes will decode.
 fn text_edits(bytes: &[u8], bare: Secrecy) -> Vec<Edit> {
     if json::is_structure_with_nan(bytes) {
@@ -69,9 +78,8 @@ fn text_edits(bytes: &[u8], bare: Secrecy) -> Vec<Edit> {
     if let Some(edits) = text.and_then(|it| form::edits(it).or_else(|| line_protocol::edits(it))) {
         return edits;
     }
-    if bare == Secrecy::Certain && bare.hides(bytes) {
-        let masked = if is_number(bytes) { b"0".to_vec() } else { vec![MASK; bytes.len()] };
-        return vec![(0..bytes.len(), masked)];
+    if bare == Secrecy::Certain && bare.hides(bytes) && !is_number(bytes) {
+        return vec![(0..bytes.len(), vec![MASK; bytes.len()])];
     }
     text::edits(bytes, bytes)
 }

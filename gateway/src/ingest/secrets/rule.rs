@@ -1,8 +1,12 @@
 //! Credential rule: decides by its name whether a value is a credential, for all formats.
 
+use super::names_pin;
+
 /// Endings of the names of credentials. Names are compared without case and punctuation.
-const ENDINGS: [&str; 15] = [
+const ENDINGS: [&str; 17] = [
+    "password",
     "passwd",
+    "pswd",
     "pwd",
     "passkey",
     "passphrase",
@@ -17,23 +21,6 @@ const ENDINGS: [&str; 15] = [
     "authenticationkey",
     "networkkey",
     "installcode",
-];
-
-/// Endings of credentials that a number can follow. Devices with several networks have `Password1`
-/// and `Password2`, and locks have a PIN for each user, as in `userCode/12`.
-const NUMBERED_ENDINGS: [&str; 12] = [
-    "password",
-    "pincode",
-    "pincodevalue",
-    "usercode",
-    "admincode",
-    "mastercode",
-    "accesscode",
-    "unlockcode",
-    "credentialcode",
-    "accesspin",
-    "masterpin",
-    "userpin",
 ];
 
 /// Digits of the shortest PIN.
@@ -94,10 +81,10 @@ impl Secrecy {
         let letters = name.iter().rev().filter(|byte| byte.is_ascii_alphanumeric());
         end.iter_mut().rev().zip(letters).for_each(|(to, from)| *to = from.to_ascii_lowercase());
         let ends_with = |ending: &str| end.ends_with(ending.as_bytes());
-        let digits = end.iter().rev().take_while(|byte| byte.is_ascii_digit()).count();
-        let (stem, _) = end.split_at(COMPARED_BYTES - digits);
-        let is_numbered = NUMBERED_ENDINGS.iter().any(|ending| stem.ends_with(ending.as_bytes()));
-        if is_numbered || ENDINGS.into_iter().any(ends_with) {
+        // Devices with several networks have `Password1` and `Password2`.
+        let is_numbered = matches!(end.split_last(), Some((b'0'..=b'9', start))
+            if start.ends_with(b"password"));
+        if is_numbered || ENDINGS.into_iter().any(ends_with) || names_pin(name) {
             return Self::Certain;
         }
         // Not an ending, because of `bypass` and `compass`.
@@ -105,12 +92,9 @@ impl Secrecy {
         if last_level.eq_ignore_ascii_case(b"pass") {
             return Self::Possible { bytes_min: "false".len() + 1, may_identify: false };
         }
-        match last_level {
-            // The PIN that was typed at a keypad. Not an ending, because of `transaction_code`.
-            b"action_code" => return Self::Certain,
-            // `Pin` is an input power.
-            b"pin" | b"PIN" => return Self::Pin,
-            _ => {}
+        // `Pin` is an input power.
+        if matches!(last_level, b"pin" | b"PIN") {
+            return Self::Pin;
         }
         match AMBIGUOUS_ENDINGS.into_iter().find(|(ending, _)| ends_with(ending)) {
             Some((_, bytes_min)) if !PUBLIC_ENDINGS.into_iter().any(ends_with) => {

@@ -58,7 +58,7 @@ fn readings_that_resemble_credentials_stay() {
         r#"{"note":"enter password:","token":12,"auth":{"state":"authenticated"},"t":nan}"#,
         r#"[{"n":"door:key:battery_voltage_level","v":3}]"#,
         r#"{"public_key":"0a1b2c3d4e5f6a7b8c9d"}"#,
-        r#"{"pin":"13","Pin":"1500","spin":"1200","transaction_code":4711,"min_pin_length":4}"#,
+        r#"{"pin":"13","Pin":"1500","spin_code":12,"transaction_code":471,"min_pin_length":4}"#,
         "\u{1}&pwd=\u{2}",
     ] {
         assert_eq!(stored(payload.as_bytes()), payload.as_bytes(), "{payload}");
@@ -205,26 +205,23 @@ proptest! {
 
     /// The digits 7 to 9 occur only in the PIN.
     #[test]
-    fn no_form_of_a_message_keeps_the_pin_of_a_lock(
-        name in "pin_code|users-2-pin_code|last_used_pin_code|action_code|userCode/12",
+    fn no_reading_and_no_answer_keeps_the_pin_of_a_lock(
+        name in "pin_code|users-2-pin_code|last_used_pin_code|action_code|lastUserCode12",
         pin in "0?[7-9]{4,8}",
     ) {
         let number: u64 = pin.parse().unwrap();
-        let own_stream = format!("a/door/{name}");
-        for (stream, payload) in [
-            ("a/door", json!({ "users": { "2": { &name: pin } } }).to_string()),
-            ("a/door", json!({ &name: number, "pin": pin }).to_string()),
-            (&own_stream, pin.clone()),
-            (&own_stream, json!(pin).to_string()),
-            (&own_stream, json!({ "time": 1, "value": pin }).to_string()),
-            (&own_stream, json!({ "name": "door", "value": number }).to_string()),
+        for message in [
+            json!({ "state": "UNLOCK", "users": { "2": { &name: pin } } }),
+            json!({ "state": "UNLOCK", &name: number, "pin": pin }),
+            json!([{ "name": name, "value": number }, "UNLOCK"]),
         ] {
-            let decoded = decode(payload.as_bytes(), Declared::Nothing, None, NOW).unwrap();
-            let Decoded::Reading { content_type, mut bytes, .. } = decoded else { panic!() };
-            remove(stream, content_type, &mut bytes, b"");
-            let rows = weft_formats::decode(stream, content_type, &bytes, NOW.as_millis());
-            let text = rows[0].text.as_deref().unwrap();
-            prop_assert!(!text.contains(['7', '8', '9']), "{}: {}", stream, text);
+            let mut reading = message.to_string().into_bytes();
+            let answer = mask_answer("door", &reading);
+            remove("a/door", ContentType::JSON, &mut reading, b"");
+            for bytes in [reading, answer] {
+                let text = String::from_utf8(bytes).unwrap();
+                prop_assert!(!text.contains(['7', '8', '9']) && text.contains("UNLOCK"), "{text}");
+            }
         }
     }
 

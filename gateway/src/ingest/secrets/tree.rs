@@ -30,7 +30,7 @@ pub(super) struct Scalar<'a> {
 
 /// Receives the parts of a document in their order.
 pub(super) struct SecretFinder<'a> {
-    /// Secrecy of the stream, which names a document that is one value or one record.
+    /// Secrecy of a document that is one text.
     bare: Secrecy,
     open: Vec<Container<'a>>,
     masked: Vec<Scalar<'a>>,
@@ -51,9 +51,7 @@ struct Container<'a> {
 }
 
 impl<'a> SecretFinder<'a> {
-    pub(super) fn new(stream: Secrecy) -> Self {
-        // Streams such as `door/auth` carry states.
-        let bare = if stream == Secrecy::Certain { stream } else { Secrecy::Public };
+    pub(super) const fn new(bare: Secrecy) -> Self {
         Self { bare, open: Vec::new(), masked: Vec::new() }
     }
 
@@ -68,13 +66,13 @@ impl<'a> SecretFinder<'a> {
     pub(super) fn close(&mut self) {
         let Some(Container { inherited, named, values, .. }) = self.open.pop() else { return };
         let named = named.or(self.open.last().map(|parent| parent.base)).unwrap_or_default();
-        let outer = if self.open.is_empty() { self.bare } else { inherited };
-        values.into_iter().for_each(|value| self.check(value, named.max(outer)));
+        values.into_iter().for_each(|value| self.check(value, named.max(inherited)));
     }
 
     pub(super) fn add(&mut self, scalar: Scalar<'a>) {
         let Some((container, outer)) = self.open.split_last_mut() else {
-            return self.check(scalar, self.bare);
+            let is_secret = self.bare == Secrecy::Certain && scalar.of_type == ScalarType::Text;
+            return self.check(scalar, if is_secret { self.bare } else { Secrecy::Public });
         };
         let (secrecy, role) = container.next_place(&scalar.content).unwrap_or_default();
         match (role, outer.last_mut()) {

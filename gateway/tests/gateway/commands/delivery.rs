@@ -30,15 +30,12 @@ async fn each_device_gets_its_own_commands_and_tells_as_much_as_it_can() {
 
     let answer = async {
         assert_eq!(relay.receive().await.topic, "cmnd/relay/STATUS");
-        relay
-            .write(
-                &[publish("tele/relay/STATE", 0, b"no"), publish("stat/relay/STATUS", 0, b"ON")]
-                    .concat(),
-            )
-            .await;
+        let status = publish("stat/relay/STATUS", 0, b"ON, pin_code: 4711");
+        relay.write(&[publish("tele/relay/STATE", 0, b"no"), status].concat()).await;
     };
     let (report, ()) = join!(send(&gateway, OWNER, command("relay", "ask")), answer);
-    assert_eq!((report.result, report.answer.as_deref()), (CommandResult::Answered, Some("ON")));
+    assert_eq!(report.result, CommandResult::Answered);
+    assert_eq!(report.answer.as_deref(), Some("ON, pin_code: xxxx"));
     home.end(gateway).await;
 }
 
