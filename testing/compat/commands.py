@@ -8,7 +8,7 @@ import shlex
 from typing import Any
 
 from expect import loosen, shape
-from program import Weft
+from program import Ended, Weft
 
 OPTION = re.compile(r"^ +(?:-\w, )?(--[a-z][a-z0-9-]*)( <)?", re.MULTILINE)
 COMMAND = re.compile(r"^  ([a-z][a-z0-9_-]*)(?: |$)", re.MULTILINE)
@@ -120,6 +120,8 @@ completions bash
 config print --config net/node0.toml
 """
 
+_help_answers: dict[str, Ended] = {}
+
 
 def flags(weft: Weft, recorded: dict[str, Any]) -> dict[str, Any]:
     """Lists the flags of every command, with recorded ones that still work but are not listed."""
@@ -131,7 +133,7 @@ def flags(weft: Weft, recorded: dict[str, Any]) -> dict[str, Any]:
         place = f"flags of {command}"
         if place in found:
             continue
-        said = weft.run(*command.split()[1:], "--help")
+        said = ask_help(weft, command)
         if said.code != 0:
             continue
         text = said.out.decode()
@@ -146,9 +148,17 @@ def flags(weft: Weft, recorded: dict[str, Any]) -> dict[str, Any]:
     return found
 
 
+def ask_help(weft: Weft, command: str) -> Ended:
+    """Runs a command with `--help`, once for all samples, whose files do not change the help."""
+    key = f"{weft.program} {command}"
+    if key not in _help_answers:
+        _help_answers[key] = weft.run(*command.split()[1:], "--help")
+    return _help_answers[key]
+
+
 def accepts(weft: Weft, command: str, flag: str) -> bool:
     """Tells whether a flag that the help does not list is known: an old name, for example."""
-    said = weft.run(*command.split()[1:], flag, "--help").err
+    said = ask_help(weft, f"{command} {flag}").err
     return not any(unknown in said for unknown in UNKNOWN)
 
 

@@ -12,8 +12,9 @@ use crate::{data, js, python, suites};
 
 const TEST: &str = "python3 -m unittest discover --start-directory testing/guides";
 
-/// Pages of the step `guides`: at most 45 s together on two cores.
-const SHORT_PAGES: &[&str] = &["first-five-minutes", "from-blocks-to-the-tangle"];
+/// Pages of the step `guides`: about a minute together on two cores.
+const SHORT_PAGES: &[&str] =
+    &["first-five-minutes", "from-blocks-to-the-tangle", "secure-a-smart-home"];
 
 /// Programs that the script and the short pages use.
 const PROGRAMS: [&str; 4] = ["python3", "bash", "curl", "jq"];

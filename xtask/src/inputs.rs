@@ -34,9 +34,8 @@ const SHARED: &[&str] = &[
 /// The module with which all suites in Python run the program.
 const RUNNER: &str = "testing/compat/program.py";
 
-pub(crate) const DEPLOY: Inputs = paths(&["deploy"]);
-pub(crate) const HOSTED: Inputs = paths(&[".github", "deploy", "package", "testing/package"]);
-pub(crate) const DEPENDENCIES: Inputs = paths(&["deny.toml", "*/Cargo.toml", "*/Cargo.lock"]);
+/// For steps of a few seconds, whose result also depends on installed tools or on new advisories.
+pub(crate) const ALL: Inputs = paths(&["."]);
 pub(crate) const RUST: Inputs = paths(&["*.rs", "*/Cargo.toml", "modules/README.md"]);
 /// Tests also read data files, so only docs are no input.
 pub(crate) const TESTED: Inputs = paths(&[".", ":!*.md"]);
@@ -158,8 +157,10 @@ mod tests {
         let folder = tempfile::tempdir()?;
         let changes = Changes { root: folder.path(), base: "HEAD" };
         let write = |path: &str, text: &str| fs::write(folder.path().join(path), text);
-        let touched =
-            || [paths(&["core"]), DEPLOY, TESTED].map(|inputs| changes.touch(inputs).unwrap());
+        let touched = || {
+            [paths(&["core"]), paths(&["deploy"]), TESTED]
+                .map(|inputs| changes.touch(inputs).unwrap())
+        };
         fs::create_dir(folder.path().join("core"))?;
         write("core/a.rs", "a")?;
         let commit = "-c user.name=a -c user.email=a -c commit.gpgsign=false commit -m a";

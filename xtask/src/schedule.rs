@@ -1,15 +1,12 @@
 //! Schedule of a check: decides which steps run side by side. It starts no program itself.
 //!
-//! Tests have deadlines, so their expected load stays within the cores of the machine. Compilers
-//! and linters have none. They run at a low priority, and use the time in which tests wait.
+//! Tests have deadlines, so their expected load stays within the cores of the machine. Linters
+//! have none. One of them runs at the lowest priority, and uses the time in which
+//! the other steps wait. More would take turns on the cores, and evict each other from the caches.
 //!
 //! Invariant: while a step is waiting, at least one step runs.
 
 use crate::steps::Step;
-
-/// Maximum number of steps at the low priority. Each can use all cores, and the second one fills
-/// the serial phases of the first.
-const BACKGROUND_MAX: usize = 2;
 
 /// Use of the processor by a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,9 +71,9 @@ impl<'a> Schedule<'a> {
         if step.locks_target && self.running.iter().any(|other| other.locks_target) {
             return false;
         }
-        let loads = self.running.iter().map(|other| other.load);
+        let mut loads = self.running.iter().map(|other| other.load);
         match step.load {
-            Load::Background => loads.filter(|load| *load == step.load).count() < BACKGROUND_MAX,
+            Load::Background => loads.all(|load| load != Load::Background),
             Load::Share(own) => loads.map(Load::percent).sum::<u32>() + own <= Load::ALL.percent(),
         }
     }

@@ -200,13 +200,18 @@ impl Shell {
         Ok((output.status.success(), String::from_utf8_lossy(&said).into_owned()))
     }
 
-    /// In a check, a program has the priority of its step, and its CPU time is recorded.
+    /// In a check, a program keeps to the load of its step, and its CPU time is recorded.
     fn prepare(&self, command: &Command) -> process::Command {
         let Some(log) = &self.log else { return command.prepare(&self.root) };
         let times = log.with_extension("times").display().to_string();
         let timed = command.clone().through("sh", &["-c", TIMED, &times]);
         match self.load {
-            Load::Background => timed.through("nice", &["-n", "10"]).prepare(&self.root),
+            Load::Background => timed.through("nice", &["-n", "19"]).prepare(&self.root),
+            Load::Share(percent @ 1..100) => {
+                let cores = thread::available_parallelism().map_or(1, usize::from);
+                let jobs = (cores * percent as usize).div_ceil(100);
+                timed.env("CARGO_BUILD_JOBS", &jobs.to_string()).prepare(&self.root)
+            }
             Load::Share(_) => timed.prepare(&self.root),
         }
     }

@@ -97,26 +97,26 @@ const fn release(name: &'static str, about: &'static str, run: Run) -> Step {
 /// seconds. The longest follow, so that no step runs alone at the end. A step without a share runs
 /// in the background.
 pub(crate) const STEPS: &[Step] = &[
-    commit("fmt", "every file is formatted", lints::fmt).share(30),
+    commit("fmt", "every file is formatted", lints::fmt).share(50),
     commit("tidy", "sizes, language, layers, links, dead files, commit messages", tidy::step)
-        .share(30),
-    artefact("js-tools", "compiler and linter for TypeScript", artefacts::js_tools).share(10),
+        .share(50),
+    artefact("js-tools", "compiler and linter for TypeScript", artefacts::js_tools).share(50),
     commit("scripts", "linters and types of files in Python and JavaScript", scripts::step)
         .after(&["js-tools"])
-        .share(30),
-    artefact("programs", "weft, weft-bench and the examples", artefacts::programs)
-        .after(&["fmt", "tidy"])
-        .share(40)
-        .locking_target(),
-    artefact("test-build", "the tests of all packages", nextest::build)
-        .after(&["programs"])
-        .share(40)
-        .locking_target(),
-    submission("tiny", "the C client builds without an allocator", inputs::CLIENT, tiny::step),
+        .share(50),
+    submission("tiny", "the C client builds without an allocator", inputs::CLIENT, tiny::step)
+        .share(50),
     // The step `tiny` builds other features at the same path.
     artefact("c-library", "the tiny client for this machine", artefacts::c_library)
-        .after(&["tiny"]),
-    artefact("npm-archive", "the TypeScript package", artefacts::npm_archive).after(&["js-tools"]),
+        .after(&["tiny"])
+        .share(50),
+    artefact("npm-archive", "the TypeScript package", artefacts::npm_archive)
+        .after(&["js-tools"])
+        .share(50),
+    artefact("test-build", "the tests of all packages", nextest::build).share(100).locking_target(),
+    artefact("programs", "weft, weft-bench and the examples", artefacts::programs)
+        .share(100)
+        .locking_target(),
     commit("test", "`cargo test`: the program and its libraries", nextest::step)
         .after(&["test-build"])
         .share(60)
@@ -164,7 +164,7 @@ pub(crate) const STEPS: &[Step] = &[
         .share(40),
     commit("workspace", "tests of the other packages", nextest::workspace_step)
         .after(&["test-build", "test"])
-        .share(50),
+        .share(80),
     submission(
         "campaigns",
         "the simulator's slow tests",
@@ -182,15 +182,10 @@ pub(crate) const STEPS: &[Step] = &[
     submission("bare", "weft-core builds without std", inputs::CORE, bare::step),
     submission("wasm", "the committed WebAssembly matches the sources", inputs::WASM, wasm::step)
         .after(&["programs", "npm-archive"]),
-    submission("deny", "licences, sources and advisories", inputs::DEPENDENCIES, deny::step),
-    submission("unit", "systemd accepts the units", inputs::DEPLOY, unit::step),
-    submission("alerts", "each alert rule can fire", inputs::DEPLOY, alerts::step),
-    submission(
-        "workflows",
-        "hosted workflows and release scripts",
-        inputs::HOSTED,
-        workflows::step,
-    ),
+    submission("deny", "licences, sources and advisories", inputs::ALL, deny::step),
+    submission("unit", "systemd accepts the units", inputs::ALL, unit::step),
+    submission("alerts", "each alert rule can fire", inputs::ALL, alerts::step),
+    submission("workflows", "hosted workflows and release scripts", inputs::ALL, workflows::step),
     release("sql", "weft-data passes with the feature sql", data::sql_step).after(&["programs"]),
     release("counts", "the hot paths take no more instructions", counts::step),
     release("seeds", "all tests pass with other random inputs", nextest::seeds_step).after(&[
@@ -282,7 +277,7 @@ mod tests {
     fn a_single_step_gets_its_artefacts_and_no_other_check() {
         let steps = with_artefacts(&[find("js").unwrap()]);
         let names = Vec::from_iter(steps.iter().map(|step| step.name));
-        assert_eq!(names, ["js-tools", "programs", "npm-archive", "js"]);
+        assert_eq!(names, ["js-tools", "npm-archive", "programs", "js"]);
     }
 
     #[test]
