@@ -8,6 +8,7 @@ use std::{
     env, fs,
     path::Path,
     sync::Arc,
+    thread,
     time::{Duration, Instant},
 };
 
@@ -171,9 +172,11 @@ fn one_compaction_frees_all_deleted_checkpoints() {
     let blobs = fs::read_dir(dir.path().join("data/keyspaces/1/blobs")).unwrap();
     let blob_bytes: u64 = blobs.map(|file| file.unwrap().metadata().unwrap().len()).sum();
     assert!(blob_bytes < node.transaction_bytes * 6 / 5, "{blob_bytes} bytes in blob files");
-    // The estimate has the deletions only after a flush, which runs in the background.
+    // The estimate has the deletions only after a flush, which runs in the background. Without a
+    // pause, all commits could end before a busy host gives that thread a turn.
     let becomes_due = (0..200).any(|_| {
         node.commit();
+        thread::sleep(Duration::from_millis(50));
         let dead = node.store.dead_space();
         dead.dead_bytes > dead.database_bytes / 5
     });
