@@ -5,10 +5,12 @@ use std::time::Duration;
 /// Lines of a failed step's output that are shown. The log has all of them.
 const TAIL_LINES: usize = 200;
 
-/// The last lines of an output, where compilers and tests print errors.
+/// The last lines of an output, where compilers and tests print errors. `cargo test` goes on after
+/// a failure, so its part begins at the first one.
 pub(crate) fn tail(text: &str) -> String {
-    let count = text.lines().count();
-    text.lines().skip(count.saturating_sub(TAIL_LINES)).map(|line| format!("{line}\n")).collect()
+    let failures = text.lines().position(|line| line == "failures:");
+    let first = failures.unwrap_or_else(|| text.lines().count().saturating_sub(TAIL_LINES));
+    text.lines().skip(first).take(TAIL_LINES).map(|line| format!("{line}\n")).collect()
 }
 
 /// Number of passed tests in the output of cargo-nextest and `cargo test`, if there is such output.
@@ -55,6 +57,7 @@ mod tests {
         let text: String = (0..300).map(|line| format!("{line}\n")).collect();
         assert!(tail(&text).starts_with("100\n"));
         assert!(tail(&text).ends_with("299\n"));
+        assert!(tail(&format!("ok\nfailures:\n{text}")).starts_with("failures:\n0\n"));
         assert_eq!(tail("short"), "short\n");
     }
 
