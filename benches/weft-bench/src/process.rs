@@ -10,13 +10,8 @@ use std::{
 
 use serde_json::Value;
 use tokio::task::spawn_blocking;
-use weft_cli::{
-    failure::Failure,
-    ports::{Ports, free_run},
-    program,
-    time::now_ms,
-};
-use weft_testing::ChildProcess;
+use weft_cli::{failure::Failure, ports::Ports, program, time::now_ms};
+use weft_testing::{ChildProcess, reserve_node_ports};
 
 /// Argument for the folder of a benchmark.
 #[derive(Debug, clap::Args)]
@@ -41,9 +36,10 @@ pub(super) struct Folder {
 }
 
 impl Folder {
-    /// Uses the empty folder `dir`, or creates the temporary folder `name`.
+    /// Uses the empty folder `dir`, or creates the temporary folder `name` of this process.
     pub(super) fn create(dir: Option<&Path>, name: &str) -> Result<Self, Failure> {
         let is_temporary = dir.is_none();
+        let name = format!("{name}-{}", std::process::id());
         let dir = dir.map_or_else(|| std::env::temp_dir().join(name), Path::to_owned);
         let failed = |error| Failure::failed(format!("cannot create {}: {error}", dir.display()));
         fs::create_dir_all(&dir).map_err(failed)?;
@@ -67,18 +63,17 @@ impl Folder {
     }
 }
 
-/// First port for nodes, below the ephemeral range of the system. Each process of this program
-/// starts in its own range, so that concurrent benchmarks rarely compete.
-const PORT: u16 = 26_000;
-const RUNS: u32 = 30;
-const APART: u32 = 200;
-
-/// Free ports for `count` nodes.
+/// Reserves the ports of `count` nodes until this process ends.
 pub(super) fn free_ports(count: u16) -> Result<Vec<Ports>, Failure> {
-    let own = std::process::id() % RUNS * APART;
-    let first = PORT + u16::try_from(own).unwrap_or(0);
-    let none = || Failure::failed(format!("no {count} free ports above {first}"));
-    free_run(first, count).ok_or_else(none)
+    (0..count).map(|_| reserve_ports()).collect()
+}
+
+/// Reserves two ports, which no other benchmark or test on this machine then takes.
+pub(super) fn reserve_ports() -> Result<Ports, Failure> {
+    let (api, p2p) = reserve_node_ports().ok_or_else(|| {
+        Failure::failed("no free ports on loopback").next("run fewer benchmarks at once")
+    })?;
+    Ok(Ports { api, p2p })
 }
 
 /// The program that runs nodes, gateways and commands, if the user has selected one.

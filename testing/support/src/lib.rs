@@ -10,6 +10,6 @@ mod process;
 pub use self::http::http_client;
 pub use self::{
     folders::copy_folder,
-    ports::{base_port, reserve_address},
+    ports::{base_port, reserve_address, reserve_node_ports},
     process::ChildProcess,
 };

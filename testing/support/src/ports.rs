@@ -1,4 +1,4 @@
-//! Port reservation for tests that run side by side, in threads or in processes.
+//! Port reservation for tests and benchmarks that run side by side, in threads or in processes.
 //!
 //! A test needs a reservation if it names a port before a server binds the port, or if it restarts
 //! a server. Other tests bind port 0.
@@ -9,12 +9,14 @@
 use std::{
     mem,
     net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket},
+    ops::Range,
     process,
+    sync::{Mutex, PoisonError},
 };
 
 /// Above the ports of `weft dev`.
 const FIRST: u16 = 15_000;
-/// The last block ends below the ports of `weft bench`.
+/// The last block ends below the ports of the test of a year.
 const BLOCKS: u16 = 270;
 /// Nodes per block. The next port is the lock.
 const NODES_MAX: u16 = 9;
@@ -28,10 +30,26 @@ const ROWS: u16 = 4;
 /// # Panics
 /// No block is free.
 pub fn base_port() -> u16 {
+    reserve_block().expect("no free ports; run fewer tests per process")
+}
+
+/// Reserves the API port and the peer port of one node, for TCP and UDP. `None` if no block is
+/// free.
+pub fn reserve_node_ports() -> Option<(u16, u16)> {
+    static UNUSED: Mutex<Range<u16>> = Mutex::new(0..0);
+    let mut unused = UNUSED.lock().unwrap_or_else(PoisonError::into_inner);
+    if unused.is_empty() {
+        let base = reserve_block()?;
+        *unused = base..base + NODES_MAX;
+    }
+    unused.next().map(|api| (api, api + ROW_PORTS))
+}
+
+fn reserve_block() -> Option<u16> {
     // Successive processes start at different blocks, so late packets reach no other test.
     let start = process::id() as usize % usize::from(BLOCKS);
     let mut bases = (0..BLOCKS).cycle().skip(start).take(BLOCKS.into()).map(base_of);
-    bases.find(|base| try_reserve(*base)).expect("no free ports; run fewer tests per process")
+    bases.find(|base| try_reserve(*base))
 }
 
 /// Reserves one address on loopback, for TCP and UDP.
@@ -71,6 +89,16 @@ mod tests {
             assert!(ports(base).chain([base + NODES_MAX]).all(|port| seen.insert(port)), "{base}");
         }
         assert!(seen.last() < Some(&26_000));
+    }
+
+    #[test]
+    fn single_nodes_and_networks_share_no_port() {
+        let mut seen = BTreeSet::from_iter(ports(base_port()));
+        for _ in 0..3 * NODES_MAX {
+            let (api, peer) = reserve_node_ports().unwrap();
+            assert!(seen.insert(api) && seen.insert(peer), "{api}");
+        }
+        assert!(ports(base_port()).all(|port| seen.insert(port)));
     }
 
     #[test]

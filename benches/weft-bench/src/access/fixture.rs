@@ -21,7 +21,7 @@ use weft_node::key_file::Seed;
 use weft_testing::ChildProcess;
 
 use crate::{
-    process::{command, free_ports, spawn},
+    process::{command, reserve_ports, spawn},
     testnet::Testnet,
 };
 
@@ -47,7 +47,7 @@ impl Fixture {
     pub(super) async fn start(dir: &Path) -> Result<Self, Failure> {
         let net = Testnet::start(dir, 1, 0, &["machine.protocol_max=4"]).await?;
         net.change(&["network", "upgrade"]).await?;
-        let ports = free_ports(1)?.pop().ok_or_else(|| Failure::failed("no free port"))?;
+        let ports = reserve_ports()?;
         let signer = format!("--key {OWNER} --node {}", net.client(0).url());
         let run = async |line: String, field| command(dir, &line, field).await;
         run("key new meter.key".to_owned(), "").await?;

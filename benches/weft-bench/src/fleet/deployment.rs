@@ -73,6 +73,8 @@ impl Deployment {
         let (genesis, protocol) = genesis_file::load_with_protocol(&dir.join("genesis.toml"))?;
         let plan = Plan { label: &genesis.label, work_bits: genesis.params.work_bits };
         let network = Network::open_or_make(&dir, &plan, &ports)?;
+        // `init` numbers the ports in a row, and the reserved ones can have gaps.
+        (0..ports.len()).try_for_each(|index| network.write_config(index))?;
         let net = Testnet::launch(network, &[], Vec::new()).await?;
         net.wait_for_mesh().await?;
         for node in &net.nodes {

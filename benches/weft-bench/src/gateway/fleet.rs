@@ -39,7 +39,7 @@ use super::{
 use crate::{
     generator::{Injector, LoadMode, scheduled_within, send_load},
     issuers::Issuers,
-    process::free_ports,
+    process::reserve_ports,
     stats::{hundredths, tenths},
     testnet::Testnet,
 };
@@ -113,8 +113,7 @@ pub(super) async fn run(args: &super::Args, output: Output) -> Result<(), Failur
 
 /// Gives the gateway an endpoint for readers on a free port.
 fn write_endpoint(files: &Files) -> Result<PeerAddress, Failure> {
-    let ports = free_ports(1)?;
-    let listen = ports.first().expect("one port was requested").p2p_address();
+    let listen = reserve_ports()?.p2p_address();
     let seed = NodeId(Seed::generate(Scheme::MlDsa44)?.bytes);
     let text = format!("listen = '{listen}'\nseed = '{seed}'\ndevices = []\n");
     fs::write(PrivateDevices::path(&files.devices()), text).map_err(Failure::failed)?;

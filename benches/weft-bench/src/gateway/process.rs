@@ -9,19 +9,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use weft_cli::{
-    failure::Failure,
-    ports::{is_tcp_free, is_udp_free, loopback},
-};
+use weft_cli::{failure::Failure, ports::Ports};
 use weft_testing::ChildProcess;
 
 use crate::{
-    process::{Folder, spawn},
+    process::{Folder, reserve_ports, spawn},
     usage::Usage,
 };
-
-/// Range for the ports of the gateway.
-const PORTS: std::ops::Range<u16> = 21_000..25_000;
 
 /// Files of the gateway.
 pub(crate) struct Files(Folder);
@@ -68,13 +62,8 @@ pub(crate) struct Process {
 impl Process {
     /// Starts a gateway and waits until it accepts connections.
     pub(crate) async fn start(files: &Files, node: &str, more: &[String]) -> Result<Self, Failure> {
-        let mut free =
-            PORTS.filter(|port| is_tcp_free(loopback(*port)) && is_udp_free(loopback(*port)));
-        let mut place = || {
-            let none = || Failure::failed("no free port from 21000 to 25000");
-            free.next().ok_or_else(none)
-        };
-        let (mqtt_port, http, coap) = (place()?, place()?, place()?);
+        let mqtt_port = reserve_ports()?.api;
+        let Ports { api: http, p2p: coap } = reserve_ports()?;
         let text = |path: &Path| path.display().to_string();
         let args = ["gateway", "--json", "--log", "warn", "--node", node].map(str::to_owned);
         let mut args = Vec::from(args);

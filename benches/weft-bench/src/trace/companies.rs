@@ -7,7 +7,7 @@ use weft_client::host::{Authorities, EpcisClient};
 
 use crate::{
     gateway::process::{Files, Process},
-    process::{command, free_ports},
+    process::{command, reserve_ports},
     testnet::Testnet,
 };
 
@@ -27,8 +27,7 @@ pub(super) async fn start(
     let company = async |name: &str| {
         let files = Files::make(Some(&dir.join(name)), 0)?;
         let gateway = Process::start(&files, node, &[]).await?;
-        let ports = free_ports(2)?.into_iter().nth(usize::from(name == SHOP));
-        let listen = ports.ok_or_else(|| Failure::failed("no free port"))?.p2p_address();
+        let listen = reserve_ports()?.p2p_address();
         let quota = i64::MAX;
         let new = format!(
             "device new {name} --claim --private --batch --listen {listen} --key ../{owner} \
