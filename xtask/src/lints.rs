@@ -47,7 +47,7 @@ pub(crate) fn through_clippy(cargo: Command) -> Command {
     cargo.env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver").env("CLIPPY_ARGS", "-Dwarnings")
 }
 
-/// Builds the docs of public and private items.
+/// Lints the docs of public and private items.
 pub(crate) fn doc(shell: &Shell) -> Result<Passed> {
     let doc = "cargo doc --workspace --all-features --no-deps --document-private-items";
     // With an example, dependencies have the features that they had for `clippy`, which checked
@@ -55,6 +55,7 @@ pub(crate) fn doc(shell: &Shell) -> Result<Passed> {
     let targets =
         "--lib --bin counts --bin weft --bin weft-bench --bin xtask --example weft-compat-client";
     let doc = Command::new(&format!("{doc} {targets}")).env("RUSTDOCFLAGS", "-D warnings");
-    shell.run(&through_clippy(doc))?;
+    let rustdoc = shell.root().join("xtask/rustdoc.sh").display().to_string();
+    shell.run(&through_clippy(doc.env("RUSTDOC", &rustdoc)))?;
     Ok(Passed::default())
 }

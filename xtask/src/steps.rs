@@ -173,7 +173,7 @@ pub(crate) const STEPS: &[Step] = &[
     )
     .after(&["test-build", "test"])
     .share(50),
-    submission("doc", "docs of all items build without a warning", inputs::RUST, lints::doc)
+    submission("doc", "rustdoc has no warning about any item", inputs::RUST, lints::doc)
         .after(&["clippy"])
         .locking_target(),
     submission("features", "no warning with fewer features", inputs::CLIENT, lints::features)
