@@ -34,8 +34,8 @@ for (const name of ["weft_state", "weft_access", "weft_range", "weft_range_appen
 }
 
 const tracer = bind((await WebAssembly.instantiate(read("node/explorer/trace.wasm"))).instance);
-const committee = read("client/trace/tests/data/committee.toml");
-const file = read("client/trace/tests/data/lot.trace").toString();
+const committee = read("data/trace/tests/data/committee.toml");
+const file = read("data/trace/tests/data/lot.trace").toString();
 /** @param {string} text */
 const faults = (text) => tracer.call("weft_trace", [committee, text]).proven.verification.faults;
 assert.deepEqual(faults(file), []);

@@ -12,10 +12,10 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("modules/vm", &[]),
     // Only its features `host`, `simd` and `machine`.
     ("core", &["weft-mldsa", "weft-pow", "weft-vm"]),
-    ("client/formats", &["weft-core"]),
-    ("client/series", &["weft-formats"]),
-    ("client/influxql", &["weft-series"]),
-    ("client/trace", &["weft-core"]),
+    ("data/formats", &["weft-core"]),
+    ("data/series", &["weft-formats"]),
+    ("data/influxql", &["weft-series"]),
+    ("data/trace", &["weft-core"]),
     ("client/keys", &["weft-core", "weft-durable"]),
     ("net", &["weft-core"]),
     ("storage/durable", &[]),
@@ -87,7 +87,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "weft-trace",
         ],
     ),
-    ("gateway/registry", &["weft-core", "weft-client", "weft-durable"]),
+    ("client/registry", &["weft-core", "weft-client", "weft-durable"]),
     ("simulations/kernel", &["weft-core"]),
     ("simulations/research", &["weft-sim-kernel"]),
 ];
