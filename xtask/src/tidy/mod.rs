@@ -41,6 +41,7 @@ const RULES: &[Rule] = &[
     layers::machine,
     layers::commands,
     packages::directions,
+    packages::folders,
     packages::versions,
     modules::dead_files,
     modules::docs_first,

@@ -3,6 +3,24 @@
 use super::source::numbered;
 use super::{Finding, Repo};
 
+/// The top folders, from the lowest. The map in docs/ARCHITECTURE.md shows this order.
+const FOLDERS: &[&str] = &[
+    "modules",
+    "core",
+    "data",
+    "storage",
+    "net",
+    "market",
+    "client",
+    "node",
+    "gateway",
+    "tools",
+    "simulations",
+    "testing",
+    "benches",
+    "xtask",
+];
+
 /// Allowed dependencies inside of the workspace. Packages that are not listed may use any.
 const ALLOWED: &[(&str, &[&str])] = &[
     ("core/mldsa", &[]),
@@ -56,7 +74,6 @@ const ALLOWED: &[(&str, &[&str])] = &[
         &[
             "weft-core",
             "weft-formats",
-            "weft-influxql",
             "weft-influxql",
             "weft-keys",
             "weft-mldsa",
@@ -115,6 +132,26 @@ pub(super) fn directions(repo: &Repo) -> Vec<Finding> {
     findings
 }
 
+/// Finds dependencies on a higher top folder. Tests may have them.
+pub(super) fn folders(repo: &Repo) -> Vec<Finding> {
+    let manifests = || repo.texts.iter().filter(|(path, _)| path.ends_with("/Cargo.toml"));
+    let level = |path: &str| FOLDERS.iter().position(|it| path.split('/').next() == Some(it));
+    let level_of_package = |name: &str| {
+        let title = format!("[package]\nname = \"{name}\"");
+        level(manifests().find(|(_, manifest)| manifest.contains(&title))?.0)
+    };
+    let mut findings = Vec::new();
+    for (path, manifest) in manifests() {
+        for (line, name) in dependencies(manifest) {
+            if level_of_package(name) > level(path) {
+                let text = format!("{name} is in a higher folder; see docs/ARCHITECTURE.md");
+                findings.push(Finding { path: path.clone(), line, text });
+            }
+        }
+    }
+    findings
+}
+
 /// Finds versions that differ from that of the workspace. A workspace of its own cannot inherit it.
 pub(super) fn versions(repo: &Repo) -> Vec<Finding> {
     let is_version = |(_, text): &(usize, &str)| text.starts_with("version = ");
@@ -157,6 +194,15 @@ mod tests {
             repo.shown(directions),
             ["net/Cargo.toml:3: net must not depend on weft-storage"]
         );
+    }
+
+    #[test]
+    fn a_folder_must_not_depend_on_a_higher_one() {
+        let low = "[package]\nname = \"low\"\n[dependencies]\nhigh = {}\nbytes = {}\n";
+        let high = "[package]\nname = \"high\"\n[dependencies]\nlow = {}\n";
+        let repo = Repo::of(&[("storage/Cargo.toml", low), ("client/a/Cargo.toml", high)]);
+        let says = "storage/Cargo.toml:4: high is in a higher folder; see docs/ARCHITECTURE.md";
+        assert_eq!(repo.shown(folders), [says]);
     }
 
     #[test]

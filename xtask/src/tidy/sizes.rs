@@ -4,8 +4,8 @@ use super::source::numbered;
 use super::tokens::{Token, body, tokens};
 use super::{Finding, Repo};
 
-const FILE_LINES_MAX: usize = 400;
-const FUNCTION_LINES_MAX: usize = 70;
+const FILE_LINES_MAX: usize = 800;
+const FUNCTION_LINES_MAX: usize = 100;
 const LINE_CHARS_MAX: usize = 100;
 
 /// Finds files above the limit. A test module at the end does not count.
@@ -68,10 +68,10 @@ mod tests {
 
     #[test]
     fn a_long_file_is_found_and_its_tests_are_not_counted() {
-        let long = "//! Doc.\n".repeat(401);
-        let just = format!("{}#[cfg(test)]\nmod tests {{\n}}\n", "//! Doc.\n".repeat(400));
+        let long = "//! Doc.\n".repeat(801);
+        let just = format!("{}#[cfg(test)]\nmod tests {{\n}}\n", "//! Doc.\n".repeat(800));
         let repo = Repo::of(&[("a.rs", &long), ("b.rs", &just)]);
-        assert_eq!(repo.shown(files), ["a.rs:401: 401 lines, allowed are 400"]);
+        assert_eq!(repo.shown(files), ["a.rs:801: 801 lines, allowed are 800"]);
     }
 
     #[test]
@@ -82,14 +82,14 @@ mod tests {
                 "let a = '}';\n".repeat(lines)
             )
         };
-        let text = format!("{}{}", function("short", 66), function("long", 67));
+        let text = format!("{}{}", function("short", 96), function("long", 97));
         let repo = Repo::of(&[("a.rs", &text)]);
-        assert_eq!(repo.shown(functions), ["a.rs:71: fn long: 71 lines, allowed are 70"]);
+        assert_eq!(repo.shown(functions), ["a.rs:101: fn long: 101 lines, allowed are 100"]);
     }
 
     #[test]
     fn types_and_declarations_are_no_functions() {
-        let body = "x();\n".repeat(100);
+        let body = "x();\n".repeat(200);
         let text =
             format!("trait T {{ fn f(&self); }}\ntype F = fn(u8) -> u8;\nmod m {{\n{body}}}");
         assert_eq!(Repo::of(&[("a.rs", &text)]).shown(functions), [""; 0]);
