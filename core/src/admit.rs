@@ -178,7 +178,8 @@ fn known_payload(tx: &Transaction, rules: &Rules) -> Result<(), Refusal> {
 }
 
 fn for_this_network(tx: &Transaction, rules: &Rules) -> Result<(), Refusal> {
-    let (expected, actual) = (rules.network, tx.body.network);
+    let expected = rules.network;
+    let actual = tx.body.network;
     if expected == actual { Ok(()) } else { Err(Refusal::Network { expected, actual }) }
 }
 
@@ -201,13 +202,15 @@ fn listed_scheme(tx: &Transaction, rules: &Rules) -> Result<(), Refusal> {
 /// The genesis is the only commit below the first one. Whether a later commit exists is not
 /// checked: a node that is syncing cannot know it.
 fn existing_anchor(tx: &Transaction, rules: &Rules) -> Result<(), Refusal> {
-    let (actual, genesis) = (tx.attachment.anchor, rules.genesis_commit);
+    let actual = tx.attachment.anchor;
+    let genesis = rules.genesis_commit;
     let later = actual.index > genesis.index && actual.round > genesis.round;
     if later || actual == genesis { Ok(()) } else { Err(Refusal::Anchor { actual }) }
 }
 
 fn enough_work(tx: &Transaction, id: &TxId, rules: &Rules) -> Result<(), Refusal> {
-    let (expected, actual) = (rules.work_bits(tx), pow::trailing_zero_bits(id));
+    let expected = rules.work_bits(tx);
+    let actual = pow::trailing_zero_bits(id);
     if actual >= expected { Ok(()) } else { Err(Refusal::Work { expected, actual }) }
 }
 
@@ -220,7 +223,8 @@ pub fn check_signatures(
     key: &PublicKey,
     verify: &dyn Verify,
 ) -> Result<(), Refusal> {
-    let (expected, actual) = (tx.body.signing_key(), key.id());
+    let expected = tx.body.signing_key();
+    let actual = key.id();
     if expected != actual {
         return Err(Refusal::Key { expected, actual });
     }

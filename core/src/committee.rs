@@ -79,7 +79,8 @@ impl Committee {
             return broken("at least one validator");
         }
         if validators.len() > VALIDATORS_MAX {
-            let (limit, actual) = (VALIDATORS_MAX, validators.len());
+            let limit = VALIDATORS_MAX;
+            let actual = validators.len();
             return Err(DecodeError::TooLong { field: "committee", limit, actual });
         }
         if validators.iter().any(|validator| validator.weight == 0) {

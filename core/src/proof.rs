@@ -288,7 +288,8 @@ pub(crate) fn certified_record<'a>(
         }
     };
     if certified.vote() != certificate.vote {
-        let (expected, actual) = (certified.index, certificate.vote.index);
+        let expected = certified.index;
+        let actual = certificate.vote.index;
         return Err(ProofError::OtherCommit { expected, actual });
     }
     Ok(certified)

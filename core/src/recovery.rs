@@ -173,8 +173,10 @@ impl Encode for RecoveryTerms {
 
 impl Decode for RecoveryTerms {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (required, delay) = (reader.u8()?, Span::from_millis(reader.u64()?));
-        let (may_object, count) = (reader.flag()?, reader.u8()?);
+        let required = reader.u8()?;
+        let delay = Span::from_millis(reader.u64()?);
+        let may_object = reader.flag()?;
+        let count = reader.u8()?;
         let guardians = (0..count).map(|_| Address::decode(reader)).collect::<Result<_, _>>()?;
         Self::new(guardians, required, delay, may_object)
     }
@@ -206,8 +208,10 @@ impl Encode for RecoveryPolicy {
 
 impl Decode for RecoveryPolicy {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (account, terms) = (Address::decode(reader)?, RecoveryTerms::decode(reader)?);
-        let (bond, ends) = (Amount::decode(reader)?, reader.option("end")?);
+        let account = Address::decode(reader)?;
+        let terms = RecoveryTerms::decode(reader)?;
+        let bond = Amount::decode(reader)?;
+        let ends = reader.option("end")?;
         let pending = reader.option("pending key")?;
         let approvals = terms.guardians.iter().map(|_| optional_key(reader));
         let approvals = approvals.collect::<Result<_, _>>()?;

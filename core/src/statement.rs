@@ -162,7 +162,8 @@ impl Encode for CommitEntries {
 
 impl Decode for CommitEntries {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (time, opening) = (Time::decode(reader)?, Amount::decode(reader)?);
+        let time = Time::decode(reader)?;
+        let opening = Amount::decode(reader)?;
         let mut entries = Vec::new();
         while reader.remaining() > 0 {
             entries.push(Entry {

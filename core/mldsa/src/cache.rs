@@ -101,7 +101,8 @@ impl KeyCache {
 
     /// Returns the size and the counters.
     pub fn stats(&self) -> CacheStats {
-        let (hits, misses) = (self.hits.load(Relaxed), self.misses.load(Relaxed));
+        let hits = self.hits.load(Relaxed);
+        let misses = self.misses.load(Relaxed);
         CacheStats { bytes: self.keys.weight(), hits, misses }
     }
 }

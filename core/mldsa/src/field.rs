@@ -114,7 +114,8 @@ const fn twiddle_factors(root: i64) -> [Factor; N] {
 }
 
 const _: () = {
-    let (q, ntt) = (Q as i64, NTT_BOUND as i64);
+    let q = Q as i64;
+    let ntt = NTT_BOUND as i64;
     assert!(Q.wrapping_mul(Q_INVERSE) == 1 && power(ROOT, 256) == q - 1);
     assert!(q + 8 * (5 * q / 4) <= ntt);
     let dot_product = COLUMNS_MAX as i64 * q * ntt + ntt * ntt;

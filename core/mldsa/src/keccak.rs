@@ -168,7 +168,9 @@ fn round<L: Copy, Iota>(
 /// The offsets of rho (FIPS 202 Algorithm 2).
 const fn rotations() -> [u32; 25] {
     let mut offsets = [0; 25];
-    let (mut x, mut y, mut step) = (1, 0, 0);
+    let mut x = 1;
+    let mut y = 0;
+    let mut step = 0;
     while step < 24 {
         offsets[x + 5 * y] = (step + 1) * (step + 2) / 2 % 64;
         (x, y, step) = (y, (2 * x + 3 * y) % 5, step + 1);
@@ -179,7 +181,8 @@ const fn rotations() -> [u32; 25] {
 /// The constants of iota, from their shift register (FIPS 202 Algorithms 5 and 6).
 const fn round_constants() -> [u64; 24] {
     let mut constants = [0; 24];
-    let (mut register, mut step) = (1_u8, 0);
+    let mut register = 1_u8;
+    let mut step = 0;
     while step < 24 * 7 {
         constants[step / 7] |= (register as u64 & 1) << ((1 << (step % 7)) - 1);
         register = (register << 1) ^ ((register >> 7) * 0x71);

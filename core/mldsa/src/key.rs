@@ -92,7 +92,8 @@ impl ExpandedKey {
         vector: &mut [Poly],
         prefetch: &mut impl FnMut(),
     ) -> bool {
-        let (set, kernels) = (self.set, self.backend.0);
+        let set = self.set;
+        let kernels = self.backend.0;
         let (challenge, response) = vector.split_last_mut().expect("a vector has l + 1 entries");
         let packed = signature.response.chunks(packed_bytes(set.response_bits()));
         for (poly, bytes) in response.iter_mut().zip(packed) {
@@ -119,11 +120,14 @@ impl ExpandedKey {
         vector: &[Poly],
         prefetch: &mut impl FnMut(),
     ) -> [u8; 64] {
-        let (set, kernels) = (self.set, self.backend.0);
+        let set = self.set;
+        let kernels = self.backend.0;
         let mut shake = Shake256::new(self.backend);
         prefetch();
         shake.absorb(&self.message_representative(message));
-        let (mut w, mut high, mut buffer) = (Poly::ZERO, [0; N], [0; HIGH_BYTES_MAX]);
+        let mut w = Poly::ZERO;
+        let mut high = [0; N];
+        let mut buffer = [0; HIGH_BYTES_MAX];
         for (row, hints) in self.rows.chunks(vector.len()).zip(signature.hints()) {
             kernels.dot_product(row, vector, &mut w);
             prefetch();

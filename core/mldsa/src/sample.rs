@@ -71,7 +71,8 @@ pub(crate) fn sample_challenge(
     let mut next_block = shake.finish();
     let mut block = next_block();
     let mut signs = u64::from_le_bytes(from_fn(|index| block[index]));
-    let (mut offset, mut last) = (8, N - set.challenge_weight());
+    let mut offset = 8;
+    let mut last = N - set.challenge_weight();
     while last < N {
         if offset == block.len() {
             (block, offset) = (next_block(), 0);

@@ -22,7 +22,8 @@ impl Address {
         if checked.hrp() != kind.hrp() {
             return Err(AddressError::Network { expected: kind.prefix() });
         }
-        let (mut bytes, actual) = ([0; DIGEST_BYTES], checked.byte_iter().count());
+        let mut bytes = [0; DIGEST_BYTES];
+        let actual = checked.byte_iter().count();
         if actual != DIGEST_BYTES {
             return Err(AddressError::Length { actual });
         }

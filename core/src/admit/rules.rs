@@ -58,7 +58,8 @@ impl Rules {
 
     /// Required proof of work of `tx`, in zero bits.
     pub fn work_bits(&self, tx: &Transaction) -> u8 {
-        let (body, bits) = (&tx.body, self.params.work_bits);
+        let body = &tx.body;
+        let bits = self.params.work_bits;
         let is_exempt = bits > self.genesis_work_bits && self.governors.contains(&body.issuer);
         let bits = if is_exempt { self.genesis_work_bits } else { bits };
         pow::required_bits(bits, body.payload.content_bytes(), body.may_open_account())

@@ -215,7 +215,8 @@ impl Decode for Effect {
             }
             2 => Self::Transfer { device: reader.u8()?, to: reader.u8()? },
             3 => {
-                let ([device, to], actions) = (reader.array()?, Actions::decode(reader)?);
+                let [device, to] = reader.array()?;
+                let actions = Actions::decode(reader)?;
                 Self::Grant { device, to, actions, expiry: Time::decode(reader)? }
             }
             4 => Self::Notify {

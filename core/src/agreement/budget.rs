@@ -122,7 +122,9 @@ impl Encode for ComputeBudget {
 
 impl Decode for ComputeBudget {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (body_debt, timer_debt, time) = (reader.u64()?, reader.u64()?, Time::decode(reader)?);
+        let body_debt = reader.u64()?;
+        let timer_debt = reader.u64()?;
+        let time = Time::decode(reader)?;
         Ok(Self { body_debt, timer_debt, time, loaded: reader.list("modules", LOADED_MAX)? })
     }
 }

@@ -21,12 +21,14 @@ impl Payload {
     pub fn describe_agreement(&self, kind: NetworkKind) -> Option<String> {
         Some(match self {
             Self::ModulePublication(module) => {
-                let (id, bytes) = (ModuleId::of(&module.code), module.code.len());
+                let id = ModuleId::of(&module.code);
+                let bytes = module.code.len();
                 format!("publish module {id} of {bytes} bytes")
             }
             Self::AgreementProposal(proposal) => {
                 let parties = proposal.spec.parties.iter().map(|party| party.address.text(kind));
-                let (module, parties) = (proposal.spec.module, Vec::from_iter(parties).join(", "));
+                let module = proposal.spec.module;
+                let parties = Vec::from_iter(parties).join(", ");
                 format!("propose an agreement under module {module} between {parties}")
             }
             Self::AgreementCall(call) => {

@@ -127,7 +127,8 @@ impl Agreement {
         time: Time,
         now: Time,
     ) -> Option<Event> {
-        let (source, by) = (self.spec.source(issuer, &data.stream)?, self.spec.member(issuer));
+        let source = self.spec.source(issuer, &data.stream)?;
+        let by = self.spec.member(issuer);
         let chunk = chunk_of(data, time, now)?;
         Some(Event::Readings { source, origin: Origin::Live, by, posted: now, chunk })
     }

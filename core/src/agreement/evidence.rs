@@ -83,7 +83,8 @@ impl ReadingEvidence {
     /// reading of a source, or if the chunk does not match. The paths are not checked.
     pub fn event(&self, agreement: &Agreement, issuer: &Address) -> Option<Event> {
         let body = Body::from_bytes(&self.body).ok()?;
-        let (data, posted) = (body.payload.reading()?, self.record.time);
+        let data = body.payload.reading()?;
+        let posted = self.record.time;
         let source = agreement.spec.source(&body.issuer, &data.stream)?;
         let chunk = match (data.sealed_batch(), &self.chunk) {
             (None, None) => chunk_of(data, body.time, posted)?,

@@ -208,7 +208,8 @@ impl Encode for Agreement {
 
 impl Decode for Agreement {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (id, spec) = (BodyId::decode(reader)?, Spec::decode(reader)?);
+        let id = BodyId::decode(reader)?;
+        let spec = Spec::decode(reader)?;
         let tag = reader.u8()?;
         let status = match tag {
             0 | 4 => Status::Proposed,
@@ -226,7 +227,8 @@ impl Decode for Agreement {
         let vote_periods =
             if tag & HAS_PERIODS == 0 { BTreeMap::new() } else { decode_periods(&votes, reader)? };
         let state = decode_short(reader, "state", STATE_BYTES_MAX)?;
-        let (timers_left, time) = (reader.u8()?, reader.option("timer")?);
+        let timers_left = reader.u8()?;
+        let time = reader.option("timer")?;
         Ok(Self {
             id,
             spec,
@@ -255,7 +257,8 @@ fn decode_periods(
 ) -> Result<BTreeMap<Member, VotePeriod>, DecodeError> {
     let mut periods = BTreeMap::new();
     for vote in votes {
-        let (cast, expiry) = (Time::decode(reader)?, Time::decode(reader)?);
+        let cast = Time::decode(reader)?;
+        let expiry = Time::decode(reader)?;
         periods.insert(vote.member, VotePeriod { cast, expiry });
     }
     if periods.is_empty() || periods.len() < votes.len() {

@@ -73,7 +73,8 @@ impl PartialProof {
         if history != agreement.history || self.steps.len() as u64 >= agreement.steps {
             return Err(ReplayError::History);
         }
-        let (commit, time) = (state.commit, state.time);
+        let commit = state.commit;
+        let time = state.time;
         let (effects, invocations) = Default::default();
         Ok(ProvenAgreement { commit, time, agreement, module, effects, invocations })
     }
@@ -95,8 +96,10 @@ impl Decode for PartialProof {
             let rule = "starts with its magic and version 2";
             return Err(DecodeError::NotCanonical { field: "partial proof", rule });
         }
-        let (id, state) = (BodyId::decode(reader)?, StateProof::decode(reader)?);
-        let (history, mut steps) = (reader.array()?, Vec::new());
+        let id = BodyId::decode(reader)?;
+        let state = StateProof::decode(reader)?;
+        let history = reader.array()?;
+        let mut steps = Vec::new();
         while reader.remaining() > 0 {
             steps.push(Step::decode(reader)?);
         }

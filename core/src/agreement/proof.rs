@@ -101,10 +101,12 @@ impl AgreementProof {
         ) else {
             return Err(ReplayError::Incomplete);
         };
-        let (mut effects, mut invocations) = (Vec::from([Vec::new()]), Vec::new());
+        let mut effects = Vec::from([Vec::new()]);
+        let mut invocations = Vec::new();
         for (number, step) in (1..).zip(further) {
             if let Action::Run { event, fuel, answer } = &step.action {
-                let (input, answer) = (replayed.input(step.time, event), answer.to_bytes());
+                let input = replayed.input(step.time, event);
+                let answer = answer.to_bytes();
                 invocations.push(Invocation { step: number, input, answer, fuel: *fuel });
             }
             effects.push(replayed.apply(step).map_err(|error| ReplayError::Step(number, error))?);
@@ -112,7 +114,8 @@ impl AgreementProof {
         if !agreement.matches_replay(replayed) {
             return Err(ReplayError::History);
         }
-        let (commit, time) = (state.commit, state.time);
+        let commit = state.commit;
+        let time = state.time;
         Ok(ProvenAgreement { commit, time, agreement, module, effects, invocations })
     }
 }
@@ -131,7 +134,8 @@ impl Decode for AgreementProof {
             let rule = "starts with its magic and version 1";
             return Err(DecodeError::NotCanonical { field: "agreement proof", rule });
         }
-        let (state, mut steps) = (StateProof::decode(reader)?, Vec::new());
+        let state = StateProof::decode(reader)?;
+        let mut steps = Vec::new();
         while reader.remaining() > 0 {
             steps.push(Step::decode(reader)?);
         }

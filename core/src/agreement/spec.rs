@@ -197,7 +197,8 @@ impl Encode for Party {
 
 impl Decode for Party {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (address, must_accept) = (Address::decode(reader)?, reader.flag()?);
+        let address = Address::decode(reader)?;
+        let must_accept = reader.flag()?;
         Ok(Self { address, must_accept, deposit: Amount::decode(reader)? })
     }
 }

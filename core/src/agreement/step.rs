@@ -146,7 +146,8 @@ impl Encode for Step {
 
 impl Decode for Step {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (commit, time) = (CommitIndex::decode(reader)?, Time::decode(reader)?);
+        let commit = CommitIndex::decode(reader)?;
+        let time = Time::decode(reader)?;
         let body = Some(BodyId::decode(reader)?).filter(|body| !body.is_zero());
         let action = match reader.u8()? {
             0 => Action::Propose {

@@ -85,7 +85,8 @@ impl Agreement {
         if self.has_ended() {
             return Err(InvalidStep::Status);
         }
-        let (mut next, now) = (self.clone(), step.time);
+        let mut next = self.clone();
+        let now = step.time;
         let effects = match &step.action {
             Action::Propose { .. } => return Err(InvalidStep::Status),
             Action::Accept(party) => next.accept(*party).map(|()| Vec::new())?,
@@ -170,7 +171,8 @@ impl Agreement {
             Answer::Reject(reason) => Err(InvalidStep::Rejected(*reason)),
             Answer::End { result, effects } => self.end(*result, effects, now),
             Answer::Proceed { timer, state, effects } => {
-                let (limit, actual) = (self.spec.state_limit, state.len());
+                let limit = self.spec.state_limit;
+                let actual = state.len();
                 if actual > limit.into() {
                     return Err(InvalidStep::StateTooLong { limit, actual });
                 }

@@ -116,7 +116,8 @@ impl CheckpointCandidate {
             return Err(CheckpointRefusal::TooLong { actual: bytes.len() });
         }
         let checkpoint = Checkpoint::from_shared(&bytes)?;
-        let (expected, actual) = (network, checkpoint.core.network);
+        let expected = network;
+        let actual = checkpoint.core.network;
         if expected != actual {
             return Err(CheckpointRefusal::Network { expected, actual });
         }
@@ -147,7 +148,8 @@ fn author_key(
     let author = checkpoint.core.author;
     let validator =
         committee.validator(author).ok_or(CheckpointRefusal::Stranger { actual: author })?;
-    let (expected, actual) = (validator.key.scheme(), checkpoint.signature.scheme());
+    let expected = validator.key.scheme();
+    let actual = checkpoint.signature.scheme();
     if expected != actual {
         return Err(CheckpointRefusal::Scheme { expected, actual });
     }
@@ -164,7 +166,8 @@ fn check_references(
     round_time: RoundTime,
 ) -> Result<(), CheckpointRefusal> {
     let broken = |rule| Err(CheckpointRefusal::References { rule });
-    let (round, author) = (checkpoint.core.round, checkpoint.core.author);
+    let round = checkpoint.core.round;
+    let author = checkpoint.core.author;
     if start.checked_add(1) == Some(round) {
         return match checkpoint.refs.as_slice() {
             [] => Ok(()),
@@ -207,7 +210,8 @@ impl VerifiedCheckpoint {
     /// Wraps a checkpoint that this node has just signed or reads from its own store. Nothing is
     /// checked again.
     pub fn own(checkpoint: Checkpoint) -> Self {
-        let (id, bytes) = (checkpoint.id(), checkpoint.to_bytes().into());
+        let id = checkpoint.id();
+        let bytes = checkpoint.to_bytes().into();
         Self { checkpoint, id, bytes }
     }
 

@@ -117,8 +117,8 @@ impl Certificate {
                 return Err(CertificateError::Vote { author: signer.core.author });
             }
         }
-        let (expected, actual) =
-            (committee.quorum(), committee.weigh(self.signers.iter().map(|one| one.core.author)));
+        let expected = committee.quorum();
+        let actual = committee.weigh(self.signers.iter().map(|one| one.core.author));
         if actual < expected {
             return Err(CertificateError::Weight { expected, actual });
         }
@@ -164,7 +164,8 @@ impl Signer {
     fn check(&self, network: NetworkId) -> Result<(), CertificateError> {
         let Self { core, votes, .. } = self;
         if core.network != network {
-            let (expected, actual) = (network, core.network);
+            let expected = network;
+            let actual = core.network;
             return Err(CertificateError::Network { expected, actual });
         }
         if list_digest(votes) != core.votes {

@@ -96,7 +96,8 @@ impl Encode for Evidence {
 
 impl Decode for Evidence {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (first, second) = (Signer::decode(reader)?, Signer::decode(reader)?);
+        let first = Signer::decode(reader)?;
+        let second = Signer::decode(reader)?;
         let rule = "two contradicting statements of one validator";
         Self::new(first, second).ok_or(DecodeError::NotCanonical { field: "evidence", rule })
     }

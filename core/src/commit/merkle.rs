@@ -57,7 +57,8 @@ impl Path {
     /// The path of the item at `index`, or `None` if the index is out of range.
     pub fn to<T: Encode>(items: &[T], index: usize) -> Option<Self> {
         items.get(index)?;
-        let (mut level, mut at) = (leaves(items), index);
+        let mut level = leaves(items);
+        let mut at = index;
         let mut path = Vec::new();
         while level.len() > 1 {
             path.extend(level.get(at ^ 1));
@@ -95,11 +96,13 @@ impl Path {
         index: u64,
         count: u64,
     ) -> Option<[u8; DIGEST_BYTES]> {
-        let (mut at, mut last) = (index, count.checked_sub(1)?);
+        let mut at = index;
+        let mut last = count.checked_sub(1)?;
         if at > last {
             return None;
         }
-        let (mut reached, mut rest) = (leaf, self.0.iter());
+        let mut reached = leaf;
+        let mut rest = self.0.iter();
         while last > 0 {
             if at % 2 == 1 {
                 reached = node(rest.next()?, &reached);

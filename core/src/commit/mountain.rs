@@ -115,7 +115,8 @@ pub fn path(
     node: impl Fn(u8, u64) -> Option<[u8; DIGEST_BYTES]>,
 ) -> Option<Path> {
     let count = later.0;
-    let (mut at, mut last) = (index.0, count.checked_sub(1)?);
+    let mut at = index.0;
+    let mut last = count.checked_sub(1)?;
     if at > last {
         return None;
     }

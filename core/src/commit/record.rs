@@ -56,7 +56,8 @@ impl Encode for Leaf {
 
 impl Decode for Leaf {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (tx, body) = (TxId::decode(reader)?, BodyId::decode(reader)?);
+        let tx = TxId::decode(reader)?;
+        let body = BodyId::decode(reader)?;
         Ok(Self { tx, body, outcome: Outcome::decode(reader)? })
     }
 }

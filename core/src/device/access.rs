@@ -96,7 +96,8 @@ pub fn check_read_all(
 
 /// Whether `owner` gave the first Grant, and the receiver of each Grant derived the next one.
 fn descends_from(owner: &Address, chain: &[GrantLink]) -> bool {
-    let (mut giver, mut parent) = (Some(*owner), None);
+    let mut giver = Some(*owner);
+    let mut parent = None;
     chain.iter().all(|GrantLink { grant, .. }| {
         let follows = Some(grant.giver) == giver && grant.rights.parent == parent;
         let delegate = grant.rights.receiver.account().filter(|_| grant.rights.may_delegate);

@@ -93,7 +93,9 @@ impl Encode for BatchProof {
 
 impl Decode for BatchProof {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (grant, index, salt) = (BodyId::decode(reader)?, reader.u32()?, reader.array()?);
+        let grant = BodyId::decode(reader)?;
+        let index = reader.u32()?;
+        let salt = reader.array()?;
         let path = Path::decode(reader)?;
         let actual = path.digests().len();
         if actual > PATH_MAX {

@@ -90,8 +90,11 @@ pub struct Sale {
 impl Device {
     /// Creates an enabled device in its first generation.
     pub const fn new(id: Address, owner: Address, key: KeyId, since: Time, bond: Amount) -> Self {
-        let (key, state) = (Some(key), DeviceState::Enabled);
-        let (origin, sale, lock) = (None, None, None);
+        let key = Some(key);
+        let state = DeviceState::Enabled;
+        let origin = None;
+        let sale = None;
+        let lock = None;
         Self { id, owner, generation: 1, since, key, state, origin, sale, lock, bond }
     }
 
@@ -161,18 +164,22 @@ impl Encode for Device {
 impl Decode for Device {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let broken = |rule| Err(DecodeError::NotCanonical { field: "device", rule });
-        let (id, owner) = (Address::decode(reader)?, Address::decode(reader)?);
-        let (generation, since) = (reader.u32()?, Time::decode(reader)?);
+        let id = Address::decode(reader)?;
+        let owner = Address::decode(reader)?;
+        let generation = reader.u32()?;
+        let since = Time::decode(reader)?;
         let key = Some(KeyId::decode(reader)?).filter(|key| !key.is_zero());
         let state = match (reader.flag()?, DisableReason::decode(reader)?) {
             (true, reason) => DeviceState::Disabled(reason),
             (false, DisableReason::Unspecified) => DeviceState::Enabled,
             (false, _) => return broken("an enabled device has no reason"),
         };
-        let (manufacturer, model) = (Address::decode(reader)?, Scope::decode(reader)?);
+        let manufacturer = Address::decode(reader)?;
+        let model = Scope::decode(reader)?;
         let origin = Origin { manufacturer, model, made: Time::decode(reader)? };
         let origin = Some(origin).filter(|origin| *origin != no_origin());
-        let (sale, lock) = (reader.option("sale")?, reader.option("lock")?);
+        let sale = reader.option("sale")?;
+        let lock = reader.option("lock")?;
         if generation == 0 || key.is_none() != (state == DeviceState::Disabled(DisableReason::Sold))
         {
             return broken("a generation above 0, and a key unless sold without one");

@@ -30,7 +30,8 @@ impl Encode for RetiredDevice {
 
 impl Decode for RetiredDevice {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (owner, generation) = (Address::decode(reader)?, reader.u32()?);
+        let owner = Address::decode(reader)?;
+        let generation = reader.u32()?;
         Ok(Self { owner, generation, since: Time::decode(reader)? })
     }
 }

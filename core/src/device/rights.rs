@@ -72,8 +72,11 @@ impl Receiver {
 impl Rights {
     /// Creates rights for the purpose `service`, without a device, a contract and delegation.
     pub const fn new(receiver: Receiver, actions: Actions, scope: Scope) -> Self {
-        let (purpose, terms) = (Purpose::SERVICE, [0; DIGEST_BYTES]);
-        let (device, may_delegate, parent) = (None, false, None);
+        let purpose = Purpose::SERVICE;
+        let terms = [0; DIGEST_BYTES];
+        let device = None;
+        let may_delegate = false;
+        let parent = None;
         Self { receiver, actions, scope, device, purpose, terms, may_delegate, parent }
     }
 
@@ -92,7 +95,8 @@ impl Rights {
 
     fn check_shape(&self) -> Result<(), DecodeError> {
         let broken = |rule| Err(DecodeError::NotCanonical { field: "grant", rule });
-        let (actions, on_devices) = (self.actions, self.actions.are_on_devices());
+        let actions = self.actions;
+        let on_devices = self.actions.are_on_devices();
         let receiver_fits = match self.receiver {
             Receiver::Anyone => (on_devices || actions == Actions::INSTALL) && !self.may_delegate,
             Receiver::Account(_) => on_devices || actions == Actions::MEMBER,

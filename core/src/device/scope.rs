@@ -15,7 +15,9 @@ pub struct Scope(String);
 impl Scope {
     /// Parses a scope.
     pub fn parse(text: &str) -> Result<Self, DecodeError> {
-        let (field, limit, actual) = ("scope", STREAM_BYTES_MAX, text.len());
+        let field = "scope";
+        let limit = STREAM_BYTES_MAX;
+        let actual = text.len();
         if actual > limit {
             return Err(DecodeError::TooLong { field, limit, actual });
         }

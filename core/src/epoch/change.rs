@@ -139,7 +139,8 @@ impl NetworkConfig {
     pub fn check(&self) -> Result<(), ConfigError> {
         within("the number of the config", self.number, 0, Round::EPOCH_MAX)?;
         self.params.check()?;
-        let (time, min) = (self.round_time(), RoundTime::min_for(self.committee.len()));
+        let time = self.round_time();
+        let min = RoundTime::min_for(self.committee.len());
         within("round_ms", time.as_millis(), min.as_millis(), RoundTime::MAX.as_millis())?;
         let mut schemes = self.committee.validators().iter().map(|one| one.key.scheme());
         if let Some(scheme) = schemes.find(|scheme| !self.params.schemes.contains(scheme)) {
@@ -164,7 +165,8 @@ impl Committee {
     /// validators take free places in order. Validators whose places vanish take the rest.
     pub fn followed_by(&self, validators: Vec<Validator>) -> Result<Self, DecodeError> {
         let mut places: Vec<Option<Validator>> = validators.iter().map(|_| None).collect();
-        let (mut new, mut moved) = (Vec::new(), Vec::new());
+        let mut new = Vec::new();
+        let mut moved = Vec::new();
         for validator in validators {
             match self.author_of(&validator.key.id().into()).map(|at| places.get_mut(at.index())) {
                 Some(Some(place @ None)) => *place = Some(validator),

@@ -103,7 +103,8 @@ impl Encode for Handover {
 
 impl Decode for Handover {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (config, last) = (NetworkConfig::decode(reader)?, CommitRecord::decode(reader)?);
+        let config = NetworkConfig::decode(reader)?;
+        let last = CommitRecord::decode(reader)?;
         if !last.last || last.leader.round.epoch() >= config.number {
             let rule = "follows the last record of a leader of an earlier epoch";
             return Err(DecodeError::NotCanonical { field: "handover", rule });

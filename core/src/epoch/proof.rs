@@ -108,7 +108,8 @@ pub(crate) fn follow<'a>(
 ) -> Result<&'a NetworkConfig, EpochProofError> {
     let mut known = trusted;
     for handover in handovers.iter().filter(|one| one.config.number > trusted.number) {
-        let (from, to) = (known.number, handover.config.number);
+        let from = known.number;
+        let to = handover.config.number;
         let verdict = handover.verify(&known.committee, network, verify);
         verdict.map_err(|cause| EpochProofError::Handover { from, to, cause })?;
         known = &handover.config;

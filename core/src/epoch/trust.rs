@@ -87,7 +87,8 @@ impl Trust {
         handover: &Handover,
         verify: &dyn Verify,
     ) -> Result<(), EpochProofError> {
-        let (from, to) = (self.config.number, handover.config.number);
+        let from = self.config.number;
+        let to = handover.config.number;
         if to > from {
             let verdict = handover.verify(&self.config.committee, self.network(), verify);
             verdict.map_err(|cause| EpochProofError::Handover { from, to, cause })?;
@@ -104,7 +105,8 @@ impl Trust {
     /// Trusts the config of a recovery file. The committee that was trusted so far still proves
     /// the commits up to the recovery.
     pub fn recover(&mut self, handover: &Handover) {
-        let (config, last) = (self.config.clone(), handover.last.vote());
+        let config = self.config.clone();
+        let last = handover.last.vote();
         let recovery_epoch = handover.config.number;
         self.replaced.push(ReplacedCommittee { config, last, recovery_epoch });
         self.assume(handover);
@@ -147,7 +149,8 @@ impl Trust {
         let reader = &mut Reader::new(data);
         let mut trust = Self::decode(reader)?;
         while reader.remaining() > 0 {
-            let (recovery_epoch, last) = (reader.u32()?, Vote::decode(reader)?);
+            let recovery_epoch = reader.u32()?;
+            let last = Vote::decode(reader)?;
             let config = NetworkConfig::decode(reader)?;
             trust.replaced.push(ReplacedCommittee { config, last, recovery_epoch });
         }

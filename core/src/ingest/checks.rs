@@ -137,7 +137,8 @@ pub struct Checks {
 impl Checks {
     /// Creates the checks. `secret` keys the digests of the filter and must be random.
     pub fn new(rules: Rules, committee: Committee, secret: [u8; 32]) -> Self {
-        let (start, round_time) = (Round::ZERO, RoundTime::MAX);
+        let start = Round::ZERO;
+        let round_time = RoundTime::MAX;
         let genesis = Arc::new(EpochRules { rules, committee, start, round_time });
         Self { genesis, tagger: Tagger::new(&secret), secret }
     }
@@ -305,7 +306,8 @@ impl Checks {
         };
         match admit::reattached(attachment, &sealed, &epoch.rules) {
             Ok(tx) => {
-                let (tx, absent_below) = (Arc::new(tx), Position::ZERO);
+                let tx = Arc::new(tx);
+                let absent_below = Position::ZERO;
                 Class::Ready(Some(Input::Admitted { source, tx, absent_below }))
             }
             Err(refusal) => Class::Rejected { source, refusal },
@@ -331,7 +333,8 @@ impl Unverified {
                 let key = candidate.signing_key();
                 let own = candidate.own_key().cloned().map(Arc::new);
                 let Some(public) = own.or_else(|| state.key(&key)) else {
-                    let (id, bytes) = (candidate.id(), candidate.bytes().clone());
+                    let id = candidate.id();
+                    let bytes = candidate.bytes().clone();
                     return Checked::KeyMissing { source, key, id, bytes, tag };
                 };
                 match candidate.verify(&public, verifier) {

@@ -26,7 +26,8 @@ pub trait OutboxHandler {
 /// Invariant: no message leaves and no event is reported before the batch that it depends on is
 /// written. After an error nothing more leaves.
 pub fn drain<H: OutboxHandler>(out: &mut Outbox, handler: &mut H) -> Result<(), H::Error> {
-    let (batch, durable) = (mem::take(&mut out.writes), mem::take(&mut out.durable));
+    let batch = mem::take(&mut out.writes);
+    let durable = mem::take(&mut out.durable);
     handler.write(&batch, durable)?;
     handler.send(out.messages.drain(..))?;
     handler.report(out.events.drain(..), &batch, durable);

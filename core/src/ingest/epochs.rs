@@ -31,8 +31,10 @@ impl EpochRules {
             return Some(cached);
         }
         let handover = Archive::new(state.reads()).handover(epoch)?;
-        let (rules, start) = (self.rules.under(&handover.config), handover.start());
-        let (round_time, committee) = (handover.config.round_time(), handover.config.committee);
+        let rules = self.rules.under(&handover.config);
+        let start = handover.start();
+        let round_time = handover.config.round_time();
+        let committee = handover.config.committee;
         let found = Arc::new(Self { rules, committee, start, round_time });
         state.memory(|memory| {
             if memory.epochs.len() >= CACHED_MAX {

@@ -57,7 +57,8 @@ impl HeldPool {
     /// Holds a transaction until `key` is released. Evicts the oldest of a peer, or of all, that
     /// exceeds its limit.
     pub fn insert(&mut self, key: KeyId, held: Held) {
-        let (number, size) = (self.next, held.bytes.len() as u64);
+        let number = self.next;
+        let size = held.bytes.len() as u64;
         self.next += 1;
         self.bytes += size;
         if let Some(peer) = held.source.peer() {

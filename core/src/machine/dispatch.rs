@@ -95,7 +95,8 @@ impl Components {
     fn send_requests(&mut self, cx: &mut Context<'_>) -> Option<Time> {
         let random_peer = self.network.peers.random_peer(cx.random);
         let Self { network, mempool, dag, consensus, sync, .. } = self;
-        let (peers, frontier) = (&network.peers, network.frontier_number);
+        let peers = &network.peers;
+        let frontier = network.frontier_number;
         let is_validator = |node: &_| cx.shared.committee.author_of(node).is_some();
         let context = RequestContext {
             now: cx.now,

@@ -237,12 +237,14 @@ impl Machine {
     /// A summary for queries, with a new sample of tips.
     pub fn status(&mut self) -> Status {
         let Self { shared, components, random, now, .. } = self;
-        let (epoch, lacks_chain) =
-            (components.epoch_status(shared, *now), components.lacks_chain());
+        let epoch = components.epoch_status(shared, *now);
+        let lacks_chain = components.lacks_chain();
         let is_checking_peers = components.is_checking_peers() || components.suspects_split(shared);
         let Components { network, mempool, dag, consensus, execution, sync, .. } = components;
-        let (committee, validator) = (&shared.committee, consensus.validator.as_ref());
-        let (certified, anchor) = (execution.certifier.certified(), execution.anchor.round);
+        let committee = &shared.committee;
+        let validator = consensus.validator.as_ref();
+        let certified = execution.certifier.certified();
+        let anchor = execution.anchor.round;
         let peer = |(id, address, fixed, blame)| PeerStatus {
             id,
             address,

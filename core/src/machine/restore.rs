@@ -118,7 +118,8 @@ impl Restored {
             join: Join::default(),
             open_bodies,
         };
-        let (mut timers, mut random) = (Timers::default(), ChaCha8Rng::from_seed(seed));
+        let mut timers = Timers::default();
+        let mut random = ChaCha8Rng::from_seed(seed);
         let mut out = Outbox::default();
         let mut cx = Context {
             now,
@@ -145,7 +146,8 @@ impl Restored {
 impl Components {
     /// Loads the state of the epoch change, after that of consensus and execution.
     fn load_epoch(&mut self, cx: &mut Context<'_>) {
-        let (epoch, now) = (cx.shared.epoch.number(), cx.now);
+        let epoch = cx.shared.epoch.number();
+        let now = cx.now;
         self.epochs.enter(epoch, self.execution.chain.vote(), now, &cx.tables());
         self.consensus.engine.accepted().for_each(|one| self.epochs.activity.note(one));
         self.join.peers.is_quorum_alone = self.is_quorum_alone(cx.shared);
@@ -158,7 +160,8 @@ impl Components {
 
     /// Fills the live DAG, and finds the transactions that are not ordered yet.
     fn load_transactions(&mut self, cx: &mut Context<'_>) {
-        let (reads, limits) = (cx.reads, &cx.shared.limits);
+        let reads = cx.reads;
+        let limits = &cx.shared.limits;
         let mut live = reads.newest(limits.live_count_max);
         live.reverse();
         let floor = self.execution.floor.position;
@@ -169,8 +172,8 @@ impl Components {
         let unordered_from = unordered_from.map_or(Position::ZERO, |bytes| {
             Position::from_bytes(&bytes).expect("a record is what was written")
         });
-        let (last_leader, horizon) =
-            (self.consensus.engine.last_leader_round(), cx.shared.horizon());
+        let last_leader = self.consensus.engine.last_leader_round();
+        let horizon = cx.shared.horizon();
         let is_open = |entry: &LogEntry| {
             !horizon.is_stale(entry.attachment.anchor.round, last_leader)
                 && reads.record(Table::Ordered, entry.id.as_bytes()).is_none()
@@ -225,7 +228,8 @@ pub(super) fn stored_epoch(genesis: &Genesis, reads: &dyn Reads) -> Epoch {
 
 /// The consensus engine as the store has it, or as the genesis defines it.
 fn read_engine(shared: &Shared, tables: &Tables<'_>) -> Engine {
-    let (mut state, horizon) = (consensus_state(&shared.genesis, tables), shared.horizon());
+    let mut state = consensus_state(&shared.genesis, tables);
+    let horizon = shared.horizon();
     let gc_round = state.gc_round(horizon);
     if let Some(leaders) = Chain::leaders_above(gc_round, state.leaders.last(), tables) {
         state.leaders = leaders;
@@ -267,7 +271,8 @@ fn citing_place(shared: &Shared) -> (Author, u16) {
 }
 
 fn empty_dag(shared: &Shared, hasher: IdHasher) -> Dag {
-    let (limits, place) = (&shared.limits, citing_place(shared));
+    let limits = &shared.limits;
+    let place = citing_place(shared);
     Dag {
         tangle: Tangle::new(limits, hasher, Position::ZERO),
         citations: CitationTracker::new(place, shared.horizon(), limits.unordered_max, hasher),

@@ -170,7 +170,8 @@ impl Components {
                 if ready.was_queued && !self.is_still_ready(&ready, cx) {
                     continue;
                 }
-                let (id, anchor) = (ready.tx.id(), ready.tx.transaction().attachment.anchor.round);
+                let id = ready.tx.id();
+                let anchor = ready.tx.transaction().attachment.anchor.round;
                 if self.attach(ready, cx) {
                     accepted.extend(self.consensus.engine.handle_tip(&id, anchor));
                     entering.extend(self.mempool.solidifier.resolve(&id));
@@ -209,7 +210,8 @@ impl Components {
         checkpoint: Arc<VerifiedCheckpoint>,
         cx: &mut Context<'_>,
     ) {
-        let (reference, peer) = (checkpoint.reference(), source.peer());
+        let reference = checkpoint.reference();
+        let peer = source.peer();
         match reference.round.epoch().cmp(&cx.shared.epoch.number()) {
             Ordering::Equal => {}
             Ordering::Less if !self.sync.is_active() => {
@@ -230,7 +232,8 @@ impl Components {
             return self.sync.add_checkpoint(source, checkpoint);
         }
         self.find_out_if_behind(reference.round, cx);
-        let (tangle, reads) = (&self.dag.tangle, cx.reads);
+        let tangle = &self.dag.tangle;
+        let reads = cx.reads;
         let added = self.consensus.add(checkpoint, &|id| tangle.anchor_of(id, reads), cx);
         if let CheckpointStatus::Waiting { tips, .. } = added.status {
             let missing = self.admit_cited(tips, cx);

@@ -50,7 +50,9 @@ impl Reading<'_> {
     /// needs an allocator.
     pub fn check(&self) -> Result<(), DecodeError> {
         check_stream(self.stream)?;
-        let (field, limit, actual) = ("reading", PAYLOAD_BYTES_MAX, self.content_bytes());
+        let field = "reading";
+        let limit = PAYLOAD_BYTES_MAX;
+        let actual = self.content_bytes();
         if actual > limit {
             return Err(DecodeError::TooLong { field, limit, actual });
         }

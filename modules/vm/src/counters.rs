@@ -133,8 +133,11 @@ fn plan_function(
 ) -> Result<Plan, InvalidModule> {
     let mut reader = body.get_binary_reader();
     validator.read_locals(&mut reader)?;
-    let (start, locals) = (reader.original_position(), validator.len_locals());
-    let (mut fuel, mut operands, mut has_calls) = (CALL_FUEL + locals / LOCALS_PER_FUEL, 0, false);
+    let start = reader.original_position();
+    let locals = validator.len_locals();
+    let mut fuel = CALL_FUEL + locals / LOCALS_PER_FUEL;
+    let mut operands = 0;
+    let mut has_calls = false;
     // For each open loop: the position of its first operator, and the fuel of the code around it.
     let mut loops = Vec::new();
     let mut edits = Vec::new();

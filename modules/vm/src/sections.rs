@@ -90,7 +90,9 @@ impl<'a> Sections<'a> {
     /// Reads all entries. So a later validator never reserves memory for a false count.
     pub(crate) fn read(code: &'a [u8], features: WasmFeatures) -> Result<Self, InvalidModule> {
         let mut this = Self::default();
-        let (mut types, mut functions, mut exports) = (Vec::new(), Vec::new(), Vec::new());
+        let mut types = Vec::new();
+        let mut functions = Vec::new();
+        let mut exports = Vec::new();
         for payload in parser(features).parse_all(code) {
             match payload? {
                 Payload::TypeSection(section) => {

@@ -81,7 +81,8 @@ fn montgomery_reduce(sums: __m256i) -> __m256i {
 #[target_feature(enable = "avx2")]
 fn unpack_centered<const BITS: usize>(bytes: &[u8], poly: &mut Poly) -> i32 {
     assert_eq!(bytes.len(), packed_bytes(BITS), "length of a packed polynomial");
-    let (mask, center) = (_mm256_set1_epi32((1 << BITS) - 1), _mm256_set1_epi32(1 << (BITS - 1)));
+    let mask = _mm256_set1_epi32((1 << BITS) - 1);
+    let center = _mm256_set1_epi32(1 << (BITS - 1));
     let mut norms = _mm256_setzero_si256();
     for (output, group) in poly.0.as_chunks_mut().0.iter_mut().zip(bytes.as_chunks::<BITS>().0) {
         let coefficients = _mm256_sub_epi32(center, _mm256_and_si256(unpack_group(group), mask));
@@ -106,11 +107,13 @@ fn unpack_group<const BITS: usize>(group: &[u8; BITS]) -> __m256i {
 #[expect(clippy::indexing_slicing, reason = "evaluated at compile time")]
 #[expect(clippy::cast_possible_truncation, reason = "indices are below 16")]
 const fn field_layout(bits: usize) -> ([i32; 8], [i32; 8]) {
-    let (mut sources, mut shifts) = ([0; 8], [0; 8]);
+    let mut sources = [0; 8];
+    let mut shifts = [0; 8];
     let mut lane = 0;
     while lane < 8 {
         let start_of_half = if lane < 4 { 0 } else { bits - 16 };
-        let (byte, shift) = ((lane * bits / 8 - start_of_half) as u8, lane * bits % 8);
+        let byte = (lane * bits / 8 - start_of_half) as u8;
+        let shift = lane * bits % 8;
         assert!(byte + 2 < 16 && shift + bits <= 24);
         // An index with the highest bit set selects zero.
         sources[lane] = i32::from_le_bytes([byte, byte + 1, byte + 2, 0x80]);

@@ -17,7 +17,8 @@ static INVERSE_TABLE: Table = Table::new(&INVERSE);
 /// Computes the NTT, with transposed blocks.
 #[target_feature(enable = "avx2")]
 pub(super) fn forward(poly: &mut Poly) {
-    let (vectors, table) = (poly.0.as_chunks_mut::<8>().0, &FORWARD_TABLE);
+    let vectors = poly.0.as_chunks_mut::<8>().0;
+    let table = &FORWARD_TABLE;
     for index in 0..8 {
         let [a, b, c, d] = load_across_blocks(vectors, index);
         let (a, c) = butterfly(a, c, &table.outer[0]);
@@ -40,7 +41,8 @@ pub(super) fn forward(poly: &mut Poly) {
 /// Computes the inverse NTT of transposed blocks, multiplied by 2^32, with results in `0..Q`.
 #[target_feature(enable = "avx2")]
 pub(super) fn inverse(poly: &mut Poly) {
-    let (vectors, table) = (poly.0.as_chunks_mut::<8>().0, &INVERSE_TABLE);
+    let vectors = poly.0.as_chunks_mut::<8>().0;
+    let table = &INVERSE_TABLE;
     let blocks = vectors.as_chunks_mut::<8>().0;
     for (block, factors) in blocks.iter_mut().zip(&table.inner) {
         three_inverse_layers(block, factors, |vectors| transpose(vectors));
@@ -78,12 +80,18 @@ fn three_layers(
     finish: impl Fn([__m256i; 8]) -> [__m256i; 8],
 ) {
     let [a, b, c, d, e, f, g, h] = load_block(block);
-    let ((a, e), (b, f)) = (butterfly(a, e, &factors[0]), butterfly(b, f, &factors[0]));
-    let ((c, g), (d, h)) = (butterfly(c, g, &factors[0]), butterfly(d, h, &factors[0]));
-    let ((a, c), (b, d)) = (butterfly(a, c, &factors[1]), butterfly(b, d, &factors[1]));
-    let ((e, g), (f, h)) = (butterfly(e, g, &factors[2]), butterfly(f, h, &factors[2]));
-    let ((a, b), (c, d)) = (butterfly(a, b, &factors[3]), butterfly(c, d, &factors[4]));
-    let ((e, f), (g, h)) = (butterfly(e, f, &factors[5]), butterfly(g, h, &factors[6]));
+    let (a, e) = butterfly(a, e, &factors[0]);
+    let (b, f) = butterfly(b, f, &factors[0]);
+    let (c, g) = butterfly(c, g, &factors[0]);
+    let (d, h) = butterfly(d, h, &factors[0]);
+    let (a, c) = butterfly(a, c, &factors[1]);
+    let (b, d) = butterfly(b, d, &factors[1]);
+    let (e, g) = butterfly(e, g, &factors[2]);
+    let (f, h) = butterfly(f, h, &factors[2]);
+    let (a, b) = butterfly(a, b, &factors[3]);
+    let (c, d) = butterfly(c, d, &factors[4]);
+    let (e, f) = butterfly(e, f, &factors[5]);
+    let (g, h) = butterfly(g, h, &factors[6]);
     store_block(block, finish([a, b, c, d, e, f, g, h]));
 }
 
@@ -97,12 +105,18 @@ fn three_inverse_layers(
 ) {
     let [a, b, c, d, e, f, g, h] = load_block(block);
     let step = |low, high, group: usize| inverse_butterfly(low, high, &factors[group]);
-    let ((a, b), (c, d)) = (step(a, b, 3), step(c, d, 4));
-    let ((e, f), (g, h)) = (step(e, f, 5), step(g, h, 6));
-    let ((a, c), (b, d)) = (step(a, c, 1), step(b, d, 1));
-    let ((e, g), (f, h)) = (step(e, g, 2), step(f, h, 2));
-    let ((a, e), (b, f)) = (step(a, e, 0), step(b, f, 0));
-    let ((c, g), (d, h)) = (step(c, g, 0), step(d, h, 0));
+    let (a, b) = step(a, b, 3);
+    let (c, d) = step(c, d, 4);
+    let (e, f) = step(e, f, 5);
+    let (g, h) = step(g, h, 6);
+    let (a, c) = step(a, c, 1);
+    let (b, d) = step(b, d, 1);
+    let (e, g) = step(e, g, 2);
+    let (f, h) = step(f, h, 2);
+    let (a, e) = step(a, e, 0);
+    let (b, f) = step(b, f, 0);
+    let (c, g) = step(c, g, 0);
+    let (d, h) = step(d, h, 0);
     store_block(block, finish([a, b, c, d, e, f, g, h]));
 }
 
@@ -202,7 +216,8 @@ impl Table {
         let mut table = Self { outer, middle: [[outer[0]; 7]; 4], inner: [[outer[0]; 7]; 4] };
         let mut entry = 0_usize;
         while entry < 4 * 7 {
-            let (block, slot) = (entry / 7, entry % 7);
+            let block = entry / 7;
+            let slot = entry % 7;
             // The three layers have 1, 2 and 4 groups of butterflies per 8 vectors.
             let groups = 1 << (slot + 1).ilog2();
             let group = slot + 1 - groups;

@@ -77,11 +77,17 @@ pub(super) fn transpose([r0, r1, r2, r3, r4, r5, r6, r7]: [__m256i; 8]) -> [__m2
     let zip64 = |a, b| (_mm256_unpacklo_epi64(a, b), _mm256_unpackhi_epi64(a, b));
     let zip128 =
         |a, b| (_mm256_permute2x128_si256::<0x20>(a, b), _mm256_permute2x128_si256::<0x31>(a, b));
-    let ((a0, a1), (a2, a3)) = (zip32(r0, r1), zip32(r2, r3));
-    let ((a4, a5), (a6, a7)) = (zip32(r4, r5), zip32(r6, r7));
-    let ((b0, b1), (b2, b3)) = (zip64(a0, a2), zip64(a1, a3));
-    let ((b4, b5), (b6, b7)) = (zip64(a4, a6), zip64(a5, a7));
-    let ((c0, c4), (c1, c5)) = (zip128(b0, b4), zip128(b1, b5));
-    let ((c2, c6), (c3, c7)) = (zip128(b2, b6), zip128(b3, b7));
+    let (a0, a1) = zip32(r0, r1);
+    let (a2, a3) = zip32(r2, r3);
+    let (a4, a5) = zip32(r4, r5);
+    let (a6, a7) = zip32(r6, r7);
+    let (b0, b1) = zip64(a0, a2);
+    let (b2, b3) = zip64(a1, a3);
+    let (b4, b5) = zip64(a4, a6);
+    let (b6, b7) = zip64(a5, a7);
+    let (c0, c4) = zip128(b0, b4);
+    let (c1, c5) = zip128(b1, b5);
+    let (c2, c6) = zip128(b2, b6);
+    let (c3, c7) = zip128(b3, b7);
     [c0, c1, c2, c3, c4, c5, c6, c7]
 }

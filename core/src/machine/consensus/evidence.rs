@@ -33,7 +33,8 @@ impl Consensus {
     /// Keeps evidence against a validator that voted for two commits of one index.
     pub(crate) fn handle_double_vote(&mut self, votes: [Arc<Signer>; 2], cx: &mut Context<'_>) {
         let [first, second] = votes.map(Arc::unwrap_or_clone);
-        let (author, round) = (second.core.author, second.core.round);
+        let author = second.core.author;
+        let round = second.core.round;
         self.keep_evidence(Evidence::new(first, second), cx);
         cx.out.events.push(Event::Equivocated { author, round });
     }

@@ -58,7 +58,8 @@ pub(crate) struct Consensus {
 impl Consensus {
     /// Consensus in the current epoch.
     pub(crate) fn new(engine: Engine, shared: &Shared, tables: &Tables<'_>) -> Self {
-        let (committee, epoch) = (&shared.committee, shared.epoch.number());
+        let committee = &shared.committee;
+        let epoch = shared.epoch.number();
         let key = shared.key.clone();
         Self {
             engine,
@@ -154,7 +155,8 @@ impl Consensus {
     /// Applies the resume rule: lets this validator sign as soon as that is safe.
     pub(crate) fn resume_signing(&mut self, cx: &mut Context<'_>) {
         let Some(validator) = &mut self.validator else { return };
-        let (now, committee) = (cx.now, &*cx.shared.committee);
+        let now = cx.now;
+        let committee = &*cx.shared.committee;
         let input = ResumeInput { now, committee, engine: &self.engine, reached: &self.reached };
         validator.advance(&input, &mut cx.out.writes.records);
         if let Some(due) = validator.deadline() {

@@ -315,7 +315,9 @@ impl CitationTracker {
         };
         entry.is_open = true;
         self.open_count += 1;
-        let (since, parents, is_tip) = (entry.since, entry.parents, entry.open_children == 0);
+        let since = entry.since;
+        let parents = entry.parents;
+        let is_tip = entry.open_children == 0;
         if is_tip {
             self.add_uncited_tip(since, *id);
         }
@@ -338,7 +340,9 @@ impl CitationTracker {
         };
         entry.is_open = false;
         self.open_count -= 1;
-        let (since, parents, was_tip) = (entry.since, entry.parents, entry.open_children == 0);
+        let since = entry.since;
+        let parents = entry.parents;
+        let was_tip = entry.open_children == 0;
         if was_tip {
             self.remove_uncited_tip(since, *id);
         }

@@ -93,7 +93,8 @@ impl Dag {
         is_own: bool,
         cx: &Context<'_>,
     ) -> Attached {
-        let (position, body) = (self.tangle.next(), tx.body_id());
+        let position = self.tangle.next();
+        let body = tx.body_id();
         let is_first = self.tangle.attachments(&body).is_empty();
         let first_of_body = is_first && !self.is_stored(&body, cx);
         let attached = Attached { position, first_of_body, is_own, tx };

@@ -350,7 +350,8 @@ impl Tangle {
             }
         }
         let mut remaining = pending.values().filter(|(_, is_known)| !is_known).count();
-        let (mut ancestors, mut cost) = (Vec::new(), 0);
+        let mut ancestors = Vec::new();
+        let mut cost = 0;
         while remaining > 0 {
             let Some((_, (ancestor, is_known))) = pending.pop_last() else { break };
             if !is_known {

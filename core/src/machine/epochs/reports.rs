@@ -111,7 +111,8 @@ impl ReportAnswer {
         epoch: u32,
         reads: &dyn Reads,
     ) -> Self {
-        let (mut handovers, mut after) = (Vec::new(), epoch.to_be_bytes().to_vec());
+        let mut handovers = Vec::new();
+        let mut after = epoch.to_be_bytes().to_vec();
         while handovers.len() < HANDOVER_BYTES {
             // The lowest key above the last.
             after.push(0);

@@ -157,7 +157,8 @@ impl SplitGuard {
     /// Notes a handover without signatures from `peer`. A dismissed report stays dismissed until
     /// the peer names another file.
     pub(crate) fn note_report(&mut self, peer: NodeId, role: Reporter, handover: &Handover) {
-        let (file, known) = (handover.vote().id.0, self.claims.get(&peer).copied());
+        let file = handover.vote().id.0;
+        let known = self.claims.get(&peer).copied();
         let is_stranger = role == Reporter::Stranger;
         let peers = self.claims.values().filter(|claim| claim.is_stranger == is_stranger).count();
         let has_room = match role {
@@ -167,7 +168,8 @@ impl SplitGuard {
         };
         let awaits_operator = (self.is_in_outage() && !is_stranger)
             || known.is_some_and(|claim| claim.awaits_operator());
-        let (epoch, last) = (handover.config.number, handover.last.index);
+        let epoch = handover.config.number;
+        let last = handover.last.index;
         let report = RecoveryReport { reporter: peer, epoch, last, file, awaits_operator };
         let is_news = known.map_or(has_room, |claim| {
             claim.report.file != file || (!claim.is_dismissed && claim.report != report)

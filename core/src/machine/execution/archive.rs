@@ -157,7 +157,8 @@ impl<'a> Archive<'a> {
     /// The proof with a certificate at or after the commit of the transaction.
     fn proof_under(&self, id: &TxId, certificate: Certificate) -> Option<Proof> {
         let Verdict { place: Place { index, number }, outcome } = self.verdict(id)?;
-        let (record, leaves) = (self.record(index)?, self.leaves(index)?);
+        let record = self.record(index)?;
+        let leaves = self.leaves(index)?;
         let number_here = usize::try_from(number).ok()?;
         // A certificate may be ahead of the commits that this node executed.
         let certified = self

@@ -119,7 +119,8 @@ impl Certifier {
     /// Counts the votes of an accepted checkpoint, own ones included.
     pub(crate) fn vote(&mut self, signer: Signer, committee: &Committee) -> Counted {
         let mut counted = Counted::default();
-        let (author, signer) = (signer.core.author, Arc::new(signer));
+        let author = signer.core.author;
+        let signer = Arc::new(signer);
         for vote in &signer.votes {
             if !self.counts(vote.index) {
                 continue;
@@ -127,7 +128,8 @@ impl Certifier {
             let ballot = self.ballots.entry(vote.index).or_default();
             let (id, first) = ballot.entry(author).or_insert_with(|| (vote.id, signer.clone()));
             if *id != vote.id {
-                let (first, second) = (first.clone(), signer.clone());
+                let first = first.clone();
+                let second = signer.clone();
                 counted.evidence.push(DoubleVote { index: vote.index, first, second });
                 continue;
             }

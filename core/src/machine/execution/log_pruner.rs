@@ -115,14 +115,16 @@ impl Search {
     fn begin(first: &LogEntry, bounds: LogBounds) -> Option<Self> {
         let pages = bounds.next.0.saturating_sub(first.position.0) / PAGE as u64;
         let far_above = bounds.reach + bounds.anchor_lag + pages * ROUNDS_PER_PAGE;
-        let (from, newest) = (first.position, Round::ZERO);
+        let from = first.position;
+        let newest = Round::ZERO;
         let search = Self { far_above, from, newest, must_be_stale: None };
         (anchor(first).count() > far_above).then_some(search)
     }
 
     /// Anchors never fall from parent to child, so each descendant of a far transaction is far.
     fn add(&mut self, entry: &LogEntry) {
-        let (anchor, newest) = (anchor(entry), self.newest);
+        let anchor = anchor(entry);
+        let newest = self.newest;
         if anchor.count() <= self.far_above {
             let count = anchor.count().max(newest.count());
             self.newest = Round::new(anchor.epoch().max(newest.epoch()), count);

@@ -141,7 +141,8 @@ impl Execution {
 
     /// Continues with the state that the store has after state sync.
     pub(crate) fn restart(&mut self, stored: Self) {
-        let (last_filled, stored_certificate) = (self.last_filled, self.stored_certificate);
+        let last_filled = self.last_filled;
+        let stored_certificate = self.stored_certificate;
         let unused_keys = self.unused_keys.restarted();
         *self = Self { unused_keys, last_filled, stored_certificate, ..stored };
     }
@@ -303,7 +304,8 @@ impl Execution {
         state: &ConsensusState,
         cx: &mut Context<'_>,
     ) {
-        let (horizon, lowest) = (cx.shared.horizon(), self.floor.commit);
+        let horizon = cx.shared.horizon();
+        let lowest = self.floor.commit;
         let mut tables = cx.tables();
         let snapshot = snapshot::state_at(record, state, (lowest, horizon), &self.chain, &tables);
         self.snapshots.keep(record.index, snapshot, &mut tables);

@@ -125,9 +125,12 @@ impl Execution {
     /// Deletes a limited part of the expired history. Returns the transactions that leave.
     pub(super) fn prune(&mut self, bounds: LogBounds, cx: &mut Context<'_>) -> Option<PrunedLog> {
         let (oldest, state) = self.snapshots.oldest()?;
-        let (horizons, consensus) = (&cx.shared.horizons, &state.consensus);
-        let (window, gc_round) = (state.window, consensus.gc_round(horizons.at(consensus.start)));
-        let (reads, history) = (cx.reads, cx.shared.limits.history);
+        let horizons = &cx.shared.horizons;
+        let consensus = &state.consensus;
+        let window = state.window;
+        let gc_round = consensus.gc_round(horizons.at(consensus.start));
+        let reads = cx.reads;
+        let history = cx.shared.limits.history;
         let requested = cx.shared.prune_below.min(window);
         let mut tables = cx.tables();
         let before = self.floor;
@@ -144,7 +147,8 @@ impl Execution {
         prune_commits(&mut floor, commits_max, &mut tables);
         prune_checkpoints(&mut floor, gc_round, &mut tables);
         prune_objects(&mut floor, oldest, &mut tables);
-        let (round, horizon) = (floor.round, horizons.at(floor.round));
+        let round = floor.round;
+        let horizon = horizons.at(floor.round);
         let is_old = |anchor| horizon.is_stale(anchor, round);
         let advance = || self.log_pruner.advance(floor.position, bounds, is_old, reads);
         let pruned = (round > Round::ZERO).then(advance).flatten();
@@ -283,7 +287,8 @@ fn prune_objects(floor: &mut Floor, oldest: CommitIndex, tables: &mut Tables<'_>
     if floor.objects >= oldest {
         return;
     }
-    let (from, to) = (floor.objects.0.to_be_bytes(), oldest.0.to_be_bytes());
+    let from = floor.objects.0.to_be_bytes();
+    let to = oldest.0.to_be_bytes();
     let found = tables.range(Table::Before, &from, ENTRIES_AT_ONCE);
     let old: Vec<_> = found.iter().filter(|(key, _)| key.as_slice() < to.as_slice()).collect();
     for (key, _) in &old {

@@ -163,7 +163,8 @@ fn window(
         let round = chain.record(CommitIndex(index), tables).map(|record| record.leader.round);
         round.is_some_and(|round| is_before_window(round, record.leader.round, horizon))
     };
-    let (mut low, mut high) = (lowest.0, record.index.0);
+    let mut low = lowest.0;
+    let mut high = record.index.0;
     while low + 1 < high {
         let middle = low.midpoint(high);
         if is_before(middle) { low = middle } else { high = middle }

@@ -125,7 +125,9 @@ impl Context<'_> {
     /// Writes and reports an attached transaction. A local submission is synced first.
     pub(crate) fn write_attached(&mut self, attached: Attached, source: Source) {
         self.out.durable |= source == Source::Local;
-        let (at, position, tx) = (self.now, attached.position, attached.tx.clone());
+        let at = self.now;
+        let position = attached.position;
+        let tx = attached.tx.clone();
         self.out.events.push(Event::Attached { position, at, source, again: false, tx });
         self.out.writes.attached.push(attached);
     }

@@ -247,6 +247,7 @@ pub(crate) fn scan(
 
 /// The key of a checkpoint in [`Table::Checkpoint`].
 pub(crate) fn checkpoint_key(reference: &CheckpointRef) -> Vec<u8> {
-    let (round, author) = (reference.round.0.to_be_bytes(), reference.author.0.to_be_bytes());
+    let round = reference.round.0.to_be_bytes();
+    let author = reference.author.0.to_be_bytes();
     [round.as_slice(), &author, reference.id.as_bytes()].concat()
 }

@@ -84,7 +84,8 @@ impl Listings {
         if listing.open.is_some() || listing.due > now || !listing.requested.is_empty() {
             return None;
         }
-        let (id, from) = (RequestId::Keys(self.next_id), CommitIndex(listing.from));
+        let id = RequestId::Keys(self.next_id);
+        let from = CommitIndex(listing.from);
         self.next_id += 1;
         listing.open = Some((id, Vec::new()));
         Some((id, Message::GetCommits(GetCommits { from, to: from, under: RESERVED })))

@@ -96,7 +96,8 @@ impl Solidifier {
         missing: &[TxId],
     ) -> (Vec<(TxId, NodeId)>, Time) {
         assert!(!missing.is_empty(), "only a transaction with missing parents is blocked");
-        let (id, bytes) = (tx.id(), tx.bytes().len() as u64);
+        let id = tx.id();
+        let bytes = tx.bytes().len() as u64;
         for parent in missing {
             self.children.entry(*parent).or_default().push(id);
         }

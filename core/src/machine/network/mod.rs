@@ -123,7 +123,8 @@ impl Network {
             Source::Gossip(_) => cx.now <= since + cx.shared.limits.graft_delay + cx.shared.transit,
             Source::Local => true,
         };
-        let (origin, mesh) = ((source.peer(), is_new), Mesh::of(cx.shared));
+        let origin = (source.peer(), is_new);
+        let mesh = Mesh::of(cx.shared);
         let flush = self.gossip.broadcast(cx.now, origin, tx, first_of_body, mesh, cx.out);
         cx.timers.set(Timer::Announce, flush);
     }

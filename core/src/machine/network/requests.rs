@@ -112,7 +112,8 @@ impl RequestManager {
         if self.capacity_for(&source) == 0 {
             return None;
         }
-        let (sources, due) = ([source].into(), now + delay);
+        let sources = [source].into();
+        let due = now + delay;
         let claims = Vec::new();
         let missing =
             MissingItem { sources, claims, owner: source, due, attempts: 0, request: None };

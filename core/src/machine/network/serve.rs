@@ -145,7 +145,8 @@ impl Server<'_> {
         request: &GetCheckpoints,
         spend: &mut dyn FnMut(u64) -> bool,
     ) -> Vec<Message> {
-        let (mut parts, mut room) = (Vec::new(), self.limits.ancestors_bytes);
+        let mut parts = Vec::new();
+        let mut room = self.limits.ancestors_bytes;
         let lowest = request.above.iter().min().copied().unwrap_or_default();
         let mut from = (lowest.0.saturating_add(1)).to_be_bytes().to_vec();
         'pages: loop {

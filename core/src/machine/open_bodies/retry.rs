@@ -76,10 +76,13 @@ impl OpenBodies {
     }
 
     fn select_due(&mut self, (round, time): (Round, Time), cx: &mut Context<'_>) {
-        let (now, horizon) = (cx.now, cx.shared.horizon());
+        let now = cx.now;
+        let horizon = cx.shared.horizon();
         let recheck = Span::from_millis(self.unregistered as u64 * RECHECK_PER_BODY_MS);
-        let (mut settled, mut paused) = (Vec::new(), None);
-        let (mut last, mut issuers) = (None::<(Address, Issuer)>, 0);
+        let mut settled = Vec::new();
+        let mut paused = None;
+        let mut last = None::<(Address, Issuer)>;
+        let mut issuers = 0;
         self.due.clear();
         for (key, open) in &mut self.bodies {
             let from = match open.progress {

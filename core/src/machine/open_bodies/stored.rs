@@ -42,7 +42,8 @@ impl Archive<'_> {
 impl OpenBodies {
     /// Reads the open bodies of a store. `round` is that of its last commit.
     pub(crate) fn restore(now: Time, round: Round, tables: &mut Tables<'_>) -> Self {
-        let (reads, archive) = (tables.store, Archive::new(tables.store));
+        let reads = tables.store;
+        let archive = Archive::new(tables.store);
         let open_from = tables.read_state(StateKey::OpenFrom).unwrap_or_else(|| {
             let last = reads.newest(1).pop().map_or(0, |entry| entry.position.0);
             let from = Position(last.saturating_sub(LOOK_BACK));
@@ -80,7 +81,8 @@ impl OpenBodies {
 
     /// Copies old bodies, and raises [`StateKey::OpenFrom`] at most to `next`.
     pub(super) fn copy_old(&mut self, next: Position, cx: &mut Context<'_>) {
-        let (mut open_from, mut room) = (next, COPIES_AT_ONCE);
+        let mut open_from = next;
+        let mut room = COPIES_AT_ONCE;
         for (key, open) in &mut self.bodies {
             let Some((position, since)) = open.logged else { continue };
             if room > 0

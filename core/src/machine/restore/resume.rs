@@ -16,7 +16,8 @@ use crate::{checkpoint::VerifiedCheckpoint, digest::TxId, epoch::Handover};
 impl Components {
     /// Ends state sync once everything is on disk, and loads the new state.
     pub(in crate::machine) fn finish_sync(&mut self, cx: &mut Context<'_>) {
-        let (reads, shared) = (cx.reads, cx.shared);
+        let reads = cx.reads;
+        let shared = cx.shared;
         let is_ordered = |id: &TxId| reads.record(Table::Ordered, id.as_bytes()).is_some();
         let last = self.execution.chain.last().round;
         let mut stale = self.dag.citations.drop_stale(last, shared.horizons.at(last));
@@ -40,7 +41,8 @@ impl Components {
         cx.out.durable = true;
         self.restart_consensus(cx);
         self.consensus.reached.start_at(handover.start());
-        let (place, horizon) = (citing_place(cx.shared), cx.shared.horizon());
+        let place = citing_place(cx.shared);
+        let horizon = cx.shared.horizon();
         self.dag.citations.enter_epoch(place, horizon, self.consensus.round());
         self.resume(Vec::new(), cx);
     }

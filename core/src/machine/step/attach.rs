@@ -69,7 +69,8 @@ impl Components {
     /// epoch to get its parameters. Nodes judge both at different times, so each has an exception
     /// for transactions that others depend on.
     fn check_epoch(&self, ready: &ReadyTx, cx: &Context<'_>) -> Result<(), SubmitRefusal> {
-        let (tx, start) = (ready.tx.transaction(), cx.shared.epoch.start);
+        let tx = ready.tx.transaction();
+        let start = cx.shared.epoch.start;
         if tx.body.payload.is_governance()
             && self.may_have_old_peers(cx.shared)
             && !self.is_urgent(ready)
@@ -113,7 +114,8 @@ impl Components {
     /// Rejects a transaction whose signing key was deleted after its verification: peers could not
     /// get the key from this node. Returns whether it did.
     fn reject_deleted_key(&mut self, ready: &ReadyTx, cx: &mut Context<'_>) -> bool {
-        let (tx, key) = (ready.tx.transaction(), ready.tx.transaction().body.signing_key());
+        let tx = ready.tx.transaction();
+        let key = ready.tx.transaction().body.signing_key();
         let is_deleted = tx.seal.key.is_none() && self.execution.unused_keys.is_deleted(&key);
         if is_deleted {
             cx.refuse(ready.tx.id(), ready.source, SubmitRefusal::UnknownKey { key });

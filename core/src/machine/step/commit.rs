@@ -35,7 +35,8 @@ impl Components {
         let parts = split_into_records(&transactions, |tx| {
             tx.body().payload.bundle().map_or(1, |bundle| bundle.members().len())
         });
-        let (count, state) = (parts.len(), self.consensus.engine.state());
+        let count = parts.len();
+        let state = self.consensus.engine.state();
         for (number, part) in parts.into_iter().enumerate() {
             let last = number + 1 == count;
             // A node that started from a snapshot of the last leader would commit further ones.
@@ -70,11 +71,13 @@ impl Components {
         self.dag.tangle.prune_frontier(self.consensus.engine.lowest_useful_round(), cx.reads);
         let reached = (leader_ref.round, self.execution.chain.time());
         self.open_bodies.review(reached, self.dag.tangle.next(), cx);
-        let (unordered_from, bounds) = (self.dag.tangle.unordered_from(), self.log_bounds(cx));
+        let unordered_from = self.dag.tangle.unordered_from();
+        let bounds = self.log_bounds(cx);
         if let Some(pruned) = self.execution.finish_commit(&state, unordered_from, bounds, cx) {
             self.forget_pruned(&pruned);
         }
-        let (at, signers) = ((cx.now, self.execution.floor.position), self.open_bodies.signers());
+        let at = (cx.now, self.execution.floor.position);
+        let signers = self.open_bodies.signers();
         self.execution.unused_keys.sweep(at, signers, &mut cx.tables());
         self.enforce_node_policy(cx);
         accepted
@@ -82,7 +85,8 @@ impl Components {
 
     /// The order that a leader decides.
     fn order(&mut self, leader: &VerifiedCheckpoint, cx: &mut Context<'_>) -> Ordered {
-        let (tangle, reads) = (&self.dag.tangle, cx.reads);
+        let tangle = &self.dag.tangle;
+        let reads = cx.reads;
         let tables = cx.tables();
         let stored = |id: &TxId| {
             let attachment = reads.entry(id)?.attachment;

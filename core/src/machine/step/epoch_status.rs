@@ -33,7 +33,8 @@ impl Components {
     }
 
     pub(in crate::machine) fn epoch_status(&self, shared: &Shared, now: Time) -> EpochStatus {
-        let (committee, activity) = (&shared.committee, &self.epochs.activity);
+        let committee = &shared.committee;
+        let activity = &self.epochs.activity;
         let pending = self.execution.pending(shared);
         let validator = |(author, node)| ValidatorStatus {
             round: activity.round(author),

@@ -48,7 +48,8 @@ impl Components {
     /// Whether this node supports `config`, and is connected to a quorum of its committee. A
     /// validator counts only if it supports `config`, and a new one only if it is up to date.
     fn is_ready_for(&self, config: &NetworkConfig, cx: &Context<'_>) -> bool {
-        let (committee, last) = (&config.committee, self.execution.chain.last().index);
+        let committee = &config.committee;
+        let last = self.execution.chain.last().index;
         let lag = cx.shared.epoch.config.round_time().scale(JOIN_LAG);
         let is_up_to_date = |node: &NodeId| {
             self.epochs.reports.recent(node, cx.now).is_some_and(|report| {
@@ -57,7 +58,8 @@ impl Components {
                     && report.commit.index.0.saturating_add(lag) >= last.0
             })
         };
-        let (activity, in_force) = (&self.epochs.activity, cx.shared.epoch.config.protocol);
+        let activity = &self.epochs.activity;
+        let in_force = cx.shared.epoch.config.protocol;
         let is_here = |node: NodeId| match cx.shared.committee.author_of(&node) {
             Some(_) if node == cx.shared.own => true,
             Some(author) => {
@@ -73,7 +75,8 @@ impl Components {
 
     /// Whether an epoch change is in progress, so that rounds follow without the idle pause.
     pub(super) fn is_changing_epoch(&self, cx: &Context<'_>) -> bool {
-        let (epoch, certified) = (&cx.shared.epoch, self.execution.certifier.certified());
+        let epoch = &cx.shared.epoch;
+        let certified = self.execution.certifier.certified();
         let is_signalling = |(pending, _): &(Arc<PendingConfig>, Vote)| match self.epochs.signalled
         {
             Some((number, first)) if number == pending.config.number => first
@@ -89,7 +92,8 @@ impl Components {
     /// asks before it executes the leader.
     pub(super) fn config_after_leader(&self, cx: &Context<'_>) -> Option<NetworkConfig> {
         let (pending, signal) = self.execution.pending(cx.shared)?;
-        let (mut active, mut ready) = (BTreeSet::new(), BTreeSet::new());
+        let mut active = BTreeSet::new();
+        let mut ready = BTreeSet::new();
         for checkpoint in self.consensus.engine.ordered() {
             active.insert(checkpoint.author());
             if checkpoint.checkpoint().votes.contains(signal) {
@@ -145,11 +149,13 @@ impl Components {
     /// Whether proposals and approvals may be attached. Programs of protocol 1 reject them and ban
     /// the sender. A local submission also needs known support by a quorum.
     pub(in crate::machine) fn accepts_proposals(&self, is_local: bool, shared: &Shared) -> bool {
-        let (committee, in_force) = (&shared.committee, shared.epoch.config.protocol);
+        let committee = &shared.committee;
+        let in_force = shared.epoch.config.protocol;
         if !self.may_have_old_peers(shared) {
             return true;
         }
-        let (activity, gc_round) = (&self.epochs.activity, self.consensus.engine.gc_round());
+        let activity = &self.epochs.activity;
+        let gc_round = self.consensus.engine.gc_round();
         let active = || committee.authors().filter(|one| activity.round(*one) > Some(gc_round));
         let supports = |one: Author| activity.protocol(one, in_force) >= Some(PROTOCOL_EPOCHS);
         active().all(supports) && (!is_local || committee.weigh(active()) >= committee.quorum())

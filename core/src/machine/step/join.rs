@@ -33,8 +33,8 @@ impl Components {
         until: Time,
         shared: &Shared,
     ) {
-        let (is_alone, is_validator) =
-            (self.is_quorum_alone(shared), self.consensus.validator.is_some());
+        let is_alone = self.is_quorum_alone(shared);
+        let is_validator = self.consensus.validator.is_some();
         let configured: BTreeSet<NodeId> =
             peers.iter().copied().filter(|peer| *peer != shared.own).collect();
         let is_awaited = |peer: &NodeId| {

@@ -27,7 +27,8 @@ impl Components {
         let newest = self.epochs.newest.as_ref().map(|handover| &handover.config.committee);
         let committees = [Some(&*cx.shared.committee), pending, newest];
         let is_validator = committees.iter().flatten().any(|one| one.author_of(peer).is_some());
-        let (account, now) = (Address::of(KeyId(peer.0)), self.execution.chain.time());
+        let account = Address::of(KeyId(peer.0));
+        let now = self.execution.chain.time();
         self.execution.ledger.config.nodes == NodePolicy::All
             || is_validator
             || self.execution.ledger.is_member(&account, now, &cx.tables())
@@ -57,7 +58,8 @@ impl Components {
             && self.replaced.take_report(&peer)
         {
             let answer = ReportAnswer::new(self.report(cx.shared), None, epoch, cx.reads);
-            let (tangle, limits) = (&self.dag.tangle, &cx.shared.limits);
+            let tangle = &self.dag.tangle;
+            let limits = &cx.shared.limits;
             let server = Server { tangle, view: cx.view(), limits };
             let parts = server.value(Some(answer), &mut |_| true);
             cx.out.answer(peer, ticket, parts);

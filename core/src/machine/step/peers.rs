@@ -35,7 +35,8 @@ impl Components {
             || self.mempool.contains(&id)
             || self.dag.position(&id, cx.reads).is_some()
         {
-            let (mesh, random) = (Mesh::of(cx.shared), cx.random.next_u64());
+            let mesh = Mesh::of(cx.shared);
+            let random = cx.random.next_u64();
             self.network.gossip.handle_repeated(cx.now, (from, id), mesh, random, cx.out);
         } else if !self.dag.tangle.is_redundant(&id) && !self.mempool.scheduler.has_rejected(&id) {
             // The mempool dropped it: request it again, with what it lacked.
@@ -159,7 +160,9 @@ impl Components {
         }
         let report = self.report(cx.shared);
         let Self { network, dag, execution, epochs, .. } = self;
-        let (now, reads, snapshots) = (cx.now, cx.reads, &execution.snapshots);
+        let now = cx.now;
+        let reads = cx.reads;
+        let snapshots = &execution.snapshots;
         let server = Server { tangle: &dag.tangle, view: cx.view(), limits: &cx.shared.limits };
         let mut spend = |bytes: u64| network.peers.spend_budget(now, &from, bytes);
         let parts = match message {

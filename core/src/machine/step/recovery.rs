@@ -106,7 +106,8 @@ impl Components {
 
     /// Counts the recovery vote in a report.
     pub(super) fn count_recovery_vote(&mut self, vote: &Signer, cx: &mut Context<'_>) {
-        let (shared, last) = (cx.shared, self.execution.chain.vote());
+        let shared = cx.shared;
+        let last = self.execution.chain.vote();
         if vote.core.round.epoch() != shared.epoch.number()
             || vote.verify(&shared.committee, shared.network, &*shared.verify).is_err()
         {

@@ -77,7 +77,8 @@ impl Components {
     /// program, that can be the current epoch.
     fn stop_if_unsupported(&mut self, cx: &mut Context<'_>) {
         let newest = self.epochs.newest_epoch(&cx.shared.epoch);
-        let (protocol, supported) = (newest.config.protocol, cx.shared.limits.protocol_max);
+        let protocol = newest.config.protocol;
+        let supported = cx.shared.limits.protocol_max;
         if protocol > supported && !matches!(self.sync.stage, Stage::Broken) {
             let commit = newest.first_commit;
             cx.out.events.push(Event::Unsupported { commit, protocol, supported });
@@ -87,7 +88,8 @@ impl Components {
 
     fn pursue_handover(&mut self, cx: &mut Context<'_>) {
         let Some(next) = &self.epochs.next else { return };
-        let (own, last) = (self.execution.chain.vote(), next.last.vote());
+        let own = self.execution.chain.vote();
+        let last = next.last.vote();
         match self.sync.stage {
             Stage::Live if own.index < last.index => self.request_offers(cx),
             Stage::Live if own != last => {
@@ -183,7 +185,8 @@ impl Components {
         bytes: &[u8],
         cx: &mut Context<'_>,
     ) -> Result<bool, Fault> {
-        let (mut reader, mut has_news) = (Reader::new(bytes), false);
+        let mut reader = Reader::new(bytes);
+        let mut has_news = false;
         while reader.remaining() > 0 {
             let before = self.epochs.newest_epoch(&cx.shared.epoch);
             if before.config.protocol > cx.shared.limits.protocol_max {
@@ -198,7 +201,8 @@ impl Components {
                 self.note_recovery_report(peer, &handover, &before, cx);
                 break;
             }
-            let (committee, verify) = (&before.config.committee, &*cx.shared.verify);
+            let committee = &before.config.committee;
+            let verify = &*cx.shared.verify;
             // Validators that stay also sign later handovers, so the epoch of the votes matters.
             let is_valid = follows(&handover, &before)
                 && handover.signers.iter().all(|one| one.core.round.epoch() == before.number())

@@ -32,7 +32,8 @@ impl Components {
         cx: &mut Context<'_>,
     ) {
         for checkpoint in accepted {
-            let (reference, content) = (checkpoint.reference(), checkpoint.checkpoint());
+            let reference = checkpoint.reference();
+            let content = checkpoint.checkpoint();
             self.execution.floor.write_checkpoint(&checkpoint, &mut cx.tables());
             self.consensus.known.note_accepted(reference, content);
             self.epochs.activity.note(&checkpoint);
@@ -155,7 +156,8 @@ impl Components {
             validator.remember(&signed, &mut cx.out.writes.records);
         }
         cx.out.durable = true;
-        let (tangle, reads) = (&self.dag.tangle, cx.reads);
+        let tangle = &self.dag.tangle;
+        let reads = cx.reads;
         let added = self.consensus.add(own.clone(), &|id| tangle.anchor_of(id, reads), cx);
         let is_accepted = added.status == CheckpointStatus::Accepted;
         assert!(is_accepted, "an own checkpoint references accepted ones alone");

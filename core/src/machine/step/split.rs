@@ -29,7 +29,8 @@ impl Components {
         if !self.split.is_in_outage() {
             return;
         }
-        let (committee, own) = (&*cx.shared.committee, cx.shared.own);
+        let committee = &*cx.shared.committee;
+        let own = cx.shared.own;
         let others = self.network.peers.connected();
         let others = Vec::from_iter(others.filter(|peer| committee.author_of(peer).is_some()));
         let present = others.iter().chain([&own]).filter_map(|node| committee.author_of(node));

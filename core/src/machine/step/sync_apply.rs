@@ -117,7 +117,8 @@ impl Components {
         address_index::insert_all(record.index, &leaves, bodies, &mut tables);
         self.open_bodies.handle_commit(transactions, &leaves, cx);
         if is_new {
-            let (record, leaves) = (Arc::new(record), leaves.into());
+            let record = Arc::new(record);
+            let leaves = leaves.into();
             cx.out.events.push(Event::Committed { record, leaves });
         }
     }
@@ -132,7 +133,9 @@ impl Components {
         }
         let mut tables = cx.tables();
         let index = fetch.target.record.index;
-        let (by, from, since) = (fetch.by, fetch.from, fetch.since);
+        let by = fetch.by;
+        let from = fetch.from;
+        let since = fetch.since;
         let waits_for = WaitsFor::Disk;
         let status = SyncStatus { by, from, at: index, to: index, parts: 0, since, waits_for };
         self.consensus.write_start(fetch.target.consensus.clone(), &mut tables);

@@ -80,8 +80,8 @@ impl Components {
             SyncRequest::Part(part) if !has_brought => part.alternate() && end.is_some(),
             _ => false,
         };
-        let (is_offer, is_bodies) =
-            (ask == SyncRequest::Offer, matches!(ask, SyncRequest::Bodies(_)));
+        let is_offer = ask == SyncRequest::Offer;
+        let is_bodies = matches!(ask, SyncRequest::Bodies(_));
         if let Stage::Fetching(fetch) = &mut self.sync.stage
             && (!has_brought || is_bodies)
         {
@@ -141,7 +141,8 @@ impl Components {
         if let Some(rest) = page.rest_of(request) {
             fetch.ranges.insert(rest, request.to);
         }
-        let (dag, reads) = (&self.dag, cx.reads);
+        let dag = &self.dag;
+        let reads = cx.reads;
         fetch.add_page(page, |id| dag.position(id, reads).is_some());
         true
     }

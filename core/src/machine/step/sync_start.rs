@@ -22,7 +22,8 @@ impl Components {
         cx: &mut Context<'_>,
     ) -> bool {
         let Some(offer) = self.verified_offer(peer, bytes, cx) else { return false };
-        let (snapshot, lowest) = (offer.record.index, offer.lowest);
+        let snapshot = offer.record.index;
+        let lowest = offer.lowest;
         self.sync.servers.insert(peer, SyncServer { snapshot, lowest, paused_until: Time::ZERO });
         if self.leads_on(&offer, cx) || self.abandons_replay(&offer, cx) {
             let executes = self.prefers_replay(&offer, cx) && !is_ledger_mixed(cx);
@@ -91,7 +92,8 @@ impl Components {
 
     /// The newest handover, if executing commits leads to it.
     fn handover_ahead(&self, cx: &mut Context<'_>) -> Option<Arc<Handover>> {
-        let (newest, own) = (self.epochs.newest.as_ref()?, self.execution.chain.vote());
+        let newest = self.epochs.newest.as_ref()?;
+        let own = self.execution.chain.vote();
         let is_ahead = own.index < newest.last.index || own == newest.last.vote();
         let is_supported = newest.config.protocol <= cx.shared.limits.protocol_max;
         (is_ahead && is_supported && !is_ledger_mixed(cx)).then(|| newest.clone())

@@ -40,7 +40,8 @@ pub(crate) struct Commit {
 impl Page {
     /// Stored commits of `request`. `None` if the first one is not stored.
     pub(crate) fn of(request: &GetCommits, archive: &Archive<'_>) -> Option<Self> {
-        let (mut commits, mut bytes) = (Vec::new(), 0);
+        let mut commits = Vec::new();
+        let mut bytes = 0;
         for index in (request.from.0..=request.to.0).take(COMMITS_MAX) {
             let index = CommitIndex(index);
             let Some((record, leaves)) = archive.record(index).zip(archive.leaves(index)) else {

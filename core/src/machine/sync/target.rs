@@ -17,7 +17,8 @@ pub(crate) struct Target {
 
 impl From<Offer> for Target {
     fn from(offer: Offer) -> Self {
-        let (record, consensus) = (offer.record.clone(), offer.state.consensus.clone());
+        let record = offer.record.clone();
+        let consensus = offer.state.consensus.clone();
         Self { record, consensus, offer: Some(offer) }
     }
 }

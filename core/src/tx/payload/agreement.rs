@@ -202,7 +202,8 @@ impl AgreementCall {
     /// Decodes the content of a payload of `kind` 26 to 29, or 34.
     pub(super) fn from_content(kind: u8, mut content: Reader<'_>) -> Result<Self, DecodeError> {
         let reader = &mut content;
-        let (agreement, fuel) = (BodyId::decode(reader)?, decode_fuel(reader)?);
+        let agreement = BodyId::decode(reader)?;
+        let fuel = decode_fuel(reader)?;
         let input = match kind {
             Self::ACCEPTANCE => CallInput::Acceptance,
             Self::READING => CallInput::Reading(Data::decode(reader)?),
@@ -274,7 +275,8 @@ impl Encode for AgreementSettlement {
 
 impl Decode for AgreementSettlement {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (agreement, effects) = (BodyId::decode(reader)?, Effect::decode_all(reader)?);
+        let agreement = BodyId::decode(reader)?;
+        let effects = Effect::decode_all(reader)?;
         if !effects.iter().all(Effect::is_for_settlement) {
             let rule = "payments and transfers only";
             return Err(DecodeError::NotCanonical { field: "settlement", rule });
@@ -293,7 +295,8 @@ impl Encode for AgreementVote {
 
 impl Decode for AgreementVote {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (settlement, expiry) = (AgreementSettlement::decode(reader)?, Time::decode(reader)?);
+        let settlement = AgreementSettlement::decode(reader)?;
+        let expiry = Time::decode(reader)?;
         Ok(Self { settlement, expiry, deposits: reader.list("deposits", PARTIES_MAX)? })
     }
 }

@@ -136,7 +136,8 @@ impl Encode for DeviceUpdate {
 
 impl Decode for DeviceUpdate {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (device, grant) = (Address::decode(reader)?, reader.option("grant")?);
+        let device = Address::decode(reader)?;
+        let grant = reader.option("grant")?;
         let operation = match reader.u8()? {
             0 => DeviceOperation::Disable(DisableReason::decode(reader)?),
             1 => DeviceOperation::Enable,
@@ -163,7 +164,8 @@ impl Encode for DevicePurchase {
 
 impl Decode for DevicePurchase {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (device, limit) = (Address::decode(reader)?, Amount::decode(reader)?);
+        let device = Address::decode(reader)?;
+        let limit = Amount::decode(reader)?;
         Ok(Self { device, limit, key: reader.option("new key")? })
     }
 }

@@ -174,7 +174,9 @@ impl Encode for GrantUpdate {
 impl Decode for GrantUpdate {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let expiry = reader.flag()?.then(|| Grant::decode_expiry(reader)).transpose()?;
-        let (field, limit, actual) = ("grants", Self::GRANTS_MAX, usize::from(reader.u8()?));
+        let field = "grants";
+        let limit = Self::GRANTS_MAX;
+        let actual = usize::from(reader.u8()?);
         if actual > limit {
             return Err(DecodeError::TooLong { field, limit, actual });
         }

@@ -51,7 +51,8 @@ impl Payload {
         Some(match self {
             Self::RecoveryPolicyUpdate(RecoveryPolicyUpdate::Set(terms)) => {
                 let guardians = Vec::from_iter(terms.guardians().iter().map(|one| one.text(kind)));
-                let (required, delay_s) = (terms.required(), terms.delay().as_millis() / 1_000);
+                let required = terms.required();
+                let delay_s = terms.delay().as_millis() / 1_000;
                 format!("set guardians: {required} of {}, delay {delay_s} s", guardians.join(", "))
             }
             Self::RecoveryPolicyUpdate(RecoveryPolicyUpdate::End) => {

@@ -176,8 +176,8 @@ impl Engine {
     fn blocked_until(&self, checkpoint: &VerifiedCheckpoint) -> Option<Round> {
         let before = checkpoint.checkpoint().self_reference()?;
         let node = self.dag.node(&before).filter(|_| before.round.0 + 1 == checkpoint.round().0)?;
-        let (earlier, time) =
-            (node.checkpoint.checkpoint().core.time, checkpoint.checkpoint().core);
+        let earlier = node.checkpoint.checkpoint().core.time;
+        let time = checkpoint.checkpoint().core;
         (time.time <= earlier).then_some(before.round)
     }
 }

@@ -114,7 +114,8 @@ impl Dag {
 
     /// All checkpoints of a round.
     pub(super) fn round(&self, round: Round) -> impl Iterator<Item = &Node> {
-        let (from, to) = (slot_start(round, Author(0)), slot_end(round, Author(u16::MAX)));
+        let from = slot_start(round, Author(0));
+        let to = slot_end(round, Author(u16::MAX));
         self.nodes.range(from..=to).map(|(_, node)| node)
     }
 

@@ -170,7 +170,8 @@ fn direct(dag: &Dag, round: Round, leader: Author) -> Result<Option<Decision>, A
     let above = Round(round.0 + 2);
     let certified: BTreeSet<CheckpointId> = dag.round(above).filter_map(|node| node.cert).collect();
     let mut certified = certified.into_iter();
-    let (first, second) = (certified.next(), certified.next());
+    let first = certified.next();
+    let second = certified.next();
     if let (Some(first), Some(second)) = (first, second) {
         return Err(Alarm { round, leader, certified: [first, second] });
     }
@@ -197,7 +198,8 @@ pub(super) fn is_skippable(
     leader: Author,
     counts: impl Fn(&Node) -> bool,
 ) -> bool {
-    let (above, quorum) = (Round(round.0 + 1), dag.committee().quorum());
+    let above = Round(round.0 + 1);
+    let quorum = dag.committee().quorum();
     let against = |id: CheckpointId| {
         dag.weight_where(above, |node| counts(node) && node.vote != Some(id)) >= quorum
     };

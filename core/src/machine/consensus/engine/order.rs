@@ -41,7 +41,8 @@ impl Linearizer {
     /// Orders the ancestors of `leader` above `floor` that no earlier leader sequenced. The order
     /// is by round, then by author, beginning with the leader, so that no author is always first.
     pub(super) fn linearize(&mut self, dag: &Dag, leader: &CheckpointRef, floor: Round) -> Subdag {
-        let (mut checkpoints, mut slots) = (Vec::new(), Vec::new());
+        let mut checkpoints = Vec::new();
+        let mut slots = Vec::new();
         let mut open = Vec::from([*leader]);
         while let Some(reference) = open.pop() {
             if reference.round <= floor || self.contains(&reference) {

@@ -162,7 +162,8 @@ impl Pacemaker {
         if input.dag.has_quorum(self.round) {
             return Some((Time::ZERO, Reason::Behind));
         }
-        let (entered, pause) = (self.entered?, self.pause(input));
+        let entered = self.entered?;
+        let pause = self.pause(input);
         if self.has_leader(input) && self.has_vote_quorum(input) {
             return Some((entered + pause, Reason::Ready));
         }
@@ -190,8 +191,10 @@ impl Pacemaker {
 
     /// L2. Always true for decided slots.
     fn has_vote_quorum(&self, input: &PacemakerInput<'_>) -> bool {
-        let (round, before) = (self.round.0.saturating_sub(2), self.round.0.saturating_sub(1));
-        let (round, before) = (Round(round), Round(before));
+        let round = self.round.0.saturating_sub(2);
+        let before = self.round.0.saturating_sub(1);
+        let round = Round(round);
+        let before = Round(before);
         let Some(leader) = input.schedule.leader(round) else { return true };
         let left_out = self.left_out(input);
         let counts = |node: &Node| select::is_referable(node, left_out);

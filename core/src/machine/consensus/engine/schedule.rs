@@ -138,7 +138,8 @@ impl Schedule {
     pub(super) fn leader(&self, round: Round) -> Option<Author> {
         let index = round.0.checked_sub(self.rotation.start.0)?.checked_sub(1)?;
         let count = self.slots.len() as u64;
-        let (cycle, slot) = (index / count, index % count);
+        let cycle = index / count;
+        let slot = index % count;
         self.cycle(cycle).get(usize::try_from(slot).ok()?).copied()
     }
 

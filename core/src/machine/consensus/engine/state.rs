@@ -72,7 +72,8 @@ impl ConsensusState {
     /// The state with the last leader alone. The commit records name the earlier leaders.
     pub(crate) fn abridged(&self) -> Self {
         let leaders = Vec::from_iter(self.leaders.last().copied());
-        let (rotation, convicted) = (self.rotation.clone(), self.convicted.clone());
+        let rotation = self.rotation.clone();
+        let convicted = self.convicted.clone();
         Self { leaders, rotation, convicted, ..*self }
     }
 }

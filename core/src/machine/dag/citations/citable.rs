@@ -16,7 +16,8 @@ pub(crate) struct Citable {
 
 impl Citable {
     pub(crate) fn new(entry: &LogEntry, body: &Body, flow: Address) -> Self {
-        let (parents, anchor) = (entry.attachment.parents, entry.attachment.anchor.round);
+        let parents = entry.attachment.parents;
+        let anchor = entry.attachment.anchor.round;
         let bytes = entry.bytes + body.payload.member_bytes() + body.payload.fuel_bytes();
         Self { id: entry.id, parents, anchor, issuer: flow, bytes }
     }

@@ -11,7 +11,8 @@ impl CitationTracker {
         for (_, id) in &by_anchor {
             let Some(entry) = entries.remove(id) else { continue };
             let anchor = self.in_own_epoch(entry.anchor);
-            let (since, cited_in) = (round.max(anchor), None);
+            let since = round.max(anchor);
+            let cited_in = None;
             let entry =
                 Entry { anchor, since, cited_in, is_open: false, open_children: 0, ..entry };
             self.entries.insert(*id, entry);

@@ -105,7 +105,8 @@ impl CitationTracker {
             fair_queue.enqueue(&flow, weight, queue.len() as u64);
             queues.insert(flow, queue);
         }
-        let (mut chosen, mut cited) = (Vec::new(), BTreeSet::new());
+        let mut chosen = Vec::new();
+        let mut cited = BTreeSet::new();
         while chosen.len() < max {
             let Some(flow) = fair_queue.next(|flow| queues.contains_key(flow)) else { break };
             let Some(id) = queues.get_mut(&flow).and_then(Vec::pop) else { break };

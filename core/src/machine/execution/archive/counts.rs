@@ -153,8 +153,10 @@ impl StoredLeaves<'_> {
         bytes_max: usize,
     ) -> Option<RangePart> {
         let first = self.first_from(since)?;
-        let (mut readings, mut bytes) = (Vec::<CountedReading>::new(), 0);
-        let (mut after, mut loaded) = (None, None);
+        let mut readings = Vec::<CountedReading>::new();
+        let mut bytes = 0;
+        let mut after = None;
+        let mut loaded = None;
         for index in first..self.count {
             let record = self.record(index)?;
             let time = record.leaf.time;
@@ -178,7 +180,8 @@ impl StoredLeaves<'_> {
 
     /// The index of the first leaf at or after `time`, or the number of leaves.
     fn first_from(&self, time: Time) -> Option<u64> {
-        let (mut low, mut high) = (self.base.count(), self.count);
+        let mut low = self.base.count();
+        let mut high = self.count;
         while low < high {
             let middle = low.midpoint(high);
             if self.record(middle)?.leaf.time < time { low = middle + 1 } else { high = middle }

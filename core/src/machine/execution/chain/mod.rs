@@ -287,7 +287,8 @@ impl Head {
         let mut mountain = Mountain::default();
         mountain.append(&id);
         let state_root_from = CommitIndex(STATE_ROOT_EVERY);
-        let (last, time) = (genesis.commit(), genesis.created);
+        let last = genesis.commit();
+        let time = genesis.created;
         Self { last, id, time, mountain, state_root_from, window_root_from }
     }
 }

@@ -47,7 +47,8 @@ impl Ledger {
         self.total = self.total + credits - debits;
         self.changes.add(&effect, body, at, tables);
         for (address, change) in effect.accounts {
-            let (key, object) = (ObjectKey::account(&address), Object::Account(change.after));
+            let key = ObjectKey::account(&address);
+            let object = Object::Account(change.after);
             put(&key, &object, self.snapshot, tables);
         }
         for change in effect.objects {

@@ -53,7 +53,8 @@ impl Ledger {
                 }
                 other => {
                     let MarketEffect { pays, object, settled, .. } = returned(other, key, at);
-                    let (accounts, objects) = (paid(pays, tables), Vec::from_iter(object));
+                    let accounts = paid(pays, tables);
+                    let objects = Vec::from_iter(object);
                     Effect { accounts, objects, settled, ..Effect::default() }
                 }
             };
@@ -85,8 +86,10 @@ impl Ledger {
 fn returned(object: Object, key: ObjectKey, at: Moment) -> MarketEffect {
     let payer = match object {
         Object::Channel(channel) => {
-            let (index, time) = (at.index, at.time);
-            let (pays, ending) = (Vec::from([(channel.payer, channel.rest())]), Ending::Expired);
+            let index = at.index;
+            let time = at.time;
+            let pays = Vec::from([(channel.payer, channel.rest())]);
+            let ending = Ending::Expired;
             let object = ObjectChange::channel(Some(channel.clone()), None);
             let settled = Some(Settlement { index, time, ending, channel });
             return MarketEffect { pays, object, settled, ..MarketEffect::default() };

@@ -34,7 +34,8 @@ pub(super) fn propose(
     if open.len() >= PROPOSALS_MAX && has_one {
         return Err(Outcome::ProposalLimit);
     }
-    let (approvals, expiry) = (Vec::from([*context.by]), context.at.time + PROPOSAL_LIFETIME);
+    let approvals = Vec::from([*context.by]);
+    let expiry = context.at.time + PROPOSAL_LIFETIME;
     let new = OpenProposal { id: context.id, proposal: proposal.clone(), approvals, expiry };
     decide(new, &open, config, tables)
 }

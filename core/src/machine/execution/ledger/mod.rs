@@ -143,7 +143,8 @@ impl Ledger {
     }
 
     fn new(config: Arc<NetworkConfig>, supply: Amount, snapshot: Option<CommitIndex>) -> Self {
-        let (total, [due_from, timers_from, quiet_until]) = (supply.0.into(), [Time::ZERO; 3]);
+        let total = supply.0.into();
+        let [due_from, timers_from, quiet_until] = [Time::ZERO; 3];
         let (members, modules, counted, changes) = Default::default();
         Self {
             config,
@@ -284,7 +285,8 @@ fn recent_record(
 ) -> Option<CommitRecord> {
     let record = |index: u64| tables.read::<CommitRecord>(Table::Commit, &index.to_be_bytes());
     let (recent, last) = record(index.0).zip(record(next.0 - 1))?;
-    let (round, lag) = (recent.leader.round, config.round_time().scale(ORDER_LAG));
+    let round = recent.leader.round;
+    let lag = config.round_time().scale(ORDER_LAG);
     let is_recent = recent.index < next
         && round.epoch() == config.number
         && !round.is_older(lag, last.leader.round);

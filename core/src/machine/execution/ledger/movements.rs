@@ -83,8 +83,8 @@ fn positions(effect: &Effect) -> BTreeMap<Address, Position> {
                 continue;
             };
             for (holder, Amount(amount)) in holders(object) {
-                let (position, amount) =
-                    (positions.entry(holder).or_default(), sign * i128::from(amount));
+                let position = positions.entry(holder).or_default();
+                let amount = sign * i128::from(amount);
                 position.wealth += amount;
                 let partner = partner(object, &holder);
                 match position.locks.iter_mut().find(|lock| lock.subject == subject) {

@@ -111,7 +111,8 @@ pub(super) fn due_between(
     if next_due(table, from, tables) >= to {
         return Vec::new();
     }
-    let (from, to) = (from.as_millis().to_be_bytes(), to.as_millis().to_be_bytes());
+    let from = from.as_millis().to_be_bytes();
+    let to = to.as_millis().to_be_bytes();
     let is_due = |place: &[u8]| place.get(..8) < Some(to.as_slice());
     let found = tables.range(table, &from, limit);
     let due = found.iter().take_while(|(place, _)| is_due(place));

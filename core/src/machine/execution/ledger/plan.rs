@@ -206,7 +206,8 @@ fn trade(
     for (_, amount) in own {
         issuer.balance = credited(issuer.balance, amount);
     }
-    let (accounts, objects) = (paid(others, tables), Vec::from_iter(object));
+    let accounts = paid(others, tables);
+    let objects = Vec::from_iter(object);
     Ok(Effect { accounts, objects, settled, steps: Vec::new() })
 }
 

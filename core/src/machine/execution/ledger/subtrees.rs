@@ -73,7 +73,9 @@ impl SubtreePage {
     /// The first page of `all`, which ascend by key. It has at least one object, and further ones
     /// up to `bytes_max`. Of later objects, memory holds the hashes only.
     pub(crate) fn of(all: impl Iterator<Item = (ObjectKey, Bytes)>, bytes_max: u64) -> Self {
-        let (mut objects, mut leaves, mut bytes) = (Part::new(), Vec::new(), 0);
+        let mut objects = Part::new();
+        let mut leaves = Vec::new();
+        let mut bytes = 0;
         for (key, value) in all {
             leaves.push((key, leaf(&key, &value)));
             bytes += (key.0.len() + value.len()) as u64;
@@ -101,7 +103,8 @@ impl SubtreePage {
         if self.rest.iter().rfold(part_root(&self.objects), up) != subtree.root {
             return None;
         }
-        let (mut range, mut remaining) = (subtree.range, Vec::new());
+        let mut range = subtree.range;
+        let mut remaining = Vec::new();
         let lowest = leading_bits(&self.objects.first()?.0);
         for Step { depth, sibling } in &self.rest {
             let below = (RANGE_BITS - 1).checked_sub(*depth)?;

@@ -175,7 +175,8 @@ fn fold(node: Option<Link>, changes: &[Change], tables: &mut Tables<'_>) -> Opti
     let right = fold(right, upper, tables);
     match (left, right) {
         (Some(left), Some(right)) => {
-            let (hash, prefix) = (branch(fork, &left.hash, &right.hash), first.key.prefix(fork));
+            let hash = branch(fork, &left.hash, &right.hash);
+            let prefix = first.key.prefix(fork);
             let link = Link { hash, depth: fork, prefix };
             tables.write(Table::Branch, &link.place(), &Branch { left, right });
             Some(link)
@@ -204,7 +205,8 @@ impl Encode for Link {
 
 impl Decode for Link {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (hash, depth) = (reader.array()?, reader.u16()?);
+        let hash = reader.array()?;
+        let depth = reader.u16()?;
         Ok(Self { hash, depth, prefix: ObjectKey(reader.array()?) })
     }
 }

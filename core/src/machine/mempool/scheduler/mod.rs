@@ -375,7 +375,9 @@ impl Scheduler {
         while let Some((id, parents_taken)) = stack.pop() {
             let Some(queued) = self.queued.get(&id) else { continue };
             if parents_taken {
-                let (flow, stage, cost) = (queued.flow, queued.stage, queued.ready.cost());
+                let flow = queued.flow;
+                let stage = queued.stage;
+                let cost = queued.ready.cost();
                 self.stage_mut(stage).fair_queue.charge(&flow, cost);
                 let Some(Queued { ready, .. }) = self.remove(&id) else { continue };
                 if stage == Stage::Fuel {

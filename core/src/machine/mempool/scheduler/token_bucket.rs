@@ -19,7 +19,8 @@ pub(super) struct TokenBucket {
 impl TokenBucket {
     /// A full bucket.
     pub(super) fn new(per_s: u64, burst: u64, debt_max: u64) -> Self {
-        let (burst, debt_max) = (thousandths(burst).max(1), thousandths(debt_max).max(1));
+        let burst = thousandths(burst).max(1);
+        let debt_max = thousandths(debt_max).max(1);
         Self { per_s: per_s.max(1), burst, debt_max, tokens: burst, updated: Time::ZERO }
     }
 

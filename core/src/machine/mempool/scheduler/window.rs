@@ -137,7 +137,8 @@ impl AdmissionWindow {
     /// attached and not ordered.
     pub(super) fn admission(&mut self, now: Time, in_flight: usize) -> Admission {
         let Some(last_commit) = self.last_commit else { return Admission::All };
-        let (in_flight, throughput) = (in_flight as u64, self.throughput.per_s());
+        let in_flight = in_flight as u64;
+        let throughput = self.throughput.per_s();
         let bandwidth_delay_product =
             throughput.saturating_mul(self.latency.minimum().as_millis()) / 1_000;
         let widened = now.since(last_commit).as_millis().saturating_sub(COMMIT_TIMEOUT.as_millis());

@@ -41,7 +41,8 @@ pub(crate) struct Mesh<'a> {
 impl<'a> Mesh<'a> {
     /// The mesh of the current epoch. Validators of earlier protocols expect relayed transactions.
     pub(crate) fn of(shared: &'a Shared) -> Self {
-        let (own, members) = (shared.own, shared.committee.nodes());
+        let own = shared.own;
+        let members = shared.committee.nodes();
         let exists = match shared.epoch.config.protocol {
             0..3 => false,
             3..7 => members.len() <= EARLY_MEMBERS_MAX,
@@ -61,7 +62,8 @@ impl<'a> Mesh<'a> {
         from: Option<NodeId>,
         is_connected: impl Fn(&NodeId) -> bool,
     ) -> Vec<NodeId> {
-        let (count, from) = (self.members.len(), from.filter(|from| self.contains(from)));
+        let count = self.members.len();
+        let from = from.filter(|from| self.contains(from));
         let size = if count <= DIRECT_MEMBERS_MAX { DIRECT_MEMBERS_MAX } else { count.isqrt() };
         let [.., low, high] = *id.as_bytes();
         let mut receivers = Vec::new();

@@ -75,8 +75,8 @@ impl OpenRequest {
 
     /// The request that continues at `from` with the remaining items.
     pub(super) fn after(self, from: Position, items: Vec<Item>, now: Time) -> Self {
-        let (new_count_before, useless_answers) =
-            (self.new_count_before + self.new_count, self.useless_answers());
+        let new_count_before = self.new_count_before + self.new_count;
+        let useless_answers = self.useless_answers();
         Self {
             items,
             from,

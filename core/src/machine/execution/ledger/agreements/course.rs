@@ -30,7 +30,8 @@ impl Course {
 
     /// Takes step 0 of a new agreement.
     pub(super) fn propose(spec: &Spec, bond: Amount, at: Moment, set: &mut Changeset<'_>) -> Self {
-        let (action, body) = (Action::Propose { spec: spec.clone().into(), bond }, Some(set.id));
+        let action = Action::Propose { spec: spec.clone().into(), bond };
+        let body = Some(set.id);
         let step = Step { commit: at.index, time: at.time, body, action };
         let mut agreement = Agreement::proposed(&step).expect("the step is a proposal");
         agreement.proposed_at = set.is_corrected.then_some(at.time);

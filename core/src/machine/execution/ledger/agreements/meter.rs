@@ -72,7 +72,8 @@ impl<'a> Meter<'a> {
         payload: &Payload,
         module: Option<&ModuleId>,
     ) -> Result<(), Outcome> {
-        let (fixed, load) = (payload.fixed_cost(), module.map_or(0, |id| self.load_cost(id)));
+        let fixed = payload.fixed_cost();
+        let load = module.map_or(0, |id| self.load_cost(id));
         if !self.budget.admits(fixed + u64::from(payload.fuel()) + load) {
             return Err(Outcome::ComputeLimit);
         }
@@ -120,7 +121,8 @@ impl<'a> Meter<'a> {
 
     /// The change of the budget.
     pub(super) fn finish(self) -> ObjectChange {
-        let (before, after) = (self.before, Some(Object::ComputeBudget(self.budget)));
+        let before = self.before;
+        let after = Some(Object::ComputeBudget(self.budget));
         ObjectChange { key: ObjectKey::compute_budget(), before, after }
     }
 

@@ -55,7 +55,8 @@ impl Modules {
         issuer: &mut Account,
         tables: &Tables<'_>,
     ) -> Result<Plan, Outcome> {
-        let (at, mut set) = (context.at, Changeset::new(context, issuer, tables));
+        let at = context.at;
+        let mut set = Changeset::new(context, issuer, tables);
         let mut meter = Meter::new(self, at.time, tables);
         let result = match &body.payload {
             Payload::ModulePublication(module) => {
@@ -74,7 +75,8 @@ impl Modules {
             }
             Payload::AgreementSettlement(settlement) => {
                 meter.admit(&body.payload, None)?;
-                let (settlement, expiry) = ((**settlement).clone(), at.time + VOTE_LIFETIME);
+                let settlement = (**settlement).clone();
+                let expiry = at.time + VOTE_LIFETIME;
                 rules::settle(
                     &AgreementVote { settlement, expiry, deposits: Vec::new() },
                     at,

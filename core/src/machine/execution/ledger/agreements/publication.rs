@@ -44,7 +44,8 @@ pub(super) fn keep_until(
     if expiry <= module.expiry {
         return Ok(());
     }
-    let (holder, bond) = (set.issuer, agreement::bond(dust, module.code.len()));
+    let holder = set.issuer;
+    let bond = agreement::bond(dust, module.code.len());
     set.credit(module.holder, module.bond);
     set.debit(holder, bond)?;
     let module = StoredModule { holder, bond, expiry, ..module };

@@ -76,7 +76,8 @@ pub(super) fn call(
     set: &mut Changeset<'_>,
 ) -> Result<(), Outcome> {
     let mut course = course.ok_or(Outcome::NoAgreement)?;
-    let (agreement, issuer) = (course.agreement(), &set.issuer);
+    let agreement = course.agreement();
+    let issuer = &set.issuer;
     let event = match &call.input {
         CallInput::Acceptance => {
             accept(&mut course, set)?;
@@ -112,7 +113,8 @@ pub(super) fn settle(
     if deposits.any(|(left, seen)| left.unwrap_or_default() < *seen) {
         return Err(Outcome::OutdatedVote);
     }
-    let (member, effects) = (open.spec.member(&set.issuer), vote.settlement.effects.clone());
+    let member = open.spec.member(&set.issuer);
+    let effects = vote.settlement.effects.clone();
     if set.protocol >= PROTOCOL_BUNDLES {
         if open.status == Status::Active && open.spec.parties.len() == 1 {
             // Others rely on such an agreement, and its only party has chosen the arbiters.
@@ -143,7 +145,8 @@ pub(super) fn top_up(
     at: Moment,
     set: &mut Changeset<'_>,
 ) -> Result<(), Outcome> {
-    let (open, amount) = (open(&more.agreement, set)?, more.amount);
+    let open = open(&more.agreement, set)?;
+    let amount = more.amount;
     let Member::Party(party) = open.spec.member(&set.issuer) else { return Err(Outcome::NotYours) };
     Course::new(open, at, Some(set.id)).take(Action::TopUp { party, amount }, set)?;
     set.debit(set.issuer, amount)

@@ -73,7 +73,8 @@ pub(super) fn approve(
 }
 
 pub(super) fn update(update: &GrantUpdate, set: &mut Changeset<'_>) -> Result<(), Outcome> {
-    let (now, tables) = (set.now, set.tables);
+    let now = set.now;
+    let tables = set.tables;
     for found in update.grants().iter().filter_map(|id| grant(id, now, tables)) {
         let parent = found.rights.parent.and_then(|id| grant(&id, now, tables));
         if found.giver == set.issuer && Pledged::of(&found).is_some_and(|one| one.is_locked(set)) {
@@ -130,7 +131,8 @@ pub(in super::super) fn confirm(
     confirmation: &GrantConfirmation,
     set: &mut Changeset<'_>,
 ) -> Result<(), Outcome> {
-    let (now, tables) = (set.now, set.tables);
+    let now = set.now;
+    let tables = set.tables;
     for found in confirmation.grants.iter().filter_map(|id| grant(id, now, tables)) {
         if found.rights.terms != set.issuer.first_key().0 {
             return Err(Outcome::NotYours);

@@ -87,7 +87,8 @@ pub(super) fn follow_rotation(
     }
     let before = device(issuer, tables)?;
     let after = Device { key: Some(key), ..before.clone() };
-    let (before, after) = (Some(before.into()), Some(after.into()));
+    let before = Some(before.into());
+    let after = Some(after.into());
     Some(ObjectChange { key: ObjectKey::device(issuer), before, after })
 }
 

@@ -20,7 +20,9 @@ use crate::{
 };
 
 pub(super) fn claim(claim: &DeviceClaim, set: &mut Changeset<'_>) -> Result<(), Outcome> {
-    let (id, key, bond) = (claim.device, claim.key.id(), set.bond);
+    let id = claim.device;
+    let key = claim.key.id();
+    let bond = set.bond;
     check_new_owner(set)?;
     let before = device(&id, set.tables);
     let is_claimed = before.as_ref().is_some_and(|before| !is_orphan(before, set));
@@ -124,7 +126,8 @@ fn authorize(
 }
 
 pub(super) fn purchase(purchase: &DevicePurchase, set: &mut Changeset<'_>) -> Result<(), Outcome> {
-    let (before, buyer) = (device(&purchase.device, set.tables), set.issuer);
+    let before = device(&purchase.device, set.tables);
+    let buyer = set.issuer;
     let before = before.ok_or(Outcome::NoDevice)?;
     let sale = before.open_sale(set.now).filter(|sale| sale.buyer.is_none_or(|only| only == buyer));
     let sale = sale.filter(|_| buyer != before.owner && buyer != before.id);

@@ -68,11 +68,15 @@ impl Pledged {
         let Some(generation) = generation(&to, set.tables).filter(|_| expiry > set.now) else {
             return;
         };
-        let (device, receiver) = (self.locked(set), AccountRef { address: to, generation });
+        let device = self.locked(set);
+        let receiver = AccountRef { address: to, generation };
         let rights = Rights::new(Receiver::Account(receiver), actions, Scope::all());
         let rights = Rights { device: Some(device.reference()), terms: self.agreement.0, ..rights };
-        let (giver, state, bond) = (device.owner, GrantState::Given, Amount::ZERO);
-        let (created, expiry) = (set.now, Some(expiry));
+        let giver = device.owner;
+        let state = GrantState::Given;
+        let bond = Amount::ZERO;
+        let created = set.now;
+        let expiry = Some(expiry);
         grants::store(Grant { id, giver, rights, state, bond, created, expiry }, set);
     }
 

@@ -21,7 +21,8 @@ pub(super) fn join(
     sequence: Sequence,
     set: &mut Changeset<'_>,
 ) -> Result<(), Outcome> {
-    let (address, created) = (set.issuer, set.now);
+    let address = set.issuer;
+    let created = set.now;
     let published = checked_set(proof, (&address, sequence), created, set.tables)?;
     let generation = generation(&address, set.tables).ok_or(Outcome::NoDevice)?;
     let receiver = Receiver::Account(AccountRef { address, generation });

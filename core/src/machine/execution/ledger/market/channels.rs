@@ -82,7 +82,8 @@ pub(super) fn close(
     };
     let mut pays = payout(&before, &after);
     pays.push((after.payer, after.rest()));
-    let (index, time) = (context.at.index, context.at.time);
+    let index = context.at.index;
+    let time = context.at.time;
     let settled = Settlement { index, time, ending: Ending::Closed, channel: after };
     let object = ObjectChange::channel(Some(before), None);
     Ok(MarketEffect { locks: Amount::ZERO, pays, object, settled: Some(settled) })
