@@ -28,7 +28,8 @@ pub(crate) fn to_json(bytes: &[u8]) -> Option<String> {
 
 /// The byte strings of an item as [`to_json`] writes them. Their digits are not numbers.
 pub(crate) fn byte_strings(bytes: &[u8]) -> BTreeSet<String> {
-    let (mut found, mut chunks) = (BTreeSet::new(), None);
+    let mut found = BTreeSet::new();
+    let mut chunks = None;
     for token in Decoder::new(bytes).tokens().map_while(Result::ok) {
         match (token, &mut chunks) {
             (Token::BeginBytes, _) => chunks = Some(String::new()),
@@ -74,14 +75,16 @@ fn convert(decoder: &mut Decoder<'_>, depth: usize) -> Result<String, Error> {
             quote(&HEXLOWER.encode(&decoder.bytes_iter()?.collect::<Result<Vec<_>, _>>()?.concat()))
         }
         Type::Array | Type::ArrayIndef => {
-            let (count, mut items) = (decoder.array()?, Vec::new());
+            let count = decoder.array()?;
+            let mut items = Vec::new();
             while has_more(decoder, count, items.len())? {
                 items.push(convert(decoder, depth + 1)?);
             }
             format!("[{}]", items.join(","))
         }
         Type::Map | Type::MapIndef => {
-            let (count, mut members) = (decoder.map()?, Vec::new());
+            let count = decoder.map()?;
+            let mut members = Vec::new();
             while has_more(decoder, count, members.len())? {
                 // At the depth limit, so that a key cannot contain further items.
                 let key = convert(decoder, DEPTH_MAX.max(depth + 1))?;

@@ -24,7 +24,8 @@ impl Decimal {
 
     /// Creates a normalised value; `None` if it is out of range.
     pub(crate) fn new(mantissa: i128, exponent: i32) -> Option<Self> {
-        let (mut mantissa, mut exponent) = (mantissa, exponent);
+        let mut mantissa = mantissa;
+        let mut exponent = exponent;
         if mantissa == 0 {
             return Some(Self::ZERO);
         }

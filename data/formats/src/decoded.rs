@@ -51,7 +51,8 @@ impl Decoded {
     }
 
     pub(crate) fn new(rules: Rules, stream: &str, row: &Row<'_>) -> Self {
-        let (RowKey { time, item, part }, content_type) = (row.key, row.content_type.0);
+        let RowKey { time, item, part } = row.key;
+        let content_type = row.content_type.0;
         let empty = Self { time: time.as_millis(), item, part, content_type, ..Self::default() };
         let bare_name = stream.rsplit('/').find(|part| !part.is_empty()).unwrap_or(stream);
         let point_values = |point: &Point<'_>| added::to_point(rules, point, stream, bare_name);

@@ -198,8 +198,10 @@ impl Encode for HistoryCommit {
 
 impl Decode for HistoryCommit {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (record, confirmed) = (CommitRecord::decode(reader)?, reader.option("confirmed")?);
-        let (first_leaf, link) = (reader.u32()?, reader.option("link")?);
+        let record = CommitRecord::decode(reader)?;
+        let confirmed = reader.option("confirmed")?;
+        let first_leaf = reader.u32()?;
+        let link = reader.option("link")?;
         let rest = record.leaves.saturating_sub(first_leaf) as usize;
         let transactions: Vec<_> = reader.list("transactions", rest)?;
         if transactions.is_empty() && (record.leaves, first_leaf) != (0, 0) {
@@ -220,7 +222,8 @@ impl Encode for CommitLink {
 
 impl Decode for CommitLink {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (certified, path) = (CommitIndex::decode(reader)?, Path::decode(reader)?);
+        let certified = CommitIndex::decode(reader)?;
+        let path = Path::decode(reader)?;
         Ok(Self { certified, path, beacons: Beacons::decode(reader)? })
     }
 }

@@ -103,7 +103,9 @@ fn single(json: &str, name: &str) -> Option<NamedValue> {
 /// Writes `null` for `nan` and `inf`, which C and Python print for a failed measurement.
 fn without_nan(text: &str) -> String {
     const ENDS: [char; 7] = ['"', '\\', ':', ',', '[', ']', '}'];
-    let (mut json, mut is_quoted, mut is_escaped) = (String::new(), false, false);
+    let mut json = String::new();
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     for piece in text.split_inclusive(ENDS) {
         let (word, end) = piece.split_at(piece.trim_end_matches(ENDS).len());
         let is_nan = !is_quoted && word.trim().parse().is_ok_and(|number: f64| !number.is_finite());

@@ -99,10 +99,12 @@ pub fn parse(
     text: &str,
     precision: Option<Precision>,
 ) -> impl Iterator<Item = Result<Point<'_>, LineError>> {
-    let (mut rest, mut next_line) = (text.trim_start_matches('\u{feff}'), 1);
+    let mut rest = text.trim_start_matches('\u{feff}');
+    let mut next_line = 1;
     iter::from_fn(move || {
         while !rest.is_empty() {
-            let (mut scanner, line) = (Scanner(rest.trim_start_matches(BLANKS)), next_line);
+            let mut scanner = Scanner(rest.trim_start_matches(BLANKS));
+            let line = next_line;
             let is_skipped = scanner.is_at_line_end() || scanner.0.starts_with('#');
             let point = (!is_skipped).then(|| scanner.point(precision));
             scanner.take_until(&['\n']);
@@ -151,7 +153,8 @@ impl<'a> Scanner<'a> {
     fn point(&mut self, precision: Option<Precision>) -> Result<Point<'a>, &'static str> {
         let start = self.0;
         let measurement = self.name().ok_or("the line must begin with a measurement")?;
-        let (mut tags, mut fields) = (Vec::new(), Vec::new());
+        let mut tags = Vec::new();
+        let mut fields = Vec::new();
         while self.skip(',') {
             if tags.len() == PARTS_MAX {
                 return Err("too many tags; omit some");

@@ -92,7 +92,8 @@ impl CellStyle {
         let values = decoded.values.iter().map(|value| (column(decoded, value), self.named(value)));
         let binary = decoded.data.iter().map(|data| ("data (hex)".to_owned(), self.text(data)));
         let is_selected = |(name, _): &(String, _)| selected.is_empty() || selected.contains(name);
-        let (mut rows, mut row) = (Vec::new(), BTreeMap::new());
+        let mut rows = Vec::new();
+        let mut row = BTreeMap::new();
         for (name, cell) in values.chain(binary).filter(is_selected) {
             if row.contains_key(&name) {
                 rows.push(mem::take(&mut row));
@@ -173,7 +174,8 @@ impl CellStyle {
 /// Splits a list of column names at commas. A name with a comma stands in double quotes, as in the
 /// header of an export.
 pub fn parse_columns(list: &str) -> Vec<String> {
-    let (mut first, mut is_quoted) = (None, false);
+    let mut first = None;
+    let mut is_quoted = false;
     let names = list.split(|one| {
         first = first.or_else(|| Some(one).filter(|one| *one != ' '));
         is_quoted ^= one == '"' && first == Some('"');

@@ -102,7 +102,8 @@ impl Clock<'_> {
             Expr::Call(name, arguments) if name == "now" && arguments.is_empty() => Some(self.now),
             Expr::Arithmetic(operator, sides) => {
                 let [left, right] = &**sides;
-                let (left, right) = (self.evaluate(left)?, self.evaluate(right)?);
+                let left = self.evaluate(left)?;
+                let right = self.evaluate(right)?;
                 match operator {
                     Operator::Add => Some(left + right),
                     Operator::Subtract => Some(left - right),

@@ -150,7 +150,8 @@ fn instant(ms: i64) -> Timestamp {
 /// `months` counts from January of the year 0.
 fn first_of_month(months: i64) -> DateTime {
     let date = || {
-        let (year, month) = (i16::try_from(months / 12), i8::try_from(months % 12 + 1));
+        let year = i16::try_from(months / 12);
+        let month = i8::try_from(months % 12 + 1);
         Date::new(year.ok()?, month.ok()?, 1).ok()
     };
     date().unwrap_or(Date::MAX).into()

@@ -94,7 +94,8 @@ impl SeriesQuery {
                     Interval::new(time, &summary)
                 };
                 let intervals = summaries.into_iter().map(interval).collect();
-                let (stream, tags) = (stream.to_owned(), tags.clone());
+                let stream = stream.to_owned();
+                let tags = tags.clone();
                 page.series.push(Series { stream, field, tags, unit, intervals });
             }
         }

@@ -17,7 +17,8 @@ type Orders<L> = Result<Vec<Order>, <L as Lookup>::Error>;
 pub fn find_by_id<L: Lookup>(lookup: &L, event_id: &str) -> Found<L> {
     let key = Key::EventId(event_id).digest();
     let mut cursor = Cursor::new(lookup, key, Window::ALL, Scan::Ascending);
-    let (mut found, mut memory) = (Vec::new(), 0);
+    let mut found = Vec::new();
+    let mut memory = 0;
     while memory < PAGE_MEMORY_MAX
         && let Some(order) = cursor.advance()?
     {

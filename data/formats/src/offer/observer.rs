@@ -81,8 +81,8 @@ impl ProfileObserver {
 
     fn add_field(&mut self, name: &str, unit: Option<&str>) -> bool {
         let unit = unit.filter(|unit| unit.len() <= NAME_BYTES_MAX).map(str::to_owned);
-        let (field, fields) =
-            (ProfileField { name: name.to_owned(), unit }, &mut self.profile.fields);
+        let field = ProfileField { name: name.to_owned(), unit };
+        let fields = &mut self.profile.fields;
         let is_new = !fields.contains(&field) && fields.len() < FIELDS_MAX;
         let is_new = is_new && name.len() <= NAME_BYTES_MAX;
         fields.extend(is_new.then_some(field));

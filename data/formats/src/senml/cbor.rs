@@ -44,7 +44,8 @@ pub(super) fn parse(payload: &[u8]) -> Result<Vec<Record>, SenmlError> {
 
 fn record(decoder: &mut Decoder<'_>) -> Result<Record, SenmlError> {
     let count = decoder.map()?;
-    let (mut record, mut read) = (Record::default(), 0);
+    let mut record = Record::default();
+    let mut read = 0;
     while has_more(decoder, count, read)? {
         read += 1;
         let label = match decoder.datatype()? {

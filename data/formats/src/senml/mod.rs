@@ -230,7 +230,9 @@ fn resolve(records: Vec<Record>) -> Result<Vec<Resolved>, SenmlError> {
     if records.len() > RECORDS_MAX {
         return Err(invalid("a pack has more than 1,024 records"));
     }
-    let (mut base, mut resolved, mut name_bytes) = (Record::default(), Vec::new(), 0);
+    let mut base = Record::default();
+    let mut resolved = Vec::new();
+    let mut name_bytes = 0;
     for record in records {
         if record.version.is_some() && base.version.is_some() && record.version != base.version {
             return Err(invalid("the records have different versions"));

@@ -94,7 +94,8 @@ impl Decoded {
         let labelled = |value| Field { name: self.label(value), value };
         let mut series = SeriesValues::default();
         if !self.is_senml() {
-            let (records, sender) = (RecordNames::of(self), Sender::of(&self.values));
+            let records = RecordNames::of(self);
+            let sender = Sender::of(&self.values);
             for value in self.leaves().filter(|value| !records.is_name(value)) {
                 if sender.is_identified_by(value) {
                     series.tags.insert(&value.name, &value.to_string());

@@ -20,7 +20,8 @@ pub(super) fn is_name_of(name: &str, field: &str) -> bool {
 /// Finds the field with exactly this name, or else the only field of which `name` is a
 /// [short form](super::Selector::matches_field).
 pub fn find_field<'a, T>(name: &str, fields: impl IntoIterator<Item = (&'a str, T)>) -> Option<T> {
-    let (mut found, mut count) = (None, 0);
+    let mut found = None;
+    let mut count = 0;
     for (field, item) in fields {
         if field == name {
             return Some(item);

@@ -120,7 +120,8 @@ impl<'a> RecordNames<'a> {
 /// Splits a path after the last position that a member follows.
 fn split_record(path: &str) -> Option<(&str, &str)> {
     path.rmatch_indices('.').find_map(|(at, _)| {
-        let (record, member) = (path.get(..at)?, path.get(at + 1..)?);
+        let record = path.get(..at)?;
+        let member = path.get(at + 1..)?;
         is_position(record.rsplit_once('.')?.1).then_some((record, member))
     })
 }

@@ -77,7 +77,8 @@ impl FromStr for Tags {
         if text.is_empty() {
             return Ok(tags);
         }
-        let (mut name, mut word) = (None, String::new());
+        let mut name = None;
+        let mut word = String::new();
         let mut rest = text.chars().peekable();
         loop {
             match rest.next() {

@@ -93,7 +93,8 @@ pub fn convert(value: f64, from: &str, to: &str) -> Result<f64, UnitError> {
         return Ok(value);
     }
     let converted = || {
-        let (from, to) = (table::find_convertible(from)?, table::find_convertible(to)?);
+        let from = table::find_convertible(from)?;
+        let to = table::find_convertible(to)?;
         let result = (value - from.zero) * from.size / to.size + to.zero;
         let rounded = match from.quantity {
             quantity if quantity != to.quantity || quantity == Quantity::Other => return None,

@@ -136,7 +136,8 @@ impl<'a, S: Source> Series<'a, S> {
 
     /// The groups in which a row can satisfy the condition.
     fn bindings(&self) -> impl Iterator<Item = (&'a S::Key, Binding<'a>)> {
-        let (plan, schema) = (self.plan, self.schema);
+        let plan = self.plan;
+        let schema = self.schema;
         self.groups.iter().filter_map(move |&group| Some((&group.key, plan.bind(schema, group)?)))
     }
 }

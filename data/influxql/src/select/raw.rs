@@ -16,7 +16,8 @@ impl<'a, S: Source> Series<'a, S> {
     /// Reads each group only up to the end of the page.
     pub(super) fn raw_lines(&self, memory: &mut Memory) -> Result<Lines<'a>> {
         let plan = self.plan;
-        let (wanted, is_descending) = (plan.select.rows.end(), plan.select.is_descending);
+        let wanted = plan.select.rows.end();
+        let is_descending = plan.select.is_descending;
         let sort =
             |readings: &mut Vec<Reading>| {
                 readings.sort_by(|one, other| {

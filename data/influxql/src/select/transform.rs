@@ -77,7 +77,8 @@ impl Transform {
         }
         let mut sum: f64 = numbers.iter().take(self.earlier_points()).map(|(_, it)| it).sum();
         let result = |window: &[(Nanos, f64)]| {
-            let (&(earlier, first), &(time, last)) = (window.first()?, window.last()?);
+            let &(earlier, first) = window.first()?;
+            let &(time, last) = window.last()?;
             let number = match self {
                 Self::Change { unit, is_non_negative } => {
                     let units = unit.map_or(1.0, |it| (time - earlier).abs() as f64 / it as f64);

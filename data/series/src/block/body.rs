@@ -37,7 +37,8 @@ const POWERS: [f64; NO_NUMBER as usize] = [1.0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6];
 
 pub(super) fn write(head: &Head, rows: &[Row], out: &mut Vec<u8>) {
     let mut body = Vec::new();
-    let (mut previous, mut committed) = (head.first, head.earliest_commit);
+    let mut previous = head.first;
+    let mut committed = head.earliest_commit;
     let mut columns = vec![Vec::new(); head.columns.len()];
     for (number, row) in (0..).zip(rows) {
         put_id(row.id, previous, &mut body);
@@ -61,7 +62,9 @@ pub(super) fn write(head: &Head, rows: &[Row], out: &mut Vec<u8>) {
 
 fn write_column(cells: &[(u64, &Cell)], out: &mut Vec<u8>) {
     put_integer(cells.len() as u64, out);
-    let (mut row, mut digits, mut places) = (0, 0, 0);
+    let mut row = 0;
+    let mut digits = 0;
+    let mut places = 0;
     for (number, cell) in cells {
         put_integer(number - row, out);
         row = *number;
@@ -97,7 +100,8 @@ fn scale(value: f64, places: u8) -> Option<(u8, i64)> {
 pub(super) fn read(head: &Head, bytes: &[u8]) -> Option<Vec<Row>> {
     let body = inflate(bytes)?;
     let mut reader = Reader(&body);
-    let (mut id, mut committed) = (head.first, head.earliest_commit);
+    let mut id = head.first;
+    let mut committed = head.earliest_commit;
     let mut rows = Vec::with_capacity(head.rows.min(body.len()));
     // Columns can differ from row to row, so only the first few get space in advance.
     let width = head.columns.len().min(16);
@@ -108,7 +112,8 @@ pub(super) fn read(head: &Head, bytes: &[u8]) -> Option<Vec<Row>> {
         rows.push(Row { id, committed, is_partial, cells: Vec::with_capacity(width) });
     }
     for (column, _) in &head.columns {
-        let (mut row, mut digits) = (0_usize, 0);
+        let mut row = 0_usize;
+        let mut digits = 0;
         for _ in 0..reader.integer()? {
             row = row.checked_add(reader.small()?)?;
             let kind = reader.byte()?;

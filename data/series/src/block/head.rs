@@ -108,7 +108,9 @@ fn read_column(reader: &mut Reader<'_>, base: RowId) -> Option<(Arc<Column>, Opt
     if count == 0 {
         return Some((column, None));
     }
-    let (min, max, sum) = (reader.float()?, reader.float()?, reader.float()?);
+    let min = reader.float()?;
+    let max = reader.float()?;
+    let sum = reader.float()?;
     let mut sample = || Some(Sample { id: reader.id(base)?, value: reader.float()? });
     Some((column, Some(Summary { count, min, max, sum, first: sample()?, last: sample()? })))
 }

@@ -68,7 +68,8 @@ impl Block {
         if !head.has_summaries() {
             return body::read(&head, reader.0).and_then(Self::new).ok_or(SeriesError::Damaged);
         }
-        let (first, last) = (head.first, head.last);
+        let first = head.first;
+        let last = head.last;
         Ok(Self { first, last, content: Content::Packed(head, reader.0.to_vec()) })
     }
 

@@ -71,7 +71,8 @@ pub fn read_document(
 /// Joins records into an `EPCISDocument`.
 pub fn document(records: &[Record], created_ms: i64) -> Value {
     let mut context = SharedContext::default();
-    let (mut events, mut vocabularies) = (Vec::new(), Vec::new());
+    let mut events = Vec::new();
+    let mut vocabularies = Vec::new();
     for record in records {
         match &record.content {
             Content::Event(event) => events.push(context.embed(&record.context, event)),

@@ -254,7 +254,8 @@ fn lines(event: &Value, lot_number: Option<&str>) -> Vec<Line> {
             let Some(id) = identifier(element.get("epcClass").unwrap_or(element)) else { continue };
             let code = lot_number.filter(|_| role != Role::Input);
             let completed = code.and_then(|code| id.with_lot(code));
-            let (is_completed, id) = (completed.is_some(), completed.unwrap_or(id));
+            let is_completed = completed.is_some();
+            let id = completed.unwrap_or(id);
             lines.push(Line {
                 is_completed,
                 role,

@@ -99,7 +99,9 @@ impl Record {
     /// Encodes the record. With a random salt, a Merkle path confirms no guess about the record.
     pub fn to_reading(&self, salt: [u8; 16]) -> Vec<u8> {
         let name = if self.event().is_some() { "event" } else { "masterData" };
-        let (salt, context, json) = (HEXLOWER.encode(&salt), &self.context, self.content.json());
+        let salt = HEXLOWER.encode(&salt);
+        let context = &self.context;
+        let json = self.content.json();
         format!(r#"{{"salt":"{salt}","context":{context},"{name}":{json}}}"#).into_bytes()
     }
 

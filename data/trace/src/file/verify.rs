@@ -76,12 +76,14 @@ impl TraceFile {
 
     /// As [`Self::verify`], with the assessment of the trace and the proved time of each event.
     pub fn assess(&self, trust: &Trust, verifier: &impl Verify) -> (Verification, Assessment) {
-        let (mut result, mut assessment) = (Verification::default(), Assessment::default());
+        let mut result = Verification::default();
+        let mut assessment = Assessment::default();
         let Some(mut readings) = self.verify_readings(trust, verifier, &mut result) else {
             return (result, assessment);
         };
         readings.sort_unstable_by_key(|one| (one.capture, one.entry.proved));
-        let (mut store, mut seen) = (MemoryLookup::default(), BTreeSet::new());
+        let mut store = MemoryLookup::default();
+        let mut seen = BTreeSet::new();
         let mut proved_times = BTreeMap::new();
         for CheckedReading { capture: (_, company, .., fingerprint), entry, not_after } in readings
         {
@@ -115,7 +117,8 @@ impl TraceFile {
         verifier: &impl Verify,
         result: &mut Verification,
     ) -> Option<Vec<CheckedReading<'_>>> {
-        let (mut entries, mut memory) = (Vec::new(), 0);
+        let mut entries = Vec::new();
+        let mut memory = 0;
         for (number, batch) in (1..).zip(&self.batches) {
             if batch.company.len() > COMPANY_BYTES_MAX {
                 result.faults.push(format!("batch {number}: the company is damaged"));
@@ -147,7 +150,8 @@ impl TraceFile {
                     }
                     let chunk = sealed.as_ref().map(|sealed| sealed.chunk);
                     let capture = (*time, &batch.company, chunk, *item, record.fingerprint());
-                    let (company, recorded) = (company.clone(), time.cast_signed());
+                    let company = company.clone();
+                    let recorded = time.cast_signed();
                     let entry = Entry { record, company, recorded, proved };
                     let not_after = not_after.filter(|_| proved);
                     entries.push(CheckedReading { capture, entry, not_after });

@@ -126,7 +126,8 @@ pub(super) fn from_link(uri: &str) -> Option<Result<Id, IdError>> {
     let mut segments = path.split_once('/')?.1.trim_end_matches('/').rsplit('/');
     let mut qualifiers = Vec::new();
     let (key, value) = loop {
-        let (value, name) = (decode(segments.next()?), segments.next()?);
+        let value = decode(segments.next()?);
+        let name = segments.next()?;
         let ai = SHORT_NAMES.iter().find(|short| short.0 == name).map_or(name, |short| short.1);
         match key_of(ai) {
             Some(key) => break (key, value),

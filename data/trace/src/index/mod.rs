@@ -122,7 +122,8 @@ impl Window {
 
     /// The common part. Two windows that only touch have none.
     pub(crate) fn overlap(self, other: Self) -> Option<Self> {
-        let (from, until) = (self.from.max(other.from), self.until.min(other.until));
+        let from = self.from.max(other.from);
+        let until = self.until.min(other.until);
         (self.from < other.until && other.from < self.until).then_some(Self { from, until })
     }
 

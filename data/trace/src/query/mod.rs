@@ -100,7 +100,9 @@ impl Query {
             heads.extend(cursor.advance()?.map(|order| (order, index)));
         }
 
-        let (mut entries, mut previous, mut examined) = (Vec::new(), None, 0);
+        let mut entries = Vec::new();
+        let mut previous = None;
+        let mut examined = 0;
         let mut memory = 0;
         while let Some((order, index)) = heads.pop_first() {
             let cursor = cursors.get_mut(index).expect("each head has a cursor");

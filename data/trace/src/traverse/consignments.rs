@@ -67,7 +67,8 @@ impl<'a> Consignments<'a> {
                     && place.is_none_or(|place| !self.reached.contains(&(id, place)))
             });
             if !events.is_empty() {
-                let (container, advice) = (container.label(), advice(reader, &events)?);
+                let container = container.label();
+                let advice = advice(reader, &events)?;
                 leads.push(format!("{container} can have taken {} along{advice}", id.label()));
             }
         }

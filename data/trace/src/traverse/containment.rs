@@ -58,7 +58,8 @@ pub(super) type Held = Option<Option<Amount>>;
 /// Applies an event that names the child to its load.
 pub(super) fn held_after(held: Held, facts: &Facts, child: &Id) -> Held {
     let lines = || facts.lines_of(child);
-    let (named, is_serial) = (Amount::total(lines().map(Amount::of)), lines().any(Line::is_serial));
+    let named = Amount::total(lines().map(Amount::of));
+    let is_serial = lines().any(Line::is_serial);
     Some(match (facts.action, held) {
         (Action::Delete, None) => return None,
         (Action::Delete, _) if lines().any(|line| line.quantity.is_none()) => return None,
@@ -195,7 +196,8 @@ fn replay<L: Lookup>(
 ) -> Outcome<Vec<Containment>, L> {
     let placed = (!child.is_class()).then_some(Key::Placed(child, relation));
     let resets = [Some(Key::Emptied(parent, relation)), placed];
-    let (mut intervals, mut open) = (Vec::new(), None);
+    let mut intervals = Vec::new();
+    let mut open = None;
     for (index, event) in events.iter().enumerate() {
         let current = open.get_or_insert_with(|| Containment {
             child: child.clone(),

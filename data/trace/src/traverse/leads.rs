@@ -41,7 +41,8 @@ pub(super) fn all<L: Lookup>(
             format_time(facts.time),
         ));
     }
-    let (mut first_seen, mut shipped) = (BTreeMap::new(), BTreeSet::new());
+    let mut first_seen = BTreeMap::new();
+    let mut shipped = BTreeSet::new();
     let mut reached = BTreeSet::new();
     for event in &trace.events {
         for goods in &event.goods {
@@ -52,7 +53,8 @@ pub(super) fn all<L: Lookup>(
             );
         }
     }
-    let (mut products, consignments) = (BTreeMap::new(), Consignments::new(reader, &reached));
+    let mut products = BTreeMap::new();
+    let consignments = Consignments::new(reader, &reached);
     for (id, item) in &lineage.items {
         if item.handled == Direction::Backward && *id != lineage.root {
             continue;
@@ -78,7 +80,8 @@ fn of_containers<L: Lookup>(
 ) -> Outcome<Vec<String>, L> {
     let mut leads = Vec::new();
     for level in item.reaches.iter().flat_map(|reach| reach.containers()) {
-        let (container, label) = (&level.parent, level.parent.label());
+        let container = &level.parent;
+        let label = level.parent.label();
         if let Some(code) = container.code() {
             let mut events = reader.during(Key::ArticleCode(None, &code, false), level.window)?;
             events.retain(|event| event.facts.identifiers().any(|id| id.resembles(container)));
@@ -103,7 +106,8 @@ fn of_containers<L: Lookup>(
                 .first(Key::Parent(container, Relation::Aggregation))?
                 .is_some_and(|load| load.order > early.order)
         {
-            let (time, advice) = (format_time(early.facts.time), advice(reader, &[early])?);
+            let time = format_time(early.facts.time);
+            let advice = advice(reader, &[early])?;
             leads.push(format!("{label} was shipped at {time}, before its first packing{advice}"));
         }
     }
@@ -116,7 +120,8 @@ fn without_lot<L: Lookup>(
     lot: &Id,
     since: i64,
 ) -> Outcome<Option<String>, L> {
-    let (product, unknown) = (lot.global_article(), folded(UNKNOWN_LOT));
+    let product = lot.global_article();
+    let unknown = folded(UNKNOWN_LOT);
     let named = product.as_ref().map(|product| Key::Named(product, Role::Subject));
     let mut events = Vec::new();
     for key in lookalikes::keys_of(product.as_ref(), &unknown, false).into_iter().chain(named) {

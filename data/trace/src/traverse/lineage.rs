@@ -206,7 +206,8 @@ impl<L: Lookup> Search<'_, '_, L> {
             let found = lookalikes::of_lot(self.reader, item, self.direction)?.into_iter();
             self.branches.extend(found.map(|(id, reason)| (Branch::Lookalike(id), reason)));
         }
-        let (handled, doubt) = (self.direction, self.doubt.clone());
+        let handled = self.direction;
+        let doubt = self.doubt.clone();
         let traced = TracedItem { created, handled, lot, portions, reaches, doubt };
         self.items().insert(item.clone(), traced);
         Ok(())
@@ -283,7 +284,9 @@ impl<L: Lookup> Search<'_, '_, L> {
     }
 
     fn link(&mut self, event: &Rc<LiveEvent>, item: &Id, role: Role, carrier: Option<Carrier>) {
-        let (event, item, direction) = (event.clone(), item.clone(), self.direction);
+        let event = event.clone();
+        let item = item.clone();
+        let direction = self.direction;
         let doubt = self.doubt.clone();
         self.lineage.links.push(Mention { event, direction, item, role, carrier, doubt });
     }

@@ -43,9 +43,11 @@ pub(super) struct Discord {
 impl Loads {
     pub(super) fn of(child: &Id, changes: &[(Rc<LiveEvent>, Option<Amount>)]) -> Self {
         let [(first, _), _, ..] = changes else { return Self::default() };
-        let (mut loads, mut packings) = (Self::default(), Restatements::default());
+        let mut loads = Self::default();
+        let mut packings = Restatements::default();
         for (event, _) in changes {
-            let (company, action) = (&event.company.id, event.facts.action);
+            let company = &event.company.id;
+            let action = event.facts.action;
             let restated = (action == Action::Add).then(|| packings.check_change(event, child));
             let restated = restated.flatten();
             if action != Action::Delete || loads.own.contains_key(company) {

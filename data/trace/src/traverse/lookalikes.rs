@@ -17,7 +17,8 @@ pub(super) fn of_lot<L: Lookup>(
     direction: Direction,
 ) -> Outcome<Vec<(Id, Reason)>, L> {
     let Some(code) = lot.lot().filter(|_| lot.is_class()) else { return Ok(Vec::new()) };
-    let (article, codes) = (lot.global_article(), [folded(code), bare(code)]);
+    let article = lot.global_article();
+    let codes = [folded(code), bare(code)];
     let mut keys = Vec::new();
     for code in codes.chunk_by(String::eq).filter_map(<[_]>::first) {
         keys.extend(keys_of(article.as_ref(), code, false));
@@ -26,7 +27,8 @@ pub(super) fn of_lot<L: Lookup>(
             keys.extend(keys_of(article.as_ref(), code, true));
         }
     }
-    let (mut examined, mut found) = (BTreeSet::new(), BTreeSet::new());
+    let mut examined = BTreeSet::new();
+    let mut found = BTreeSet::new();
     for key in keys {
         for event in reader.during(key, Window::ALL)? {
             for id in event.facts.identifiers().filter(|id| id.can_mean(lot)) {

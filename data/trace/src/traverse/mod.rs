@@ -116,7 +116,8 @@ fn describe<L: Lookup>(
         from: request.since.map_or(Order::MIN, Order::first_at),
         until: request.until.map_or(Order::MAX, Order::first_at),
     };
-    let (item, report) = (lineage.root.clone(), Report::collect(reader, lineage, period)?);
+    let item = lineage.root.clone();
+    let report = Report::collect(reader, lineage, period)?;
     let mut trace = Trace {
         request: Request { item: item.to_string(), ..request.clone() },
         events: Vec::new(),

@@ -76,8 +76,10 @@ impl Presence {
         horizon: i64,
     ) -> Outcome<Vec<Self>, L> {
         events.sort_by_key(|event| (replay_time(event), !is_removal(event)));
-        let (mut intervals, mut open) = (Vec::new(), None::<Self>);
-        let (mut removals, mut added) = (Restatements::default(), i64::MIN);
+        let mut intervals = Vec::new();
+        let mut open = None::<Self>;
+        let mut removals = Restatements::default();
+        let mut added = i64::MIN;
         for (index, event) in events.iter().enumerate() {
             let mut current = match open.take() {
                 None if is_removal(event) => continue,
@@ -171,7 +173,8 @@ impl Presence {
         }
         let held = self.next_load(self.changes.last().and_then(|(_, held)| held.clone()), event);
         let own = self.own.get(&event.company.id).and_then(Ledger::last);
-        let (from, own) = (Order::first_at(replay_time(event)), self.next_load(own, event));
+        let from = Order::first_at(replay_time(event));
+        let own = self.next_load(own, event);
         self.own.entry(event.company.id.clone()).or_default().push(from, own);
         let is_inside = held.is_some();
         self.changes.push((event.clone(), held));
@@ -233,7 +236,8 @@ impl Presence {
                 until =
                     until.max(self.end_for_packer(reader, relation, (added, after), &is_own)?);
             }
-            let (name, parent) = (&removal.company.name, self.parent.label());
+            let name = &removal.company.name;
+            let parent = self.parent.label();
             let reason = format!("only {name} states that the goods had left {parent}").into();
             self.dispute =
                 Some(Dispute { removal, child: self.child.clone(), packers, after, reason });
@@ -260,7 +264,8 @@ impl Presence {
     ) -> Outcome<i64, L> {
         let left = self.departure(reader, relation, added, is_own)?;
         let free = left.map_or(removed, |left| left.facts.latest.max(removed)) + 1;
-        let (key, later) = (Key::Parent(&self.parent, relation), Window::between(free, i64::MAX));
+        let key = Key::Parent(&self.parent, relation);
+        let later = Window::between(free, i64::MAX);
         let load =
             reader.find(key, later, Scan::Ascending, &|one| is_own(one) && is_packing(one))?;
         let reused = load.map_or(i64::MAX, |load| load.facts.latest);

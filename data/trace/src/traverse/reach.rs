@@ -105,7 +105,8 @@ fn possibility(
         }
         None => inner.reason(event, container),
     };
-    let (item, amount) = (inner.child.clone(), inner.amount_at(event));
+    let item = inner.child.clone();
+    let amount = inner.amount_at(event);
     Some(Possibility { event: event.clone(), item, container: container.clone(), amount, reason })
 }
 
@@ -179,7 +180,8 @@ fn direct<L: Lookup>(
 ) -> Outcome<Vec<Presence>, L> {
     let mut found = Vec::new();
     for relation in Relation::ALL.into_iter().filter(|_| !id.is_product()) {
-        let ((resets, changes), mark) = (towards.keys(id, relation), reader.evidence.mark());
+        let (resets, changes) = towards.keys(id, relation);
+        let mark = reader.evidence.mark();
         let mut from = Order::MIN;
         if window.from > from {
             let is_over = |one: &LiveEvent| one.facts.latest < window.from.time;
@@ -187,7 +189,8 @@ fn direct<L: Lookup>(
             let reset = reader.find(resets, before, Scan::Descending, &is_over)?;
             from = reset.map_or(from, |reset| reset.span().from);
         }
-        let (events, known) = (reader.during(changes, Window { from, ..window })?, found.len());
+        let events = reader.during(changes, Window { from, ..window })?;
+        let known = found.len();
         reader.evidence.add(&events);
         for (pair, events) in towards.pairs(reader, id, &events)? {
             for mut presence in Presence::replay(reader, pair, relation, events, window.until.time)?

@@ -106,7 +106,8 @@ impl<'a, L: Lookup> Reader<'a, L> {
         key: Key<'_>,
         window: Window,
     ) -> Outcome<Vec<Rc<LiveEvent>>, L> {
-        let (key, from) = (key.digest(), window.from.time);
+        let key = key.digest();
+        let from = window.from.time;
         let minute = from.saturating_sub(MINUTE_MS - 1);
         let mut events = Vec::new();
         if self.has_whole_days && minute > i64::MIN {
@@ -243,7 +244,8 @@ impl<'a, L: Lookup> Reader<'a, L> {
             return Ok(None);
         }
         let likeness = repeats::likeness(&company, &event.facts);
-        let (facts, circumstances) = (event.facts, OnceCell::new());
+        let facts = event.facts;
+        let circumstances = OnceCell::new();
         let live =
             Rc::new(LiveEvent { order, facts, company, proved, json, likeness, circumstances });
         self.consignments.extend(live.facts.is_consignment().then(|| live.clone()));

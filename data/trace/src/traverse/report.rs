@@ -95,7 +95,8 @@ impl<'a> Report<'a> {
         }
         let mut assessment = Assessment::default();
         let mut balances = Balances::new(self.events.values());
-        let (mut seen, mut restatements) = (BTreeSet::new(), Restatements::default());
+        let mut seen = BTreeSet::new();
+        let mut restatements = Restatements::default();
         for (event, entry) in self.events.values().enumerate() {
             let mut rows = entry.rows(&templates);
             if is_countable(&entry.event) {
@@ -221,7 +222,8 @@ impl<'a> Report<'a> {
     /// The fields of an item that are equal in all events.
     fn template<L: Lookup>(&self, reader: &mut Reader<'_, L>, item: &Id) -> Outcome<Goods, L> {
         let lot = self.lineage.item(item).and_then(|traced| traced.lot.as_ref());
-        let (mut lot_source, mut label) = (None, None);
+        let mut lot_source = None;
+        let mut label = None;
         for id in lot.into_iter().chain([item]).filter(|id| !id.is_product()) {
             let Some(origin) = reader.first(Key::Origin(id))? else { continue };
             let facts = &origin.facts;

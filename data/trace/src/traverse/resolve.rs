@@ -20,7 +20,8 @@ pub(super) fn item<L: Lookup>(reader: &mut Reader<'_, L>, text: &str) -> Outcome
     }
     let mut exact: BTreeSet<_> = Id::of_number(&text.replace(' ', "")).collect();
     exact.extend(Id::of_scan(text));
-    let (mut similar, wanted) = (BTreeSet::new(), folded(text));
+    let mut similar = BTreeSet::new();
+    let wanted = folded(text);
     // A trace file has the full identifier, and needs none of these events.
     let mut events = reader.during(Key::Code(text, false), Window::ALL)?;
     events.extend(reader.during(Key::Code(text, true), Window::ALL)?);

@@ -86,7 +86,8 @@ impl Statement {
         if self.event.order == other.event.order || !(has_same_goods || is_summary) {
             return None;
         }
-        let (own, others) = (self.event.circumstances(), other.event.circumstances());
+        let own = self.event.circumstances();
+        let others = other.event.circumstances();
         let mut places = own.places.iter().zip(&others.places);
         if own.process != others.process
             || places.any(|(own, others)| own.is_some() && others.is_some() && own != others)
@@ -97,7 +98,8 @@ impl Statement {
         if !shares_document && !own.documents.is_empty() && !others.documents.is_empty() {
             return None;
         }
-        let (new, old) = (&self.event.facts, &other.event.facts);
+        let new = &self.event.facts;
+        let old = &other.event.facts;
         let gap = |shift: i64| (new.time + shift - old.latest).max(old.time - new.latest - shift);
         // A document of a production run or of a load covers many equal steps.
         let is_delivery = shares_document && (new.is_shipment() || new.is_receiving());

@@ -129,7 +129,8 @@ fn locations<L: Lookup>(
 /// An item is at the location of an event until it leaves, ends, or is seen elsewhere.
 fn visits(item: &Id, mut events: Vec<Rc<LiveEvent>>, end: Order) -> Vec<(Id, Window)> {
     events.sort_by_key(|event| event.order);
-    let (mut visits, mut open) = (Vec::new(), None::<(&Id, Order)>);
+    let mut visits = Vec::new();
+    let mut open = None::<(&Id, Order)>;
     for LiveEvent { order, facts, .. } in events.iter().map(Rc::as_ref) {
         let leaves = matches!(facts.step.as_deref(), Some("shipping" | "departing"))
             || (facts.kind == Kind::Object && facts.action == Action::Delete)
