@@ -22,7 +22,8 @@ pub fn frame_round_trip(data: &[u8]) {
     round_trip::<SignedRequest>(data);
     round_trip::<Response>(data);
     let is_access = SignedRequest::from_bytes(data).is_ok() || Response::from_bytes(data).is_ok();
-    let (buyer, seller) = (ToSeller::from_bytes(data), ToBuyer::from_bytes(data));
+    let buyer = ToSeller::from_bytes(data);
+    let seller = ToBuyer::from_bytes(data);
     if buyer.is_ok() || seller.is_ok() || is_access {
         let (frames, error) = split(data, data.len());
         assert_eq!((frames, error), (Vec::from([Bytes::copy_from_slice(data)]), None));
@@ -51,7 +52,8 @@ pub fn stored_round_trip(data: &[u8]) {
 }
 
 fn split(stream: &[u8], length: usize) -> (Vec<Bytes>, Option<FrameError>) {
-    let (mut splitter, mut frames) = (Splitter::new(), Vec::new());
+    let mut splitter = Splitter::new();
+    let mut frames = Vec::new();
     for piece in stream.chunks(length.max(1)) {
         let mut input = Bytes::copy_from_slice(piece);
         loop {

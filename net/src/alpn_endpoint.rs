@@ -112,7 +112,8 @@ impl Drop for AlpnEndpoint {
 }
 
 async fn accept_all(endpoint: Endpoint, config: NetConfig, alpn_queue: AlpnQueue) {
-    let (limiter, alpn_queue) = (ConnectionLimiter::new(&config), Arc::new(alpn_queue));
+    let limiter = ConnectionLimiter::new(&config);
+    let alpn_queue = Arc::new(alpn_queue);
     while let Some(incoming) = endpoint.accept().await {
         let validated = incoming.remote_address_validated();
         match limiter.admit(incoming.remote_address(), validated) {

@@ -85,7 +85,8 @@ impl LossTolerantCubic {
     }
 
     fn budget(&self, now: Instant) -> Budget {
-        let (window, rtt) = (self.congestion_window(), self.growth.rtt());
+        let window = self.congestion_window();
+        let rtt = self.growth.rtt();
         let full_at = self.reduced_at.max(self.delay.exceeded_at());
         if full_at.is_none_or(|at| now.duration_since(at) >= PACING_TIME) {
             return Budget { window, rtt, limit: window, pacing_rate: None };

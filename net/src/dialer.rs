@@ -140,7 +140,9 @@ pub(crate) async fn keep(shared: Arc<Shared>, target: PeerAddress) {
 }
 
 fn report_failure(fixed: &Fixed, target: PeerAddress, error: HandshakeError) {
-    let (peer, address, reason) = (target.id, target.address, error.to_string());
+    let peer = target.id;
+    let address = target.address;
+    let reason = error.to_string();
     if fixed.note_failure(error) {
         tracing::warn!(%peer, %address, %reason, "fixed peer not reached; retrying");
     }

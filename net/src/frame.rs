@@ -118,7 +118,8 @@ pub fn frame_round_trip(data: &[u8]) {
 }
 
 fn decode_in_pieces(stream: &[u8], length: usize) -> (Vec<Bytes>, Option<FrameTooLong>) {
-    let (mut decoder, mut frames) = (FrameDecoder::new(), Vec::new());
+    let mut decoder = FrameDecoder::new();
+    let mut frames = Vec::new();
     for piece in stream.chunks(length) {
         let mut input = Bytes::copy_from_slice(piece);
         loop {

@@ -158,7 +158,8 @@ impl Gate {
         frames: &mut VecDeque<Bytes>,
         limit: usize,
     ) -> Poll<Result<usize, WriteError>> {
-        let (mut offer, mut offered) = (Vec::new(), 0);
+        let mut offer = Vec::new();
+        let mut offered = 0;
         for frame in frames.iter() {
             let bytes = frame.len().min(limit - offered);
             offer.push(frame.slice(..bytes));

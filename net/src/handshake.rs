@@ -222,11 +222,13 @@ async fn receive_hello(
 /// Checks that both ends belong to the same network.
 fn check_compatible(ours: &Hello, theirs: &Hello) -> Result<(), HandshakeError> {
     if ours.genesis != theirs.genesis {
-        let (expected, actual) = (ours.genesis, theirs.genesis);
+        let expected = ours.genesis;
+        let actual = theirs.genesis;
         return Err(HandshakeError::WrongGenesis { expected, actual });
     }
     if ours.parameters != theirs.parameters {
-        let (expected, actual) = (ours.parameters, theirs.parameters);
+        let expected = ours.parameters;
+        let actual = theirs.parameters;
         return Err(HandshakeError::WrongParameters { expected, actual });
     }
     Ok(())

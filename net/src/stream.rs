@@ -130,7 +130,9 @@ impl FrameReader {
                 Some(count) => self.undecoded = 0..count,
                 None if self.decoder.is_between_frames() => return Ok(None),
                 None => {
-                    let (field, expected, actual) = ("frame", 1, 0);
+                    let field = "frame";
+                    let expected = 1;
+                    let actual = 0;
                     return Err(DecodeError::CutShort { field, expected, actual }.into());
                 }
             }

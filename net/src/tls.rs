@@ -142,7 +142,8 @@ impl Tls {
     }
 
     fn verifier(&self, expected: Option<NodeId>) -> Verifier {
-        let (own, provider) = (self.own, self.provider.clone());
+        let own = self.own;
+        let provider = self.provider.clone();
         Verifier { own, expected, presented: Arc::default(), provider }
     }
 }

@@ -78,7 +78,8 @@ impl CompactionSchedule {
         if !self.is_due(now, &dead, space, is_at_limit) {
             return Ok(());
         }
-        let (used_bytes, dead_bytes) = (space.used_bytes, dead.dead_bytes);
+        let used_bytes = space.used_bytes;
+        let dead_bytes = dead.dead_bytes;
         tracing::info!(used_bytes, dead_bytes, "compacting the store");
         let compacted = store.compact();
         self.finish(compacted.is_ok() && store.dead_space().dead_bytes < dead_bytes);

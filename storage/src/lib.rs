@@ -176,7 +176,8 @@ pub fn read_for_client<T>(
     store: &dyn Store,
     read: impl FnOnce(&dyn Store) -> T,
 ) -> Result<T, StoreError> {
-    let (mut read, mut answer) = (Some(read), None);
+    let mut read = Some(read);
+    let mut answer = None;
     store.serve(&mut |store| answer = read.take().map(|read| read(store)))?;
     Ok(answer.expect("a store calls the request"))
 }

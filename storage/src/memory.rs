@@ -141,7 +141,8 @@ impl Contents {
 
     fn attach(&mut self, attached: &Attached) {
         let Attached { position, first_of_body, tx, .. } = attached;
-        let (id, body) = (tx.id(), tx.body_id());
+        let id = tx.id();
+        let body = tx.body_id();
         assert_eq!(*position, self.next(), "positions are without a gap");
         let known = self.bodies.contains_key(&body);
         assert!(*first_of_body || known, "the body {body} is unknown");

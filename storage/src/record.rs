@@ -129,7 +129,8 @@ pub(crate) fn reading(stream: &StreamId, position: Position) -> Vec<u8> {
 }
 
 pub(crate) fn issued(issuer: &Address, sequence: Sequence, position: Position) -> Vec<u8> {
-    let (sequence, position) = (sequence.0.to_be_bytes(), position.0.to_be_bytes());
+    let sequence = sequence.0.to_be_bytes();
+    let position = position.0.to_be_bytes();
     key(b"i", &[issuer.first_key().as_bytes(), &sequence, &position])
 }
 

@@ -79,7 +79,8 @@ impl ReceiptAudit {
 
     /// Ends the audit. `end` is the number of the next receipt, as the gateway states it.
     pub fn finish(mut self, end: u64) -> Vec<Finding> {
-        let (mut previous, mut covered) = (self.previous, self.covered);
+        let mut previous = self.previous;
+        let mut covered = self.covered;
         while let Some(root) = self.posted_after(&previous).find(|root| root.end() > covered) {
             (previous, covered) = (root.root, root.end());
         }

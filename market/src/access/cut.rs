@@ -44,7 +44,8 @@ impl Encode for CutChunk {
 
 impl Decode for CutChunk {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (body, batch) = (BodyId::decode(reader)?, SealedBatch::decode(reader)?);
+        let body = BodyId::decode(reader)?;
+        let batch = SealedBatch::decode(reader)?;
         let readings: Vec<Reading> = reader.list("readings", CHUNK_READINGS_MAX)?;
         let readings = readings.into_iter().map(|reading| Ok((reader.u16()?, reading)));
         let readings: Vec<_> = readings.collect::<Result<_, DecodeError>>()?;

@@ -138,7 +138,9 @@ impl Excerpt {
             is_last,
             readings,
         };
-        let (mut excerpts, mut readings, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let mut excerpts = Vec::new();
+        let mut readings = Vec::new();
+        let mut bytes = 0;
         let numbered = (0..).zip(&all).zip(Path::all(&all)).take(without_blinding);
         for ((item, reading), path) in numbered.filter(|((_, reading), _)| is_selected(reading)) {
             let proven = ProvenReading { item, reading: reading.clone(), path };
@@ -164,7 +166,8 @@ impl Encode for ProvenReading {
 
 impl Decode for ProvenReading {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (item, reading) = (reader.u16()?, Reading::decode(reader)?);
+        let item = reader.u16()?;
+        let reading = Reading::decode(reader)?;
         Ok(Self { item, reading, path: Path::decode(reader)? })
     }
 }

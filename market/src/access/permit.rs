@@ -70,7 +70,8 @@ impl LedgerView {
         now: Time,
     ) -> Result<Permit, Denial> {
         self.authenticate(signed, now)?;
-        let (reader, time) = (signed.request.account, now.max(self.committed));
+        let reader = signed.request.account;
+        let time = now.max(self.committed);
         let (owner, stream, allowed) = if signed.request.device == FLEET_DEVICE {
             // The key of a fleet chunk opens all streams.
             (
@@ -79,8 +80,8 @@ impl LedgerView {
                 check_read_fleet(&gateway, &self.chain, &reader, time),
             )
         } else {
-            let (device, name) =
-                (self.device.as_ref().ok_or(Denial::NoDevice)?, query.stream.clone());
+            let device = self.device.as_ref().ok_or(Denial::NoDevice)?;
+            let name = query.stream.clone();
             let allowed = check_read(device, &self.chain, &reader, name.as_str(), time);
             (device.owner, PrivateStream { device: device.reference(), name }, allowed)
         };
@@ -122,7 +123,8 @@ impl LedgerView {
         now: Time,
     ) -> Result<(&Device, Purpose, Time), Denial> {
         self.check_key(claims.key, now)?;
-        let (device, reader) = (self.device.as_ref().ok_or(Denial::NoDevice)?, claims.account);
+        let device = self.device.as_ref().ok_or(Denial::NoDevice)?;
+        let reader = claims.account;
         let allowed = check_read(device, &self.chain, &reader, stream, now.max(self.committed));
         let (purpose, since) = self.terms(claims.query.grant, reader == device.owner, allowed)?;
         Ok((device, purpose, since))

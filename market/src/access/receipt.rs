@@ -98,8 +98,8 @@ impl ReceiptRoot {
 
     /// Whether `path` leads from `receipt` to this root.
     pub fn contains(&self, receipt: &Receipt, path: &Path) -> bool {
-        let (leaf, index) =
-            (merkle::leaf(&receipt.digest()), receipt.number.checked_sub(self.first));
+        let leaf = merkle::leaf(&receipt.digest());
+        let index = receipt.number.checked_sub(self.first);
         index.and_then(|index| path.root(leaf, index, self.count.into())) == Some(self.root)
     }
 }
@@ -149,7 +149,8 @@ impl Encode for ReceiptRoot {
 
 impl Decode for ReceiptRoot {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (first, count) = (reader.u64()?, reader.u32()?);
+        let first = reader.u64()?;
+        let count = reader.u32()?;
         if !(1..=ROOT_RECEIPTS_MAX).contains(&count) || first.checked_add(count.into()).is_none() {
             return Err(DecodeError::NotCanonical { field: "count", rule: "1 to 1,024 receipts" });
         }

@@ -141,7 +141,8 @@ impl Decode for SignedRequest {
             return Err(DecodeError::UnknownTag { field: "frame of a reader", actual: tag.into() });
         }
         let mut body = sized(reader, REQUEST_BYTES_MAX)?;
-        let (account, device) = (Address::decode(&mut body)?, Address::decode(&mut body)?);
+        let account = Address::decode(&mut body)?;
+        let device = Address::decode(&mut body)?;
         let query = match tag {
             tag::ACCESS => Query::Chunks(decode_chunk_query(&mut body)?),
             tag::GET_READINGS => Query::Readings(decode_chunk_query(&mut body)?),

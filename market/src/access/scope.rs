@@ -85,7 +85,8 @@ pub(super) fn check_read_fleet(
 
 /// Returns the chain with scopes that name only streams, and the latest of their times.
 fn split_times(chain: &[GrantLink]) -> (Vec<GrantLink>, Time) {
-    let (mut chain, mut latest) = (chain.to_vec(), Time::ZERO);
+    let mut chain = chain.to_vec();
+    let mut latest = Time::ZERO;
     for link in &mut chain {
         let ReadScope { streams, since } = ReadScope::of(&link.grant.rights.scope);
         link.grant.rights.scope = streams;

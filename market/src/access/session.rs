@@ -70,7 +70,8 @@ impl<'a> Session<'a> {
     }
 
     async fn send_chunks(&mut self, query: &ChunkQuery, knows_cuts: bool) -> Result<(), Denial> {
-        let (store, fleet) = (&self.service.store, PrivateStream::fleet());
+        let store = &self.service.store;
+        let fleet = PrivateStream::fleet();
         let stream = self.permit(query)?.stream().clone();
         let source = store.source_of(&stream).await?;
         let length = store.length(&source).await?;
@@ -108,7 +109,8 @@ impl<'a> Session<'a> {
         let end = store.length(&selection.source).await?;
         self.refresh().await?;
         loop {
-            let (permit, knows_cuts) = (self.check(selection).await?, selection.erased.is_some());
+            let permit = self.check(selection).await?;
+            let knows_cuts = selection.erased.is_some();
             let mut release =
                 store.release(permit, &selection.source, next..end, knows_cuts).await?;
             release.erased.truncate(SPANS_MAX);
@@ -149,7 +151,8 @@ impl<'a> Session<'a> {
     /// Sends the log of the requesting account, so an earlier owner still gets its own receipts.
     async fn send_receipts(&self) -> Result<(), Denial> {
         self.view.authenticate(self.signed, self.service.host.now())?;
-        let (store, request) = (&self.service.store, &self.signed.request);
+        let store = &self.service.store;
+        let request = &self.signed.request;
         let log = ReceiptLog { device: request.device, owner: request.account };
         let extent = store.extent(log).await?;
         let is_owner = self.view.device.as_ref().is_some_and(|device| device.owner == log.owner);
@@ -167,7 +170,8 @@ impl<'a> Session<'a> {
     }
 
     async fn send_token(&self, query: &TokenQuery) -> Result<(), Denial> {
-        let (store, account) = (&self.service.store, self.signed.request.account);
+        let store = &self.service.store;
+        let account = self.signed.request.account;
         let device = self.view.device.as_ref().ok_or(Denial::NoDevice)?.reference();
         let claims = Claims { account, key: self.signed.key.id(), device, query: query.clone() };
         self.view.check_token(&claims, self.service.host.now())?;

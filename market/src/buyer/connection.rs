@@ -92,7 +92,8 @@ impl Buyer {
         let is_resent = |paid: &PaidChunk| paid.sequence.saturating_add(WINDOW_MAX as u64) >= *next;
         let lost = unkeyed.iter().find(|paid| !is_resent(paid)).map(|paid| paid.sequence);
         unkeyed.retain(is_resent);
-        let (from, to) = (lost.unwrap_or(from), *next);
+        let from = lost.unwrap_or(from);
+        let to = *next;
         if from < to {
             out.events.push(Event::Gap { from, to });
         }

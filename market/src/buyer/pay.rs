@@ -45,7 +45,8 @@ impl Buyer {
     /// The indices pay for the later chunks instead, so the exposure does not grow.
     fn release_payments_of_lost_chunks(&mut self, offered: &SealedChunk, out: &mut Out) {
         let Connection::Open { sent, key_due, .. } = &mut self.connection else { return };
-        let (keyed, lacking) = (self.counter.keyed(), self.counter.lacking());
+        let keyed = self.counter.keyed();
+        let lacking = self.counter.lacking();
         let is_replacement = keyed.checked_add(offered.ticks) == Some(offered.end)
             && offered.sequence > lacking
             && !self.pending.contains_key(&lacking);
@@ -68,7 +69,8 @@ impl Buyer {
         found: Option<&SealedBatch>,
         out: &mut Out,
     ) {
-        let (unit, level) = (self.settings.wanted.listing.offer.unit, self.settings.wanted.level);
+        let unit = self.settings.wanted.listing.offer.unit;
+        let level = self.settings.wanted.level;
         let is_net = self.is_net;
         let check = |batch, chunk: &SealedChunk| match is_net {
             true => check_price(chunk, OfferDetails::net_ticks(batch))
@@ -160,7 +162,8 @@ impl Buyer {
     /// Checks whether chunk `sequence` of `ticks` with the end index `end` may be paid now. The
     /// cheapest check comes first.
     fn check_payment(&self, sequence: u64, ticks: u32, end: u32) -> PaymentDecision {
-        let (channel, unkeyed) = (&self.settings.channel, &self.counter.unkeyed);
+        let channel = &self.settings.channel;
+        let unkeyed = &self.counter.unkeyed;
         let price = Amount(channel.terms.price.0.saturating_mul(ticks.into()));
         if unkeyed.len() >= self.window.size() {
             return PaymentDecision::Wait;
@@ -229,7 +232,8 @@ impl Buyer {
         match open(batch, &key.key, &pending.chunk.ciphertext) {
             Ok(chunk) => self.deliver_chunk(at, paid, chunk, out),
             Err(reason) => {
-                let (sequence, lost) = (paid.sequence, self.exposed());
+                let sequence = paid.sequence;
+                let lost = self.exposed();
                 let (code, expected) = match reason {
                     OpenError::WrongKey => (Code::WrongKey, paid.index.into()),
                     OpenError::Garbage(_) => (Code::WrongReadings, sequence),

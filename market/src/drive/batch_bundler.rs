@@ -79,7 +79,8 @@ impl BatchBundler {
         mut requests: mpsc::Receiver<BatchRequest>,
     ) -> Result<(), ChunkSealerError> {
         let mut in_flight: FuturesOrdered<BoxFuture<'_, (Published, Callers)>> = Default::default();
-        let (mut waiting, mut due) = (VecDeque::new(), Instant::now());
+        let mut waiting = VecDeque::new();
+        let mut due = Instant::now();
         loop {
             let can_send = !waiting.is_empty() && in_flight.len() < IN_FLIGHT_MAX;
             tokio::select! {
@@ -115,7 +116,9 @@ impl BatchBundler {
         &self,
         members: Vec<BatchRequest>,
     ) -> Result<(SealedBody, Callers), ChunkSealerError> {
-        let (mut writes, mut callers, mut all) = (WriteBatch::default(), Vec::new(), Vec::new());
+        let mut writes = WriteBatch::default();
+        let mut callers = Vec::new();
+        let mut all = Vec::new();
         for request in members {
             writes.extend(request.writes);
             callers.push(request.done);
@@ -172,7 +175,8 @@ impl BatchBundler {
 
 /// Takes the oldest request, and those of other streams that fit into its body.
 fn take_members(waiting: &mut VecDeque<BatchRequest>) -> Vec<BatchRequest> {
-    let (mut members, mut streams) = (Vec::<BatchRequest>::new(), BTreeSet::new());
+    let mut members = Vec::<BatchRequest>::new();
+    let mut streams = BTreeSet::new();
     let mut bytes = 0;
     for request in std::mem::take(waiting) {
         let size = BundleMember { time: clock::now(), data: request.data.clone() }.encoded_bytes();

@@ -250,7 +250,8 @@ impl BuyerSession {
             return;
         }
         let Some((ticket, counter)) = self.next_write.take() else { return };
-        let (writer, mut batch) = (self.writer.clone(), progress(&self.channel, &counter));
+        let writer = self.writer.clone();
+        let mut batch = progress(&self.channel, &counter);
         put_released(&mut batch, &self.channel, self.buyer.released());
         let write = async move { (ticket, writer.write(batch).await) };
         self.current_write = Some(Box::pin(write));
@@ -259,7 +260,8 @@ impl BuyerSession {
     fn handle_connection_event(&mut self, event: ConnectionEvent) -> Option<BuyerSessionEvent> {
         match event {
             ConnectionEvent::Due => {
-                let (dial, listing) = (self.dial.clone(), self.listing.clone());
+                let dial = self.dial.clone();
+                let listing = self.listing.clone();
                 self.connection = ConnectionState::Connecting(Box::pin(connect(dial, listing)));
                 None
             }
@@ -309,7 +311,8 @@ impl BuyerSession {
             }
         }
         for body in looks {
-            let (ledger, listing) = (self.ledger.clone(), self.listing.clone());
+            let ledger = self.ledger.clone();
+            let listing = self.listing.clone();
             let lookup = async move { (body, look_up_batch(&*ledger, body, &listing).await) };
             self.batch_lookups.push(Box::pin(lookup));
         }

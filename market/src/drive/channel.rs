@@ -155,7 +155,8 @@ fn create_terms(
     secret: [u8; 32],
     salt: Salt,
 ) -> Result<(ChannelOpen, PayChain), OpenError> {
-    let (deposit, price) = (settings.deposit, listing.offer.price);
+    let deposit = settings.deposit;
+    let price = listing.offer.price;
     let ticks = deposit.0.checked_div(price.0).unwrap_or(0).min(CHAIN_MAX.into());
     let length = u32::try_from(ticks).unwrap_or(CHAIN_MAX);
     let too_small = OpenError::TooSmall { deposit, price };

@@ -54,7 +54,8 @@ impl ChannelSurvey {
         records: &BuyerRecords,
         listing: &Listing,
     ) -> Result<Self, OpenError> {
-        let (offer, is_per_chunk) = (listing.id, listing.offer.unit == Unit::Chunk);
+        let offer = listing.id;
+        let is_per_chunk = listing.offer.unit == Unit::Chunk;
         let seed = ChainSeed::load(records).await?;
         let stored = blocking(records, move |records| records.channels_of(&offer)).await?;
         let mut found = Vec::new();
@@ -85,7 +86,8 @@ impl ChannelSurvey {
         }
         let mut open = Vec::new();
         for (channel, secret) in found {
-            let (id, salt) = (channel.id, channel.terms.salt);
+            let id = channel.id;
+            let salt = channel.terms.salt;
             let secret = secret.unwrap_or_else(|| seed.secret(&salt));
             let counter = blocking(records, move |records| records.counter(&id)).await?;
             let chain = PayChain::new(salt, secret, channel.terms.length);

@@ -161,7 +161,8 @@ impl ChunkSealer {
                 .expect("the chunker leaves room");
         }
         let sealed = seal::seal(&self.secret, self.next, self.level, &chunk);
-        let (stream, bytes) = (self.stream.clone(), sealed.batch.to_bytes().into());
+        let stream = self.stream.clone();
+        let bytes = sealed.batch.to_bytes().into();
         let data = Data { stream, content_type: ContentType::SEALED_BATCH, bytes };
         let readings = sealed.batch.count - u16::from(self.blinds);
         self.retention.add((self.next, sealed.ciphertext.len() as u64), readings);
@@ -172,8 +173,8 @@ impl ChunkSealer {
         let publication = match &self.bundler {
             Some(bundler) => {
                 writes.put(Table::Ciphertext, &self.next.to_be_bytes(), sealed.ciphertext.clone());
-                let (writes, may_share) =
-                    (Scope::of(&self.stream).apply(writes), self.net_count.is_some());
+                let writes = Scope::of(&self.stream).apply(writes);
+                let may_share = self.net_count.is_some();
                 let (done, result) = oneshot::channel();
                 let stopped =
                     || StoreError::Stopped { cause: "the shared store has stopped".into() };
@@ -200,7 +201,9 @@ impl ChunkSealer {
 
     /// Sends the body of a stored chunk, and waits until it is final.
     fn publish(&self, mut chunk: StoredChunk, out: &mpsc::Sender<SealerEvent>) -> Publication {
-        let (ledger, writer, events) = (self.ledger.clone(), self.writer.clone(), out.clone());
+        let ledger = self.ledger.clone();
+        let writer = self.writer.clone();
+        let events = out.clone();
         // The sealer polls this future, and must not wait for room behind it.
         let report_wait = Arc::new(move |cause| drop(events.try_send(SealerEvent::Waiting(cause))));
         let publisher = BatchPublisher { ledger, writer, report_wait };

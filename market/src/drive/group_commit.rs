@@ -90,7 +90,8 @@ async fn write_all(
             batch.extend(request.batch);
             callers.push(request.done);
         }
-        let (target, batches) = (store.clone(), callers.len());
+        let target = store.clone();
+        let batches = callers.len();
         let written = match spawn_blocking(move || target.write(&batch)).await {
             Ok(written) => written.map_err(|error| error.to_string()),
             Err(_) => Err(SHUTDOWN.to_owned()),

@@ -26,7 +26,8 @@ pub async fn request_refund(
     let response = async {
         let quic = dial::connect(dial, listing).await?;
         let (mut sender, receiver) = quic.open_bi().await.map_err(LinkError::from)?;
-        let (mut exporter, channel) = (Exporter::default(), open.channel.id);
+        let mut exporter = Exporter::default();
+        let channel = open.channel.id;
         quic.export_keying_material(&mut exporter, EXPORTER_LABEL, &[])
             .map_err(|_| EndReason::Broken("TLS exports no keying material"))?;
         let signature = key.sign(&hello_digest(network, &channel, &exporter));

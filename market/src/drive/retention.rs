@@ -46,7 +46,8 @@ impl Retention {
 
     /// Deletes chunks below `end`. Returns the sequence below which no chunk is for sale then.
     pub(super) fn drop_oldest(&mut self, end: u64, batch: &mut WriteBatch) -> Option<u64> {
-        let (mut below, kept_max) = (None, self.listed_max.saturating_add(IN_FLIGHT_MAX));
+        let mut below = None;
+        let kept_max = self.listed_max.saturating_add(IN_FLIGHT_MAX);
         let kept_min = self.stored.len().saturating_sub(DROPS_MAX);
         while (self.bytes > self.bytes_max || self.stored.len() > kept_max)
             && self.stored.len() > kept_min

@@ -38,7 +38,8 @@ impl SharedStore {
         store: Arc<dyn Store>,
         ledger: Arc<dyn Ledger>,
     ) -> Result<Self, ChunkSealerError> {
-        let (writer, records) = (GroupCommitWriter::start(store.clone()), SharedRecords(store));
+        let writer = GroupCommitWriter::start(store.clone());
+        let records = SharedRecords(store);
         let (troubles, trouble) = watch::channel(String::new());
         let report = move |text: String| {
             troubles.send_if_modified(|last| std::mem::replace(last, text.clone()) != text);

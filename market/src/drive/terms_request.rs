@@ -132,7 +132,8 @@ async fn exchange(
     sample: bool,
 ) -> Result<SellerTerms, TermsRequestError> {
     let (quic, _sender, mut receiver) = send_request(dial, listing, request.ask(sample)).await?;
-    let (mut chunks, mut unpruned) = (Vec::new(), 0);
+    let mut chunks = Vec::new();
+    let mut unpruned = 0;
     let quote = loop {
         let frame: ToBuyer = receiver.next().await?.ok_or(LinkError::Ended)?;
         let sequence = if let ToBuyer::Sample(sample) = &frame { sample.sequence } else { 0 };

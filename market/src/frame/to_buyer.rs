@@ -229,7 +229,8 @@ fn ticks(reader: &mut Reader<'_>) -> Result<u32, DecodeError> {
 
 /// Reads the rest of a body.
 fn ciphertext(body: &mut Reader<'_>) -> Result<Bytes, DecodeError> {
-    let (limit, actual) = (super::CIPHERTEXT_BYTES_MAX, body.remaining());
+    let limit = super::CIPHERTEXT_BYTES_MAX;
+    let actual = body.remaining();
     if actual > limit {
         return Err(DecodeError::TooLong { field: "ciphertext", limit, actual });
     }

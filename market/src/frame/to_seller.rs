@@ -128,7 +128,8 @@ impl Decode for Hello {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let channel = BodyId::decode(reader)?;
         let next = reader.u64()?;
-        let (paid, keyed) = (index(reader)?, index(reader)?);
+        let paid = index(reader)?;
+        let keyed = index(reader)?;
         if keyed > paid {
             let rule = "at most the paid index";
             return Err(DecodeError::NotCanonical { field: "keyed", rule });
@@ -145,7 +146,8 @@ impl Decode for Hello {
 
 /// Reads a list of digests, at most [`LEAVES_MAX`].
 pub(crate) fn leaves(reader: &mut Reader<'_>) -> Result<Vec<[u8; 32]>, DecodeError> {
-    let (limit, actual) = (LEAVES_MAX, usize::from(reader.u16()?));
+    let limit = LEAVES_MAX;
+    let actual = usize::from(reader.u16()?);
     if actual > limit {
         return Err(DecodeError::TooLong { field: "leaves", limit, actual });
     }

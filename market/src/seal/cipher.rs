@@ -16,7 +16,8 @@ pub(super) fn decrypt(
     data: &[u8],
     sealed: &[u8],
 ) -> Option<Vec<u8>> {
-    let (mut bytes, nonce) = (sealed.to_vec(), Nonce::assume_unique_for_key(nonce));
+    let mut bytes = sealed.to_vec();
+    let nonce = Nonce::assume_unique_for_key(nonce);
     let length = cipher(key).open_in_place(nonce, Aad::from(data), &mut bytes).ok()?.len();
     bytes.truncate(length);
     Some(bytes)

@@ -121,7 +121,8 @@ impl Seller {
 
     /// Time at which the unclaimed payments are due; `None` if all payments are claimed.
     fn next_claim_at(&self, served: &ServedChannel) -> Option<Time> {
-        let (channel, limits) = (served.channel.as_ref()?, &self.settings.limits);
+        let channel = served.channel.as_ref()?;
+        let limits = &self.settings.limits;
         let Amount(unclaimed) = served.unclaimed();
         if unclaimed == 0 {
             return None;

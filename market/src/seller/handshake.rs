@@ -49,7 +49,8 @@ impl Seller {
     /// Sends the chunks of the sample that are old enough.
     fn send_samples(&self, to: Connection, out: &mut Out) {
         let policy = self.settings.listing.offer.sample;
-        let (delay, mut room) = (Span::from_secs(policy.delay_s.into()), SampleRoom::new(policy));
+        let delay = Span::from_secs(policy.delay_s.into());
+        let mut room = SampleRoom::new(policy);
         let sample =
             self.catalogue.earliest().iter().take_while(|chunk| room.admit(chunk.readings));
         let old = sample.filter(|chunk| chunk.last + delay <= self.system_time());
@@ -135,7 +136,8 @@ impl Seller {
         found: &OpenChannel,
     ) -> Result<(), Refusal> {
         let terms = &found.channel.terms;
-        let (listing, limits) = (&self.settings.listing, &self.settings.limits);
+        let listing = &self.settings.listing;
+        let limits = &self.settings.limits;
         if terms.offer != listing.id || terms.payee != listing.seller {
             return Err(Refusal::new(Code::OtherTerms, 0));
         }

@@ -78,7 +78,8 @@ pub(crate) struct StoredChannel {
 
 impl StoredChannel {
     fn of(purchase: Purchase) -> Option<Self> {
-        let (id, payer) = (purchase.channel(), purchase.sealed.body.issuer);
+        let id = purchase.channel();
+        let payer = purchase.sealed.body.issuer;
         Some(Self { id, payer, terms: purchase.terms()?.clone(), purchase: Some(purchase) })
     }
 }
@@ -206,7 +207,8 @@ impl BuyerRecords {
 
     /// Deletes a channel that never opened. The position stays as it was.
     pub(crate) fn remove_rejected(&self, purchase: &Purchase) -> Result<(), StoreError> {
-        let (id, mut batch) = (purchase.channel(), WriteBatch::default());
+        let id = purchase.channel();
+        let mut batch = WriteBatch::default();
         if let Some(terms) = purchase.terms() {
             batch.remove(Table::Spent, &range_key(&terms.offer, &id));
         }
@@ -233,7 +235,8 @@ impl BuyerRecords {
         {
             counter = Counter { paid: keyed, ..Counter::starting_at(counter.lacking()) };
         }
-        let (lacking, claimed) = (counter.lacking(), claimed.unwrap_or(0));
+        let lacking = counter.lacking();
+        let claimed = claimed.unwrap_or(0);
         let unknown_ticks = claimed.saturating_sub(counter.paid);
         counter.paid += unknown_ticks;
         if is_per_chunk {

@@ -124,7 +124,8 @@ impl BuyerRecords {
         offer: &BodyId,
         chunks: Range<u64>,
     ) -> Result<Vec<Range<u64>>, StoreError> {
-        let (mut parts, mut next) = (Vec::new(), chunks.start);
+        let mut parts = Vec::new();
+        let mut next = chunks.start;
         for bought in self.bought(offer)?.into_iter().chain(Some(chunks.end..chunks.end)) {
             parts.extend(Some(next..bought.start.min(chunks.end)).filter(|part| !part.is_empty()));
             next = next.max(bought.end);
@@ -156,7 +157,8 @@ impl BuyerRecords {
         lacking: u64,
         is_outdated: bool,
     ) -> Result<WriteBatch, StoreError> {
-        let (offer, mut batch) = (&channel.terms.offer, WriteBatch::default());
+        let offer = &channel.terms.offer;
+        let mut batch = WriteBatch::default();
         put_gap(&mut batch, offer, &(lacking..counter.next));
         let is_outdated =
             is_outdated || self.settled_position(offer)? == Some((counter.next, true));

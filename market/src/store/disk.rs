@@ -49,7 +49,8 @@ impl FjallStore {
         let directory = lock(dir)?;
         let (database, records) =
             open_database(&dir.join("data")).map_err(|cause| StoreError::Stopped { cause })?;
-        let (writing, failure) = (Mutex::default(), OnceLock::new());
+        let writing = Mutex::default();
+        let failure = OnceLock::new();
         Ok(Self { database, records, writing, failure, directory })
     }
 

@@ -56,10 +56,12 @@ impl Store for ScopedStore {
         from: &[u8],
         limit: usize,
     ) -> Result<Vec<(Vec<u8>, Bytes)>, StoreError> {
-        let (mut found, mut next) = (Vec::new(), self.scope.key(from));
+        let mut found = Vec::new();
+        let mut next = self.scope.key(from);
         while found.len() < limit {
             let size = found.len().max(PAGE_MIN).min(limit - found.len());
-            let (page, before) = (self.store.list(table, &next, size)?, found.len());
+            let page = self.store.list(table, &next, size)?;
+            let before = found.len();
             found.extend(page.into_iter().map_while(|(key, value)| {
                 next = [&key[..], &[0]].concat();
                 Some((key.strip_prefix(&self.scope.0)?.to_vec(), value))

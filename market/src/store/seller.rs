@@ -297,7 +297,8 @@ impl SellerRecords {
 pub(crate) fn put_chunk(batch: &mut WriteBatch, sealed: &Sealed, body: SealedBody) -> StoredChunk {
     let length = u32::try_from(sealed.ciphertext.len()).unwrap_or(u32::MAX);
     put_number(batch, KNOWN, body.body.sequence.0.saturating_add(1));
-    let (id, waiting) = (body.body.id(), Some(Box::new(body)));
+    let id = body.body.id();
+    let waiting = Some(Box::new(body));
     let chunk = StoredChunk { batch: sealed.batch.clone(), length, body: id, waiting };
     let key = sealed.batch.chunk.to_be_bytes();
     batch.put(Table::Chunk, &key, chunk.to_bytes());

@@ -86,17 +86,21 @@ impl SharedRecords {
         sealed: &SealedBody,
         applied: Option<BodyId>,
     ) -> Result<(WriteBatch, Vec<StoredChunk>), StoreError> {
-        let (mut all, mut chunks) = (WriteBatch::default(), Vec::new());
+        let mut all = WriteBatch::default();
+        let mut chunks = Vec::new();
         all.remove(Table::Single, &body_key(sealed));
         for reading in sealed.body.readings() {
             let invalid = || StoreError::Damaged { what: "a bundle" };
-            let (stream, batch) = (&reading.data.stream, reading.data.sealed_batch());
-            let (batch, mut own) = (batch.ok_or_else(invalid)?, WriteBatch::default());
+            let stream = &reading.data.stream;
+            let batch = reading.data.sealed_batch();
+            let batch = batch.ok_or_else(invalid)?;
+            let mut own = WriteBatch::default();
             match applied {
                 Some(id) => {
                     let ciphertext = self.of_stream(stream).ciphertext(batch.chunk)?;
                     let length = ciphertext.and_then(|bytes| bytes.len().try_into().ok());
-                    let (length, body) = (length.ok_or_else(invalid)?, id.member(reading.member));
+                    let length = length.ok_or_else(invalid)?;
+                    let body = id.member(reading.member);
                     let mut chunk = StoredChunk { batch, length, body, waiting: None };
                     finish_chunk(&mut own, &mut chunk);
                     chunks.push(chunk);

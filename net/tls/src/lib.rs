@@ -97,7 +97,8 @@ impl ServedCertificate {
 /// certificate is verified at the end of all time.
 fn not_after(certificate: &CertificateDer<'_>) -> Option<UnixTime> {
     let parsed = ParsedCertificate::try_from(certificate).ok()?;
-    let (roots, end) = (RootCertStore::empty(), UnixTime::since_unix_epoch(Duration::MAX));
+    let roots = RootCertStore::empty();
+    let end = UnixTime::since_unix_epoch(Duration::MAX);
     match verify_server_cert_signed_by_trust_anchor(&parsed, &roots, &[], end, &[]) {
         Err(InvalidCertificate(CertificateError::ExpiredContext { not_after, .. })) => {
             Some(not_after)

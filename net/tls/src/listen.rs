@@ -156,8 +156,10 @@ pub async fn listen<S: ConnectionHandler>(
     mut stop: watch::Receiver<bool>,
 ) {
     let ConnectionLimits { slots, clients, drain_time } = limits;
-    let (probe_handler, probes) = (handler.for_probes().map(Arc::new), Semaphore::new(PROBES_MAX));
-    let (mut connections, probes) = (JoinSet::new(), Arc::new(probes));
+    let probe_handler = handler.for_probes().map(Arc::new);
+    let probes = Semaphore::new(PROBES_MAX);
+    let mut connections = JoinSet::new();
+    let probes = Arc::new(probes);
     loop {
         let accepted = tokio::select! {
             biased;

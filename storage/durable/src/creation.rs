@@ -77,7 +77,9 @@ fn is_unused(dir: &Path) -> io::Result<bool> {
 
 /// Whether a journal has only preallocated space.
 fn is_blank(journal: &Path) -> io::Result<bool> {
-    let (mut file, mut piece, zeros) = (File::open(journal)?, vec![0; PIECE], vec![0; PIECE]);
+    let mut file = File::open(journal)?;
+    let mut piece = vec![0; PIECE];
+    let zeros = vec![0; PIECE];
     while file.read(&mut piece)? > 0 {
         if piece != zeros {
             return Ok(false);

@@ -87,7 +87,8 @@ impl Database {
         if is_new {
             sync_parent(dir)?;
         }
-        let (dir, is_stalled) = (dir.to_owned(), AtomicBool::new(false));
+        let dir = dir.to_owned();
+        let is_stalled = AtomicBool::new(false);
         Ok((
             Self { inner, records: records.clone(), dir, memtable_bytes, is_stalled, _files },
             records,

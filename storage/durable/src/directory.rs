@@ -42,7 +42,8 @@ impl LockedDirectory {
     /// Locks a directory and returns its format. An empty or missing one gets `new_format`.
     pub fn open(path: &Path, new_format: &str) -> Result<(Self, String), DirectoryError> {
         fs::create_dir_all(path).map_err(at(path))?;
-        let (lock_path, format_path) = (path.join(LOCK), path.join(FORMAT));
+        let lock_path = path.join(LOCK);
+        let format_path = path.join(FORMAT);
         let lock = File::options()
             .create(true)
             .truncate(false)

@@ -58,7 +58,8 @@ pub(crate) fn repair(dir: &Path) -> fjall::Result<()> {
 
 /// Copies a file byte by byte, because copy functions of the system may share the old blocks.
 fn copy(from: &Path, to: &mut File) -> io::Result<()> {
-    let (mut from, mut piece) = (File::open(from)?, vec![0; PIECE]);
+    let mut from = File::open(from)?;
+    let mut piece = vec![0; PIECE];
     loop {
         let count = from.read(&mut piece)?;
         match piece.split_at(count).0 {

@@ -103,7 +103,8 @@ impl OpenFiles {
 
     /// Cause and next step for connections that find no file.
     pub fn shortage_text(&self) -> String {
-        let (limit, most) = (self.limit, self.connections_max());
+        let limit = self.limit;
+        let most = self.connections_max();
         format!("the limit of {limit} open files leaves room for {most} connections; {REMEDY}")
     }
 
@@ -177,7 +178,8 @@ fn raise_limit() -> usize {
         limit.and_then(|limit| usize::try_from(limit).ok()).map_or(ceiling, |it| it.min(ceiling))
     };
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    let (soft, hard) = (capped(current), capped(maximum));
+    let soft = capped(current);
+    let hard = capped(maximum);
     let raised = Rlimit { current: Some(hard as u64), maximum };
     if soft < hard && setrlimit(Resource::Nofile, raised).is_ok() { hard } else { soft }
 }

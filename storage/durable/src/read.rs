@@ -11,7 +11,8 @@ const BYTES_MAX: u64 = 256 << 20;
 
 /// As [`std::fs::read`], but refuses a file above 256 MiB.
 pub fn read_file(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
-    let (mut file, mut bytes) = (File::open(path)?, Vec::new());
+    let mut file = File::open(path)?;
+    let mut bytes = Vec::new();
     // A pipe or a device has no size, so the read has the limit too.
     if file.metadata()?.len() > BYTES_MAX
         || (&mut file).take(BYTES_MAX).read_to_end(&mut bytes)? as u64 == BYTES_MAX

@@ -93,7 +93,8 @@ fn try_snapshot(
     roots: &[PathBuf],
     ends: &mut JournalEnds,
 ) -> io::Result<Option<Vec<SnapshotEntry>>> {
-    let (listed, mut entries) = (list(roots)?, Vec::new());
+    let listed = list(roots)?;
+    let mut entries = Vec::new();
     let mut window = vec![0; WINDOW];
     for Listed { root, name, path, is_folder, inode, mode } in &listed {
         let file = (!is_folder).then(|| File::open(path)).transpose().map_err(at(path))?;
@@ -176,7 +177,8 @@ fn list(roots: &[PathBuf]) -> io::Result<Vec<Listed>> {
 
 fn add(root: usize, name: PathBuf, path: PathBuf, listed: &mut Vec<Listed>) -> io::Result<()> {
     let found = fs::metadata(&path).map_err(at(&path))?;
-    let ((inode, mode), is_folder) = (identify(&found), found.is_dir());
+    let (inode, mode) = identify(&found);
+    let is_folder = found.is_dir();
     // A socket has no content, and only the system's administrator may read `lost+found`.
     if !(is_folder || found.is_file()) || name == Path::new("lost+found") {
         return Ok(());
@@ -253,7 +255,8 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let roots = ["first", "second"].map(|name| dir.path().join(name));
         let databases = roots.each_ref().map(|root| open(root));
-        let (written, is_done) = (AtomicU64::new(0), AtomicBool::new(false));
+        let written = AtomicU64::new(0);
+        let is_done = AtomicBool::new(false);
         let snapshots = thread::scope(|scope| {
             scope.spawn(|| {
                 while !is_done.load(Ordering::Relaxed) {

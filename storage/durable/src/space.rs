@@ -34,7 +34,8 @@ impl DiskSpace {
 
 /// Cause and next step for a store that stopped on a full disk.
 pub fn full_disk_text(dir: &Path) -> String {
-    let (dir, needed) = (dir.display(), FREE_BYTES_MIN >> 20);
+    let dir = dir.display();
+    let needed = FREE_BYTES_MIN >> 20;
     format!("the disk with {dir} is full; make room, at least {needed} MiB, and start again")
 }
 

@@ -63,7 +63,8 @@ impl Disk {
         let at = self.database.snapshot();
         let noted = at.get(&self.records, record::EXTENT)?;
         let noted = noted.map_or(Ok(Extent::default()), |value| Extent::from_bytes(&value))?;
-        let (left, floor) = (noted.left, noted.floor());
+        let left = noted.left;
+        let floor = noted.floor();
         let newest = self.log_from(&at, floor).next_back().transpose()?;
         let newest = newest.map_or(left, |record| record.totals);
         let found = more(newest, noted.totals);

@@ -273,7 +273,8 @@ impl Disk {
         records: &mut OwnedWriteBatch,
     ) -> Option<(BodyId, Slice)> {
         let Attached { position, first_of_body, tx, .. } = attached;
-        let (id, body) = (tx.id(), tx.body_id());
+        let id = tx.id();
+        let body = tx.body_id();
         let entry = LogEntry::of(attached);
         let value = first_of_body.then(|| {
             self.list_body(&body, &tx.transaction().body, &tx.sealed_body(), *position, records)

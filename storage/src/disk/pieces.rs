@@ -60,7 +60,9 @@ impl Disk {
         key: &[u8],
         first: &[u8],
     ) -> fjall::Result<Bytes> {
-        let (mut value, mut last_bytes, mut number) = (first.to_vec(), first.len(), 1);
+        let mut value = first.to_vec();
+        let mut last_bytes = first.len();
+        let mut number = 1;
         while last_bytes == PIECE_BYTES
             && let Some(piece) = at.get(&self.records, record::piece(key, number))?
         {

@@ -56,7 +56,8 @@ impl Disk {
     pub(super) fn space(&self) -> Option<Space> {
         let dir = self.directory.path();
         let DiskSpace { free: free_bytes, total: total_bytes, .. } = DiskSpace::of(dir)?;
-        let (used_bytes, compaction_bytes) = (directory_bytes(dir), self.compaction_bytes());
+        let used_bytes = directory_bytes(dir);
+        let compaction_bytes = self.compaction_bytes();
         Some(Space { used_bytes, free_bytes, total_bytes, compaction_bytes })
     }
 
@@ -71,7 +72,8 @@ impl Disk {
 
     pub(super) fn dead_space(&self) -> DeadSpace {
         let version = self.records.tree.current_version();
-        let (mut unmerged_bytes, mut tombstones) = (0, 0);
+        let mut unmerged_bytes = 0;
+        let mut tombstones = 0;
         for table in version.l0().iter().flat_map(|run| run.iter()) {
             unmerged_bytes += table.metadata.file_size;
             tombstones += table.tombstone_count();
@@ -114,7 +116,8 @@ impl Disk {
     /// The fragmented blob files, oldest first.
     fn fragmented_files(&self) -> Vec<FragmentedFile> {
         let version = self.records.tree.current_version();
-        let (mut one_file, mut files) = (version.gc_stats().clone(), BTreeMap::new());
+        let mut one_file = version.gc_stats().clone();
+        let mut files = BTreeMap::new();
         for (id, entry) in version.gc_stats().iter() {
             // fjall shows stale bytes only as the sum over a map.
             one_file.clear();

@@ -55,7 +55,8 @@ impl TimeIndex {
 
     /// Removes sorted `rows`, and the series with its last row. Returns whether the series remains.
     fn remove(&self, name: &str, series: Series, rows: &[Row]) -> Result<bool, IndexError> {
-        let (at, mut writes) = (self.database.snapshot(), self.database.batch());
+        let at = self.database.snapshot();
+        let mut writes = self.database.batch();
         for row in rows {
             writes.remove(&self.records, record::row(series.id, row.order));
         }

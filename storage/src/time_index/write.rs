@@ -26,7 +26,8 @@ impl TimeIndex {
         let mut writes = self.database.batch();
         let mut begun = BTreeMap::<_, u64>::new();
         for (stream, issuers) in &batch.streams {
-            let (name, mut new_issuers) = (stream.as_str(), 0);
+            let name = stream.as_str();
+            let mut new_issuers = 0;
             for (&issuer, rows) in issuers {
                 let Some(Row { order, .. }) = rows.first() else { continue };
                 let mut series = self.series(name, &issuer)?.unwrap_or_else(|| {

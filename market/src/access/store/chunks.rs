@@ -80,7 +80,8 @@ impl PrivateStore {
         more: impl FnOnce(u64) -> WriteBatch,
     ) -> Result<PendingChunk, StoreError> {
         let _erasing = self.erasing.read().await;
-        let (key, sequence) = (stream.key(), self.length(stream).await?);
+        let key = stream.key();
+        let sequence = self.length(stream).await?;
         let (messages, readings): (Vec<_>, _) = readings.into_iter().unzip();
         let last = *messages.last().expect("a chunk has a reading");
         let (sealed, chunk_key) = seal_blinded(sequence, readings).expect("the readings fit");
@@ -117,7 +118,8 @@ impl PrivateStore {
         let key = stream.key();
         let found = self.records.query(move |records| records.pending(&key, message)).await?;
         let Some((head, messages)) = found else { return Ok(()) };
-        let (key, last) = (stream.key(), messages.last().copied().unwrap_or(message));
+        let key = stream.key();
+        let last = messages.last().copied().unwrap_or(message);
         let mut writes = WriteBatch::default();
         ChunkHead { body, ..head }.put(&key, &mut writes);
         writes.remove(Table::Single, &numbered(&single(PENDING, &key), last));
@@ -143,16 +145,19 @@ impl PrivateStore {
         loop {
             let _erasing = self.erasing.write().await;
             let _rewriting = self.rewriting.write().await;
-            let (key, pending) = (stream.key(), single(PENDING, &stream.key()));
+            let key = stream.key();
+            let pending = single(PENDING, &stream.key());
             if self.records.query(move |records| records.first_from(&pending, 0)).await?.is_some() {
                 return Ok(false);
             }
             let length = self.length(stream).await?;
-            let (own, last) = (key.clone(), length.saturating_sub(1));
+            let own = key.clone();
+            let last = length.saturating_sub(1);
             let gap = self.records.query(move |records| records.gap_around(&own, last)).await?;
             let end = gap.map_or(length, |gap| gap.sequences.start);
             let first = self.first(stream).await?;
-            let (rest, mut writes) = (end.saturating_sub(PAGE as u64), WriteBatch::default());
+            let rest = end.saturating_sub(PAGE as u64);
+            let mut writes = WriteBatch::default();
             for sequence in rest..end {
                 writes.remove(Table::Chunk, &numbered(&key, sequence));
                 writes.remove(Table::Ciphertext, &numbered(&key, sequence));

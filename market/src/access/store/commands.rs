@@ -97,7 +97,8 @@ impl PrivateStore {
 
     /// Adds to the number of refused commands. Calls for one log must not overlap.
     pub async fn count_refused(&self, log: ReceiptLog, count: u64) -> Result<(), StoreError> {
-        let (key, mut writes) = (single(REFUSED, &log.id()), WriteBatch::default());
+        let key = single(REFUSED, &log.id());
+        let mut writes = WriteBatch::default();
         let before = self.records.query(move |records| records.refused(&log.id())).await?;
         writes.put(Table::Single, &key, before.saturating_add(count).to_le_bytes().to_vec());
         self.writer.write(writes).await

@@ -47,7 +47,8 @@ impl PrivateStore {
         if all.len() == count {
             return Ok(false);
         }
-        let (mut writes, mut value) = (WriteBatch::default(), Vec::new());
+        let mut writes = WriteBatch::default();
+        let mut value = Vec::new();
         all.iter().for_each(|erasure| erasure.encode(&mut value));
         writes.put(Table::Single, &single(ERASURES, &device.to_bytes()), value);
         self.writer.write(writes).await.map(|()| true)
@@ -79,7 +80,8 @@ impl PrivateStore {
 impl Records {
     fn erasures(&self, device: AccountRef) -> Result<Vec<Erasure>, StoreError> {
         let value = self.0.read(Table::Single, &single(ERASURES, &device.to_bytes()))?;
-        let (mut all, mut rest) = (Vec::new(), value.as_deref().unwrap_or_default());
+        let mut all = Vec::new();
+        let mut rest = value.as_deref().unwrap_or_default();
         while !rest.is_empty() {
             let (erasure, after) = split(rest, "an erasure")?;
             all.push(erasure);
@@ -93,7 +95,8 @@ impl Records {
         &self,
         stream: &PrivateStream,
     ) -> Result<(Vec<Range<Time>>, u64), StoreError> {
-        let (all, id) = (self.erasures(stream.device)?, stream.name.id());
+        let all = self.erasures(stream.device)?;
+        let id = stream.name.id();
         let spans = Vec::from_iter(all.iter().filter_map(|erasure| erasure.span_in(id)));
         let found = self.0.read(Table::Single, &single(SWEPT, &stream.key()))?;
         let Some(value) = found else { return Ok((spans, 0)) };
@@ -112,10 +115,12 @@ impl Records {
         if erasures == 0 {
             return Ok(None);
         }
-        let (key, filter) = (stream.key(), self.filter(stream, Time::ZERO)?);
+        let key = stream.key();
+        let filter = self.filter(stream, Time::ZERO)?;
         let parts = self.parts(stream, filter.swept..end)?;
         let Some(swept) = parts.last().map(Part::end) else { return Ok(None) };
-        let (mut writes, mut changed) = (WriteBatch::default(), 0);
+        let mut writes = WriteBatch::default();
+        let mut changed = 0;
         for part in &parts {
             let Some(left) = filter.cut(part)? else { continue };
             let sequence = part.end() - 1;

@@ -25,9 +25,11 @@ impl PrivateStore {
 
     /// Deletes the fleet chunks that were sealed before `limit`. Returns their number.
     pub async fn prune_fleet(&self, limit: Time) -> Result<u64, StoreError> {
-        let (stream, mut count) = (PrivateStream::fleet(), 0);
+        let stream = PrivateStream::fleet();
+        let mut count = 0;
         loop {
-            let (key, first) = (stream.key(), self.next_kept(&stream, 0).await?);
+            let key = stream.key();
+            let first = self.next_kept(&stream, 0).await?;
             let end =
                 self.records.query(move |records| records.expired(&key, first, limit)).await?;
             if end == first {

@@ -48,7 +48,8 @@ impl PrivateStore {
         stream: &PrivateStream,
         sequence: u64,
     ) -> Result<u64, StoreError> {
-        let (key, mut next) = (stream.key(), self.first(stream).await?.max(sequence));
+        let key = stream.key();
+        let mut next = self.first(stream).await?.max(sequence);
         let read = move |records: &Records| {
             while let Some(gap) = records.gap_around(&key, next)? {
                 next = gap.sequences.end;

@@ -97,7 +97,8 @@ impl PrivateStore {
     /// # Panics
     /// Outside a tokio runtime.
     pub fn open(store: Arc<dyn Store>) -> Self {
-        let (writer, records) = (GroupCommitWriter::start(store.clone()), Records(store));
+        let writer = GroupCommitWriter::start(store.clone());
+        let records = Records(store);
         let numbering = Arc::<AsyncMutex<()>>::default();
         let appends = receipts::start_appender(records.clone(), writer.clone(), numbering.clone());
         Self {
@@ -147,7 +148,8 @@ impl Records {
 
     /// Reads all records of a kind. The keys are returned without the kind.
     fn all(&self, kind: u8) -> Result<Vec<(Vec<u8>, Bytes)>, StoreError> {
-        let (mut all, mut from) = (Vec::new(), vec![kind]);
+        let mut all = Vec::new();
+        let mut from = vec![kind];
         loop {
             let page = self.0.list(Table::Single, &from, PAGE)?;
             let is_last = page.len() < PAGE;

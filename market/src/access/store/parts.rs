@@ -136,10 +136,11 @@ impl PrivateStore {
         since: Time,
         sequences: Range<u64>,
     ) -> Result<RemainingPage, StoreError> {
-        let (source, stream) = (self.source_of(stream).await?, stream.clone());
+        let source = self.source_of(stream).await?;
+        let stream = stream.clone();
         let read = move |records: &Records| {
-            let (filter, erased) =
-                (records.filter(&stream, since)?, records.erased(&stream, since)?);
+            let filter = records.filter(&stream, since)?;
+            let erased = records.erased(&stream, since)?;
             let mut page = RemainingPage { erased, chunks: Vec::new(), next: sequences.start };
             for part in records.parts(&source, sequences)? {
                 page.next = part.end();
@@ -186,8 +187,10 @@ impl Records {
         source: &PrivateStream,
         sequences: Range<u64>,
     ) -> Result<Vec<Part>, StoreError> {
-        let (key, mut next) = (source.key(), sequences.start);
-        let (mut parts, mut bytes) = (Vec::new(), 0);
+        let key = source.key();
+        let mut next = sequences.start;
+        let mut parts = Vec::new();
+        let mut bytes = 0;
         while next < sequences.end && parts.len() < PAGE_PARTS_MAX && bytes < PAGE_BYTES {
             let Some(part) = self.part(&key, next)? else { break };
             next = part.end();

@@ -48,7 +48,8 @@ impl PrivateStore {
         if !replaces && let Some(secret) = self.token_secret(account, device).await? {
             return Ok(secret);
         }
-        let (secret, mut writes) = (random::<32>(), WriteBatch::default());
+        let secret = random::<32>();
+        let mut writes = WriteBatch::default();
         writes.put(Table::Single, &secret_key(account, device), secret.to_vec());
         self.writer.write(writes).await.map(|()| secret)
     }

@@ -84,7 +84,8 @@ impl PrivateStore {
 impl Records {
     /// Numbers `receipts`, and returns their writes and numbers.
     fn append(&self, receipts: Vec<NewReceipt>) -> Result<(WriteBatch, Vec<u64>), StoreError> {
-        let (mut writes, mut lengths) = (WriteBatch::default(), BTreeMap::new());
+        let mut writes = WriteBatch::default();
+        let mut lengths = BTreeMap::new();
         let mut numbers = Vec::with_capacity(receipts.len());
         for NewReceipt { log, receipt, command } in receipts {
             let log = log.id();

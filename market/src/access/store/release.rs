@@ -44,11 +44,13 @@ impl PrivateStore {
         sequences: Range<u64>,
         knows_cuts: bool,
     ) -> Result<Release, StoreError> {
-        let (stream, source, since) = (permit.stream().clone(), source.clone(), permit.since());
+        let stream = permit.stream().clone();
+        let source = source.clone();
+        let since = permit.since();
         let is_whole_fleet = stream == PrivateStream::fleet() && since == Time::ZERO;
         let read = move |records: &Records| {
-            let (filter, erased) =
-                (records.filter(&stream, since)?, records.erased(&stream, since)?);
+            let filter = records.filter(&stream, since)?;
+            let erased = records.erased(&stream, since)?;
             let mut release = Release { erased, frames: Vec::new(), next: sequences.start };
             let audience = Audience { stream, source, filter, knows_cuts };
             for part in records.parts(&audience.source, sequences)? {
@@ -85,7 +87,8 @@ impl Release {
 impl Audience {
     fn frames(&self, part: Part) -> Result<Vec<Response>, StoreError> {
         let Self { stream, source, filter, knows_cuts } = self;
-        let (end, is_fleet) = (part.end(), *source == PrivateStream::fleet());
+        let end = part.end();
+        let is_fleet = *source == PrivateStream::fleet();
         let excerpts = |chunk, select: &dyn Fn(&Reading) -> bool| {
             let excerpts = Excerpt::of(chunk, select).map_err(damaged)?;
             Ok(excerpts.into_iter().map(|one| Response::Excerpt(Box::new(one))).collect())

@@ -88,8 +88,11 @@ impl Records {
         limit: Time,
     ) -> Result<(WriteBatch, u64), StoreError> {
         let key = stream.key();
-        let (mut next, mut before) = (self.first(&key)?, self.expired_before(&key)?);
-        let (mut writes, mut passed, mut count) = (WriteBatch::default(), WriteBatch::default(), 0);
+        let mut next = self.first(&key)?;
+        let mut before = self.expired_before(&key)?;
+        let mut writes = WriteBatch::default();
+        let mut passed = WriteBatch::default();
+        let mut count = 0;
         while count == 0 {
             let parts = self.parts(stream, next..u64::MAX)?;
             if parts.is_empty() {

@@ -120,7 +120,8 @@ impl Records {
 
     /// Returns the writes that append to each log the `roots` that follow its newest root.
     fn adopt(&self, roots: &[ReceiptRoot]) -> Result<WriteBatch, StoreError> {
-        let (mut logs, mut writes) = (BTreeMap::new(), WriteBatch::default());
+        let mut logs = BTreeMap::new();
+        let mut writes = WriteBatch::default();
         for (log, head) in self.all(HEAD)? {
             logs.insert(split::<ReceiptRoot>(&head, "a root")?.0.root, log);
         }

@@ -135,7 +135,8 @@ impl SellerActor {
             }
             SealerEvent::Final(chunk) => {
                 let listed = self.pricing.listed(&chunk);
-                let (sequence, readings) = (listed.sequence, listed.readings);
+                let sequence = listed.sequence;
+                let readings = listed.readings;
                 self.seller.handle(clock::steady(), Input::Published(listed), out);
                 self.seller.set_first_time(sequence, chunk.batch.first);
                 self.waiting_for = None;
@@ -240,7 +241,8 @@ impl SellerActor {
 
     /// Stores the decision before the close leaves, so that no later run serves the channel.
     fn start_close(&self, close: ChannelClose) {
-        let (writer, events) = (self.writer.clone(), self.task_events.clone());
+        let writer = self.writer.clone();
+        let events = self.task_events.clone();
         tokio::spawn(async move {
             let event = match writer.write(put_closing(&close.channel)).await {
                 Ok(()) => TaskEvent::Closing(Box::new(close)),
@@ -254,12 +256,14 @@ impl SellerActor {
     fn start_write(&mut self, Writes { ticket, items }: Writes) {
         for item in &items {
             if let Write::Counter(counter) = item {
-                let (channel, index) = (counter.channel, counter.index);
+                let channel = counter.channel;
+                let index = counter.index;
                 let payment = SellerServiceEvent::Paid { channel, index };
                 self.unsynced_payments.push((ticket, payment));
             }
         }
-        let (writer, events) = (self.writer.clone(), self.task_events.clone());
+        let writer = self.writer.clone();
+        let events = self.task_events.clone();
         tokio::spawn(async move {
             let written = writer.write(write_items(&items)).await;
             // The receiver may be closed during shutdown.

@@ -103,7 +103,8 @@ impl LedgerTasks {
     }
 
     pub(super) fn claim(&self, claim: ChannelClaim) {
-        let (channel, index) = (claim.channel, claim.claim.index);
+        let channel = claim.channel;
+        let index = claim.claim.index;
         self.spawn(
             (channel, RequestKind::Claim),
             Some((Payload::ChannelClaim(claim), index)),
@@ -113,7 +114,8 @@ impl LedgerTasks {
 
     /// Closes a channel at the request of its buyer.
     pub(super) fn close(&self, close: ChannelClose) {
-        let (channel, index) = (close.channel, close.claim.as_ref().map_or(0, |claim| claim.index));
+        let channel = close.channel;
+        let index = close.claim.as_ref().map_or(0, |claim| claim.index);
         self.spawn(
             (channel, RequestKind::Close),
             Some((Payload::ChannelClose(close), index)),
@@ -133,8 +135,10 @@ impl LedgerTasks {
         if lock(&self.waiting).insert(request, change).is_some() {
             return;
         }
-        let (ledger, events) = (self.ledger.clone(), self.events.clone());
-        let (waiting, (channel, _)) = (self.waiting.clone(), request);
+        let ledger = self.ledger.clone();
+        let events = self.events.clone();
+        let waiting = self.waiting.clone();
+        let (channel, _) = request;
         tokio::spawn(async move {
             // The semaphore is never closed.
             let Ok(_permit) = permits.acquire_owned().await else { return };

@@ -73,7 +73,8 @@ pub struct SellerServiceSettings {
 impl SellerServiceSettings {
     /// Default settings for `listing`, with these limits of a chunk.
     pub fn new(listing: Listing, cut: ChunkLimits) -> Self {
-        let (level, limits) = (SealLevel::Gateway, Limits::default());
+        let level = SealLevel::Gateway;
+        let limits = Limits::default();
         Self { listing, level, cut, retention_bytes: 1 << 30, limits }
     }
 }

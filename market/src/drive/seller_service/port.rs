@@ -129,7 +129,8 @@ impl SellerSession {
     /// session continues. Waits at most `patience` for the answer: the key of a payment, the quote
     /// of a request for terms, and otherwise any frame.
     pub async fn exchange(&mut self, frames: Vec<ToSeller>, patience: Duration) -> (Vec<u8>, bool) {
-        let (mut deadline, mut bytes) = (Instant::now() + patience, Vec::new());
+        let mut deadline = Instant::now() + patience;
+        let mut bytes = Vec::new();
         let takes_any = !frames.iter().any(|it| matches!(it, ToSeller::Tick(_) | ToSeller::Ask(_)));
         let is_terms = frames.iter().any(|frame| matches!(frame, ToSeller::Ask(_)));
         for frame in frames {
@@ -166,7 +167,8 @@ impl Inbound {
 
 impl Drop for Inbound {
     fn drop(&mut self) {
-        let (events, connection) = (self.events.clone(), self.connection);
+        let events = self.events.clone();
+        let connection = self.connection;
         if let Ok(runtime) = Handle::try_current() {
             runtime.spawn(async move {
                 // The service may have stopped.

@@ -16,7 +16,8 @@ pub(super) struct Pricing {
 impl Pricing {
     /// Entry for the catalogue, with the number of readings that a buyer sees.
     pub(super) fn listed(self, chunk: &StoredChunk) -> ListedChunk {
-        let (listed, batch) = (chunk.listed(self.unit), &chunk.batch);
+        let listed = chunk.listed(self.unit);
+        let batch = &chunk.batch;
         let is_blinded = self.blinded_from.is_some_and(|from| from <= batch.chunk);
         ListedChunk {
             ticks: if self.is_net { OfferDetails::net_ticks(batch) } else { listed.ticks },

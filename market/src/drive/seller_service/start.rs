@@ -67,7 +67,8 @@ impl SellerService {
     ) -> Result<Self, SellerServiceError> {
         let mut chunker = Chunker::new(settings.cut)?;
         let state = StoredState::read(records.clone()).await?;
-        let (offer, blinded_from) = (&settings.listing.offer, state.blinded_from);
+        let offer = &settings.listing.offer;
+        let blinded_from = state.blinded_from;
         if blinded_from.is_some() {
             chunker.reserve_blinding();
         }
@@ -99,7 +100,9 @@ impl SellerService {
             ciphertexts: Arc::new(CiphertextCache::new(records, cache_bytes)),
             next_connection: Arc::default(),
         };
-        let (network, listing, limits) = (ledger.network(), settings.listing, settings.limits);
+        let network = ledger.network();
+        let listing = settings.listing;
+        let limits = settings.limits;
         let settings = seller::Settings { network, listing, secret, limits };
         let (seller, unfinished, out) = state.restore(settings, verify, pricing);
         let (readings, sealer_events, sealer) =
@@ -163,7 +166,8 @@ struct StoredState {
 impl StoredState {
     async fn read(records: SellerRecords) -> Result<Self, SellerServiceError> {
         let read = move || {
-            let (chunks, leaves) = (records.chunks()?, records.opened()?);
+            let chunks = records.chunks()?;
+            let leaves = records.opened()?;
             Ok::<_, StoreError>(Self {
                 blinded_from: records.blinded_from()?,
                 dropped_below: records.dropped_below()?,
@@ -179,7 +183,8 @@ impl StoredState {
     }
 
     fn retention(&self, settings: &SellerServiceSettings, pricing: Pricing) -> Retention {
-        let (limits, sample) = (settings.limits, settings.listing.offer.sample);
+        let limits = settings.limits;
+        let sample = settings.listing.offer.sample;
         let mut retention = Retention::new(settings.retention_bytes, limits.listed, sample);
         for chunk in &self.chunks {
             retention.add(chunk.extent(), pricing.listed(chunk).readings);

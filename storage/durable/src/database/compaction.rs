@@ -33,7 +33,8 @@ impl Database {
     /// Compacts if more than a third of the files and `dead_bytes_min` are dead, and if the disk
     /// has room for the copies. Reads all tables. Returns whether it has compacted.
     pub fn reclaim(&self, dead_bytes_min: u64) -> fjall::Result<bool> {
-        let (stored, mut live) = (self.records.disk_space(), 0);
+        let stored = self.records.disk_space();
+        let mut live = 0;
         for record in self.records.iter() {
             live += RECORD_BYTES + u64::from(record.size()?);
         }
@@ -56,7 +57,8 @@ impl Database {
         if !self.has_room(tables + blobs / 4 + JOURNAL_BYTES) {
             return Ok(false);
         }
-        let ([_, key], filler) = (UNUSED_KEYS, vec![0; FILLER_BYTES]);
+        let [_, key] = UNUSED_KEYS;
+        let filler = vec![0; FILLER_BYTES];
         for _ in (0..=JOURNAL_BYTES).step_by(FILLER_BYTES) {
             // The removal in the same batch keeps the filler out of the tables.
             let mut batch = self.batch();
@@ -71,7 +73,8 @@ impl Database {
     fn has_room(&self, bytes: u64) -> bool {
         let needed = bytes + FREE_BYTES_MIN;
         if DiskSpace::of(&self.dir).is_some_and(|space| space.free < needed) {
-            let (dir, needed) = (self.dir.display(), needed >> 20);
+            let dir = self.dir.display();
+            let needed = needed >> 20;
             tracing::warn!(%dir, "cannot compact deleted data; make room for {needed} MiB");
             return false;
         }

@@ -45,7 +45,8 @@ impl Watcher {
         let watch = |path: PathBuf| Ok((inotify::add_watch(&*inotify, &path, flags)?, path));
         let directories = directories.map(watch).collect::<io::Result<BTreeMap<_, _>>>()?;
         let watches = directories.keys().copied().collect();
-        let (shared, files) = (inotify.clone(), OpenFiles { directories, ..OpenFiles::default() });
+        let shared = inotify.clone();
+        let files = OpenFiles { directories, ..OpenFiles::default() };
         let thread = thread::Builder::new().name("weft-writeback".into()).spawn(move || {
             if let Err(error) = files.follow(&shared, report) {
                 tracing::warn!(%error, "incremental writeback stopped; flushes delay commits");
@@ -91,7 +92,8 @@ impl OpenFiles {
     }
 
     fn handle_event(&mut self, event: &inotify::Event<'_>) -> Result<(), Errno> {
-        let (flags, watch) = (event.events(), event.wd());
+        let flags = event.events();
+        let watch = event.wd();
         if flags.contains(ReadFlags::QUEUE_OVERFLOW) {
             // An overflow can hide the removal of a watch, for which `Watcher::drop` would wait.
             return Err(Errno::OVERFLOW);

@@ -15,7 +15,8 @@ const BLOCK_BYTES: usize = 256 << 10;
 impl Change<'_> {
     /// The keys and the rows of the stored runs of a group.
     pub(super) fn runs(&self, group: &Group) -> Result<(Vec<UserKey>, Vec<Row>), IndexError> {
-        let (mut keys, mut rows) = (Vec::new(), Vec::new());
+        let mut keys = Vec::new();
+        let mut rows = Vec::new();
         for guard in self.index.records.range(group.runs()) {
             let (key, value) = guard.into_inner()?;
             keys.push(key);

@@ -31,7 +31,8 @@ impl SeriesSweep {
     /// Starts to remove the rows of commits below `lowest`. All of their times must be before
     /// `horizon`.
     pub fn new(lowest: CommitIndex, horizon: Time) -> Self {
-        let (lowest, horizon) = (LedgerPosition::new(lowest, 0).0, horizon.as_millis());
+        let lowest = LedgerPosition::new(lowest, 0).0;
+        let horizon = horizon.as_millis();
         Self { lowest, horizon, group: record::GROUPS.start.into(), row: RowId::default() }
     }
 }
@@ -81,7 +82,8 @@ impl SeriesWriter {
         group: u64,
         limit: usize,
     ) -> Result<Option<RowId>, IndexError> {
-        let (records, mut change) = (&self.index.records, Change::new(&self.index));
+        let records = &self.index.records;
+        let mut change = Change::new(&self.index);
         let kept = Visible { positions: sweep.lowest..u64::MAX, ..Visible::during(&(0..u64::MAX)) };
         let mut resume = None;
         for (number, guard) in records.range(record::blocks(group, sweep.row)).enumerate() {
@@ -112,7 +114,8 @@ impl SeriesWriter {
         mut group: Group,
         lowest: u64,
     ) -> Result<(), IndexError> {
-        let (records, mut change) = (&self.index.records, Change::new(&self.index));
+        let records = &self.index.records;
+        let mut change = Change::new(&self.index);
         let (stream, _) = Stream::of_group(key).ok_or(SeriesError::Damaged)?;
         let listed = group.fields.len();
         if group.fields.values().any(|field| field.position < lowest) {

@@ -91,7 +91,8 @@ impl SeriesReader<'_> {
         visible: &Visible,
         descending: bool,
     ) -> Blocks<'static, IndexError> {
-        let (start, end) = (visible.ids.start, visible.ids.end);
+        let start = visible.ids.start;
+        let end = visible.ids.end;
         let range = |keys| self.at.range(&self.index.records, keys).map(parse);
         let inside = range(record::block(group, start)..record::block(group, end));
         let border = (end < RowId::END).then(|| range(record::blocks(group, end)).take(1));

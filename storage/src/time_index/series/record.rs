@@ -140,7 +140,8 @@ impl Encode for Group {
 
 impl Decode for Group {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (id, runs_from) = (reader.u64()?, reader.u64()?);
+        let id = reader.u64()?;
+        let runs_from = reader.u64()?;
         let is_truncated = reader.array()? == [1];
         let mut fields = BTreeMap::new();
         while reader.remaining() > 0 {

@@ -82,7 +82,8 @@ impl<'a> Change<'a> {
 impl SeriesWriter {
     /// The writer of the series in `index`.
     pub fn new(index: Arc<TimeIndex>) -> Self {
-        let (series_max, groups_max) = (SERIES_PER_ISSUER_MAX, GROUPS_PER_STREAM_MAX);
+        let series_max = SERIES_PER_ISSUER_MAX;
+        let groups_max = GROUPS_PER_STREAM_MAX;
         Self { index, unpacked: HashMap::new(), series_max, groups_max }
     }
 
@@ -164,7 +165,8 @@ impl SeriesWriter {
         group: &mut Group,
         rows: &[Row],
     ) -> Result<bool, IndexError> {
-        let (was_truncated, mut is_changed) = (group.is_truncated, false);
+        let was_truncated = group.is_truncated;
+        let mut is_changed = false;
         for row in rows {
             group.is_truncated |= row.is_partial && row.cells.len() == CELLS_MAX;
             for (name, cell) in row.fields() {
