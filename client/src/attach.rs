@@ -24,7 +24,8 @@ impl Attacher {
     /// use a random one if several programs may attach the same body at the same point.
     pub fn new(sealed: SealedBody, point: AttachPoint, start: u64) -> Self {
         let body = &sealed.body;
-        let (id, content_bytes) = (body.id(), body.payload.content_bytes());
+        let id = body.id();
+        let content_bytes = body.payload.content_bytes();
         let work = Work::of(id, content_bytes, body.may_open_account(), point, start);
         Self { sealed, work }
     }

@@ -162,7 +162,8 @@ impl Draft {
     /// Signs the body. `key` must be the one that the body names: the account's first key, or the
     /// key given to [`Builder::signed_by`].
     pub fn seal(self, key: &dyn Sign) -> Result<SealedBody, DraftError> {
-        let (expected, actual) = (self.body.signing_key(), key.public_key().id());
+        let expected = self.body.signing_key();
+        let actual = key.public_key().id();
         if expected != actual {
             return Err(DraftError::OtherKey { expected, actual });
         }

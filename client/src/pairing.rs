@@ -184,7 +184,8 @@ impl Encode for ClaimRequest {
 
 impl Decode for ClaimRequest {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (genesis, owner) = (GenesisId::decode(reader)?, Address::decode(reader)?);
+        let genesis = GenesisId::decode(reader)?;
+        let owner = Address::decode(reader)?;
         Ok(Self { genesis, owner, sequence: Sequence(reader.u64()?) })
     }
 }

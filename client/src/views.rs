@@ -199,7 +199,8 @@ impl GrantView {
 
     /// The form of the node API, for the state at `commit`.
     pub fn new(grant: &Grant, kind: NetworkKind, void: bool, commit: u64) -> Self {
-        let (rights, text) = (&grant.rights, |named: AccountRef| named.address.text(kind));
+        let rights = &grant.rights;
+        let text = |named: AccountRef| named.address.text(kind);
         Self {
             id: grant.id.to_string(),
             state: match grant.state {

@@ -58,7 +58,8 @@ pub(crate) async fn answer<R: DeserializeOwned>(
     socket: UnixStream,
     run: impl AsyncFnOnce(R, &Caller) -> Result<(), Error>,
 ) {
-    let ((input, output), (replies, queue)) = (socket.into_split(), mpsc::channel(QUEUE_MAX));
+    let (input, output) = socket.into_split();
+    let (replies, queue) = mpsc::channel(QUEUE_MAX);
     // On another thread, so that a note arrives while this thread waits for the lock of a key.
     tokio::spawn(write_replies(queue, output));
     let mut input = BufReader::new(input);

@@ -118,7 +118,8 @@ impl Encode for Response {
 
 impl Decode for Response {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (tag, content) = (reader.u8()?, reader.rest());
+        let tag = reader.u8()?;
+        let content = reader.rest();
         let reason = || {
             let text = String::from_utf8_lossy(content);
             let (cause, next) = text.split_once('\n').unwrap_or((&text, ""));

@@ -39,7 +39,8 @@ pub fn load(file: &Path) -> Result<Trust, CommitteeFileError> {
 
 /// Reads a committee file. `None` for a file of another kind.
 pub fn load_saved(file: &Path) -> Result<Option<Trust>, CommitteeFileError> {
-    let (name, unusable) = (file.display(), CommitteeFileError::Unusable);
+    let name = file.display();
+    let unusable = CommitteeFileError::Unusable;
     if fs::metadata(file).is_ok_and(|found| found.len() > FILE_BYTES_MAX) {
         return Err(unusable(format!("{name} is not valid: more than {FILE_BYTES_MAX} bytes")));
     }

@@ -128,8 +128,8 @@ impl Registrar {
 
     pub(crate) fn write_registry(&self, forgotten: &[String]) -> Result<(), RegistryError> {
         self.registry.check_size()?;
-        let (listed, mut names) =
-            (used::listed(&self.path)?, COMPANIONS.map(String::from).to_vec());
+        let listed = used::listed(&self.path)?;
+        let mut names = COMPANIONS.map(String::from).to_vec();
         names.retain(|name| listed.contains(name) || self.path.with_file_name(name).exists());
         names.retain(|name| !forgotten.contains(name));
         self.write(&self.path, &(used::mark(&names) + HEADER), &self.registry, Readers::Owner)

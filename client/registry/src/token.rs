@@ -72,7 +72,8 @@ impl TokenHash {
 
     /// Computes the hash of a submitted token.
     pub fn of(token: &[u8]) -> Self {
-        let (mut hash, token) = ([0; 32], token.get(..TOKEN_TEXT_MAX).unwrap_or(token));
+        let mut hash = [0; 32];
+        let token = token.get(..TOKEN_TEXT_MAX).unwrap_or(token);
         hash.copy_from_slice(digest(&SHA256, token).as_ref());
         Self(hash)
     }

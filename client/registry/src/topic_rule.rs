@@ -30,7 +30,8 @@ impl TopicPattern {
 
     /// Returns each placeholder with its part of `topic`, if the pattern matches.
     fn capture<'a>(&'a self, topic: &'a str) -> Option<Vec<(&'a str, &'a str)>> {
-        let (mut captures, mut rest) = (Vec::new(), Some(topic));
+        let mut captures = Vec::new();
+        let mut rest = Some(topic);
         for wanted in self.0.split('/') {
             if wanted == "#" {
                 captures.push((wanted, rest.take().unwrap_or_default()));

@@ -68,7 +68,8 @@ impl CommandGateway {
         command: &Command,
     ) -> Result<CommandReport, Error> {
         command.check().map_err(Error::usage)?;
-        let (start, challenge) = (Instant::now(), self.challenge().await?);
+        let start = Instant::now();
+        let challenge = self.challenge().await?;
         let command = &shortened(command, start.elapsed())?;
         let mut question = command.clone().with_id(command.id.as_ref().unwrap_or(&challenge.id));
         question.expires_ms = Some(0);
@@ -148,7 +149,8 @@ impl CommandGateway {
 
 /// Takes the wait for the challenge off the expiry, which the gateway counts from that challenge.
 fn shortened(command: &Command, waited: Duration) -> Result<Command, Error> {
-    let (mut command, least) = (command.clone(), EXPIRY_MIN.as_millis());
+    let mut command = command.clone();
+    let least = EXPIRY_MIN.as_millis();
     if command.expires_ms != Some(0) {
         let waited = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
         let left = command.expiry().as_millis().saturating_sub(waited);

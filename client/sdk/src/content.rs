@@ -52,7 +52,8 @@ impl Destination<'_> {
 
     /// Converts an item. `now` dates an item without a time.
     pub fn reading(&self, item: &Item, now: Time) -> NewReading {
-        let (stream, bytes) = (self.stream.to_owned(), item.bytes.clone());
+        let stream = self.stream.to_owned();
+        let bytes = item.bytes.clone();
         NewReading {
             stream,
             content_type: self.type_of(item),
@@ -85,7 +86,9 @@ impl Destination<'_> {
     }
 
     fn check_reading(&self, item: &Item) -> Result<(), Error> {
-        let (content_type, bytes, now) = (self.type_of(item), &item.bytes, self.now());
+        let content_type = self.type_of(item);
+        let bytes = &item.bytes;
+        let now = self.now();
         let actual = Reading { stream: self.stream, content_type, bytes }.content_bytes();
         if actual > PAYLOAD_BYTES_MAX {
             return Err(ClientError::from(DraftError::TooLong { actual }).into());

@@ -97,8 +97,11 @@ fn named_values<'a>(decoded: &Decoded, values: impl IntoIterator<Item = &'a Name
 /// Time of day, such as `09:02:03.045`.
 pub fn clock(time_ms: u64) -> String {
     let day = time_ms % 86_400_000;
-    let (seconds, millis) = (day / 1_000, day % 1_000);
-    let (hour, minute, second) = (seconds / 3_600, seconds / 60 % 60, seconds % 60);
+    let seconds = day / 1_000;
+    let millis = day % 1_000;
+    let hour = seconds / 3_600;
+    let minute = seconds / 60 % 60;
+    let second = seconds % 60;
     format!("{hour:02}:{minute:02}:{second:02}.{millis:03}")
 }
 
@@ -106,7 +109,8 @@ pub fn clock(time_ms: u64) -> String {
 pub fn date(time_ms: u64) -> String {
     // Howard Hinnant's `civil_from_days`: years begin in March, so the leap day comes last.
     let days = time_ms / 86_400_000 + 719_468;
-    let (era, day_of_era) = (days / 146_097, days % 146_097);
+    let era = days / 146_097;
+    let day_of_era = days % 146_097;
     let year = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
     let day_of_year = day_of_era - (365 * year + year / 4 - year / 100);
     let from_march = (5 * day_of_year + 2) / 153;

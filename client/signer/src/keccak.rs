@@ -147,7 +147,8 @@ const fn join(lane: Halves) -> u64 {
 /// The offsets of rho (FIPS 202 Algorithm 2).
 const fn rotations() -> [u32; LANES] {
     let mut offsets = [0; LANES];
-    let (mut x, mut y) = (1, 0);
+    let mut x = 1;
+    let mut y = 0;
     let mut step = 1;
     while step <= 24 {
         offsets[x + 5 * y] = step * (step + 1) / 2 % 64;

@@ -67,7 +67,8 @@ impl NodeClient {
         };
         let wrong = node.zip(offset_ms).filter(|(node, offset)| !agree(*node, *offset));
         let node_problem = wrong.map(|(node, offset)| {
-            let (url, seconds) = (self.url(), node.abs_diff(offset) / 1_000);
+            let url = self.url();
+            let seconds = node.abs_diff(offset) / 1_000;
             format!("the clock of node {url} is wrong by {seconds} s; tell its operator")
         });
         Ok(ClockComparison { offset_ms, node_problem })

@@ -68,7 +68,8 @@ impl Field {
     /// The field `path`, converted from `sent_unit` to `unit`.
     pub fn new(path: &str, sent_unit: Option<&str>, unit: Option<&str>) -> Self {
         let sent_unit = sent_unit.filter(|sent| unit.is_some_and(|unit| unit != *sent));
-        let (sent_unit, unit) = (sent_unit.map(Into::into), unit.map(Into::into));
+        let sent_unit = sent_unit.map(Into::into);
+        let unit = unit.map(Into::into);
         Self { path: path.into(), sent_unit, unit, tags: Tags::default() }
     }
 
@@ -99,7 +100,8 @@ impl Field {
         }
         let found = self.find(stream, reading).ok_or(FieldError::Missing)?;
         let number = found.value.or_else(|| with_decimal_comma(found.text.as_deref()?));
-        let (number, stated) = (number.ok_or(FieldError::NoNumber)?, found.unit.as_deref());
+        let number = number.ok_or(FieldError::NoNumber)?;
+        let stated = found.unit.as_deref();
         // The terms can name the country of a gallon, and a barrel converts without being known.
         let converts = |stated: &str| unit::convert(0.0, stated, "l").is_ok();
         let known = stated.filter(|stated| {
@@ -156,7 +158,8 @@ impl DerivedStream {
     /// Parses a definition; `None` for a stream that is not derived.
     pub fn parse(name: &str) -> Option<Self> {
         let mut parts = name.split('#');
-        let (origin, field) = (parts.next()?.to_owned(), parts.next()?);
+        let origin = parts.next()?.to_owned();
+        let field = parts.next()?;
         let (tags, field) = split_tags(field).unwrap_or((Tags::default(), field));
         let field = match field.rsplit_once('@') {
             None => Field::new(field, None, None),

@@ -147,8 +147,10 @@ impl Encode for TokenRequest {
 
 impl Decode for TokenRequest {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (account, grant) = (Address::decode(reader)?, BodyId::decode(reader)?);
-        let (device, time) = (Address::decode(reader)?, Time::decode(reader)?);
+        let account = Address::decode(reader)?;
+        let grant = BodyId::decode(reader)?;
+        let device = Address::decode(reader)?;
+        let time = Time::decode(reader)?;
         // A key and its signature have the encoding of a rotation.
         let KeyRotate { key, proof: signature } = KeyRotate::decode(reader)?;
         Ok(Self { account, grant, device, time, key, signature })

@@ -91,7 +91,8 @@ pub fn parse_metrics(text: &str) -> Vec<(ExpiryKind, i64)> {
 pub fn of_grants(grants: &[Grant]) -> Vec<(ExpiryKind, Time)> {
     let given = || grants.iter().filter(|grant| grant.state != GrantState::Requested);
     let expiry = |grant: &Grant| {
-        let (at, Rights { actions, scope, device, .. }) = (grant.expiry?, &grant.rights);
+        let at = grant.expiry?;
+        let Rights { actions, scope, device, .. } = &grant.rights;
         let replaces = |other: &Grant| {
             let Rights { actions: theirs, scope: their_scope, device: their_device, .. } =
                 &other.rights;

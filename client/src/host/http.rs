@@ -274,7 +274,8 @@ impl NodeClient {
         bytes: Vec<u8>,
     ) -> Result<T, ClientError> {
         let bytes = Bytes::from(bytes);
-        let (bytes, is_for_ledger) = (&bytes, matches!(path, [_, "transactions" | "bodies", ..]));
+        let bytes = &bytes;
+        let is_for_ledger = matches!(path, [_, "transactions" | "bodies", ..]);
         let answer = self.fail_over(|node| async move {
             if is_for_ledger {
                 node.check_recovery().await?;

@@ -57,13 +57,15 @@ impl PublishedName {
     /// The name in `grant`; `None` for each other Grant. The caller checks the generation.
     pub fn of(grant: &Grant) -> Option<Self> {
         let name = grant.rights.scope.as_str().strip_prefix(SCOPE_PREFIX)?;
-        let (device, signer) = (grant.rights.device?, Address::of(KeyId(grant.rights.terms)));
+        let device = grant.rights.device?;
+        let signer = Address::of(KeyId(grant.rights.terms));
         // Others write the text of requests, of derived Grants, and of the Grants of agreements,
         // which expire.
         let is_from_owner = grant.state == GrantState::Given
             && grant.expiry.is_none()
             && grant.rights == Self::rights(name, device, signer)?;
-        let (name, owner) = (name.to_owned(), grant.giver);
+        let name = name.to_owned();
+        let owner = grant.giver;
         is_from_owner.then_some(Self {
             name,
             owner,

@@ -314,7 +314,8 @@ impl Poster {
     }
 
     async fn send_from(&self, place: Attach, sealed: &SealedBody) -> Result<Posted, ClientError> {
-        let (mut attached, mut tries) = (None, Tries::new(self.retry));
+        let mut attached = None;
+        let mut tries = Tries::new(self.retry);
         loop {
             let error = match self.send_once(place, sealed, &mut attached).await {
                 Ok(submitted) => {
@@ -328,7 +329,9 @@ impl Poster {
                 // The body is stored, with the maximum number of attachments.
                 codes::ENOUGH_ATTACHMENTS => {
                     let known = self.node.body(sealed.body.id()).await?;
-                    let (id, body, position) = (known.id, known.body, known.position);
+                    let id = known.id;
+                    let body = known.body;
+                    let position = known.position;
                     return Ok(posted(Submitted { id, body, position }, sealed));
                 }
                 // The node lacks the parent, or after a failover the epoch of the anchor. The body

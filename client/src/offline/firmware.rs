@@ -55,7 +55,8 @@ impl FirmwarePolicy {
         if release.model() != self.installed.model() {
             return Err(OfflineError::Model);
         }
-        let (offered, installed) = (release.version(), self.installed.version());
+        let offered = release.version();
+        let installed = self.installed.version();
         if offered <= installed {
             return Err(OfflineError::NotNewer { offered, installed });
         }

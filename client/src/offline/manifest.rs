@@ -73,7 +73,8 @@ impl<'a> Manifest<'a> {
         if reader.array()? != HEADER {
             return Err(broken("starts with its magic and version 1"));
         }
-        let (grant, count) = (BodyId::decode(&mut reader)?, reader.u32()? as usize);
+        let grant = BodyId::decode(&mut reader)?;
+        let count = reader.u32()? as usize;
         let (digests, _) = reader.take("parts", count.saturating_mul(DIGEST_BYTES))?.as_chunks();
         let parts = ImageParts::new(digests).ok_or_else(|| broken("1 to 65,536 parts"))?;
         let handovers = reader.list("handovers", Self::HANDOVERS_MAX)?;

@@ -98,7 +98,8 @@ impl Applicant {
         uptime: Span,
     ) -> Result<(Option<Device>, Span), Refusal> {
         let mut evidence = verifier.gather(own.credentials, &self.credentials, uptime);
-        let (address, proof) = (self.address(), self.credentials.device.as_ref());
+        let address = self.address();
+        let proof = self.credentials.device.as_ref();
         let (device, validity) = match evidence.authenticate(&address, self.key()) {
             Err(Refusal::Unproved)
                 if verifier.policy.plain_accounts && self.request().is_some() =>
@@ -111,7 +112,8 @@ impl Applicant {
             proved => proved.map(|(device, validity)| (Some(device), validity))?,
         };
         let Some(request) = self.request() else { return Ok((device, validity)) };
-        let (genesis, tokens) = (verifier.trust().genesis, self.credentials.tokens.iter());
+        let genesis = verifier.trust().genesis;
+        let tokens = self.credentials.tokens.iter();
         let tokens: Vec<_> =
             tokens.filter(|token| token.is_signed(genesis, verifier.signatures)).collect();
         let allowed =

@@ -152,7 +152,8 @@ impl<'a> Decision<'a> {
     }
 
     fn validity(&self) -> Result<Span, Refusal> {
-        let (now, until) = (self.evidence.now, self.until.get());
+        let now = self.evidence.now;
+        let until = self.until.get();
         if until < now { Err(Refusal::Stale) } else { Ok(until.since(now)) }
     }
 

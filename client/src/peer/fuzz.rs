@@ -28,7 +28,8 @@ pub fn values_round_trip(data: &[u8]) {
 
 /// A valid statement with a proof, as a start for mutations: frames only contain it encrypted.
 pub fn sample_statement() -> Vec<u8> {
-    let (key, network) = (model::key(1), ModelNetwork::new("fuzz", 1));
+    let key = model::key(1);
+    let network = ModelNetwork::new("fuzz", 1);
     let address = model::address(&key);
     let device = Some(network.prove(&[model::device(&key, address).into()], Time::ZERO));
     let handovers = [network.next_epoch(Time::ZERO).1].into();
@@ -39,7 +40,9 @@ pub fn sample_statement() -> Vec<u8> {
 
 /// A foreign frame is discarded in every state, and the handshake then completes.
 pub fn foreign_frame_is_discarded(data: &[u8]) {
-    let (key, credentials, uptime) = (model::key(1), Credentials::default(), Span::default());
+    let key = model::key(1);
+    let credentials = Credentials::default();
+    let uptime = Span::default();
     let own = Identity { address: model::address(&key), key: &key, credentials: &credentials };
     let mut verifier = Verifier::new(ModelNetwork::new("fuzz", 1).trust, &DeviceVerifier, uptime);
     let discarded = Some(PeerError::Discarded);

@@ -85,7 +85,8 @@ impl Initiator {
             kem_key: public.into(),
         };
         let hello = hello.to_bytes();
-        let (transcript, kem_key) = (transcript.with(&hello), Box::new(KemKey(private)));
+        let transcript = transcript.with(&hello);
+        let kem_key = Box::new(KemKey(private));
         (Self { target, state: State::AwaitsAnswer { transcript, kem_key, request } }, hello)
     }
 
@@ -133,8 +134,8 @@ impl Initiator {
             credentials: credentials.select(peer.epoch, request.is_some())?,
             request,
         };
-        let (role, transcript) =
-            (Role::Initiator { responder: peer.address }, transcript.with(&content));
+        let role = Role::Initiator { responder: peer.address };
+        let transcript = transcript.with(&content);
         let content = statement.sign(Context { role, network, transcript }, own.key)?;
         let mut cipher = transcript.cipher(Label::FinishKey, &secret);
         let finish = cipher.seal(&[FrameKind::Finish as u8], &content)?;

@@ -39,7 +39,8 @@ impl Responder {
         binding: &[u8],
         seed: &[u8; 32],
     ) -> Result<(Self, Vec<u8>), PeerError> {
-        let (trust, network) = (verifier.trust(), verifier.trust().network());
+        let trust = verifier.trust();
+        let network = verifier.trust().network();
         let transcript = Transcript::new(trust.genesis, binding).with(hello);
         let hello = Hello::from_bytes(hello)?;
         if hello.network != network {
@@ -70,7 +71,8 @@ impl Responder {
     /// Verifies the signature of the initiator. Every outcome but [`PeerError::Discarded`] ends
     /// this state machine.
     pub fn handle_finish(&mut self, frame: &[u8], uptime: Span) -> Result<Applicant, PeerError> {
-        let (transcript, secret) = (self.context.transcript, self.secret.as_ref());
+        let transcript = self.context.transcript;
+        let secret = self.secret.as_ref();
         let secret = secret.ok_or(PeerError::Discarded)?;
         let mut cipher = transcript.cipher(Label::FinishKey, secret);
         let content = cipher.open(&[FrameKind::Finish as u8], frame)?;

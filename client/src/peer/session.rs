@@ -93,7 +93,8 @@ impl Session {
     pub(super) fn open_result(&mut self, frame: &[u8]) -> Result<(), PeerError> {
         let content = self.receiving.open(&[FrameKind::Result as u8], frame)?;
         let mut reader = Reader::new(&content);
-        let (code, secs) = (reader.u8()?, reader.u32()?);
+        let code = reader.u8()?;
+        let secs = reader.u32()?;
         reader.finish()?;
         if code != ACCEPTED {
             return Err(PeerError::Refused(Refusal::from_code(code)?));

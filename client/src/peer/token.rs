@@ -81,7 +81,9 @@ impl DelegationToken {
         // Decoding applies the rules of the ledger for the shape of rights.
         let rights = Rights::from_bytes(&Rights { parent: Some(parent.id), ..rights }.to_bytes())?;
         let expiry = parent.expiry.into_iter().chain([now + lifetime]).min();
-        let (id, state, bond) = (BodyId::ZERO, GrantState::Given, Amount::ZERO);
+        let id = BodyId::ZERO;
+        let state = GrantState::Given;
+        let bond = Amount::ZERO;
         let grant = Grant { id, giver, rights, state, bond, created: now, expiry };
         let signature = key.sign(&message(genesis, &grant))?;
         Ok(Self { grant, key: key.public_key().clone(), signature })

@@ -52,7 +52,8 @@ impl Verifier {
     /// Creates a verifier. `uptime`, here and in all other calls, is the reading of one monotonic
     /// timer that also runs while the device sleeps.
     pub const fn new(trust: Trust, signatures: &'static dyn Verify, uptime: Span) -> Self {
-        let (time, max_age) = (trust.since, Self::MAX_AGE_DEFAULT);
+        let time = trust.since;
+        let max_age = Self::MAX_AGE_DEFAULT;
         Self {
             trust,
             former: Vec::new(),
@@ -159,7 +160,8 @@ impl Verifier {
         let Some(Object::Account(account)) = state.object(&ObjectKey::account(address)) else {
             return Err(Refusal::Unproved);
         };
-        let (now, until) = (self.now(uptime), state.time + self.max_age);
+        let now = self.now(uptime);
+        let until = state.time + self.max_age;
         if until < now {
             return Err(Refusal::Stale);
         }

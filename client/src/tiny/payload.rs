@@ -49,7 +49,8 @@ pub(super) trait Payload {
     /// Seals a payload that [fits](Self::fits), under a sequence above zero.
     fn seal(&self, head: &Head, signer: &impl Signer, out: &mut [u8]) -> Result<Sealed, SealError> {
         head.check()?;
-        let (body, content_bytes) = (self.body_id(head), self.content_bytes());
+        let body = self.body_id(head);
+        let content_bytes = self.content_bytes();
         let mut out = SliceSink::new(out);
         self.put_body(head, &mut out);
         put_seal(signer, &body, false, &mut out)?;

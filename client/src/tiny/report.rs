@@ -56,7 +56,8 @@ impl Payload for Report<'_> {
 
     fn check(&self) -> Result<(), DecodeError> {
         self.reading.check()?;
-        let (limit, actual) = (PAYLOAD_BYTES_MAX, self.content_bytes());
+        let limit = PAYLOAD_BYTES_MAX;
+        let actual = self.content_bytes();
         if actual > limit {
             return Err(DecodeError::TooLong { field: "report", limit, actual });
         }

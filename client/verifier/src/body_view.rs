@@ -199,7 +199,8 @@ impl MemberView {
 
 impl ReadingView {
     fn of(reading: &Reading) -> Self {
-        let (time, bytes) = (reading.time.as_millis(), reading.bytes.len());
+        let time = reading.time.as_millis();
+        let bytes = reading.bytes.len();
         Self { time, bytes, text: text(&reading.bytes) }
     }
 }

@@ -104,13 +104,15 @@ fn read_request(
         },
         scope: scope?,
     };
-    let (now, age_max) = (Time::from_millis(millis(now?)?), Span::from_millis(millis(age_max?)?));
+    let now = Time::from_millis(millis(now?)?);
+    let age_max = Span::from_millis(millis(age_max?)?);
     Ok((request, Freshness { now, age_max }))
 }
 
 impl StateView {
     fn of(trust: &Trust, state: ProvenState<'_>) -> Self {
-        let (mut devices, mut memberships) = (Vec::new(), Vec::new());
+        let mut devices = Vec::new();
+        let mut memberships = Vec::new();
         for object in state.objects() {
             match object {
                 Object::Device(device) => {

@@ -50,13 +50,15 @@ impl JournalFlash for WeftJournalFlash {
     }
 
     fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), JournalError> {
-        let (start, count) = (bytes.as_mut_ptr(), bytes.len());
+        let start = bytes.as_mut_ptr();
+        let count = bytes.len();
         // SAFETY: the header requires a function with these arguments.
         check(self.read.map(|read| unsafe { read(self.context, offset, start, count) }))
     }
 
     fn write(&mut self, offset: u32, bytes: &[u8]) -> Result<(), JournalError> {
-        let (start, count) = (bytes.as_ptr(), bytes.len());
+        let start = bytes.as_ptr();
+        let count = bytes.len();
         // SAFETY: the header requires a function with these arguments.
         check(self.write.map(|write| unsafe { write(self.context, offset, start, count) }))
     }

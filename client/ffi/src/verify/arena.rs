@@ -48,7 +48,9 @@ pub(super) unsafe fn with_memory(
     memory: &mut [u8],
     check: impl FnOnce() -> Result<(), c_int>,
 ) -> Result<(), c_int> {
-    let (capacity, base, free) = (memory.len(), memory.as_mut_ptr(), ptr::null_mut());
+    let capacity = memory.len();
+    let base = memory.as_mut_ptr();
+    let free = ptr::null_mut();
     let locked = ARENA.base.compare_exchange(free, base, Ordering::Acquire, Ordering::Relaxed);
     locked.map_err(|_| WEFT_BUSY)?;
     ARENA.capacity.store(capacity, Ordering::Relaxed);

@@ -80,7 +80,8 @@ impl WeftVerifier {
         if memory.len() < needed || !self.memory.addr().is_multiple_of(arena::ALIGNMENT) {
             return WEFT_MEMORY;
         }
-        let (now, age_max) = (Time::from_millis(self.now_ms), Span::from_millis(self.age_max_ms));
+        let now = Time::from_millis(self.now_ms);
+        let age_max = Span::from_millis(self.age_max_ms);
         let check = || {
             let trust = Trust::from_bytes(committee).map_err(|_| WEFT_ARGUMENT)?;
             check(trust, Freshness { now, age_max })

@@ -85,7 +85,8 @@ pub unsafe extern "C" fn weft_update_init(
         };
         let manifest = Manifest::from_bytes(input).map_err(of_offline)?;
         let found = policy.check(&manifest, &mut trust, freshness).map_err(of_offline)?;
-        let (time_ms, parts) = (found.time.as_millis(), found.image.remaining());
+        let time_ms = found.time.as_millis();
+        let parts = found.image.remaining();
         *release = WeftRelease { time_ms, version: found.version.0, parts };
         update.0 = Some(found.image);
         Ok(())

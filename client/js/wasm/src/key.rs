@@ -36,7 +36,8 @@ pub(crate) fn address(request: Argument<'_>) -> Answer {
 pub(crate) fn describe(file: &[u8]) -> Answer {
     let (scheme, seed) = key_file::parse(file).map_err(|cause| format!("not a key: {cause}"))?;
     let key = DeviceKey::from_seed(scheme, &seed)?;
-    let (public, text) = (key.public_key(), key_file::to_text(scheme, seed));
+    let public = key.public_key();
+    let text = key_file::to_text(scheme, seed);
     Ok(object(vec![("id", hex(&public.id())), ("publicKey", hex(public)), ("text", text.into())]))
 }
 

@@ -18,8 +18,10 @@ use crate::{
 
 /// Returns the draft of a reading.
 pub(crate) fn draft(request: Argument<'_>) -> Answer {
-    let (stream, content) = (request.field("stream").text()?, request.field("content").bytes()?);
-    let (name, now) = (request.field("contentType").text()?, request.field("now").time()?);
+    let stream = request.field("stream").text()?;
+    let content = request.field("content").bytes()?;
+    let name = request.field("contentType").text()?;
+    let now = request.field("now").time()?;
     let content_type = ContentType::from_name(name)
         .ok_or_else(|| format!("unknown content type {name:?}; pass one such as json or raw"))?;
     let draft = UNASSIGNED.reading(Sequence::ZERO, stream, content_type, content.as_slice())?;

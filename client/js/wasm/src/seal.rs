@@ -39,7 +39,8 @@ pub(crate) fn draft_transfer(request: Argument<'_>) -> Answer {
 /// Signs `drafts`, with consecutive sequences from `first` on.
 pub(crate) fn sign(request: Argument<'_>) -> Answer {
     let (key, builder) = key::open(request.field("signer"))?;
-    let (first, mut sealed) = (request.field("first").number()?, Vec::new());
+    let first = request.field("first").number()?;
+    let mut sealed = Vec::new();
     for (draft, sequence) in request.field("drafts").items()?.zip(first..) {
         let Body { time, expires, beacon, payload, .. } = draft.decode()?;
         let draft = builder.payload(Sequence(sequence), payload)?;
@@ -56,6 +57,7 @@ pub(crate) fn register(signer: Argument<'_>) -> Answer {
 }
 
 fn view(sealed: &SealedBody) -> Value {
-    let (body, sequence) = (hex(&sealed.body.id()), sealed.body.sequence.0.into());
+    let body = hex(&sealed.body.id());
+    let sequence = sealed.body.sequence.0.into();
     object(vec![("body", body), ("sequence", sequence), ("bytes", hex(sealed))])
 }

@@ -98,7 +98,8 @@ impl Login {
         source: &Path,
         token: &TokenInfo,
     ) -> Result<(), BackendError> {
-        let (pin, label) = (read_pin(source)?, token.label());
+        let pin = read_pin(source)?;
+        let label = token.label();
         let digest = Hasher::personal(b"weft.pin").chain(&pin).finish();
         let pin = RawAuthPin::new(Box::new(pin));
         let wrong = BackendError::setup(

@@ -50,7 +50,8 @@ struct TokenKey(Arc<Mutex<Connection>>);
 
 impl Backend for TokenKey {
     fn sign(&self, message: &[u8]) -> Result<Vec<u8>, BackendError> {
-        let (connection, message) = (self.0.clone(), message.to_vec());
+        let connection = self.0.clone();
+        let message = message.to_vec();
         thread::call(move || lock(&connection).sign(&message))
     }
 }
@@ -155,7 +156,8 @@ fn read_public_key(session: &Session, uri: &Uri) -> Result<PublicKey, BackendErr
     };
     let of_scheme = |scheme| PublicKey::new(scheme, bytes.to_vec().into()).ok();
     [Scheme::MlDsa44, Scheme::MlDsa65].into_iter().find_map(of_scheme).ok_or_else(|| {
-        let (name, length) = (uri.key_name(), bytes.len());
+        let name = uri.key_name();
+        let length = bytes.len();
         BackendError::setup(
             format!("the public key {name} has {length} bytes: neither ML-DSA-44 nor ML-DSA-65"),
             "create a key with `weft key new URI`",

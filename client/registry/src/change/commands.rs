@@ -29,7 +29,8 @@ impl CommandChange {
             Registry::load(registry)?;
             return Err(ChangeError::unknown(registry, name));
         }
-        let (registrar, claims) = (Registrar::open(registry)?, Claims::load(registry)?);
+        let registrar = Registrar::open(registry)?;
+        let claims = Claims::load(registry)?;
         let Some(claim) = claims.devices.get(name) else {
             if !registrar.registry.devices.contains_key(name) {
                 return Err(ChangeError::unknown(registry, name));

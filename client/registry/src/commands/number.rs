@@ -72,7 +72,8 @@ impl FromStr for Decimal {
 
 impl fmt::Display for Decimal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (sign, size) = (if self.0 < 0 { "-" } else { "" }, self.0.abs());
+        let sign = if self.0 < 0 { "-" } else { "" };
+        let size = self.0.abs();
         let text = format!("{sign}{}.{:03}", size / THOUSAND, size % THOUSAND);
         f.write_str(text.trim_end_matches('0').trim_end_matches('.'))
     }

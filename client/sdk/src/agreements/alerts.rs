@@ -59,7 +59,8 @@ pub async fn current(
 }
 
 pub(super) fn alerts(overview: &Overview<'_>, tally: Option<&Tally>, now: Time) -> Vec<Alert> {
-    let (agreement, mut all) = (overview.agreement, Vec::new());
+    let agreement = overview.agreement;
+    let mut all = Vec::new();
     if agreement.status != Status::Active {
         return all;
     }
@@ -111,7 +112,8 @@ impl SourceCheck<'_> {
             Some(left_ms) if left_ms < permitted_ms / NEAR_GAP_PARTS => "gap_near",
             Some(_) => return None,
         };
-        let (silent, permitted) = (span(silent_ms), span(permitted_ms));
+        let silent = span(silent_ms);
+        let permitted = span(permitted_ms);
         Some((kind, format!("no reading has counted for {silent}; the terms permit {permitted}")))
     }
 
@@ -125,7 +127,8 @@ impl SourceCheck<'_> {
     }
 
     fn value(&self) -> Found {
-        let ((_, number), [min, max]) = (self.readings.newest?, self.limits());
+        let (_, number) = self.readings.newest?;
+        let [min, max] = self.limits();
         if self.is_outside(number) {
             return Some((
                 "limit",
@@ -151,7 +154,8 @@ impl SourceCheck<'_> {
         let unreported = self.readings.unreported.iter();
         let outside = Vec::from_iter(unreported.filter(|(_, number)| self.is_outside(*number)));
         let (time, number) = outside.iter().min_by_key(|(time, _)| *time)?;
-        let (count, time) = (outside.len(), minute(*time));
+        let count = outside.len();
+        let time = minute(*time);
         let text = format!(
             "final readings outside of the limits were not reported: {count}, the first being \
              {number} at {time}; do not confirm, and say `object` after the seller's `arrived`"
@@ -178,7 +182,8 @@ fn unknown_time(overview: &Overview<'_>, now: Time) -> Found {
         Some(left_ms) if left_ms < tolerated_ms / NEAR_GAP_PARTS => "and more needs a settlement",
         Some(_) => return None,
     };
-    let (total, tolerated) = (span(total_ms), span(tolerated_ms));
+    let total = span(total_ms);
+    let tolerated = span(tolerated_ms);
     let text = format!("the unknown time is {total} now; the terms tolerate {tolerated}, {effect}");
     Some(("unknown_time", text))
 }
@@ -194,11 +199,13 @@ fn deadline(overview: &Overview<'_>, period: Period, now: Time) -> Found {
 
 fn deposit(overview: &Overview<'_>) -> Found {
     overview.rules.template.filter(|template| matches!(template.name, "metered" | "haul"))?;
-    let (payer, Agreement { spec, deposits, .. }) = (overview.needs()?.payer, overview.agreement);
+    let payer = overview.needs()?.payer;
+    let Agreement { spec, deposits, .. } = overview.agreement;
     let agreed = spec.parties.get(usize::from(payer))?.deposit;
     let left =
         (*deposits.get(usize::from(payer))?).filter(|left| left.0 < agreed.0 / NEAR_PARTS)?;
-    let (left, role) = (grouped(left), overview.rules.role(Member::Party(payer)));
+    let left = grouped(left);
+    let role = overview.rules.role(Member::Party(payer));
     let text = format!("only {left} of the deposit is left; the {role} runs `weft agree top-up`");
     Some(("deposit_low", text))
 }

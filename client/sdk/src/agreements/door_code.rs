@@ -62,7 +62,8 @@ impl SealedCode {
         }
         text_file::create(&sealed, &format!("{}\n", hex(&self.sealed)))?;
         private_file::replace(&key, &format!("{}\n", hex(&self.key)))?;
-        let (key, sealed) = (key.display(), sealed.display());
+        let key = key.display();
+        let sealed = sealed.display();
         notes.note(&format!(
             "send {sealed} to the tenant only; at the start of the lease, run \
              `weft agree say ID key $(cat {key})`"

@@ -159,7 +159,8 @@ impl Draft {
         if self.deadline < self.now {
             return Err(invalid("the deadline for acceptance has passed".to_owned()));
         }
-        let (parties, deposits) = (accounts.parties.len(), self.deposits.len());
+        let parties = accounts.parties.len();
+        let deposits = self.deposits.len();
         let Some(needs) = self.needs else {
             let cause = format!("{deposits} deposits for {parties} parties; add each with {TO}");
             return if deposits <= parties { Ok(()) } else { Err(invalid(cause)) };

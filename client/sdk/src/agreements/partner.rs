@@ -22,7 +22,8 @@ impl Proposal {
         mut draft: Draft,
         session: &Session,
     ) -> Result<(Self, AgreementSummary), Error> {
-        let (ledger, own) = (&session.ledger, session.account.address());
+        let ledger = &session.ledger;
+        let own = session.account.address();
         let role = draft.rules.role(Member::Party(0));
         let [partner] = *addresses(&self.to, ledger)? else {
             return Err(Error::usage(format!("the terms need one {role}"))
@@ -33,7 +34,8 @@ impl Proposal {
                 .next("ask the landlord to propose"));
         }
         let checked = self.check(&mut draft, vec![partner, own], session).await?;
-        let (spec, sources) = (&checked.proposal.spec, &checked.sources);
+        let spec = &checked.proposal.spec;
+        let sources = &checked.sources;
         let mut theirs = Self {
             to: vec![own.text(ledger.kind)],
             arbiters: spec.arbiters.iter().map(|one| one.text(ledger.kind)).collect(),
@@ -43,8 +45,8 @@ impl Proposal {
             ..self.clone()
         };
         for source in sources {
-            let (account, origin) =
-                (source.account.text(ledger.kind), source.origin(ledger).await?);
+            let account = source.account.text(ledger.kind);
+            let origin = source.origin(ledger).await?;
             theirs.sensors.push(format!("{account}/{origin}"));
         }
         let fields = Vec::from_iter(sources.iter().filter_map(|one| Some(one.derived()?.field)));

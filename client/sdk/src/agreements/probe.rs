@@ -180,7 +180,8 @@ impl Probe<'_> {
 
     /// The newest readings of a private stream, if its gateway releases them to the user.
     async fn open_private(&self, stream: &str) -> Option<Vec<Decoded>> {
-        let (ledger, stream) = (self.ledger, StreamName::parse(stream).ok()?);
+        let ledger = self.ledger;
+        let stream = StreamName::parse(stream).ok()?;
         let issuer = Some(self.source.account.text(ledger.kind));
         let query = TimeQuery { issuer, last: Some(TESTED_MAX), ..TimeQuery::default() };
         let private = PrivateAccess::of_key(ledger.resolver().into_key());

@@ -90,7 +90,8 @@ impl Proposal {
         mut draft: Draft,
         session: &Session,
     ) -> Result<PreparedProposal, Error> {
-        let (ledger, own) = (&session.ledger, session.account.address());
+        let ledger = &session.ledger;
+        let own = session.account.address();
         let parties = [vec![own], addresses(&self.to, ledger)?].concat();
         let checked = self.check(&mut draft, parties, session).await?;
         let expiry = draft.now + MODULE_TIME;
@@ -114,13 +115,15 @@ impl Proposal {
         parties: Vec<Address>,
         session: &Session,
     ) -> Result<CheckedProposal, Error> {
-        let (ledger, own) = (&session.ledger, session.account.address());
+        let ledger = &session.ledger;
+        let own = session.account.address();
         if let Some(text) = &self.accept_by {
             draft.deadline = Time::from_millis(parse_time(text, draft.now)?);
         }
         draft.fit_network(ledger)?;
         let others = Vec::from_iter(parties.iter().copied().filter(|party| *party != own));
-        let (resolver, mut devices) = (ledger.resolver().with_owners(&others), Vec::new());
+        let resolver = ledger.resolver().with_owners(&others);
+        let mut devices = Vec::new();
         for text in &self.devices {
             devices.push(resolver.account(text).await?);
         }
@@ -159,7 +162,8 @@ impl PreparedProposal {
 
     /// Posts the proposal, and waits until it took effect.
     pub async fn post(self, session: &mut Session) -> Result<ProposedAgreement, Error> {
-        let (Self { draft, checked, .. }, notes) = (&self, session.ledger.notes);
+        let Self { draft, checked, .. } = &self;
+        let notes = session.ledger.notes;
         // No request after the payload may fail the call: a user would repeat the proposal.
         let mut overview = self.overview(&session.ledger).await?;
         if let Some(code) = self.code.clone() {
@@ -223,7 +227,8 @@ async fn check_accounts(proposal: &Agreement, ledger: &Ledger) -> Result<(), Err
     for pledge in &spec.devices {
         let owner = ledger.claimed_device(&pledge.device).await?.map(|device| device.owner);
         if owner != spec.party(pledge.party) {
-            let (device, party) = (ledger.named(&pledge.device), Member::Party(pledge.party));
+            let device = ledger.named(&pledge.device);
+            let party = Member::Party(pledge.party);
             return refused(format!("{device} is no device of {party}"), "see `weft device show`");
         }
     }

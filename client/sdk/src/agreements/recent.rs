@@ -21,8 +21,8 @@ pub(super) async fn newest_readings(
     ledger: &Ledger,
 ) -> Result<(String, Vec<Decoded>), Error> {
     let stream = source.origin(ledger).await?;
-    let (newest, count) =
-        (TimeQuery { last: Some(TESTED_MAX), ..TimeQuery::default() }, TESTED_MAX as usize);
+    let newest = TimeQuery { last: Some(TESTED_MAX), ..TimeQuery::default() };
+    let count = TESTED_MAX as usize;
     let mut readings = source.sent_readings(&stream, (newest, false), count, ledger).await?;
     if readings.len() >= count {
         let since = Some(ledger.time.before(TESTED_TIME));
@@ -47,7 +47,8 @@ pub(super) async fn successor(
     let Some(agreed) = source.derived().map(|it| it.field).filter(|it| !it.tags.is_empty()) else {
         return Ok(None);
     };
-    let (all, field) = (source.of_all_sensors(origin), agreed.clone().with_tags(Tags::default()));
+    let all = source.of_all_sensors(origin);
+    let field = agreed.clone().with_tags(Tags::default());
     let each =
         |since, until| (TimeQuery { since, until, last: Some(1), ..TimeQuery::default() }, true);
     let later = all.sent_readings(origin, each(Some(last), None), SENSORS_MAX, ledger).await?;

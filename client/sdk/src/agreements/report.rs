@@ -89,9 +89,11 @@ fn next_batch(
         let bytes = bytes.filter(|bytes| bytes.len() <= BATCH_BYTES_MAX).ok_or_else(|| {
             Error::usage("the reading is too long for one body").next("send one number")
         })?;
-        let (stream, content_type) = (stream.clone(), ContentType::BATCH);
+        let stream = stream.clone();
+        let content_type = ContentType::BATCH;
         let data = Data { stream, content_type, bytes: bytes.into() };
-        let (own, now) = (open.session.account.address(), open.now());
+        let own = open.session.account.address();
+        let now = open.now();
         let event = open.agreement.live_reading(&own, &data, now, now);
         let step = open.try_event(event.expect("the data is a batch of a source"))?;
         Ok((count, data, step.declared_fuel()))

@@ -150,7 +150,8 @@ impl Rules {
 
 impl LocalStep {
     pub fn take(before: &Agreement, now: Time, action: Action) -> Result<Self, InvalidStep> {
-        let (step, mut after) = (unposted(now, action), before.clone());
+        let step = unposted(now, action);
+        let mut after = before.clone();
         after.apply(&step).map(|effects| Self { step, effects, after })
     }
 

@@ -180,7 +180,9 @@ impl AgreementSession {
 
     /// Updates the agreement, and returns the lines of the steps that `body` caused.
     async fn read_steps(&mut self, body: BodyId) -> Result<Vec<StepLine>, Error> {
-        let (node, rules, mut lines) = (&self.session.ledger.node, &self.rules, Vec::new());
+        let node = &self.session.ledger.node;
+        let rules = &self.rules;
+        let mut lines = Vec::new();
         let count = fetch(node, &self.agreement.id).await?.steps;
         replay(node, &mut self.agreement, count, &mut |step, effects, after| {
             if step.body == Some(body) {

@@ -102,7 +102,8 @@ impl DefinedSource {
         let tags = self.derived().map(|derived| derived.field.tags).unwrap_or_default();
         let filter = SeriesFilter::new(Selector::new(tags, Vec::new()), per_series);
         let mut query = TimeQuery { issuer: Some(self.account.text(ledger.kind)), ..query };
-        let (scope, mut readings) = (NameScope::default(), Vec::new());
+        let scope = NameScope::default();
+        let mut readings = Vec::new();
         loop {
             let page = ledger.node.readings_of_series(&scope, origin, &query, &filter).await?;
             readings.extend(page.readings.into_iter().map(|reading| reading.decoded));

@@ -81,7 +81,8 @@ impl AgreementSession {
     /// Reports the newest reading and the alerts of the whole trip.
     async fn review_readings(&self) -> Result<(), Error> {
         let Self { rules, agreement, sources, session, .. } = self;
-        let (ledger, now) = (&session.ledger, self.now());
+        let ledger = &session.ledger;
+        let now = self.now();
         let overview = Overview::fetch(rules, agreement, sources.clone(), ledger).await?;
         let tally = Tally::fetch(&overview, REVIEWED_MAX, ledger).await?;
         for line in tally.newest_lines(now) {

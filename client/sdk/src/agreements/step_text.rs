@@ -104,7 +104,8 @@ impl Rules {
                 ("vote", format!("{}: {}{until}", self.role(*member), parts.join(", ")))
             }
             Action::Halt { halt, .. } => {
-                let (from, to) = (minute(halt.from), minute(halt.to));
+                let from = minute(halt.from);
+                let to = minute(halt.to);
                 let end = minute(agreement.end_in_force());
                 ("halt", format!("of the ledger from {from} to {to}; now ends by {end}"))
             }
@@ -154,14 +155,16 @@ impl Rules {
                 ("returned", format!("{} to {}", grouped(*amount), self.party(*to)))
             }
             Effect::Pay { from, to, amount } => {
-                let (from, to) = (self.party(*from), self.party(*to));
+                let from = self.party(*from);
+                let to = self.party(*to);
                 ("paid", format!("{} from {from} to {to}", grouped(*amount)))
             }
             Effect::Transfer { device, to } => {
                 ("transfer", format!("device {device} to {}", self.party(*to)))
             }
             Effect::Grant { device, to, actions, expiry } => {
-                let (to, until) = (self.party(*to), minute(*expiry));
+                let to = self.party(*to);
+                let until = minute(*expiry);
                 ("granted", format!("{actions} on device {device} to {to} until {until}"))
             }
             Effect::Notify { level: Level::Info, text } => ("notice", clean(text)),

@@ -22,7 +22,9 @@ pub async fn visit<E: From<Error>>(
     agreement: &Agreement,
     mut visitor: impl FnMut(Stored) -> Result<(), E>,
 ) -> Result<(), E> {
-    let (id, count, mut next) = (&agreement.id, agreement.steps, 0);
+    let id = &agreement.id;
+    let count = agreement.steps;
+    let mut next = 0;
     while next < count {
         let from = next;
         match node.agreement_steps(id, from, Some(STEP_PATIENCE)).await {

@@ -253,7 +253,8 @@ pub async fn summarize(agreement: &Agreement, ledger: &Ledger) -> Result<Agreeme
     summary.readings = tally.map_err(|failure| note("count readings", failure)).ok();
     summary.text.extend(summary.readings.as_ref().map(Tally::text));
     if agreement.status == Status::Active {
-        let (tally, now) = (summary.readings.as_ref(), next_commit_time(ledger).await);
+        let tally = summary.readings.as_ref();
+        let now = next_commit_time(ledger).await;
         summary.alerts = alerts(&overview, tally, now);
         let newest = tally.into_iter().flat_map(|tally| tally.newest_lines(now));
         summary.text.extend(newest.map(|line| format!("newest     {line}\n")));

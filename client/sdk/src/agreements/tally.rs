@@ -129,7 +129,8 @@ impl Tally {
         let stored = ledger.node.next_stored_step(&agreement.id, from_step).await?;
         let from_step = if stored < agreement.steps { stored } else { from_step };
         let mut tally = Self { from_step, ..Self::new(rules, spec, agreement.start) };
-        let (mut next, mut since) = (from_step, None);
+        let mut next = from_step;
+        let mut since = None;
         while next < agreement.steps && !tally.sources.is_empty() {
             let page =
                 ledger.node.agreement_steps(&agreement.id, next, Some(STEP_PATIENCE)).await?;
@@ -142,7 +143,8 @@ impl Tally {
         if from_step > 0 && agreement.status == Status::Active {
             tally.period = Period::of(agreement);
         }
-        let (since, limit) = (tally.since, u16::try_from(count.min(PAGE)).ok());
+        let since = tally.since;
+        let limit = u16::try_from(count.min(PAGE)).ok();
         let query = TimeQuery { since, until, limit, descending: true, ..TimeQuery::default() };
         for (index, (one, source)) in tally.sources.iter_mut().zip(sources).enumerate() {
             let stream = source.origin(ledger).await?;
@@ -260,7 +262,8 @@ impl SourceTally {
     /// Returns whether the reading counts so far, although an earlier one was equal.
     fn add(&mut self, reading: &Reading, posted: Time, is_live: bool, period: Period) -> bool {
         let (first, last) = self.rules.trace.timely(posted.as_millis());
-        let (time, ms) = (reading.time, reading.time.as_millis());
+        let time = reading.time;
+        let ms = reading.time.as_millis();
         let number = self.rules.number(reading.content_type.0, &reading.bytes);
         let is_same_time = self.has_time(time);
         let is_repeat = !self.seen.insert((time, number));
@@ -321,7 +324,8 @@ impl SourceTally {
     fn add_sent(&mut self, selection: &Selection, stream: &str, sent: &[Decoded], period: Period) {
         for reading in sent {
             let is_sealed = reading.content_type == ContentType::SEALED_BATCH.0;
-            let (time, is_derived) = (Time::from_millis(reading.time), selection.origin.is_some());
+            let time = Time::from_millis(reading.time);
+            let is_derived = selection.origin.is_some();
             let number = selection.number(Some(self.rules), stream, reading);
             let outside = period.excludes(time, self.rules.until);
             let cause = match (&number, outside) {

@@ -16,7 +16,8 @@ use crate::text::{grouped, minute};
 impl Overview<'_> {
     /// The payer and the payee, under a template with a deposit.
     pub(super) fn payment(&self) -> Option<String> {
-        let (payer, parties) = (self.needs()?.payer, &self.agreement.spec.parties);
+        let payer = self.needs()?.payer;
+        let parties = &self.agreement.spec.parties;
         let deposit = parties.get(usize::from(payer))?.deposit;
         let [from, to] = [payer, payer ^ 1].map(|party| self.rules.role(Member::Party(party)));
         (parties.len() == 2)

@@ -50,7 +50,8 @@ impl<'a> Overview<'a> {
         sources: Vec<DefinedSource>,
         ledger: &Ledger,
     ) -> Result<Self, Error> {
-        let (mut devices, mut sensors) = (Vec::new(), Vec::new());
+        let mut devices = Vec::new();
+        let mut sensors = Vec::new();
         for source in &sources {
             devices.push(ledger.claimed_device(&source.account).await?);
             sensors.push(GatewaySensor::find(source, agreement, ledger).await);
@@ -140,7 +141,8 @@ impl<'a> Overview<'a> {
 
     /// All lines below the line with the id.
     pub fn text(&self) -> String {
-        let (agreement @ Agreement { spec, .. }, rules) = (self.agreement, self.rules);
+        let agreement @ Agreement { spec, .. } = self.agreement;
+        let rules = self.rules;
         let name = rules.template.map_or("no template", |template| template.name);
         let mut lines = vec![("module".to_owned(), format!("{name}, {}", spec.module))];
         lines.push(("status".to_owned(), self.status()));
@@ -158,7 +160,8 @@ impl<'a> Overview<'a> {
         }
         lines.extend(self.payment().map(|payment| ("payment".to_owned(), payment)));
         for (index, arbiter) in (0..).zip(&spec.arbiters) {
-            let (required, count) = (spec.arbiters_required, spec.arbiters.len());
+            let required = spec.arbiters_required;
+            let count = spec.arbiters.len();
             let text = format!("{}, {required} of {count} can settle", self.named(arbiter));
             lines.push((rules.role(Member::Arbiter(index)), text));
         }
@@ -196,7 +199,8 @@ impl<'a> Overview<'a> {
                 format!("ended {}: {result}", minute(*at))
             }
             (Status::Proposed, _) => {
-                let (deadline, end) = (minute(spec.deadline), minute(spec.end));
+                let deadline = minute(spec.deadline);
+                let end = minute(spec.end);
                 format!("proposed, accept by {deadline}; ends by {end}")
             }
             _ => {
@@ -211,7 +215,8 @@ impl<'a> Overview<'a> {
     fn source(&self, index: usize, source: &DefinedSource) -> String {
         let role = self.needs().and_then(|needs| needs.sources.get(index));
         let role = role.map_or_else(|| index.to_string(), |role| (*role).to_owned());
-        let (stream, account) = (clean(&source.definition), self.named(&source.account));
+        let stream = clean(&source.definition);
+        let account = self.named(&source.account);
         let mut text = format!("{role}: {stream} of {account}");
         if let Some(DerivedStream { field, .. }) = DerivedStream::parse(&stream) {
             let path = if field.path.is_empty() { "the plain value" } else { &field.path };
@@ -279,7 +284,8 @@ impl<'a> Overview<'a> {
 
     /// The time without data of a shipment that needs live readings.
     pub(super) fn unknown_time(&self, now: Time) -> Option<UnknownTime> {
-        let (template, Agreement { spec, state, .. }) = (self.rules.template?, self.agreement);
+        let template = self.rules.template?;
+        let Agreement { spec, state, .. } = self.agreement;
         template.gap_max_ms(&spec.terms, 0)?;
         template.unknown_time(spec.module.as_bytes(), &spec.terms, state, now.as_millis())
     }

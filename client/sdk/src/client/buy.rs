@@ -58,7 +58,8 @@ impl BuyOptions {
     /// Buys from the next chunk on, for at most `max_spend` base units, with the directory
     /// `weft-market`.
     pub fn new(max_spend: u64) -> Self {
-        let (budget, directory) = (Budget::of(max_spend), DIRECTORY_DEFAULT.into());
+        let budget = Budget::of(max_spend);
+        let directory = DIRECTORY_DEFAULT.into();
         Self { budget, directory, committee: None, since: None, until: None }
     }
 
@@ -126,12 +127,15 @@ impl Client {
 
     /// Buys a stream from its seller. `offer` is the id of the offer, or its first digits.
     pub async fn buy(&self, offer: &str, options: &BuyOptions) -> Result<BoughtStream, Error> {
-        let (kind, period) = (self.node.tips().await?.kind, options.period()?);
+        let kind = self.node.tips().await?.kind;
+        let period = options.period()?;
         let turn = self.posts.lock().await;
         let buyer = self.open_buyer(offer, options).await?;
-        let (mut purchase, mut kept) = (None, Vec::new());
+        let mut purchase = None;
+        let mut kept = Vec::new();
         let listing = if let Some(times) = period {
-            let (listing, price) = (buyer.listing().await?, buyer.quote(times.clone()).await?);
+            let listing = buyer.listing().await?;
+            let price = buyer.quote(times.clone()).await?;
             buyer.share_key().await?;
             drop(turn);
             kept = buyer.buy_period((times, price), options.budget).await?;

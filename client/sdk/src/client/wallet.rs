@@ -50,7 +50,8 @@ impl Client {
             Some(account) => resolver::account(&self.node, account, self.key()).await?,
             None => self.address().await?,
         };
-        let (query, mut entries) = (options.query(&self.node, &TimeZone::UTC).await?, Vec::new());
+        let query = options.query(&self.node, &TimeZone::UTC).await?;
+        let mut entries = Vec::new();
         let keep = |entry| {
             entries.push(entry);
             Ok::<_, Error>(())

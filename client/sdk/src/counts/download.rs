@@ -111,7 +111,8 @@ impl RangeParts<'_> {
     pub(super) async fn next(&mut self) -> Result<Option<(RangeProof, CommitIndex)>, Error> {
         let Some((since, until)) = self.rest else { return Ok(None) };
         let Self { query, trust, issuer, .. } = *self;
-        let (node, stream) = (&query.selector.node, query.stream.as_str());
+        let node = &query.selector.node;
+        let stream = query.stream.as_str();
         let fetch = || node.range_part(issuer, stream, (since, until), trust.config.number);
         let mut part = await_certified(self.patience, fetch).await.map_err(|error| {
             let is_unknown = error.has_code(codes::NOT_FOUND);

@@ -185,7 +185,8 @@ impl QueryProver {
         let is_full = query.selection.last.is_some_and(|last| self.rows >= last.into());
         let oldest = self.ends.filter(|_| is_full).map(|(first, _)| first);
         let omitted = |key: RowKey| {
-            let (stream, time) = (&query.stream, date(key.time));
+            let stream = &query.stream;
+            let time = date(key.time);
             let cause = format!("the answer omits the reading of {stream} at {time}");
             Err(Error::new(ErrorKind::NotProven, cause).next(DISTRUST))
         };
@@ -240,7 +241,8 @@ impl QueryProver {
         let ids = group.iter().map(|(row, _)| row.id).filter(|id| !proofs.contains_key(id));
         let mut requests = JoinSet::new();
         for id in BTreeSet::from_iter(ids) {
-            let (node, trust) = (query.selector.node.clone(), self.trust.clone());
+            let node = query.selector.node.clone();
+            let trust = self.trust.clone();
             requests.spawn(async move {
                 IncludedRows::fetch(&node, id, &trust).await.map(|rows| (id, rows))
             });
@@ -269,7 +271,8 @@ impl QueryProver {
 }
 
 fn false_row(row: &FinalReading, cause: &str) -> Error {
-    let (stream, time) = (&row.stream, date(row.decoded.time));
+    let stream = &row.stream;
+    let time = date(row.decoded.time);
     let cause = format!("the answer has a false reading of {stream} at {time}: {cause}");
     Error::new(ErrorKind::NotProven, cause).next(DISTRUST)
 }

@@ -296,8 +296,8 @@ impl Resolver {
     /// Whether `account` has posted to a stream that begins with `name`.
     pub async fn has_posted(&self, account: &Address, name: &DeviceName) -> Result<bool, Error> {
         let pattern = format!("{name}/*").parse().map_err(Error::usage)?;
-        let (page, account) =
-            (self.node.streams(Some(&pattern), None).await?, account.text(self.kind));
+        let page = self.node.streams(Some(&pattern), None).await?;
+        let account = account.text(self.kind);
         Ok(page.streams.iter().flat_map(|stream| &stream.issuers).any(|one| one.issuer == account))
     }
 

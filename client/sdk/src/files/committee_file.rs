@@ -123,7 +123,8 @@ pub async fn select(node: &NodeClient, named: Option<&Path>) -> Result<Option<Tr
         return load(file).map(Some);
     }
     let Some(file) = node.committee_file() else { return Ok(None) };
-    let (trust, actual) = (load(file)?, node.tips().await?.genesis);
+    let trust = load(file)?;
+    let actual = node.tips().await?.genesis;
     if trust.genesis == actual {
         return Ok(Some(trust));
     }

@@ -39,7 +39,8 @@ pub async fn warn_of_no_match(
                 .as_ref()
                 .is_none_or(|own| stream.issuers.iter().any(|one| one.issuer == *own))
     };
-    let (pattern, mut after) = (scope.as_str().parse().ok(), None);
+    let pattern = scope.as_str().parse().ok();
+    let mut after = None;
     loop {
         let Ok(page) = ledger.node.streams(pattern.as_ref(), after.as_deref()).await else {
             return;

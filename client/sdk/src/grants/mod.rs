@@ -85,7 +85,8 @@ impl GrantDraft {
         advice::warn_of_no_match(ledger, device, self.actions, &rights.scope).await;
         rights.parent =
             ShortId::resolve_some(self.parent.as_ref(), &ledger.node, IdKind::Grant).await?;
-        let (mut expiry, mut since) = (self.until, self.since);
+        let mut expiry = self.until;
+        let mut since = self.since;
         if let Some(parent) = rights.parent {
             let parent = ledger.node.grant(parent).await?;
             rights.purpose = parent.decoded().rights.purpose;

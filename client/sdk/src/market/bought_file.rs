@@ -148,7 +148,8 @@ impl BoughtWriter {
     }
 
     fn begin_next_file(&mut self) -> Result<(), Error> {
-        let (path, older) = (&self.name.path, beside(&self.name.path, OLDER));
+        let path = &self.name.path;
+        let older = beside(&self.name.path, OLDER);
         weft_durable::rename(path, &older).map_err(|error| failure(path, &error))?;
         self.notes.note(&format!(
             "note: the bought readings in {} are deleted after another {} MiB; export them before",
@@ -182,7 +183,8 @@ fn scan(
 
 /// Whether the file ends within a record, or has only zeros after an invalid one.
 fn is_tail(error: &io::Error, rest: u64, mut after: impl Read) -> bool {
-    let (mut bytes, kind) = (Vec::new(), error.kind());
+    let mut bytes = Vec::new();
+    let kind = error.kind();
     matches!(kind, io::ErrorKind::UnexpectedEof | io::ErrorKind::InvalidData)
         && rest <= 4 + RECORD_BYTES_MAX as u64
         && after.read_to_end(&mut bytes).is_ok()
@@ -192,7 +194,8 @@ fn is_tail(error: &io::Error, rest: u64, mut after: impl Read) -> bool {
 fn decode(record: &[u8]) -> io::Result<BoughtChunk> {
     let mut reader = Reader::new(record);
     let mut chunk = || {
-        let (sequence, batch) = (reader.u64().ok()?, BodyId::decode(&mut reader).ok()?);
+        let sequence = reader.u64().ok()?;
+        let batch = BodyId::decode(&mut reader).ok()?;
         let readings = Chunk::from_bytes(reader.rest()).ok()?.into_readings();
         Some(BoughtChunk { sequence, batch, readings })
     };

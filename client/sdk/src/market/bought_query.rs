@@ -31,7 +31,8 @@ impl BoughtReadings {
         stream: &StreamName,
         query: &TimeQuery,
     ) -> Result<Option<Self>, Error> {
-        let (mut files, named) = (BoughtFile::find(dir, stream.as_str()), query.issuer.as_deref());
+        let mut files = BoughtFile::find(dir, stream.as_str());
+        let named = query.issuer.as_deref();
         files.retain(|file| named.is_none_or(|named| named == file.source));
         let issuer = files.first().map(|file| file.source.clone());
         let Some(issuer) = issuer.filter(|_| query.after.is_none() && named != Some(ALL_ISSUERS))
@@ -72,7 +73,8 @@ impl BoughtReadings {
             file.read(|chunk| {
                 let is_new = seen.insert(chunk.batch);
                 for (item, reading) in (0..).zip(&chunk.readings).filter(|_| is_new) {
-                    let (kind, time) = (reading.content_type, reading.time.as_millis());
+                    let kind = reading.content_type;
+                    let time = reading.time.as_millis();
                     for mut row in content::decode(&file.stream, kind, &reading.bytes, time) {
                         row.item = item;
                         visit(chunk.batch, row)?;

@@ -45,7 +45,8 @@ impl MarketContext {
         let node = self.node.clone();
         let mut account = Account::lock(self.key.as_deref(), notes).await?;
         let poster = Arc::new(account.poster(node.clone(), Attach::Here).await?);
-        let (key, funds) = (account.signer(), Funds::new(&node, account.address(), notes));
+        let key = account.signer();
+        let funds = Funds::new(&node, account.address(), notes);
         let lock = Arc::new(SharedKey::new(account, poster.clone(), funds, notes));
         let ledger = Arc::new(HttpLedger::open(node.clone(), poster).await?.guarded(lock.clone()));
         Ok(AccountContext { key, lock, node, ledger })
@@ -89,7 +90,8 @@ impl MarketContext {
         if dirs.len() == 1 {
             return Ok(dirs.pop());
         }
-        let (mut of_offer, mut with_claim) = (None, None);
+        let mut of_offer = None;
+        let mut with_claim = None;
         for dir in dirs {
             let records = match FjallStore::open(&dir) {
                 // A running seller of many streams can have newer payments of any channel.

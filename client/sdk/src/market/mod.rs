@@ -40,7 +40,8 @@ pub const OFFER_EXPIRED: &str = "offer_expired";
 
 /// Reports missing `chunks`. The JSON form of the note has their first and last number.
 pub fn report_gap(notes: Notes, chunks: &Range<u64>, cause: &str) {
-    let (first, last) = (chunks.start, chunks.end.saturating_sub(1));
+    let first = chunks.start;
+    let last = chunks.end.saturating_sub(1);
     let text = format!("gap: chunks {first} to {last} are missing: {cause}");
     notes.note_with(&text, &[("gap", json!({ "first": first, "last": last }))]);
 }

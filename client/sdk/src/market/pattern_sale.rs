@@ -60,7 +60,9 @@ impl<'a> PatternSource<'a> {
         options: &'a SellOptions,
         notes: Notes,
     ) -> Self {
-        let (node, key, share) = (&market.node, market.key.as_deref(), options.gateway.as_ref());
+        let node = &market.node;
+        let key = market.key.as_deref();
+        let share = options.gateway.as_ref();
         let search = AccessSearch { node, registry, key, share, notes };
         Self {
             pattern,
@@ -74,8 +76,9 @@ impl<'a> PatternSource<'a> {
     /// The names with the pattern that have sealed batches on the ledger, of devices that this
     /// machine knows a gateway for. Above the limit, the streams of earlier sales come first.
     pub async fn names(&self) -> Result<BTreeSet<String>, Error> {
-        let (mut selection, mut after, covering) =
-            (Selection::default(), None, self.pattern.covering());
+        let mut selection = Selection::default();
+        let mut after = None;
+        let covering = self.pattern.covering();
         loop {
             let page = self.market.node.streams(Some(&covering), after.as_deref()).await?;
             for stream in page.streams {

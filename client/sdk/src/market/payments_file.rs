@@ -41,7 +41,8 @@ impl PaymentsFile {
     }
 
     pub(super) fn handle_claimed(&self, channel: BodyId, ticks: u32) {
-        let (mut all, channel) = (self.ticks(), channel.to_string());
+        let mut all = self.ticks();
+        let channel = channel.to_string();
         if all.get(&channel).is_some_and(|paid| *paid <= ticks) {
             all.remove(&channel);
         }
@@ -50,7 +51,8 @@ impl PaymentsFile {
     pub(super) async fn keep_writing(&self) {
         loop {
             self.changed.notified().await;
-            let (path, json) = (self.path.clone(), serde_json::to_vec(&*self.ticks()));
+            let path = self.path.clone();
+            let json = serde_json::to_vec(&*self.ticks());
             // The store reports a disk that fails.
             let _ = spawn_blocking(move || weft_durable::replace_file(&path, &json?)).await;
             sleep(WRITE_PAUSE).await;

@@ -113,7 +113,8 @@ impl OfferBuyer {
                 .next(format!("split it with {SINCE} and {UNTIL}")));
         }
         if price.price.0 > 0 && needed > budget.max {
-            let (price, spent) = (grouped(price.price), grouped(price.spent));
+            let spent = grouped(price.spent);
+            let price = grouped(price.price);
             let cause = format!("the period costs {price}, and {spent} are spent on this offer");
             return Err(Error::new(ErrorKind::Refused, format!("{cause}; nothing was locked"))
                 .with_code(SPENDING_LIMIT)
@@ -126,7 +127,8 @@ impl OfferBuyer {
                 price.pruned_readings
             ));
         }
-        let (chunks, readings) = (price.chunks.clone(), price.readings);
+        let chunks = price.chunks.clone();
+        let readings = price.readings;
         let file = self.file(&self.listing().await?);
         let mut purchase =
             self.buy(Budget { from: None, readings: None, ..budget }, Some(price)).await?;
@@ -210,7 +212,9 @@ fn read_kept(
     times: &Range<Time>,
     chunks: &[Range<u64>],
 ) -> Result<(Vec<KeptReading>, u64), Error> {
-    let (mut all, mut found, mut seen) = (Vec::new(), 0, HashSet::new());
+    let mut all = Vec::new();
+    let mut found = 0;
+    let mut seen = HashSet::new();
     for file in own.of_other_offers().into_iter().chain([own]) {
         file.read(|BoughtChunk { sequence: chunk, batch, readings }| {
             if !seen.insert(batch) {

@@ -112,10 +112,8 @@ impl PrivateSource {
             )
             .next(format!("select the key of the owner with {KEY}")));
         }
-        let (file, source) = (
-            cursor_file(stem),
-            format!("{}/{}/{stream}", device.id.first_key(), device.generation),
-        );
+        let file = cursor_file(stem);
+        let source = format!("{}/{}/{stream}", device.id.first_key(), device.generation);
         let stored = records.map_or(Ok(Vec::new()), stored_readings).map_err(MarketError::from)?;
         let sold = stored.last().map_or(0, |last| last.chunk + 1);
         // The cursor is ahead of the stored chunks after skipped numbers.
@@ -182,7 +180,8 @@ impl PrivateSource {
         records: &SellerRecords,
     ) -> Result<(), Error> {
         let Progress { cursor, pending } = &mut *self.progress();
-        let (mut count, has_missed) = (usize::from(readings), chunk > cursor.sold);
+        let mut count = usize::from(readings);
+        let has_missed = chunk > cursor.sold;
         if has_missed && pending.is_some() {
             let mut missed = stored_readings(records).map_err(MarketError::from)?;
             missed.retain(|one| (cursor.sold..chunk).contains(&one.chunk));

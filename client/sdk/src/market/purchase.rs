@@ -91,7 +91,8 @@ impl OfferBuyer {
             Some(trust) => Arc::new(HttpLedger::clone(&context.ledger).trusting(trust)),
             None => context.ledger.clone(),
         };
-        let (dir, dial) = (args.buyer_dir(offer), BuyerEndpoint::open().await?);
+        let dir = args.buyer_dir(offer);
+        let dial = BuyerEndpoint::open().await?;
         let path = dir.clone();
         let store = spawn_blocking(move || FjallStore::open(&path)).await.map_err(Error::failed)?;
         let store: Arc<dyn Store> = Arc::new(store.map_err(MarketError::from)?);
@@ -126,7 +127,9 @@ impl OfferBuyer {
             }
         };
         let stream = resumable(open).await?;
-        let (channel, node, notes) = (stream.channel(), context.node.clone(), *notes);
+        let channel = stream.channel();
+        let node = context.node.clone();
+        let notes = *notes;
         if channel != BodyId::ZERO {
             notes.note(&format!("channel {channel}"));
         }
@@ -176,7 +179,8 @@ impl Purchase {
                 Ok(PurchaseEvent::Waiting(cause)) => self.notes.note(&format!("waiting: {cause}")),
                 Ok(PurchaseEvent::Ended(end)) => return self.handle_end(end).await.map(|()| None),
                 Err(MarketError::NoOffer) => {
-                    let (records, offer) = (self.stream.records(), self.stream.listing().id);
+                    let records = self.stream.records();
+                    let offer = self.stream.listing().id;
                     return Err(describe_ended_offer(records, offer, self.notes));
                 }
                 Err(error) => return Err(describe_opening_error(error, &self.node).await),

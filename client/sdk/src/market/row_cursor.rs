@@ -126,10 +126,12 @@ impl Stored {
             let rows = file.digests.iter().zip(&are_new);
             Vec::from_iter(rows.filter(|(_, is_new)| **is_new == is_wanted).map(|(row, _)| *row))
         };
-        let (present, planned) = (select(false), select(true));
+        let present = select(false);
+        let planned = select(true);
         let mut sold: Vec<u64> = earlier.iter().copied().filter(take).collect();
         if !file.has_times && !sold.is_empty() && !present.is_empty() {
-            let (known, absent) = (present.len(), sold.len());
+            let known = present.len();
+            let absent = sold.len();
             return Err(Error::usage(format!(
                 "cannot tell the new rows of the file: it has {known} rows that equal sold ones, \
                  and lacks {absent} sold ones"
@@ -137,7 +139,8 @@ impl Stored {
             .next("pass --time COLUMN, or sell all of its rows with `--csv - < FILE`"));
         }
         sold.drain(..sold.len().saturating_sub(if file.has_times { ABSENT_MAX } else { 0 }));
-        let (first_row, rows) = (file.first_row.clone(), present.len() as u64);
+        let first_row = file.first_row.clone();
+        let rows = present.len() as u64;
         sold.extend(present);
         let digests = Some(Digests { sold, planned });
         Ok((Self { first_row, rows, from: Some(from), digests }, are_new))

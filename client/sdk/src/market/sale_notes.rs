@@ -53,7 +53,8 @@ pub(super) async fn report_unclaimed(
     ledger: &HttpLedger,
     notes: Notes,
 ) -> u64 {
-    let (mut unclaimed, mut has_node) = (0, true);
+    let mut unclaimed = 0;
+    let mut has_node = true;
     let is_open = |one: &&Revenue| one.worth.is_none() || one.claimed < one.worth;
     for one in revenue.iter().filter(is_open) {
         let shown = if has_node { Some(ledger.node().channel(one.channel).await) } else { None };

@@ -90,7 +90,8 @@ impl Seller {
                 .next("sell it by a pattern, which continues with its chunks and payments"));
         }
         let context = market.open(notes).await?;
-        let (ledger, clock) = (context.ledger, clock_correction(&market.node, notes).await.into());
+        let ledger = context.ledger;
+        let clock = clock_correction(&market.node, notes).await.into();
         let seed = market.endpoint_seed()?;
         let mut tries = 1..PORT_TRIES_MAX;
         let (mut site, first) = loop {
@@ -108,7 +109,8 @@ impl Seller {
         let dir = only.map_or_else(|| market.shared_seller_dir(), |name| market.seller_dir(name));
         let url = listen_http(&mut site, options, (first, &advertiser), notes).await?;
         let listed_url = url.clone().filter(|_| options.url.is_some() || options.tls.is_some());
-        let (mut tasks, payments) = (JoinSet::new(), Arc::new(PaymentsFile::new(&dir)));
+        let mut tasks = JoinSet::new();
+        let payments = Arc::new(PaymentsFile::new(&dir));
         let file = payments.clone();
         tasks.spawn(async move { file.keep_writing().await });
         let mut store = None;
@@ -144,8 +146,10 @@ impl Seller {
         name: &StreamName,
         private: Option<(ChunkReader, PrivateSource)>,
     ) -> Result<Sale, Error> {
-        let (SellerParts { ledger, payments, notes, .. }, node) = (&*self.parts, &self.market.node);
-        let (dir, shared) = (self.market.seller_dir(name), self.shared_store(name));
+        let SellerParts { ledger, payments, notes, .. } = &*self.parts;
+        let node = &self.market.node;
+        let dir = self.market.seller_dir(name);
+        let shared = self.shared_store(name);
         let mut settings = self.options.settings(name.as_str(), private.is_some());
         if shared.is_some() {
             settings.limits.listed = self.options.shared_chunks_max();

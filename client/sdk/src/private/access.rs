@@ -110,7 +110,8 @@ impl AccessSearch<'_> {
                 return if is_shared { Err(refusal) } else { Ok(None) };
             }
         }
-        let (reader, notes) = (open_unlocked(self.key, self.notes)?, self.notes);
+        let reader = open_unlocked(self.key, self.notes)?;
+        let notes = self.notes;
         let gateway = RemoteGateway::open(self.node, &share.gateway, reader, None).await?.into();
         if self.share.is_some()
             && let Err(failure) = share.save(first)
@@ -139,7 +140,8 @@ impl AccessSearch<'_> {
         let Some(device) = claimed.filter(|_| is_private(self.registry, name)) else {
             return Ok(saved.map(|saved| (saved, true)));
         };
-        let (gateway, is_shared) = (local_endpoint(self.registry)?, saved.is_some());
+        let gateway = local_endpoint(self.registry)?;
+        let is_shared = saved.is_some();
         let grant = saved.and_then(|saved| saved.grant);
         Ok(Some((SavedShare { device: device.to_owned(), grant, gateway }, is_shared)))
     }
@@ -176,7 +178,8 @@ impl AccessSearch<'_> {
         share: &SavedShare,
     ) -> Result<Option<BodyId>, Error> {
         let mut ids = Vec::from_iter(share.grant.as_ref().and_then(|id| id.parse().ok()));
-        let (node, address) = (self.node, &reader.text(kind));
+        let node = self.node;
+        let address = &reader.text(kind);
         let received =
             async |after: Option<String>| node.grants_to(address, after.as_deref(), PAGE).await;
         for_each(received, |info| {
@@ -188,7 +191,8 @@ impl AccessSearch<'_> {
         })
         .await?;
         // The gateway explains a disabled device.
-        let (mut enabled, mut best) = (device.clone(), None);
+        let mut enabled = device.clone();
+        let mut best = None;
         enabled.state = DeviceState::Enabled;
         for id in ids {
             let query =

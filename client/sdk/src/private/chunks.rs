@@ -120,7 +120,8 @@ impl ChunkReader {
         &mut self,
         end: u64,
     ) -> Result<Option<(PostedBatch, Vec<OpenedReading>)>, Error> {
-        let (mut readings, mut is_cut) = (Vec::new(), false);
+        let mut readings = Vec::new();
+        let mut is_cut = false;
         while self.query.next < end {
             let (body, batch, blinding) = match self.client.next_event().await {
                 Ok(ChunkEvent::Chunk(chunk, all)) => {
@@ -183,7 +184,8 @@ impl ChunkReader {
     }
 
     fn note_gap(&self, end: u64) {
-        let (stream, from) = (&self.query.stream, self.query.next);
+        let stream = &self.query.stream;
+        let from = self.query.next;
         self.notes.note(&format!(
             "note: gap in {stream}: the gateway has deleted the chunks {from} to {}, or lost them \
              in a restore; their readings are missing",
@@ -199,7 +201,8 @@ impl ChunkReader {
         };
         for span in &spans {
             if span.start < window.end && window.start < span.end && !is_known(span) {
-                let (stream, span) = (&query.stream, time_span(span));
+                let stream = &query.stream;
+                let span = time_span(span);
                 self.notes.note(&format!("note: the owner has erased readings of {stream} {span}"));
             }
         }

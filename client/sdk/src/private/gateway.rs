@@ -80,7 +80,8 @@ impl RemoteGateway {
         committee: Option<&Path>,
     ) -> Result<Self, Error> {
         let prover = BodyProver::open(node, committee).await?;
-        let (endpoint, socket) = (resolve_endpoint(peer).await?, BuyerEndpoint::open().await?);
+        let endpoint = resolve_endpoint(peer).await?;
+        let socket = BuyerEndpoint::open().await?;
         Ok(Self { account, key, endpoint, socket, prover })
     }
 

@@ -80,13 +80,16 @@ impl PrivateAccess {
         stream: &StreamName,
         notes: Notes,
     ) -> Result<Option<StreamAccess>, Error> {
-        let (key, share) = (self.key.as_deref(), self.share.as_ref());
+        let key = self.key.as_deref();
+        let share = self.share.as_ref();
         AccessSearch { node, registry: &self.registry, key, share, notes }.find(stream).await
     }
 
     /// Whether `stream` can be a private stream that the user may read. Sends no request.
     pub(crate) async fn may_open(&self, node: &NodeClient, stream: &StreamName) -> bool {
-        let (key, share, notes) = (self.key.as_deref(), self.share.as_ref(), Notes::NONE);
+        let key = self.key.as_deref();
+        let share = self.share.as_ref();
+        let notes = Notes::NONE;
         AccessSearch { node, registry: &self.registry, key, share, notes }.knows(stream).await
             || !BoughtFile::find(&self.market, stream.as_str()).is_empty()
     }
@@ -184,7 +187,8 @@ impl PrivateAccess {
         let Some(access) = self.find_for(node, stream, query, notes).await? else {
             return self.bought_page(node, stream, (query, filter)).await;
         };
-        let (kind, since) = (node.tips().await?.kind, query.since.unwrap_or_default());
+        let kind = node.tips().await?.kind;
+        let since = query.since.unwrap_or_default();
         let end = query.at.or(query.until).unwrap_or_else(machine_time);
         let recent =
             query.last.map(|_| Time::from_millis(end.as_millis().saturating_sub(RECENT_MS)));
@@ -217,8 +221,8 @@ async fn first_chunk(
 ) -> Option<u64> {
     let before = since.as_millis().checked_sub(CLOCK_AHEAD_MAX.as_millis())?;
     let gateway = node.name_of(&access.device.id.text(kind)).await.ok()??.signer;
-    let (at, issuer) =
-        (Some(Time::from_millis(before.checked_sub(COMMIT_MS)?)), Some(gateway.text(kind)));
+    let at = Some(Time::from_millis(before.checked_sub(COMMIT_MS)?));
+    let issuer = Some(gateway.text(kind));
     let query = TimeQuery { at, issuer, ..TimeQuery::default() };
     let posted =
         node.readings_by_time(access.stream.as_str(), &query).await.ok()?.readings.pop()?;
@@ -234,7 +238,8 @@ impl<T> Selection<T> {
     }
 
     fn offer(&mut self, group: Tags, time_ms: u64, row: T) -> Result<(), Error> {
-        let (TimeQuery { at, since, until, .. }, time) = (&self.query, Time::from_millis(time_ms));
+        let TimeQuery { at, since, until, .. } = &self.query;
+        let time = Time::from_millis(time_ms);
         if since.is_some_and(|since| time < since)
             || until.is_some_and(|until| time >= until)
             || at.is_some_and(|at| time > at)

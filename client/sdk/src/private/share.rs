@@ -56,7 +56,8 @@ impl SavedShare {
     }
 
     pub(super) fn save(self, name: &str) -> Result<(), Error> {
-        let (mut shares, file) = (load()?, file()?);
+        let mut shares = load()?;
+        let file = file()?;
         shares.insert(name.to_owned(), self);
         file.parent().map(fs::create_dir_all).transpose().map_err(Error::failed)?;
         private_file::replace(&file, &toml::to_string(&shares).map_err(Error::failed)?)

@@ -272,7 +272,8 @@ impl Query {
     }
 
     fn check_issuers(&self, page: &TimePage, notes: Notes) -> Result<(), Error> {
-        let (stream, count) = (&self.stream, page.issuer_count);
+        let stream = &self.stream;
+        let count = page.issuer_count;
         if count == 0 {
             let pruning = page.pruned_before.map(|ms| format!("; {}", self.describe_pruning(ms)));
             let cause = format!("unknown stream {stream}{}", pruning.unwrap_or_default());

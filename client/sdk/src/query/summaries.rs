@@ -62,7 +62,8 @@ impl Query {
             notes,
         };
         let merged = MergedQuery::open(self, notes).await?;
-        let (mut shared, mut single) = (Vec::new(), Vec::new());
+        let mut shared = Vec::new();
+        let mut single = Vec::new();
         for query in merged.queries() {
             let is_shared = merged.is_pattern && query.is_in_shared_answer().await;
             if is_shared { shared.push(query) } else { single.push(query) }

@@ -73,7 +73,8 @@ impl Payer {
                 vec![(LockKind::Module, self.publication_bond(module).await?)]
             }
             Payload::AgreementProposal(proposal) => {
-                let (spec, dust) = (&proposal.spec, self.dust().await?);
+                let spec = &proposal.spec;
+                let dust = self.dust().await?;
                 let module = self.node.module(&spec.module).await?;
                 let module =
                     module.map(|one| self.module_bond(&one, module_expiry(spec.end), dust));

@@ -69,7 +69,8 @@ impl Funds {
             sleep(PATIENCE).await;
             balance = self.payer.balance_of(account).await?;
         }
-        let (needs, has) = (grouped(total), grouped(balance));
+        let needs = grouped(total);
+        let has = grouped(balance);
         if balance >= total {
             if costs.len() > 1 {
                 self.notes.note(&format!("in total   {needs} of your balance of {has}"));
@@ -77,7 +78,8 @@ impl Funds {
             return Ok(());
         }
         let kind = node.tips().await?.kind;
-        let (address, missing) = (account.text(kind), total.0 - balance.0);
+        let address = account.text(kind);
+        let missing = total.0 - balance.0;
         let next = match kind {
             NetworkKind::Test => format!("get test money with `weft faucet {address}`"),
             NetworkKind::Public => format!("fund the account with `weft send {address} {missing}`"),

@@ -175,7 +175,8 @@ impl<'a> Sender<'a> {
             }
             for posted in sent {
                 self.poster.count_from(Sequence(posted.sequence.0.saturating_add(1))).await;
-                let (id, acknowledged) = (posted.id, Instant::now());
+                let id = posted.id;
+                let acknowledged = Instant::now();
                 self.link =
                     bodies.get(done).cloned().map(|sealed| Link { id, sealed, acknowledged });
                 self.outcomes.insert(&posted);
@@ -199,7 +200,9 @@ impl<'a> Sender<'a> {
         if let Some(sealed) = bodies.first().filter(|_| is_resumed) {
             match self.node.body(sealed.body.id()).await {
                 Ok(known) => {
-                    let (id, body, position) = (known.id, known.body, known.position);
+                    let id = known.id;
+                    let body = known.body;
+                    let position = known.position;
                     return Ok(vec![Posted { id, body, position, sequence: sealed.body.sequence }]);
                 }
                 Err(error) if error.problem().is_some_and(|problem| problem.status == 404) => {

@@ -53,7 +53,8 @@ impl Follower {
             return Ok((Some(cursor.to_string()), None));
         }
         let status = node.status().await?;
-        let (position, commit) = (status.position, status.finality.committed);
+        let position = status.position;
+        let commit = status.finality.committed;
         let plain = self.filter.kinds.is_default();
         let id = if plain { position.to_string() } else { format!("{position}.{commit}") };
         Ok((Some(id), Some(commit)))

@@ -146,7 +146,8 @@ impl FinalFeed {
     }
 
     async fn connect(&mut self) -> Result<(), ClientError> {
-        let (query, last) = (&self.query, Some(self.last.as_str()));
+        let query = &self.query;
+        let last = Some(self.last.as_str());
         let opened = self.nodes.fail_over(|node| async move {
             let opened = timeout(SILENCE_MAX, node.open_events(query, last)).await;
             let opened = opened.map_err(|_| unreachable(&node, "timeout: no response"))?;

@@ -92,8 +92,9 @@ impl NodeClient {
             next: String,
         }
         let address = account.text(self.tips().await?.kind);
-        let (path, mut all, mut after) =
-            (["v1", "accounts", &address, "agreements"], Vec::new(), None::<String>);
+        let path = ["v1", "accounts", &address, "agreements"];
+        let mut all = Vec::new();
+        let mut after = None::<String>;
         loop {
             let page: Answer = self.json(&path, &market::paging(after.as_deref(), PAGE)).await?;
             if page.agreements.is_empty() || after.as_ref() == Some(&page.next) {
@@ -128,10 +129,8 @@ impl NodeClient {
         struct Answer {
             steps: Vec<FinalStep>,
         }
-        let (path, wait) = (
-            ["v1", "agreements", &id.to_string(), "steps"],
-            wait.unwrap_or_default().min(WAIT_MAX),
-        );
+        let path = ["v1", "agreements", &id.to_string(), "steps"];
+        let wait = wait.unwrap_or_default().min(WAIT_MAX);
         let query = [
             ("from", from.to_string()),
             ("limit", PAGE.to_string()),
@@ -188,7 +187,9 @@ impl NodeClient {
         id: &BodyId,
     ) -> Result<(PartialProof, u64), ClientError> {
         let (state, agreement) = self.proven_agreement(id).await?;
-        let (mut history, mut steps, mut next) = (None, Vec::new(), 1);
+        let mut history = None;
+        let mut steps = Vec::new();
+        let mut next = 1;
         while next < agreement.steps {
             let page = match self.final_steps(id, next, Some(WAIT_MAX)).await {
                 Err(error) if error.has_code(codes::PRUNED) => {
@@ -215,7 +216,8 @@ impl NodeClient {
     /// may not exist yet.
     pub async fn next_stored_step(&self, id: &BodyId, from: u64) -> Result<u64, ClientError> {
         // The steps below `low` are pruned, and `high` is not once the first loop has ended.
-        let (mut low, mut high) = (from, from);
+        let mut low = from;
+        let mut high = from;
         while high < u64::MAX && self.is_step_pruned(id, high).await? {
             (low, high) = (high + 1, high.saturating_add(high - from + 1));
         }
@@ -267,7 +269,8 @@ impl NodeClient {
         let text = id.to_string();
         let state = until_proven(|| self.state_proof("agreement", &text, &[])).await?;
         // The committee of the node only opens the proof. Callers verify it with one they trust.
-        let (network, config) = (self.tips().await?.network, self.network().await?.config);
+        let network = self.tips().await?.network;
+        let config = self.network().await?.config;
         let proven = state.verify(&config.decoded().committee, network, &HostVerifier);
         let proven = proven.map_err(|error| self.invalid(format!("proof: {error}")))?;
         let Some(Object::Agreement(agreement)) = proven.object(&ObjectKey::agreement(id)) else {

@@ -147,7 +147,8 @@ impl NodeClient {
         &self,
         attempt: impl Fn(Self) -> F,
     ) -> Result<T, ClientError> {
-        let (first, count) = (self.index(), self.nodes.endpoints.len());
+        let first = self.index();
+        let count = self.nodes.endpoints.len();
         let tries = if self.can_fail_over() { count } else { 1 };
         let mut errors = Vec::new();
         for index in (first..count).chain(0..first).take(tries) {

@@ -60,7 +60,8 @@ impl NodeClient {
         let mut page = self.offer_page(&query).await?;
         // An earlier node ignores the search.
         page.items.retain(|shown| {
-            let ((text, profile), terms) = (shown.described(), &shown.listed.offer);
+            let (text, profile) = shown.described();
+            let terms = &shown.listed.offer;
             search.matches(&OfferTraits::new(&terms.stream, &terms.title, text, &profile))
         });
         Ok(page)

@@ -63,7 +63,8 @@ impl NodeClient {
             next: String,
             more: bool,
         }
-        let (mut found, mut after) = (BTreeSet::new(), None);
+        let mut found = BTreeSet::new();
+        let mut after = None;
         loop {
             let mut query = vec![("kind", kind.to_owned()), ("prefix", prefix.to_owned())];
             query.extend(after.map(|after| ("after", after)));
@@ -81,7 +82,8 @@ impl NodeClient {
         role: &'static str,
         account: &str,
     ) -> Result<Vec<PublishedName>, ClientError> {
-        let (mut names, mut after) = (Vec::<PublishedName>::new(), None);
+        let mut names = Vec::<PublishedName>::new();
+        let mut after = None;
         loop {
             let party = (role, account.to_owned());
             let MarketPage { items, next } = self.grants(party, after.as_deref(), PAGE).await?;

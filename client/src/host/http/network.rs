@@ -35,7 +35,8 @@ impl NodeClient {
     /// Returns the proof of a transaction or a body, for a verifier that trusts the committee of
     /// the epoch `trust`. Fails with status 404 until the commit is certified.
     pub async fn epoch_proof(&self, id: TxId, trust: u32) -> Result<EpochProof, ClientError> {
-        let (path, query) = (["v1", "proofs", &id.to_string()], [("trust", trust.to_string())]);
+        let path = ["v1", "proofs", &id.to_string()];
+        let query = [("trust", trust.to_string())];
         let bytes = self.fetch(|node| node.get(&path, &query)).await?;
         EpochProof::from_bytes(&bytes).map_err(|error| self.invalid(format!("proof: {error}")))
     }
@@ -46,7 +47,8 @@ impl NodeClient {
         id: TxId,
         trust: u32,
     ) -> Result<InclusionProof, ClientError> {
-        let (path, query) = (["v1", "proofs", &id.to_string()], [("trust", trust.to_string())]);
+        let path = ["v1", "proofs", &id.to_string()];
+        let query = [("trust", trust.to_string())];
         let bytes = self.fetch(|node| node.get(&path, &query)).await?;
         let proof = InclusionProof::from_bytes(&bytes);
         let proof = proof.map_err(|error| self.invalid(format!("proof: {error}")))?;

@@ -22,9 +22,11 @@ impl NodeClient {
                 (tx.id, tx.position, tx.sequence, tx.fate.commit, tx.fate.leaf)
             });
         let record = if commit.is_some() { if_shown(self.commit(commit).await)? } else { None };
-        let (commit, leaf, committed) =
-            (commit.unwrap_or(0), leaf.unwrap_or(0), record.map_or(0, |record| record.time));
-        let (stream, issuer) = (stream.to_owned(), issuer.to_owned());
+        let commit = commit.unwrap_or(0);
+        let leaf = leaf.unwrap_or(0);
+        let committed = record.map_or(0, |record| record.time);
+        let stream = stream.to_owned();
+        let issuer = issuer.to_owned();
         Ok(FinalReading {
             decoded,
             stream,

@@ -84,12 +84,14 @@ impl MarketBuyer {
         let readings = |runs: &[PeriodQuote]| {
             runs.iter().fold(0, |sum: u64, run| sum.saturating_add(run.readings))
         };
-        let (stated, first) = (readings(&runs), runs.first().map_or(0, |run| run.chunks.start));
+        let stated = readings(&runs);
+        let first = runs.first().map_or(0, |run| run.chunks.start);
         request.chunks.start = self.ledger.first_unpruned(&listing.offer, first).await?;
         if request.chunks.start > first {
             runs = self.runs(&listing, request).await?;
         }
-        let (mut new_readings, mut ticks) = (0_u64, 0_u64);
+        let mut new_readings = 0_u64;
+        let mut ticks = 0_u64;
         for run in &runs {
             let chunks = run.chunks.clone();
             for part in blocking(&self.records, move |it| it.unbought(&offer, chunks)).await? {
@@ -103,10 +105,10 @@ impl MarketBuyer {
                 ticks = ticks.saturating_add(quote.ticks);
             }
         }
-        let (readings, price) =
-            (readings(&runs), Amount(listing.offer.price.0.saturating_mul(ticks)));
-        let (pruned_readings, chunks) =
-            (stated.saturating_sub(readings), runs.into_iter().map(|run| run.chunks));
+        let readings = readings(&runs);
+        let price = Amount(listing.offer.price.0.saturating_mul(ticks));
+        let pruned_readings = stated.saturating_sub(readings);
+        let chunks = runs.into_iter().map(|run| run.chunks);
         Ok(PeriodPrice {
             chunks: chunks.collect(),
             readings,
@@ -163,7 +165,8 @@ impl MarketBuyer {
         let listing = self.ledger.listing(offer).await?.ok_or(MarketError::NoOffer)?;
         let mut results = Vec::new();
         for open in ChannelSurvey::take(&*self.ledger, &self.records, &listing).await?.open {
-            let (id, signer) = (open.channel.id, (self.ledger.network(), &*self.key));
+            let id = open.channel.id;
+            let signer = (self.ledger.network(), &*self.key);
             let closed = async {
                 let promise =
                     timeout(PROMISE_TIME, request_refund(&*self.dial, &listing, &open, signer));

@@ -35,7 +35,8 @@ pub async fn claim(
 ) -> Result<Vec<ClaimResult>, MarketError> {
     let mut claimed = Vec::new();
     for claim in unclaimed(dir, only).await? {
-        let (channel, index) = (claim.channel, claim.claim.index);
+        let channel = claim.channel;
+        let index = claim.claim.index;
         let before = ledger.channel(channel).await?;
         let after = match before {
             Some(found) if found.channel.claimed < index => {

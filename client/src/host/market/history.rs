@@ -67,8 +67,10 @@ pub(super) async fn newest_batch(
     (address, stream): (&str, &str),
     mut sequences: Range<u64>,
 ) -> Result<BatchSearch, ClientError> {
-    let (mut search, mut count) = (BatchSearch::default(), 0);
-    let (wanted, mut is_indexed) = (sequences.clone(), false);
+    let mut search = BatchSearch::default();
+    let mut count = 0;
+    let wanted = sequences.clone();
+    let mut is_indexed = false;
     for _ in 0..PAGES_MAX {
         if sequences.is_empty() || count == REORDERED_MAX {
             return Ok(search);

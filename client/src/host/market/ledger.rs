@@ -150,7 +150,9 @@ impl HttpLedger {
     }
 
     async fn own_channels(&self, offer: BodyId) -> Result<Vec<Channel>, ClientError> {
-        let (address, mut after, mut channels) = (self.poster.address(), None, Vec::new());
+        let address = self.poster.address();
+        let mut after = None;
+        let mut channels = Vec::new();
         loop {
             let page = self.node.channels(&address, after.as_deref(), PAGE).await?;
             let is_last = page.items.len() < PAGE.into();

@@ -69,7 +69,8 @@ impl WantedOffer {
         cut: ChunkLimits,
         has_updates: bool,
     ) -> Result<(Listing, bool), MarketError> {
-        let (requested, net) = (self.offer.clone(), self.details.net);
+        let requested = self.offer.clone();
+        let net = self.details.net;
         let is_net = match (net, before.as_ref().map(|before| &before.body.payload)) {
             (NetPrice::AsBefore, Some(Payload::DescribedOffer(earlier))) => earlier.is_net,
             (NetPrice::AsBefore | NetPrice::Never, _) => false,
@@ -163,8 +164,8 @@ impl WantedOffer {
             if self.details.describes_readings {
                 self.describe(&shown.described().1);
             }
-            let (update, is_net) =
-                (self.update(listing.id, shown.revision), shown.listed.offer.is_net());
+            let update = self.update(listing.id, shown.revision);
+            let is_net = shown.listed.offer.is_net();
             let wanted = update.applied_to(listing.offer.clone());
             if is_same(&listing.offer, &wanted) && shown.whole_description() == self.description() {
                 return Ok((listing, is_net));

@@ -141,10 +141,12 @@ impl OfferKeeper {
 
     /// Moves the expiry to a full lifetime, once half of that lifetime is left.
     async fn renew_if_due(&self) -> Result<(), MarketError> {
-        let (ledger, mut wanted) = (&*self.ledger, self.wanted.lock().await);
+        let ledger = &*self.ledger;
+        let mut wanted = self.wanted.lock().await;
         let Some(now) = time_of_updates(ledger).await? else { return Ok(()) };
         self.state.send_modify(|state| state.is_renewable = true);
-        let (id, lifetime) = (self.state.borrow().listing.id, wanted.lifetime);
+        let id = self.state.borrow().listing.id;
+        let lifetime = wanted.lifetime;
         let due = now + Span::from_millis(lifetime.as_millis() / 2);
         if self.state.borrow().listing.offer.expiry > due {
             return Ok(());
@@ -188,7 +190,8 @@ impl OfferKeeper {
     }
 
     async fn describe(&self, mut observed: Profile) -> Result<(), MarketError> {
-        let (ledger, id) = (&*self.ledger, self.state.borrow().listing.id);
+        let ledger = &*self.ledger;
+        let id = self.state.borrow().listing.id;
         let listed = self.wanted.lock().await;
         if time_of_updates(ledger).await?.is_none() {
             return Ok(());

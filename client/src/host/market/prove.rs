@@ -91,7 +91,8 @@ impl BatchProver {
         trust: &Trust,
         body: BodyId,
     ) -> Result<Option<InclusionProof>, LedgerError> {
-        let (verdict, proof) = (inclusion.verify(trust, &HostVerifier), &inclusion.linked);
+        let verdict = inclusion.verify(trust, &HostVerifier);
+        let proof = &inclusion.linked;
         let (proven, _) = verdict.map_err(|error| not_proven(body, error))?;
         if proven.body != body {
             return Err(not_proven(body, format_args!("it proves body {}", proven.body)));

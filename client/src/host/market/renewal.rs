@@ -115,7 +115,8 @@ impl Renewal {
             if !self.can_continue(&ended).await? {
                 return Ok(Plan::End(ended.reason));
             }
-            let (id, price) = (ended.channel, self.listing.offer.price.0);
+            let id = ended.channel;
+            let price = self.listing.offer.price.0;
             let counter = blocking(&self.records, move |records| records.counter(&id)).await?;
             let lost = Amount(price.saturating_mul(counter.exposed()));
             self.exposed =
@@ -141,7 +142,8 @@ impl Renewal {
         if let Some(lost) = self.lost_payment(resumed.as_ref()).await? {
             return Ok(Plan::End(EndReason::Silent { lost }));
         }
-        let (before, target) = (survey.amount_spent(), self.target().await?);
+        let before = survey.amount_spent();
+        let target = self.target().await?;
         let awaits_key = resumed.as_ref().is_some_and(|open| !open.counter.unkeyed.is_empty());
         if !awaits_key && target.as_ref().is_some_and(Range::is_empty) {
             return Ok(Plan::End(EndReason::Stopped));
@@ -208,7 +210,9 @@ impl Renewal {
     /// Moves a channel to `chunks`, and returns the chunk before which its session stops. A channel
     /// that waits for keys stays, and its session buys nothing.
     async fn move_to(&self, open: &BuyerChannel, chunks: Range<u64>) -> Result<u64, MarketError> {
-        let (offer, id, next) = (self.listing.id, open.channel.id, open.counter.next);
+        let offer = self.listing.id;
+        let id = open.channel.id;
+        let next = open.counter.next;
         let is_live = self.period.is_none();
         blocking(&self.records, move |records| {
             if !records.move_to(&offer, &id, chunks.start)? {
@@ -284,7 +288,8 @@ impl Renewal {
         &self,
         survey: &ChannelSurvey,
     ) -> Result<Result<Amount, Plan>, MarketError> {
-        let (max, Amount(price)) = (self.budget.max, self.listing.offer.price);
+        let max = self.budget.max;
+        let Amount(price) = self.listing.offer.price;
         let spent = survey.amount_spent();
         // A seller that calls each channel used up must not make the buyer lock more and more.
         let capacities = survey.open.iter().map(|open| open.capacity().0);
@@ -313,8 +318,9 @@ impl Renewal {
     /// Opens a channel at `from`, the chunk of the budget, the stored position, or the next chunk.
     async fn open(&self, deposit: Amount, from: Option<u64>) -> Result<BuyerChannel, MarketError> {
         // Asks the seller first, so that nothing is locked for an unreachable one.
-        let (next, offer, from) =
-            (self.quote().await?.next, self.listing.id, from.or(self.budget.from));
+        let next = self.quote().await?.next;
+        let offer = self.listing.id;
+        let from = from.or(self.budget.from);
         let least = retry_transient(|| self.ledger.deposit_min()).await?;
         if (self.listing.offer.price..least).contains(&deposit) {
             let cause = format!("the deposit of {deposit} is below the minimum of {least}");
@@ -324,7 +330,8 @@ impl Renewal {
             let position = records.position(&offer)?.map(|position| position.next);
             records.first_unbought(&offer, from.or(position).unwrap_or(next))
         });
-        let (first, settings) = (first.await?, ChannelSettings::of(deposit));
+        let first = first.await?;
+        let settings = ChannelSettings::of(deposit);
         let open = || open_channel(&*self.ledger, &self.records, &self.listing, settings, first);
         match open().await {
             // The ledger time has jumped over a halt, or another purchase has used the sequence.
@@ -341,7 +348,8 @@ impl Renewal {
         before: Amount,
         end: Option<u64>,
     ) -> Result<SessionPlan, MarketError> {
-        let (offer, id) = (self.listing.id, channel.channel.id);
+        let offer = self.listing.id;
+        let id = channel.channel.id;
         let position = blocking(&self.records, move |records| records.position(&offer)).await?;
         if end.is_none()
             && position.is_some_and(|it| it.is_outdated && it.next == channel.counter.next)
@@ -354,7 +362,8 @@ impl Renewal {
             let next_bought = records.next_bought(&offer, channel.counter.next)?;
             let next_bought =
                 next_bought.into_iter().chain(end.filter(|end| *end < u64::MAX)).min();
-            let (released, gaps) = (records.released(&id)?, records.gaps(&offer)?);
+            let released = records.released(&id)?;
+            let gaps = records.gaps(&offer)?;
             Ok(SessionPlan { channel, before, next_bought, released, gaps })
         })
         .await

@@ -102,7 +102,8 @@ pub(super) async fn find_start(
     let unknown = if known.is_some() || !listed.is_empty() { found.unknown } else { 0 };
     let newest = found.batches.newest.filter(|batch| batch.chunk >= stored_next);
     let above = newest.as_ref().map_or(stored_next, |batch| batch.chunk.saturating_add(1));
-    let (next, known_until) = (above.saturating_add(unknown), found.end.max(known.unwrap_or(0)));
+    let next = above.saturating_add(unknown);
+    let known_until = found.end.max(known.unwrap_or(0));
     let void: Vec<u64> = waiting.iter().map(|chunk| chunk.batch.chunk).collect();
     let gaps = void.iter().map(|chunk| *chunk..chunk.saturating_add(1));
     let gaps = gaps.chain(Some(stored_next..next).filter(|gap| !gap.is_empty())).collect();
@@ -148,7 +149,8 @@ async fn search(
     stream: &str,
     from: u64,
 ) -> Result<SequenceSearch, MarketError> {
-    let (node, address) = (ledger.node(), ledger.poster().address());
+    let node = ledger.node();
+    let address = ledger.poster().address();
     let signed = ledger.poster().next_sequence().await.0;
     let mut account = node.account(&address).await?;
     // Other programs may use the key. Their later transactions are no batches of a lost run.

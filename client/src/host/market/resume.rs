@@ -61,7 +61,8 @@ pub(super) async fn decide(
 /// Only a change of the key explains such a collision. Under one key, it shows a second copy of the
 /// seller, whose chunk with this number has other readings under the same key.
 async fn may_sign_anew(ledger: &HttpLedger, void: &Body) -> Result<bool, ClientError> {
-    let (node, address) = (ledger.node(), ledger.poster().address());
+    let node = ledger.node();
+    let address = ledger.poster().address();
     let Payload::Data(data) = &void.payload else { return Ok(false) };
     let account = node.account(&address).await?.ledger;
     let is_earlier_key = account.key != void.signing_key().to_string();

@@ -82,7 +82,8 @@ impl StreamSale {
         details: SaleDetails,
         store: SaleStore<'_>,
     ) -> Result<Self, MarketError> {
-        let (ledger, offer) = (site.ledger.clone(), sale.offer(&site)?);
+        let ledger = site.ledger.clone();
+        let offer = sale.offer(&site)?;
         let mut wanted = WantedOffer { offer, details, lifetime: span(sale.lasts) };
         let is_renewable = time_of_updates(&ledger).await?.is_some();
         wanted.check(is_renewable)?;
@@ -90,8 +91,8 @@ impl StreamSale {
         let (records, secret, before) = open_records(store, wanted.offer.stream.clone()).await?;
         let mut options = ServiceOptions::default();
         options.shared = if let SaleStore::Shared(shared) = store { Some(shared) } else { None };
-        let (listed, is_shared) =
-            (ledger.own_listings(&sale.stream).await?, options.shared.is_some());
+        let listed = ledger.own_listings(&sale.stream).await?;
+        let is_shared = options.shared.is_some();
         let mut start = find_start(&ledger, &records, &wanted.offer, &listed, is_shared).await?;
         let (listing, is_net) =
             wanted.list(&ledger, &records, before, sale.cut, is_renewable).await?;
@@ -105,7 +106,8 @@ impl StreamSale {
             ..SellerServiceSettings::new(listing.clone(), sale.cut)
         };
         options.is_net = is_net;
-        let (driver, verify): (Arc<dyn Ledger>, _) = (ledger.clone(), Arc::new(HostVerifier));
+        let driver: Arc<dyn Ledger> = ledger.clone();
+        let verify = Arc::new(HostVerifier);
         let service =
             SellerService::open_with(settings, options, secret, records.clone(), driver, verify);
         let service = Arc::new(service.await?);
@@ -270,7 +272,8 @@ async fn open_records(
     };
     let fresh = super::random_secret()?;
     blocking(&records, move |records| {
-        let (secret, offer) = (records.open(&stream, fresh)?, records.offer()?);
+        let secret = records.open(&stream, fresh)?;
+        let offer = records.offer()?;
         Ok((records, secret, offer))
     })
     .await

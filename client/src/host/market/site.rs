@@ -58,7 +58,8 @@ impl SellerSite {
         let SellerEndpoint { guests, endpoint, addresses, door } = endpoint;
         let network = (ledger.network(), ledger.kind());
         let offers = Arc::new(Offers { router, network, endpoint, listed: Mutex::default() });
-        let (guests, acceptor) = (Mutex::new(Some(guests)), Mutex::default());
+        let guests = Mutex::new(Some(guests));
+        let acceptor = Mutex::default();
         Self { ledger, offers, addresses, guests, acceptor, door, web: None }
     }
 
@@ -82,7 +83,8 @@ impl SellerSite {
             what: "address for HTTP",
             rule: format!("cannot listen on {listen}: {error}"),
         })?;
-        let ((stop, stopping), offers) = (watch::channel(false), self.offers.clone());
+        let (stop, stopping) = watch::channel(false);
+        let offers = self.offers.clone();
         let server = web::serve((listener, certificate), offers, random_secret()?, stopping);
         self.web = Some((stop, tokio::spawn(server)));
         Ok(address)
@@ -135,7 +137,8 @@ impl Drop for SellerSite {
 
 async fn accept(mut guests: AlpnListener, offers: Arc<Offers>) {
     while let Some(guest) = guests.accept().await {
-        let (connection, offers) = (guest.connection.clone(), offers.clone());
+        let connection = guest.connection.clone();
+        let offers = offers.clone();
         tokio::spawn(async move { offers.router.serve(connection, Box::new(guest)).await });
     }
 }

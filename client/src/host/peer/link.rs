@@ -120,7 +120,8 @@ impl Link {
 
     pub(super) async fn receive(&mut self) -> Result<Vec<u8>, ConnectionError> {
         let length = self.receiver.read_u32_le().await.map_err(|error| self.lost(error))?;
-        let (limit, actual) = (FRAME_BYTES_MAX, length as usize);
+        let limit = FRAME_BYTES_MAX;
+        let actual = length as usize;
         if actual > limit {
             return Err(PeerError::TooLarge { what: "bytes", limit, actual }.into());
         }

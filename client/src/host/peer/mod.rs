@@ -97,8 +97,10 @@ impl LocalPeer {
         credentials: &Credentials,
         choose: impl FnOnce(&Device) -> Option<Vec<StateProof>>,
     ) -> Result<PeerConnection, ConnectionError> {
-        let (mut link, seed) = (Link::dial(socket).await?, random_seed()?);
-        let (binding, own) = (link.binding()?, self.identity(credentials));
+        let mut link = Link::dial(socket).await?;
+        let seed = random_seed()?;
+        let binding = link.binding()?;
+        let own = self.identity(credentials);
         let handshake = async {
             let (mut initiator, hello) = self
                 .verify(|verifier, _| Initiator::new(target, request, verifier, &binding, &seed));
@@ -122,8 +124,10 @@ impl LocalPeer {
         credentials: &Credentials,
         serves: impl FnOnce(Option<&Request>) -> bool,
     ) -> Result<PeerConnection, ConnectionError> {
-        let (mut link, seed) = (within(HANDSHAKE_TIME, incoming.open()).await?, random_seed()?);
-        let (binding, own) = (link.binding()?, self.identity(credentials));
+        let mut link = within(HANDSHAKE_TIME, incoming.open()).await?;
+        let seed = random_seed()?;
+        let binding = link.binding()?;
+        let own = self.identity(credentials);
         let handshake = async {
             let hello = link.receive().await?;
             let (mut responder, answer) =

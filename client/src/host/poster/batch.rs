@@ -51,7 +51,8 @@ impl Poster {
         let mut answer = match self.attach {
             Attach::AtNode => self.node.submit_bodies(&bodies).await?,
             Attach::Here => {
-                let (point, bodies) = (self.attach_point().await?, bodies.clone());
+                let point = self.attach_point().await?;
+                let bodies = bodies.clone();
                 let previous = previous.map(|(id, _)| *id);
                 let chain = spawn_blocking(move || attach_chain(previous, bodies, point)).await;
                 let chain = chain.expect("the search for work has no way to fail");
@@ -75,7 +76,8 @@ fn attach_chain(
     bodies: Vec<SealedBody>,
     point: AttachPoint,
 ) -> Vec<u8> {
-    let (start, mut bytes) = (Instant::now(), Vec::new());
+    let start = Instant::now();
+    let mut bytes = Vec::new();
     for sealed in bodies {
         let parents = below_root(previous, point.parents);
         let tx = attach_on_all_cores(sealed, AttachPoint { parents, ..point });

@@ -40,7 +40,8 @@ impl Poster {
     ) -> Result<FinalOutcome, ClientError> {
         let start = Instant::now();
         let late = || ClientError::Late { body, waited: start.elapsed() };
-        let (mut attached, mut again) = (Instant::now(), false);
+        let mut attached = Instant::now();
+        let mut again = false;
         loop {
             let left = deadline.checked_sub(start.elapsed()).ok_or_else(late)?;
             let patience = left.min(ORDER_PATIENCE);

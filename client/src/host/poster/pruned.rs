@@ -36,7 +36,8 @@ impl Poster {
 
     /// Supplies the own key if it signed `sealed`. Returns whether another try can succeed.
     pub(super) async fn supply_key(&self, sealed: &SealedBody) -> bool {
-        let (key, issuer) = (self.key.public_key(), sealed.body.issuer.text(self.kind));
+        let key = self.key.public_key();
+        let issuer = sealed.body.issuer.text(self.kind);
         key.id() == sealed.body.signing_key()
             && self.node.supply_key(&issuer, key).await.err().is_none_or(|it| it.is_transient())
     }

@@ -46,7 +46,8 @@ impl Poster {
     /// Decides how to continue with `refused`, a body of this account under any of its keys. An
     /// unused body of another account is void, because this poster cannot sign for that account.
     pub async fn resume(&self, refused: &SealedBody) -> Result<Resumption, ClientError> {
-        let (stored, sequence) = (&refused.body, refused.body.sequence);
+        let stored = &refused.body;
+        let sequence = refused.body.sequence;
         let issuer = stored.issuer.text(self.kind);
         let is_used = self.node.account(&issuer).await?.ledger.has_used(sequence)
             || self.node.precedes_restart(&issuer, stored).await?;

@@ -115,7 +115,8 @@ impl Batch {
         let mut cursor = Cursor::new(log, state.tail..state.round_end);
         let mut found: Option<Self> = None;
         while let Some(reading) = cursor.next(flash)? {
-            let (stream, first) = (reading.stream, reading.record.start);
+            let stream = reading.stream;
+            let first = reading.record.start;
             if delivered.is_some_and(|delivered| stream.name() <= delivered.name()) {
                 continue;
             }

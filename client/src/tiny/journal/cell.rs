@@ -76,7 +76,8 @@ impl Cell {
             4 => Kind::Reading,
             _ => return None,
         };
-        let (is_last, length) = (tag & LAST != 0, tag & 0x0f);
+        let is_last = tag & LAST != 0;
+        let length = tag & 0x0f;
         (1..=DATA_BYTES).contains(&length.into()).then_some(Self { kind, is_last, length, data })
     }
 }
@@ -115,7 +116,8 @@ const fn shift_bit(sum: u32) -> u32 {
 #[expect(clippy::indexing_slicing, reason = "each index has four bits")]
 const fn shift_byte(sum: u32) -> u32 {
     static TABLE: [u32; 16] = {
-        let (mut table, mut bits) = ([0; 16], 0);
+        let mut table = [0; 16];
+        let mut bits = 0;
         while bits < 16 {
             table[bits as usize] = shift_bit(shift_bit(shift_bit(shift_bit(bits))));
             bits += 1;

@@ -30,7 +30,8 @@ pub(super) fn find(
     now_ms: u64,
 ) -> Result<Option<Dating>, JournalError> {
     let mut cursor = Cursor::new(log, state.fixed_end()..log.end());
-    let (mut found, mut last_ms) = (None::<Dating>, 0);
+    let mut found = None::<Dating>;
+    let mut last_ms = 0;
     while let Some(StoredReading { record, time_ms, .. }) = cursor.next(flash)? {
         if time_ms == 0 {
             continue;

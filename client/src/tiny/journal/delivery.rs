@@ -75,7 +75,8 @@ impl<F: JournalFlash> Journal<F> {
         sender: &Sender<impl Signer>,
         out: &mut [u8],
     ) -> Result<Option<Sealed>, JournalError> {
-        let (expected, actual) = (buffer_bytes(sender.signer.scheme(), 0, 0), out.len());
+        let expected = buffer_bytes(sender.signer.scheme(), 0, 0);
+        let actual = out.len();
         if actual < expected {
             return Err(SealError::Room(NoRoom { expected, actual }).into());
         }
@@ -127,7 +128,8 @@ impl<F: JournalFlash> Journal<F> {
         sender: &Sender<impl Signer>,
         out: &mut [u8],
     ) -> Result<Option<(Sealed, usize)>, JournalError> {
-        let (scheme, actual) = (sender.signer.scheme(), out.len());
+        let scheme = sender.signer.scheme();
+        let actual = out.len();
         let mut sink = SliceSink::new(out);
         let registration = sender.registration().filter(|_| !self.state.is_registered);
         let (head, content_bytes) = if let Some(head) = registration {

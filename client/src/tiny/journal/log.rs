@@ -68,7 +68,8 @@ impl Log {
         layout: Layout,
         pages: Range<u32>,
     ) -> Result<Self, JournalError> {
-        let (first_page, pages) = (pages.start, pages.end - pages.start);
+        let first_page = pages.start;
+        let pages = pages.end - pages.start;
         let mut log = Self { layout, first_page, pages, end: 0 };
         let mut newest = None;
         for index in 0..pages {
@@ -183,11 +184,13 @@ impl Log {
         (head, rest): (&[u8], &[u8]),
     ) -> Result<(), JournalError> {
         let mut bytes = head.iter().chain(rest).peekable();
-        let (mut kind, mut position) = (kind, start);
+        let mut kind = kind;
+        let mut position = start;
         while bytes.peek().is_some() {
             let mut unit = [None; 2];
             for cell in unit.iter_mut().take(self.layout.unit_cells.into()) {
-                let (mut data, mut length) = ([0xff; DATA_BYTES], 0);
+                let mut data = [0xff; DATA_BYTES];
+                let mut length = 0;
                 for (to, from) in data.iter_mut().zip(&mut bytes) {
                     *to = *from;
                     length += 1;

@@ -173,7 +173,8 @@ impl<F: JournalFlash> Journal<F> {
             return Err(JournalError::Time(time.as_millis()));
         }
         loop {
-            let (log, keep) = (&mut self.readings, self.state.tail);
+            let log = &mut self.readings;
+            let keep = self.state.tail;
             match readings::append(
                 &mut self.flash,
                 log,
@@ -194,7 +195,8 @@ impl<F: JournalFlash> Journal<F> {
     /// the last start of the counter get the time of their delivery. The call fails with
     /// [`JournalError::Full`] while the readings of three earlier calls are undelivered.
     pub fn set_time(&mut self, counter: Span, now: Time) -> Result<(), JournalError> {
-        let (counter_ms, now_ms) = (counter.as_millis(), now.as_millis());
+        let counter_ms = counter.as_millis();
+        let now_ms = now.as_millis();
         if counter_ms >= TIME_MIN_MS {
             return Err(JournalError::Time(counter_ms));
         }
@@ -210,7 +212,8 @@ impl<F: JournalFlash> Journal<F> {
 
     /// Returns the fill level. The call reads all undelivered readings.
     pub fn status(&mut self) -> Result<Status, JournalError> {
-        let (log, state) = (&self.readings, &self.state);
+        let log = &self.readings;
+        let state = &self.state;
         let delivered = batch::last_delivered(&mut self.flash, log, state)?;
         let mut cursor = Cursor::new(log, state.tail..log.end());
         let mut readings = 0;
@@ -228,7 +231,8 @@ impl<F: JournalFlash> Journal<F> {
 
     /// Frees the oldest pages if they hold no undelivered reading. Returns whether it did.
     fn free_empty_pages(&mut self) -> Result<bool, JournalError> {
-        let (log, mut state) = (&self.readings, self.state);
+        let log = &self.readings;
+        let mut state = self.state;
         let oldest = Cursor::new(log, state.tail..log.end()).next(&mut self.flash)?;
         let page = log.page_start(oldest.map_or(log.end(), |reading| reading.record.start));
         if page <= state.tail {

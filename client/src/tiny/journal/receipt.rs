@@ -96,7 +96,9 @@ pub(super) fn next_sequence(json: &[u8]) -> Option<u64> {
 /// first string in that value, with its escapes.
 pub(super) fn member<'a>(json: &'a [u8], name: &[u8]) -> Option<&'a [u8]> {
     let mut rest = json.trim_ascii_start().strip_prefix(b"{")?;
-    let (mut depth, mut key, mut found) = (1_usize, None, None);
+    let mut depth = 1_usize;
+    let mut key = None;
+    let mut found = None;
     while depth > 0 {
         let (byte, after) = rest.split_first()?;
         rest = after;

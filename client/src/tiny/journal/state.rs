@@ -119,7 +119,8 @@ impl State {
 
     fn decode(bytes: &[u8]) -> Option<Self> {
         let mut fields = [0_u64; FIELDS];
-        let (mut index, mut shift) = (0, 0);
+        let mut index = 0;
+        let mut shift = 0;
         for byte in bytes {
             *fields.get_mut(index)? |= u64::from(byte & 0x7f).checked_shl(shift)?;
             (index, shift) = if byte & 0x80 == 0 { (index + 1, 0) } else { (index, shift + 7) };

@@ -72,9 +72,11 @@ fn read_transfer(
     let content_bytes = source.u32()? as usize;
     let outputs = source.count(OUTPUTS_MAX)?;
     require(outputs > 0)?;
-    let (mut total, mut received) = (0_u64, 0);
+    let mut total = 0_u64;
+    let mut received = 0;
     for _ in 0..outputs {
-        let (to, amount) = (Address::of(KeyId(source.array()?)), source.u64()?);
+        let to = Address::of(KeyId(source.array()?));
+        let amount = source.u64()?;
         total = total.checked_add(amount).filter(|_| amount > 0).ok_or(PaymentError::Invalid)?;
         received += if to == account { amount } else { 0 };
     }

@@ -41,7 +41,8 @@ pub(super) fn verify(
     verify: VerifySignature,
 ) -> Result<(), PaymentError> {
     let mut buffer = [0; SIGNATURE_BYTES_MAX];
-    let (mut weight, mut next_author) = (0, 0);
+    let mut weight = 0;
+    let mut next_author = 0;
     for _ in 0..source.count(VALIDATORS_MAX)? {
         let Signer { core, network, author, has_voted, scheme } = Signer::read(source, vote)?;
         require(has_voted && network == committee.network && author >= next_author)?;
@@ -71,17 +72,21 @@ impl Signer {
         let fields: &mut dyn Source = &mut core.as_slice();
         require(fields.array()? == *b"wcp1")?;
         let network = NetworkId(fields.array()?);
-        let (flags, round) = (fields.array()?, fields.u64()?);
-        let (author, time_ms) = (fields.u16()?.into(), fields.u64()?);
+        let flags = fields.array()?;
+        let round = fields.u64()?;
+        let author = fields.u16()?.into();
+        let time_ms = fields.u64()?;
         // The digests of references and tips.
         fields.skip(2 * DIGEST_BYTES)?;
-        let (votes, extensions): (Digest, Digest) = (fields.array()?, fields.array()?);
+        let votes: Digest = fields.array()?;
+        let extensions: Digest = fields.array()?;
         require(flags == [0; 6] && extensions == [0; DIGEST_BYTES])?;
         require(round > 0 && time_ms < TIME_LIMIT_MS)?;
 
         let mut hasher = Hasher::new(Domain::Checkpoint);
         let list: &mut dyn Source = &mut Tee(source, &mut hasher);
-        let (mut is_listed, mut previous) = (false, None);
+        let mut is_listed = false;
+        let mut previous = None;
         for _ in 0..list.count(VOTES_MAX)? {
             let index = list.u64()?;
             require(previous.replace(index) < Some(index))?;

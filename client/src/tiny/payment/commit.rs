@@ -43,14 +43,19 @@ impl Record {
         let mut hasher = Hasher::new(Domain::Commit);
         let source: &mut dyn Source = &mut Tee(source, &mut hasher);
         require(source.u8()? == VERSION)?;
-        let (network, index) = (NetworkId(source.array()?), source.u64()?);
+        let network = NetworkId(source.array()?);
+        let index = source.u64()?;
         // The previous commit, and author and id of the leader.
         source.skip(DIGEST_BYTES)?;
         let round = Round(source.u64()?);
         source.skip(2 + DIGEST_BYTES)?;
-        let (time, is_last) = (Time::from_millis(source.u64()?), source.flag()?);
-        let (leaves, order_root, history_root) = (source.u32()?, source.array()?, source.array()?);
-        let (state_root, window_root) = (source.optional_digest()?, source.optional_digest()?);
+        let time = Time::from_millis(source.u64()?);
+        let is_last = source.flag()?;
+        let leaves = source.u32()?;
+        let order_root = source.array()?;
+        let history_root = source.array()?;
+        let state_root = source.optional_digest()?;
+        let window_root = source.optional_digest()?;
         require(index > 0 && round != Round::ZERO && leaves as usize <= LEAVES_MAX)?;
         require(is_last || state_root.or(window_root).is_none())?;
         let id = hasher.finish();
@@ -104,7 +109,9 @@ fn read_root(
     count: u64,
 ) -> Result<Digest, PaymentError> {
     require(index < count)?;
-    let (mut reached, mut last, mut unread) = (leaf, count - 1, source.u8()?);
+    let mut reached = leaf;
+    let mut last = count - 1;
+    let mut unread = source.u8()?;
     while last > 0 {
         if index % 2 == 1 || index < last {
             unread = unread.checked_sub(1).ok_or(PaymentError::Invalid)?;

@@ -117,7 +117,8 @@ pub(super) fn follow<'m>(
     memory: &'m mut [u8],
 ) -> Result<Option<&'m [u8]>, PaymentError> {
     let (mut held, mut free) = memory.split_at_mut(memory.len() / 2);
-    let (mut held_bytes, mut previous) = (None, None);
+    let mut held_bytes = None;
+    let mut previous = None;
     let count = source.count(HANDOVERS_MAX)?;
     require(count > 0)?;
     for _ in 0..count {
@@ -169,12 +170,14 @@ fn read_config(source: &mut dyn Source) -> Result<Config, PaymentError> {
     let is_round_time = RoundTime::from_millis(round_ms).is_some();
     require(round_ms == 0 || is_round_time && protocol >= PROTOCOL_ROUND_TIME)?;
     require(source.u8()? <= WORK_BITS_MAX)?;
-    let (schemes, mut previous) = (source.count(Scheme::ALL.len())?, None);
+    let schemes = source.count(Scheme::ALL.len())?;
+    let mut previous = None;
     for _ in 0..schemes {
         let scheme = source.scheme()?;
         require(previous.replace(scheme) < Some(scheme))?;
     }
-    let (_dust, snapshot_every) = (source.u64()?, u64::from(source.u32()?));
+    let _dust = source.u64()?;
+    let snapshot_every = u64::from(source.u32()?);
     require(schemes > 0 && snapshot_every > 0 && snapshot_every.is_multiple_of(STATE_ROOT_EVERY))?;
 
     let start = CONFIG_HEAD_BYTES.0 + schemes + CONFIG_HEAD_BYTES.1;
@@ -187,10 +190,12 @@ fn read_config(source: &mut dyn Source) -> Result<Config, PaymentError> {
     }
     require(end > start)?;
     if source.flag()? {
-        let (_required, governors) = (source.u8()?, source.count(GOVERNORS_MAX)?);
+        let _required = source.u8()?;
+        let governors = source.count(GOVERNORS_MAX)?;
         source.skip(governors * DIGEST_BYTES)?;
     }
-    let (has_members, limits_nodes) = (source.optional_digest()?.is_some(), source.flag()?);
+    let has_members = source.optional_digest()?.is_some();
+    let limits_nodes = source.flag()?;
     require(if has_members { protocol >= PROTOCOL_DEVICES } else { !limits_nodes })?;
     Ok(Config { epoch: u32::from_le_bytes([low, middle, high, 0]), validators: start..end })
 }

@@ -149,7 +149,8 @@ impl<'a> PaymentVerifier<'a> {
         let attachment = Attachment::from_bytes(&source.array::<{ Attachment::BYTES }>()?);
         let attachment = attachment.or(Err(PaymentError::Invalid))?;
         let payment = body::read_sealed(source, self)?;
-        let (outcome, leaf) = (source.u8()?, source.u32()?);
+        let outcome = source.u8()?;
+        let leaf = source.u32()?;
         let ids = [attachment.id(&payment.body).0, payment.body.0];
         let record = commit::read_ordering(source, &[ids.as_flattened(), &[outcome]], leaf)?;
 

@@ -42,7 +42,8 @@ impl Payload for PaymentOrder<'_> {
     const KIND: u8 = TRANSFER;
 
     fn check(&self) -> Result<(), DecodeError> {
-        let (limit, actual) = (REFERENCE_BYTES_MAX, self.reference.len());
+        let limit = REFERENCE_BYTES_MAX;
+        let actual = self.reference.len();
         if actual > limit {
             return Err(DecodeError::TooLong { field: "reference", limit, actual });
         }

@@ -122,7 +122,8 @@ fn apply_steps(
 ) -> Result<ReplayView, Refusal> {
     let kind = NetworkKind::decode(&mut target).map_err(Refusal::argument)?;
     let proven = Agreement::from_reader(target).map_err(Refusal::argument)?;
-    let (mut views, mut topics) = (Vec::new(), None);
+    let mut views = Vec::new();
+    let mut topics = None;
     let mut replayed = if cursor.is_empty() {
         let first = read_step(&mut steps, 0)?;
         let proposed = Agreement::proposed(&first).ok_or(ReplayError::Incomplete)?;
@@ -132,7 +133,8 @@ fn apply_steps(
         Agreement::from_bytes(cursor).map_err(Refusal::argument)?
     };
     while steps.remaining() > 0 {
-        let (number, before) = (replayed.steps, replayed.clone());
+        let number = replayed.steps;
+        let before = replayed.clone();
         let step = read_step(&mut steps, number)?;
         let effects = replayed.apply(&step).map_err(|error| ReplayError::Step(number, error))?;
         views.push(StepView::of(number, &step, &before, &effects, kind));

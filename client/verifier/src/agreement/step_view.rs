@@ -144,7 +144,8 @@ impl StepView {
 
 impl ReadingView {
     pub(crate) fn of(Reading { time, content_type, bytes }: &Reading) -> Self {
-        let (time, content_type) = (time.as_millis(), content_type.0);
+        let time = time.as_millis();
+        let content_type = content_type.0;
         let thousandths = weft_module::Reading { time, content_type, bytes }.thousandths();
         Self { time, bytes: bytes.len(), text: body_view::text(bytes), thousandths }
     }

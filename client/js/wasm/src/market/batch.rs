@@ -32,7 +32,8 @@ pub(super) fn proven(
 ) -> Answer<Option<SealedBatch>> {
     let Some(proof) = proof.optional() else { return Ok(None) };
     let inclusion: InclusionProof = proof.decode()?;
-    let ((proven, _), linked) = (inclusion.verify(trust, &DeviceVerifier)?, &inclusion.linked);
+    let (proven, _) = inclusion.verify(trust, &DeviceVerifier)?;
+    let linked = &inclusion.linked;
     if proven.body != body {
         return Err(format!("the node sent the proof of {}, not of {body}", proven.body).into());
     }

@@ -45,8 +45,10 @@ thread_local! {
 
 /// Creates a buyer, and returns its handle.
 pub(crate) fn start(request: Argument<'_>) -> Answer {
-    let ((listing, is_net), stored) = (listing(request.field("offer"))?, request.field("channel"));
-    let (signer, mut wanted) = (request.field("signer"), PurchaseOptions::new(listing.clone()));
+    let (listing, is_net) = listing(request.field("offer"))?;
+    let stored = request.field("channel");
+    let signer = request.field("signer");
+    let mut wanted = PurchaseOptions::new(listing.clone());
     wanted.spend_max = Some(request.field("spendMax").amount()?);
     if let Some(exposure) = request.field("exposure").optional() {
         wanted.exposure = Exposure::AtMost(exposure.amount()?);
@@ -58,12 +60,12 @@ pub(crate) fn start(request: Argument<'_>) -> Answer {
         _ => return Err("invalid level; pass gateway, batch or message".into()),
     };
     let (terms, chain) = channel::terms(&listing, stored, Time::ZERO)?;
-    let (id, payer) =
-        (stored.field("id").decode()?, parse_address(signer.field("address").text()?)?);
-    let (channel, network) =
-        (Channel { id, payer, terms, claimed: 0 }, signer.field("network").array()?);
-    let (mut counter, refunds) =
-        (counter(stored.field("counter"))?, request.field("refunds").optional());
+    let id = stored.field("id").decode()?;
+    let payer = parse_address(signer.field("address").text()?)?;
+    let channel = Channel { id, payer, terms, claimed: 0 };
+    let network = signer.field("network").array()?;
+    let mut counter = counter(stored.field("counter"))?;
+    let refunds = request.field("refunds").optional();
     if refunds.is_some() {
         // The seller then sends no chunk.
         counter = Counter { paid: counter.paid, ..Counter::starting_at(u64::MAX) };
@@ -103,8 +105,8 @@ pub(crate) fn commitment(secret: Argument<'_>) -> Answer {
 
 /// Passes one input to a buyer, and returns its outputs.
 pub(crate) fn step(request: Argument<'_>) -> Answer {
-    let (handle, now) =
-        (usize::try_from(request.field("handle").number()?)?, request.field("now").time()?);
+    let handle = usize::try_from(request.field("handle").number()?)?;
+    let now = request.field("now").time()?;
     SESSIONS.with_borrow_mut(|sessions| {
         let session = sessions.get_mut(handle).and_then(Option::as_mut).ok_or("unknown buyer")?;
         let mut out = Out::default();
@@ -119,8 +121,8 @@ impl Session {
     fn inputs(&mut self, input: Argument<'_>) -> Answer<Vec<Input>> {
         let one = match input.field("kind").text()? {
             "up" => {
-                let (challenge, next) =
-                    (input.field("challenge").array()?, input.field("next").array()?);
+                let challenge = input.field("challenge").array()?;
+                let next = input.field("next").array()?;
                 let Listing { id, offer, .. } = &self.listing;
                 Input::Up { exporter: http_exporter(&offer.endpoint, id, &challenge, &next) }
             }
@@ -173,21 +175,26 @@ impl Session {
 fn counter(stored: Argument<'_>) -> Answer<Counter> {
     let small = |argument: Argument<'_>| Ok::<u32, crate::Refusal>(argument.number()?.try_into()?);
     let unkeyed = stored.field("unkeyed").items()?.map(|chunk| {
-        let (index, ticks) = (small(chunk.field("index"))?, small(chunk.field("ticks"))?);
-        let (sequence, batch) = (chunk.field("sequence").number()?, chunk.field("batch").decode()?);
+        let index = small(chunk.field("index"))?;
+        let ticks = small(chunk.field("ticks"))?;
+        let sequence = chunk.field("sequence").number()?;
+        let batch = chunk.field("batch").decode()?;
         Ok(PaidChunk { index, sequence, batch, ticks })
     });
-    let (paid, next) = (small(stored.field("paid"))?, stored.field("next").number()?);
+    let paid = small(stored.field("paid"))?;
+    let next = stored.field("next").number()?;
     Ok(Counter { paid, next, unkeyed: unkeyed.collect::<Answer<_>>()? })
 }
 
 fn counter_view(Counter { paid, next, unkeyed }: &Counter, released: u32) -> Value {
     let view = |&PaidChunk { index, sequence, batch, ticks }: &PaidChunk| {
-        let (index, ticks) = (("index", index.into()), ("ticks", ticks.into()));
+        let index = ("index", index.into());
+        let ticks = ("ticks", ticks.into());
         object(vec![index, ticks, ("sequence", sequence.into()), ("batch", hex(&batch))])
     };
     let unkeyed = unkeyed.iter().map(view).collect();
-    let (paid, next) = (("paid", (*paid).into()), ("next", (*next).into()));
+    let paid = ("paid", (*paid).into());
+    let next = ("next", (*next).into());
     object(vec![paid, next, ("unkeyed", unkeyed), ("released", released.into())])
 }
 

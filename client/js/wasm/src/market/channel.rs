@@ -31,18 +31,21 @@ pub(super) fn terms(
     let random = channel.field("secret").bytes()?;
     let (secret, rest) =
         random.split_first_chunk().ok_or("the secret of a channel is too short")?;
-    let (salt, deposit) =
-        (Salt::decode(&mut Reader::new(rest))?, channel.field("deposit").amount()?);
+    let salt = Salt::decode(&mut Reader::new(rest))?;
+    let deposit = channel.field("deposit").amount()?;
     let price = channel.field("price").amount()?;
     let length = deposit.0.checked_div(price.0).unwrap_or(0).min(CHAIN_MAX.into()).try_into()?;
     let chain = PayChain::new(salt, *secret, length).ok_or("the deposit pays for no unit")?;
-    let (offer, payee, root, grace) = (listing.id, listing.seller, chain.root(), GRACE);
+    let offer = listing.id;
+    let payee = listing.seller;
+    let root = chain.root();
+    let grace = GRACE;
     Ok((ChannelOpen { offer, payee, salt, deposit, price, length, root, expiry, grace }, chain))
 }
 
 pub(crate) fn draft_open(request: Argument<'_>) -> Answer {
-    let ((listing, _), expiry) =
-        (listing(request.field("offer"))?, request.field("expiry").time()?);
+    let (listing, _) = listing(request.field("offer"))?;
+    let expiry = request.field("expiry").time()?;
     draft(Payload::ChannelOpen(terms(&listing, request.field("channel"), expiry)?.0), request)
 }
 

@@ -80,13 +80,16 @@ fn listing(offer: Argument<'_>) -> Answer<(Listing, bool)> {
         terms: [0; 32],
         expiry: Time::ZERO,
     };
-    let (id, seller) = (offer.field("id").decode()?, parse_address(offer.field("seller").text()?)?);
+    let id = offer.field("id").decode()?;
+    let seller = parse_address(offer.field("seller").text()?)?;
     Ok((Listing { id, seller, bond: Amount::ZERO, offer: terms }, is_net))
 }
 
 /// The frames in an answer of a seller; `None` if one of them is malformed.
 fn split(bytes: Vec<u8>) -> Option<Vec<ToBuyer>> {
-    let (mut bytes, mut splitter, mut frames) = (bytes.into(), Splitter::new(), Vec::new());
+    let mut bytes = bytes.into();
+    let mut splitter = Splitter::new();
+    let mut frames = Vec::new();
     while let Some(frame) = splitter.split(&mut bytes).ok()? {
         frames.push(ToBuyer::from_bytes(&frame).ok()?);
     }

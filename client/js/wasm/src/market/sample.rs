@@ -23,8 +23,10 @@ pub(crate) fn batches(request: Argument<'_>) -> Answer {
 
 /// Returns the chunks of a sample that have one of `proofs`, which have the order of [`batches`].
 pub(crate) fn verify(request: Argument<'_>) -> Answer {
-    let ((mut terms, bodies), mut chunks) = (read(request)?, Vec::new());
-    let ((listing, _), trust) = (listing(request.field("offer"))?, batch::trust(request)?);
+    let (mut terms, bodies) = read(request)?;
+    let mut chunks = Vec::new();
+    let (listing, _) = listing(request.field("offer"))?;
+    let trust = batch::trust(request)?;
     for (body, proof) in bodies.into_iter().zip(request.field("proofs").items()?) {
         let Some(batch) = batch::proven(body, proof, &listing, &mut trust.clone())? else {
             continue;

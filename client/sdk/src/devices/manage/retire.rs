@@ -133,8 +133,8 @@ async fn check_agreements(device: &Device, ledger: &Ledger) -> Result<(), Error>
                 sensor.gateway == Some(source.account) && sensor.has_stream(source.stream.as_str())
             })
     };
-    let (as_party, of_owner) =
-        (running(&device.id, ledger).await?, running(&device.owner, ledger).await?);
+    let as_party = running(&device.id, ledger).await?;
+    let of_owner = running(&device.owner, ledger).await?;
     let as_source = of_owner.iter().find(|agreement| agreement.spec.sources.iter().any(is_own));
     let Some(agreement) = as_party.first().or(as_source) else { return Ok(()) };
     let id = short(agreement.id);

@@ -39,7 +39,8 @@ pub async fn set_key(
     grant: Option<BodyId>,
     key: &dyn Sign,
 ) -> Result<Applied, Error> {
-    let (network, issuer) = (session.poster.network(), session.account.address());
+    let network = session.poster.network();
+    let issuer = session.account.address();
     let sealed = session.seal(|sequence| {
         let key = KeyRotate::new(network, &issuer, sequence, key)?;
         Ok(update(device, grant, DeviceOperation::SetKey(key)))

@@ -66,7 +66,8 @@ impl GatewayClient {
         seed: &[u8; 32],
     ) -> Result<GatewayLogin, LoginError> {
         // No proof and no long session depends on the timer.
-        let (uptime, credentials) = (Span::from_millis(0), &Credentials::default());
+        let uptime = Span::from_millis(0);
+        let credentials = &Credentials::default();
         let mut verifier = Verifier::new(trust, &HostVerifier, uptime);
         let target = Target::Pinned(gateway, gateway_key);
         let (mut initiator, hello) = Initiator::new(target, None, &verifier, &[], seed);
@@ -89,7 +90,9 @@ fn read_result(
     let mut frames = Reader::new(frames);
     let mut session = initiator.handle_result(frames.blob("result", FRAME_BYTES_MAX)?)?;
     let message = session.open(frames.rest(), uptime)?;
-    let (mut reader, limit) = (Reader::new(&message), u8::MAX.into());
-    let (name, token) = (reader.text("name", limit)?.into(), reader.text("token", limit)?.into());
+    let mut reader = Reader::new(&message);
+    let limit = u8::MAX.into();
+    let name = reader.text("name", limit)?.into();
+    let token = reader.text("token", limit)?.into();
     Ok(GatewayLogin { name, token, validity: session.validity() })
 }

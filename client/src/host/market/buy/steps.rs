@@ -41,7 +41,8 @@ impl StreamPurchase {
                 }
             },
             State::Planning(planning, end) => {
-                let ((renewal, plan), end) = (planning.await, end.clone());
+                let (renewal, plan) = planning.await;
+                let end = end.clone();
                 self.renewal = renewal;
                 match plan {
                     Ok(plan) => self.follow(plan, end),
@@ -69,13 +70,15 @@ impl StreamPurchase {
         match event {
             Event::Waiting(refusal) => wait(refusal.to_string()),
             Event::Readings { sequence, batch, index, chunk } => {
-                let (count, is_proved) = (chunk.without_blinding().len(), ledger.is_proving());
+                let count = chunk.without_blinding().len();
+                let is_proved = ledger.is_proving();
                 let mut readings = chunk.into_readings();
                 self.blinding = readings.split_off(count).pop();
                 self.chunk.clone_from(&readings);
                 budget.readings = budget.readings.map(|left| left.saturating_sub(count as u64));
                 self.ready.extend(readings.into_iter().enumerate().map(|(place, reading)| {
-                    let (chunk, ticks) = (sequence, index);
+                    let chunk = sequence;
+                    let ticks = index;
                     let bought =
                         PurchasedReading { chunk, place, batch, is_proved, ticks, reading };
                     PurchaseEvent::Reading(Box::new(bought))
@@ -105,7 +108,8 @@ impl StreamPurchase {
             end @ (EndReason::Silent { .. } | EndReason::Broken(_)) if is_complete => self.end(end),
             _ if is_complete => self.end(EndReason::Stopped),
             reason => {
-                let (channel, next_bought) = (self.channel, buying.next_bought);
+                let channel = self.channel;
+                let next_bought = buying.next_bought;
                 self.renewal.ended =
                     Some(SessionEnd { channel, reason: reason.clone(), next_bought });
                 self.replan(reason.clone(), reason.to_string());
@@ -115,7 +119,8 @@ impl StreamPurchase {
 
     /// Plans the next step after a pause.
     fn replan(&mut self, end: EndReason, cause: String) {
-        let (pause, mut renewal) = (self.backoff.next_pause(), self.renewal.clone());
+        let pause = self.backoff.next_pause();
+        let mut renewal = self.renewal.clone();
         if pause >= PAUSE_REPORTED {
             self.ready.push_back(PurchaseEvent::Waiting(cause));
         }
@@ -166,7 +171,8 @@ impl StreamPurchase {
             self.confirmation = Some(async move { blocking(&records, forget).await }.boxed());
         }
         let _extension = keep_open(ledger.clone(), channel.channel.clone());
-        let (key, writer) = (self.key.clone(), self.writer.clone());
+        let key = self.key.clone();
+        let writer = self.writer.clone();
         let mut session = BuyerSession::new(options, channel, key, ledger, dial, writer);
         session.restore_released(released);
         session.stop_before(next_bought.unwrap_or(u64::MAX));
@@ -189,7 +195,8 @@ impl StreamPurchase {
 
     /// Reports the spending limit as the reason if the channel ended because the budget is used up.
     fn end_of_budget(&self, end: EndReason) -> EndReason {
-        let (spent, limit) = (self.total_spent(), Amount(self.renewal.budget.max));
+        let spent = self.total_spent();
+        let limit = Amount(self.renewal.budget.max);
         let next = spent.0.saturating_add(self.listing().offer.price.0);
         match end {
             EndReason::ChainUsed | EndReason::DepositUsed | EndReason::SpendCap { .. }

@@ -39,7 +39,8 @@ impl Challenges {
     /// Whether `challenge` is an own, fresh and unused one. It is used afterwards.
     pub(super) fn redeem(&mut self, challenge: &[u8; 32], now: Instant) -> bool {
         let [second, number, ..] = challenge.as_chunks::<8>().0 else { return false };
-        let (second, number) = (u64::from_le_bytes(*second), u64::from_le_bytes(*number));
+        let second = u64::from_le_bytes(*second);
+        let number = u64::from_le_bytes(*number);
         let oldest = self.second(now).saturating_sub(LIFETIME_S);
         self.used = self.used.split_off(&(oldest, 0));
         verify_slices_are_equal(&self.tagged(second, number), challenge).is_ok()

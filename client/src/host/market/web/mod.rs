@@ -220,7 +220,8 @@ impl WebSeller {
 }
 
 fn split(mut bytes: Bytes) -> Option<Vec<ToSeller>> {
-    let (mut splitter, mut frames) = (Splitter::new(), Vec::new());
+    let mut splitter = Splitter::new();
+    let mut frames = Vec::new();
     while let Some(frame) = splitter.split(&mut bytes).ok()? {
         frames.push(ToSeller::from_bytes(&frame).ok()?);
     }

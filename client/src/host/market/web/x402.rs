@@ -73,7 +73,8 @@ pub(super) fn required(
     challenge: &[u8; 32],
     cause: &str,
 ) -> Response {
-    let (id, offer) = (listing.id, &listing.offer);
+    let id = listing.id;
+    let offer = &listing.offer;
     let body = json!({
         "x402Version": 2,
         "error": cause,
