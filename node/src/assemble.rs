@@ -112,7 +112,8 @@ impl Components {
         let (store, lost) = open_store(&config).await?;
         let secret = node_key::local_secret(&key, &config.node.data_dir)?;
         let identity = node_key::identity(&key, &secret)?;
-        let (id, authenticator) = (identity.node_id(), Authenticator::open(&config, &secret)?);
+        let id = identity.node_id();
+        let authenticator = Authenticator::open(&config, &secret)?;
         let hello = Hello {
             genesis: genesis.id(),
             parameters: genesis.parameter_hash(),
@@ -152,7 +153,8 @@ impl Components {
         let (link, due) = SubmissionLink::new(&machine);
         let shared = self.shared_state(clock, machine.status().committed.1, verifier)?;
         let (status_in, status) = watch::channel(first_status(&mut machine, &shared.feed));
-        let (limits, connections) = (queue_limits(&self.config), self.connections());
+        let limits = queue_limits(&self.config);
+        let connections = self.connections();
         let (submissions_in, submissions) = mpsc::channel(limits.submissions_max);
         let (stop_ingest, ingest_stops) = StopSender::new();
         let submitter = Submitter {
@@ -179,7 +181,8 @@ impl Components {
             wall,
             peer_check: Some(peer_check),
         };
-        let (disk, group_max) = (api.disk.clone(), limits.group_max);
+        let disk = api.disk.clone();
+        let group_max = limits.group_max;
         let wake_bytes_min = self.wake_bytes_min;
         let runner = Runner { machine, publisher, disk, group_max, wake_bytes_min, key };
         let ingest = Ingest {
@@ -225,8 +228,12 @@ impl Components {
         stopping: &StopSignal,
         verify: Arc<dyn Verify>,
     ) -> Result<(Machine, Arc<RetryingKey>), StartError> {
-        let (genesis, store, own) = (self.genesis.clone(), self.store.clone(), self.id);
-        let (limits, seed, now) = (limits(&self.config), secret()?, clock.now());
+        let genesis = self.genesis.clone();
+        let store = self.store.clone();
+        let own = self.id;
+        let limits = limits(&self.config);
+        let seed = secret()?;
+        let now = clock.now();
         let retrying = node_key::retrying(&self.key, stopping);
         let key: Option<Arc<dyn Sign>> = Some(retrying.clone());
         let restored = blocking(move || {
@@ -237,7 +244,8 @@ impl Components {
         // A failed read returns "not found". A machine restored from that, or a panic over it, must
         // not count: the disk is the cause.
         self.store.health()?;
-        let (mut machine, store) = (restored?, self.store.clone());
+        let mut machine = restored?;
+        let store = self.store.clone();
         if let Some(writes) = machine.take_initial_writes() {
             blocking(move || store.commit(&writes, false)).await??;
         }
@@ -248,7 +256,8 @@ impl Components {
         &self,
         status: watch::Receiver<Arc<Status>>,
     ) -> Result<(IndexHandle, [Ended; 2]), StartError> {
-        let (dir, store) = (self.config.node.data_dir.join("store"), self.store.clone());
+        let dir = self.config.node.data_dir.join("store");
+        let store = self.store.clone();
         let index = blocking(move || TimeIndex::open(&dir, &*store)).await??;
         IndexHandle::start(Arc::new(index), self.store.clone(), status)
     }
@@ -294,7 +303,8 @@ impl Components {
         stopping: &StopSignal,
         cause: &watch::Sender<Option<StopCause>>,
     ) -> Result<Arc<Api>, StartError> {
-        let (config, token) = (self.config.api.clone(), self.authenticator.internal.clone());
+        let config = self.config.api.clone();
+        let token = self.authenticator.internal.clone();
         Ok(Arc::new(Api {
             own: self.id,
             genesis: self.genesis.clone(),
@@ -342,7 +352,8 @@ impl Components {
 /// The status of a restored machine. Tells `feed` the progress of finality.
 fn first_status(machine: &mut Machine, feed: &Feed) -> Arc<Status> {
     let status = machine.status();
-    let (committed, certified) = (status.anchor.index, status.certified);
+    let committed = status.anchor.index;
+    let certified = status.certified;
     let epoch = status.epoch.current.number();
     feed.set_progress(FinalityProgress { committed, certified, epoch });
     Arc::new(status)

@@ -49,7 +49,9 @@ impl Clock {
             return Sample { system: now, uptime: now.since(self.at) };
         }
         loop {
-            let (before, system, uptime) = (machine_uptime(), machine_time(), machine_uptime());
+            let before = machine_uptime();
+            let system = machine_time();
+            let uptime = machine_uptime();
             // A pause of the thread between the readings would look like a step.
             if uptime.as_millis().abs_diff(before.as_millis()) < 100 {
                 return Sample { system, uptime };

@@ -158,9 +158,13 @@ impl Node {
     ) -> Result<Self, StartError> {
         config.check()?;
         let parts = Components { start_protocol, ..Components::open(config, genesis, key).await? };
-        let (id, p2p, net) = (parts.id, parts.p2p, parts.net.clone());
-        let (api, api_tls) = (parts.api.plain, parts.api.secure);
-        let (token, market) = (parts.authenticator.internal.clone(), parts.market.clone());
+        let id = parts.id;
+        let p2p = parts.p2p;
+        let net = parts.net.clone();
+        let api = parts.api.plain;
+        let api_tls = parts.api.secure;
+        let token = parts.authenticator.internal.clone();
+        let market = parts.market.clone();
         let (stop, stopping) = StopSender::new();
         let (told, cause) = watch::channel(None);
         let (supervisor, submitter) = parts.run(clock, stopping, told).await?;

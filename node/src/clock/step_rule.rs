@@ -73,8 +73,9 @@ impl StepRule {
     /// Follows the system clock within the bound. `ledger` is the time of the last commit. Returns
     /// the step of the node's time, in milliseconds.
     pub(super) fn follow(&mut self, sample: Sample, ledger: Time) -> i64 {
-        let (before, shown, ledger) =
-            (self.offset, sample.offset_of(sample.system), sample.offset_of(ledger));
+        let before = self.offset;
+        let shown = sample.offset_of(sample.system);
+        let ledger = sample.offset_of(ledger);
         if !self.allows(shown) && ledger > self.peak.saturating_add(FOREIGN_LEAD_MS) {
             self.trusted = ledger;
         }

@@ -44,8 +44,8 @@ impl ClockState {
 
     /// The refused step and the next step.
     pub(crate) fn refusal_text(&self) -> Option<String> {
-        let (seconds, hours) =
-            (self.refused_step().as_millis().div_ceil(1_000), STEP_MAX.as_millis() / 3_600_000);
+        let seconds = self.refused_step().as_millis().div_ceil(1_000);
+        let hours = STEP_MAX.as_millis() / 3_600_000;
         (seconds > 0).then(|| {
             format!(
                 "the system clock has stepped forward by more than {hours} hours in total, so the \
@@ -101,7 +101,8 @@ impl WallClock {
     /// Follows the system clock as far as the rule allows, and returns all clocks.
     pub(crate) fn read(&self) -> ClockState {
         let mut state = lock(&self.state);
-        let (sample, ledger) = (self.clock.sample(), state.ledger);
+        let sample = self.clock.sample();
+        let ledger = state.ledger;
         let step_ms = state.rule.follow(sample, ledger);
         if step_ms.unsigned_abs() >= STEP_MIN_MS {
             tracing::warn!(step_ms, "the time of the node follows a step of the clock");
@@ -131,7 +132,8 @@ impl WallClock {
 
     /// Writes or removes the file, and returns all clocks.
     fn publish(&self, state: &mut State, sample: Sample) -> ClockState {
-        let (time, ledger_offset_ms) = (state.rule.time(sample), state.ledger_offset.lasting_ms);
+        let time = state.rule.time(sample);
+        let ledger_offset_ms = state.ledger_offset.lasting_ms;
         let clocks = ClockState { time, system: sample.system, ledger_offset_ms };
         let stored = match state.rule.refusal(sample) {
             Some(refusal) if state.save_at.is_none_or(|at| at <= self.clock.now()) => {
@@ -147,7 +149,8 @@ impl WallClock {
             _ => Ok(()),
         };
         if let Err(error) = stored {
-            let (file, hint) = (self.file.display(), "check the disk before a restart");
+            let file = self.file.display();
+            let hint = "check the disk before a restart";
             tracing::error!(%error, %file, hint, "cannot store the state of the clock");
         }
         clocks

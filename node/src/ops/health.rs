@@ -139,7 +139,8 @@ impl HealthSnapshot<'_> {
     /// Runs all checks.
     pub(crate) fn readiness(&self) -> Readiness {
         let [store, machine, peers] = [self.store(), self.machine(), self.peers()];
-        let (sync, finality) = (self.sync(), self.finality());
+        let sync = self.sync();
+        let finality = self.finality();
         let mut checks =
             vec![store, machine, peers, sync, finality, self.validator(), self.evidence()];
         checks.push(self.clock());

@@ -142,7 +142,8 @@ impl Metrics {
         let mut registry = lock(&self.registry);
         let build = Family::<Kind, Gauge>::default();
         build.get_or_create(&Kind { kind: version }).set(1);
-        let (r, m) = (&mut *registry, self);
+        let r = &mut *registry;
+        let m = self;
         r.register("build", "Version of the node, as a label", build);
         r.register("inputs", "Inputs handled by the machine", m.inputs.clone());
         r.register("refusals", "Rejected transactions, by reason", m.refusals.clone());

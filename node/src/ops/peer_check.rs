@@ -34,7 +34,8 @@ pub(crate) struct PeerCheck {
 impl PeerCheck {
     /// Begins the check of an open store. The first start of a chain asks nobody.
     pub(crate) fn begin(machine: &mut Machine, config: &Config, is_new_chain: bool) -> Self {
-        let (file, identity) = (config.node.data_dir.join(FILE), identity(&config.node.data_dir));
+        let file = config.node.data_dir.join(FILE);
+        let identity = identity(&config.node.data_dir);
         let is_copy = identity.is_none() || weft_durable::read_text(&file).ok() != identity;
         if !is_new_chain {
             let peers = Vec::from_iter(config.p2p.peers.iter().map(|peer| peer.id));

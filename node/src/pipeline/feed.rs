@@ -112,7 +112,8 @@ impl Feed {
         let (finality, _) = broadcast::channel(buffer);
         let (certificates, _) = watch::channel(Certificates::new());
         let (reached, _) = watch::channel(FinalityProgress::default());
-        let (waiting, next) = (Mutex::default(), AtomicU64::new(0));
+        let waiting = Mutex::default();
+        let next = AtomicU64::new(0);
         Self { waiting, next, live, finality, reached, certificates, recovery: Mutex::default() }
     }
 

@@ -65,7 +65,8 @@ impl Publisher {
         self.publish_status(effects.status);
         self.link.publish(effects.submissions);
         self.peer_check.take_if(|check| {
-            let (submissions, status) = (*self.link.status.borrow(), self.status.borrow().clone());
+            let submissions = *self.link.status.borrow();
+            let status = self.status.borrow().clone();
             check.advance(&submissions, &status)
         });
         let mut firsts = batch.attached.iter().map(|attached| attached.first_of_body);
@@ -91,7 +92,8 @@ impl Publisher {
 
     fn admits(&self, tx: &Verified) -> bool {
         let status = self.status.borrow().clone();
-        let (config, (_, time)) = (&status.epoch.current.config, status.committed);
+        let config = &status.epoch.current.config;
+        let (_, time) = status.committed;
         Archive::new(&*self.store).admits(&tx.transaction().body, &[tx.id()], config, time)
     }
 
@@ -170,7 +172,8 @@ impl Publisher {
             }
             Event::Stale { ids } => self.feed.stale(ids),
             Event::Equivocated { author, round } => {
-                let (epoch, round) = (round.epoch(), round.count());
+                let epoch = round.epoch();
+                let round = round.count();
                 tracing::warn!(validator = author.0, epoch, round, "validator equivocated");
             }
             Event::Alarm { cause } => {
@@ -191,8 +194,9 @@ impl Publisher {
 
     fn handle_epoch_start(&self, epoch: &Epoch) {
         let Epoch { config, first_commit, .. } = epoch;
-        let (epoch, protocol, validators) =
-            (config.number, config.protocol, config.committee.len());
+        let epoch = config.number;
+        let protocol = config.protocol;
+        let validators = config.committee.len();
         tracing::info!(epoch, protocol, validators, %first_commit, "epoch started");
         self.net.require_epochs();
         self.feed.epoch_started(epoch);

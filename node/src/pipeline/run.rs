@@ -68,9 +68,12 @@ impl Runner {
         if publisher.status.borrow().epoch.current.number() > 0 {
             publisher.net.require_epochs();
         }
-        let (store, metrics) = (&*publisher.store.clone(), &*publisher.metrics.clone());
-        let (activity, link) = (&*publisher.activity.clone(), publisher.link.clone());
-        let (clock, wall) = (publisher.clock, &*publisher.wall.clone());
+        let store = &*publisher.store.clone();
+        let metrics = &*publisher.metrics.clone();
+        let activity = &*publisher.activity.clone();
+        let link = publisher.link.clone();
+        let clock = publisher.clock;
+        let wall = &*publisher.wall.clone();
         let net = publisher.net.clone();
         let release = Box::new(|output| publisher.release(output));
         let writer = &Writer::new(store, metrics, activity, release);
@@ -178,14 +181,16 @@ impl Driver<'_, '_> {
     /// If a shutdown interrupts the key, the machine raises an alarm that a restart would restore.
     /// The outbox of that group is dropped, as in a crash.
     fn step(&mut self, group: Vec<Input>) -> Result<(), Halt> {
-        let (now, out) = (self.clock.now(), &mut Outbox::default());
+        let now = self.clock.now();
+        let out = &mut Outbox::default();
         self.activity.machine.begin(now);
         let at = self.wall.now();
         self.machine.set_wall_time(at);
         self.machine.prune_below(self.disk.usage().prune_below);
         self.machine.observe_links(&link_loads(&self.net));
         self.link.split.apply_dismissals(&mut self.machine);
-        let (began, inputs) = (Instant::now(), group.len());
+        let began = Instant::now();
+        let inputs = group.len();
         if group.is_empty() {
             self.handle(now, Input::Tick, out);
         }

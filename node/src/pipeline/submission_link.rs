@@ -35,15 +35,16 @@ pub(crate) struct SubmissionLink {
 
 impl SubmissionLink {
     pub(crate) fn new(machine: &Machine) -> (Self, mpsc::Receiver<DueBodies>) {
-        let (status, (due, receiver)) =
-            (watch::Sender::new(machine.submission_status()), mpsc::channel(1));
+        let status = watch::Sender::new(machine.submission_status());
+        let (due, receiver) = mpsc::channel(1);
         let split = SplitLink::new(machine);
         (Self { status, split, due, turn: Arc::new(Semaphore::new(1)) }, receiver)
     }
 
     /// Takes the state of a machine whose writes are all in `reads`.
     pub(super) fn collect(&self, machine: &mut Machine, reads: &dyn Reads) -> SubmissionUpdate {
-        let (status, turn) = (machine.submission_status(), self.turn.clone().try_acquire_owned());
+        let status = machine.submission_status();
+        let turn = self.turn.clone().try_acquire_owned();
         let due = turn.ok().map(|turn| DueBodies { bodies: machine.take_due_bodies(reads), turn });
         let due = due.filter(|due| !due.bodies.is_empty());
         SubmissionUpdate { status, split: machine.split_status(), due }

@@ -36,7 +36,9 @@ impl Verify for CachingVerifier {
             return HostVerifier.verify(key, message, signature);
         };
         // A `PublicKey` computes its id from its scheme and its bytes.
-        let (id, key, signature) = (key.id(), key.as_bytes(), signature.as_bytes());
+        let id = key.id();
+        let key = key.as_bytes();
+        let signature = signature.as_bytes();
         let is_valid = self.expanded_keys.verify(id.as_bytes(), set, key, message, signature);
         if is_valid { Ok(()) } else { Err(SignatureError::Invalid { scheme }) }
     }

@@ -109,7 +109,8 @@ impl<'a, E> Writer<'a, E> {
     fn write(&self, outputs: Vec<Output<E>>) -> Result<(), StoreError> {
         let mut release = lock(&self.release);
         let last_durable = outputs.iter().rposition(|output| output.durable);
-        let (mut written, mut awaits_sync) = (Vec::new(), false);
+        let mut written = Vec::new();
+        let mut awaits_sync = false;
         for (place, output) in outputs.into_iter().enumerate() {
             let syncs = last_durable == Some(place);
             self.commit(&output.batch, syncs)?;

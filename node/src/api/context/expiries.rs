@@ -86,7 +86,8 @@ impl Api {
             let ids = ledger.archive.grants_to(&account, None, GRANTS_MAX.into());
             expiry::of_grants(&Vec::from_iter(ids.iter().filter_map(|id| ledger.archive.grant(id))))
         });
-        let (grants, api) = (grants.await.unwrap_or_default(), self.clone());
+        let grants = grants.await.unwrap_or_default();
+        let api = self.clone();
         let files = spawn_blocking(move || api.expiries.read_files(api.wall.now())).await;
         *lock(&self.expiries.found) = [files.unwrap_or_default(), grants].concat();
     }

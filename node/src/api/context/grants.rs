@@ -27,7 +27,8 @@ impl Api {
         claims: Claims,
     ) -> ApiResult<Result<GrantAccess, String>> {
         self.whole_ledger()?;
-        let ((_, committed), now) = (self.status.borrow().committed, self.wall.now());
+        let (_, committed) = self.status.borrow().committed;
+        let now = self.wall.now();
         if now.since(committed) > AGE_MAX {
             return Err(SubmitRefusal::Behind.into());
         }

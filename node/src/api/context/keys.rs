@@ -53,7 +53,8 @@ impl Api {
 
     /// Passes `input` to the machine. Returns whether the store has key `id` within `patience`.
     async fn await_key(&self, input: Input, id: KeyId, patience: Duration) -> ApiResult<bool> {
-        let (queue, until) = (self.queue.clone(), Instant::now() + patience);
+        let queue = self.queue.clone();
+        let until = Instant::now() + patience;
         let bytes = weft_core::ingest::input_bytes(&input);
         // On a blocking thread, because a full queue makes the caller wait.
         self.read(move |_| queue.put([(input, bytes)])).await?.map_err(|_| Problem::stopping())?;

@@ -36,8 +36,10 @@ impl Api {
         read: impl FnOnce(LedgerState<'_>) -> T + Send + 'static,
     ) -> ApiResult<T> {
         self.whole_ledger()?;
-        let (kind, status) = (self.genesis.kind, self.status.borrow().clone());
-        let (commit, (_, time)) = (status.anchor.index, status.committed);
+        let kind = self.genesis.kind;
+        let status = self.status.borrow().clone();
+        let commit = status.anchor.index;
+        let (_, time) = status.committed;
         self.read(move |store| {
             read(LedgerState { archive: Archive::new(store), store, kind, commit, time })
         })

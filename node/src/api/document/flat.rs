@@ -41,7 +41,8 @@ fn flat(schema: &Value, named: &Schemas) -> Value {
         return part;
     }
     let Some(parts) = schema["allOf"].as_array() else { return schema.clone() };
-    let (mut required, mut properties) = (Vec::new(), Map::new());
+    let mut required = Vec::new();
+    let mut properties = Map::new();
     for part in parts {
         let part = &flat(part, named);
         required.extend(part["required"].as_array().into_iter().flatten().cloned());

@@ -201,7 +201,8 @@ impl<S: Send + Sync, const MAX: usize> FromRequest<S> for Octets<MAX> {
 
     async fn from_request(request: Request, _: &S) -> Result<Self, Problem> {
         let mut chunks = request.into_body().into_data_stream();
-        let (mut body, mut length) = (BytesMut::new(), 0_usize);
+        let mut body = BytesMut::new();
+        let mut length = 0_usize;
         while let Some(chunk) = chunks.next().await {
             let chunk = chunk.map_err(|_| {
                 Problem::new(

@@ -46,7 +46,8 @@ impl Listeners {
         let (listener, plain) = bind(config.api.listen, None).await?;
         let mut listeners = Self { plain, secure: None, certificate: None, all: vec![listener] };
         if config.tls.is_on() {
-            let (certificate, key) = (&config.tls.certificate_file, &config.tls.key_file);
+            let certificate = &config.tls.certificate_file;
+            let key = &config.tls.key_file;
             let served = ServedCertificate::open(certificate, key)
                 .map_err(|error| unusable("tls.certificate_file", error.to_string()))?;
             let tls = listeners.certificate.insert(served).acceptor(&[b"http/1.1"]);

@@ -91,7 +91,8 @@ fn presented_token(request: &Request) -> Option<String> {
 /// a task, because the response is not polled while its client does not read.
 fn watch_token(api: &SharedApi, token: Option<String>, reader: Reader) -> oneshot::Receiver<()> {
     let (mut open, revoked) = oneshot::channel();
-    let (authenticator, wall) = (api.authenticator.clone(), api.wall.clone());
+    let authenticator = api.authenticator.clone();
+    let wall = api.wall.clone();
     tokio::spawn(async move {
         while timeout(RECHECK, open.closed()).await.is_err() {
             let current = authenticator.identify(token.as_deref(), wall.now());

@@ -118,11 +118,13 @@ async fn issue_token(
         return Err(refuse("the request is not of the current ledger time; sign it again".into()));
     }
     let TokenRequest { account, grant, device, .. } = request;
-    let (claims, node) = (Claims { account, grant, device, key: request.key.id() }, api.own);
+    let claims = Claims { account, grant, device, key: request.key.id() };
+    let node = api.own;
     // The check on the ledger costs less than the signature, and reveals only public state.
     let access = api.check_claims(claims).await?;
     let access = access.map_err(|cause| refuse(format!("{cause}; see `weft grant list`")))?;
-    let (message, TokenRequest { key, signature, .. }) = (request.message(&node), request);
+    let message = request.message(&node);
+    let TokenRequest { key, signature, .. } = request;
     let verdict = spawn_blocking(move || HostVerifier.verify(&key, &message, &signature)).await;
     let verdict = verdict.map_err(|_| Problem::stopping())?;
     verdict.map_err(|error| refuse(format!("{error}; sign the request for node {node}")))?;

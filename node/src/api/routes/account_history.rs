@@ -98,7 +98,8 @@ async fn history(
 ) -> ApiResult<Json<HistoryPage>> {
     let address = api.address(&text)?;
     let (after, limit) = paging.read()?;
-    let (kind, as_of) = (api.genesis.kind, api.as_of());
+    let kind = api.genesis.kind;
+    let as_of = api.as_of();
     let page = api.read(move |store| {
         let found = Archive::new(store).history(&address, Sequence(after.begin().0), limit);
         let behind = |(sequence, _): &(Sequence, TxId)| Cursor::behind(sequence.0);
@@ -149,7 +150,8 @@ async fn received(
 ) -> ApiResult<Json<ReceivedPage>> {
     let address = api.address(&text)?;
     let (after, limit) = paging.read()?;
-    let (kind, as_of) = (api.genesis.kind, api.as_of());
+    let kind = api.genesis.kind;
+    let as_of = api.as_of();
     let page = api.read(move |store| {
         let found = Archive::new(store).received(&address, place_at(after), limit);
         let (transfers, next) = page(
@@ -171,7 +173,8 @@ async fn received(
 
 /// Maps a cursor to a place in the ledger. Cursors count as if every commit were full.
 pub(super) fn place_at(cursor: Cursor) -> Place {
-    let (number, full) = (cursor.begin().0, LEAVES_MAX as u64);
+    let number = cursor.begin().0;
+    let full = LEAVES_MAX as u64;
     let leaf = u32::try_from(number % full).unwrap_or(0);
     Place { index: CommitIndex(number / full), number: leaf }
 }

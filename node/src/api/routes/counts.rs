@@ -102,7 +102,8 @@ async fn counts(
         let found = found
             .filter(|count| Some(place(count)) != after)
             .take_while(|count| stream.is_none_or(|id| id == count.stream.id()));
-        let (mut counts, mut next) = (Vec::new(), after);
+        let mut counts = Vec::new();
+        let mut next = after;
         for (examined, count) in (1..=EXAMINED_MAX).zip(found) {
             let is_shown = reader.reads(count.stream.as_str());
             if is_shown {
@@ -192,7 +193,8 @@ async fn range(
     loop {
         let newest = certificates.borrow_and_update().values().next_back().cloned();
         let permit = api.history_reads.clone().acquire_owned().await;
-        let (permit, query) = (permit.map_err(|_| Problem::stopping())?, query.clone());
+        let permit = permit.map_err(|_| Problem::stopping())?;
+        let query = query.clone();
         let found = api.read_ledger(move |ledger| {
             let _permit = permit;
             newest.map_or(Ok(None), |newest| query.prove(ledger.archive, &newest, wanted))

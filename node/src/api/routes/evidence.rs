@@ -44,7 +44,8 @@ impl EvidenceView {
             Offence::TwoCheckpoints(round) => ("two_checkpoints", round.count()),
             Offence::TwoVotes(index) => ("two_votes", index.0),
         };
-        let (validator, proof) = (evidence.author().0, HEXLOWER.encode(&evidence.to_bytes()));
+        let validator = evidence.author().0;
+        let proof = HEXLOWER.encode(&evidence.to_bytes());
         Self { epoch: evidence.epoch(), validator, offence, at, proof }
     }
 }

@@ -101,9 +101,11 @@ async fn ids(
     Params(IdParams { prefix, kind: only }): Params<IdParams>,
     Params(paging): Params<Paging>,
 ) -> ApiResult<Json<IdPage>> {
-    let (lowest, highest) = (pad(&prefix, "0")?, pad(&prefix, "f")?);
+    let lowest = pad(&prefix, "0")?;
+    let highest = pad(&prefix, "f")?;
     let (after, limit) = paging.read_text()?;
-    let (after, limit) = (parse_cursor(after)?, limit.unwrap_or(LIMIT_DEFAULT));
+    let after = parse_cursor(after)?;
+    let limit = limit.unwrap_or(LIMIT_DEFAULT);
     let is_searched = move |kind| {
         let is_content = matches!(kind, IdKind::Agreement | IdKind::Transaction);
         only.is_none_or(|only| only == kind) && (!is_content || reader.reads_all())

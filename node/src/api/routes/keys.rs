@@ -100,7 +100,8 @@ async fn supply_key(
 
 impl KeyView {
     fn of(key: &PublicKey) -> Self {
-        let (id, scheme) = (key.id().to_string(), key.scheme().name());
+        let id = key.id().to_string();
+        let scheme = key.scheme().name();
         Self { id, scheme, key: HEXLOWER.encode(key.as_bytes()) }
     }
 }

@@ -98,9 +98,11 @@ async fn account(
     let address = api.address(&text)?;
     api.submitter.joined().await?;
     api.whole_ledger()?;
-    let (kind, status) = (api.genesis.kind, api.status.borrow().clone());
+    let kind = api.genesis.kind;
+    let status = api.status.borrow().clone();
     let found = api.read(move |store| {
-        let (config, (_, time)) = (&status.epoch.current.config, status.committed);
+        let config = &status.epoch.current.config;
+        let (_, time) = status.committed;
         let account = Archive::new(store).account(&address);
         let exists = account.is_some();
         let account = account.unwrap_or_default();
@@ -201,7 +203,8 @@ impl Api {
         let certified = self.certified();
         let found = self.read(move |store| {
             let archive = Archive::new(store);
-            let (record, leaves) = (archive.record(index)?, archive.leaves(index)?);
+            let record = archive.record(index)?;
+            let leaves = archive.leaves(index)?;
             let leaf = |leaf: &weft_core::commit::Leaf| LeafView {
                 id: leaf.tx.to_string(),
                 body: leaf.body.to_string(),

@@ -53,7 +53,8 @@ async fn locks(
     let account = api.address(&address)?;
     let (publications, is_complete) = api.read(|store| due_publications(store)).await?;
     let found = api.read_ledger(move |ledger| {
-        let (issuers, locks) = (BTreeSet::from([account]), Vec::new());
+        let issuers = BTreeSet::from([account]);
+        let locks = Vec::new();
         let mut search = LockSearch { ledger, account, publications, issuers, locks, is_complete };
         search.add_devices();
         search.add_grants();
@@ -109,7 +110,8 @@ impl LockSearch<'_> {
     }
 
     fn add_devices(&mut self) {
-        let (LedgerState { archive, kind, time, .. }, account) = (self.ledger, self.account);
+        let LedgerState { archive, kind, time, .. } = self.ledger;
+        let account = self.account;
         let owned = self.read_index(|limit| archive.devices_of(&account, None, limit));
         self.issuers.extend(&owned);
         for device in owned.iter().filter_map(|address| archive.device(address)) {
@@ -122,7 +124,8 @@ impl LockSearch<'_> {
 
     /// The giver pays for a Grant, unless the receiver has requested the Grant.
     fn add_grants(&mut self) {
-        let (archive, account) = (self.ledger.archive, self.account);
+        let archive = self.ledger.archive;
+        let account = self.account;
         let given = self.read_index(|limit| archive.grants_by(&account, None, limit));
         let received = self.read_index(|limit| archive.grants_to(&account, None, limit));
         for (ids, is_giver) in [(given, true), (received, false)] {
@@ -146,7 +149,8 @@ impl LockSearch<'_> {
     }
 
     fn add_market(&mut self) {
-        let (archive, account) = (self.ledger.archive, self.account);
+        let archive = self.ledger.archive;
+        let account = self.account;
         let offers = self.read_index(|limit| archive.offers(None, limit));
         let listings = offers.iter().filter_map(|(_, id)| archive.listing(id));
         for one in listings.filter(|listing| listing.seller == account) {
@@ -163,7 +167,8 @@ impl LockSearch<'_> {
     /// The ledger lists counts by issuer. This search has the issuers that the account is, owns, or
     /// has named as the signer of a device.
     fn add_counts(&mut self, reader: &Reader) {
-        let (archive, account) = (self.ledger.archive, self.account);
+        let archive = self.ledger.archive;
+        let account = self.account;
         let issuers = mem::take(&mut self.issuers);
         let from = (StreamId::ZERO, BodyId::ZERO);
         let all = issuers.into_iter().flat_map(|issuer| archive.counts(issuer, from));
@@ -175,11 +180,13 @@ impl LockSearch<'_> {
     }
 
     fn add_agreements(&mut self) {
-        let (archive, account) = (self.ledger.archive, self.account);
+        let archive = self.ledger.archive;
+        let account = self.account;
         let ids = self.read_index(|limit| archive.agreements_of(&account, None, limit));
         for one in ids.iter().filter_map(|id| archive.agreement(id)) {
             let Member::Party(party) = one.spec.member(&account) else { continue };
-            let (id, end) = (&one.id, one.end_in_force());
+            let id = &one.id;
+            let end = one.end_in_force();
             if let Some(Some(deposit)) = one.deposits.get(usize::from(party)) {
                 self.locks.push(Lock::new(LockKind::AgreementDeposit, id, *deposit, Some(end)));
             }

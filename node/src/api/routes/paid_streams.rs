@@ -277,7 +277,8 @@ fn reading(bought: &Bought) -> Event {
 
 fn required(api: &SharedApi, listing: &Listing, unit: &'static str, cause: &str) -> Response {
     let offer = &listing.offer;
-    let (id, price) = (listing.id, offer.price);
+    let id = listing.id;
+    let price = offer.price;
     let command = format!("weft market buy {id} --max 1000");
     let requirement = Requirement {
         scheme: "batch-settlement",

@@ -159,10 +159,11 @@ impl Api {
         tx: TxId,
         trusted: &Epoch,
     ) -> ApiResult<Result<EpochProof, NoProof>> {
-        let (mut certificates, until) =
-            (self.feed.certificates(), Instant::now() + LATE_VOTES_WAIT);
+        let mut certificates = self.feed.certificates();
+        let until = Instant::now() + LATE_VOTES_WAIT;
         loop {
-            let (recent, epoch) = (certificates.borrow_and_update().clone(), trusted.clone());
+            let recent = certificates.borrow_and_update().clone();
+            let epoch = trusted.clone();
             let found = self.read(move |store| {
                 let recent: Vec<_> = recent.values().rev().map(Arc::as_ref).collect();
                 Archive::new(store).epoch_proof(&tx, &epoch, &recent)

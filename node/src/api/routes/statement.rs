@@ -106,8 +106,8 @@ async fn statement(
     let after = after.map(str::parse).transpose();
     let after =
         after.map_err(|_| Problem::parameter("a cursor is the `next` of the previous page"))?;
-    let (after, limit) =
-        (after.filter(|index| *index > 0).map(CommitIndex), limit.unwrap_or(LIMIT_DEFAULT));
+    let after = after.filter(|index| *index > 0).map(CommitIndex);
+    let limit = limit.unwrap_or(LIMIT_DEFAULT);
     Ok(Json(read(&api, Wanted { after, limit, ..query.check(&api, &address)? }).await?))
 }
 
@@ -181,7 +181,8 @@ impl Wanted {
     /// `None` if the node lacks the first commit of the page. Each further try leaves more of the
     /// oldest commits to the pruning.
     fn page(&self, store: &dyn Store, tried: usize) -> Option<Statement> {
-        let (archive, mut page) = (Archive::new(store), Statement::default());
+        let archive = Archive::new(store);
+        let mut page = Statement::default();
         let end = self.last.0 + 1;
         let logged = (archive.logged_from(self.last).0 + ((1 << (3 * tried)) - 1)).min(end);
         let first_at = |time| first_commit_at(archive, time, logged..end);
@@ -205,7 +206,9 @@ impl Wanted {
         mut balance: u64,
         page: &mut Statement,
     ) {
-        let (mut from, mut count, mut opening) = (commits.start, 0, None);
+        let mut from = commits.start;
+        let mut count = 0;
+        let mut opening = None;
         page.closing = 'read: loop {
             let found =
                 Archive::new(store).entries(&self.account, CommitIndex(from), COMMITS_AT_ONCE);

@@ -103,7 +103,8 @@ async fn post_transaction(
         .checks
         .parse(bytes)
         .inspect_err(|refusal| api.metrics.refusal("local", refusal.code()))?;
-    let (id, body) = (candidate.id(), candidate.body_id());
+    let id = candidate.id();
+    let body = candidate.body_id();
     api.submitter.joined().await?;
     let kept = api.read(move |store| store.entry(&id).filter(|entry| is_kept(store, entry)));
     if let Some(entry) = kept.await?
@@ -269,7 +270,8 @@ impl Api {
 
     /// Submits a transaction and waits until it is on disk. `known`: the body was stored before.
     pub(crate) async fn acknowledged(&self, candidate: Candidate, known: bool) -> Acknowledged {
-        let (id, body) = (candidate.id(), candidate.body_id());
+        let id = candidate.id();
+        let body = candidate.body_id();
         let placed = self.queue(candidate)?.placed().await;
         let placed = placed.map_err(|error| Problem::of_submission(error, &id))?;
         let status = if placed.again || known { StatusCode::OK } else { StatusCode::CREATED };
@@ -359,7 +361,8 @@ impl Api {
             let parents = choose_parents(&status.tips, [random(), random()]);
             let parents = above.map_or(parents, |id| below(id, parents));
             let tx = sealed.clone().attach(Attachment::new(parents, status.anchor));
-            let (bits, prefix) = (self.checks.work_bits(&tx), tx.attachment.work_prefix(&body));
+            let bits = self.checks.work_bits(&tx);
+            let prefix = tx.attachment.work_prefix(&body);
             (tx, bits, prefix)
         };
         let found = self.work_pool.find(place).await;

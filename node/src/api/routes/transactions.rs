@@ -126,7 +126,8 @@ async fn log(
     let (after, limit) = paging.read()?;
     let entries = api.read(move |store| store.log(after.begin(), limit)).await?;
     let line = |entry: &LogEntry| {
-        let (id, body) = (entry.id.to_string(), entry.body.to_string());
+        let id = entry.id.to_string();
+        let body = entry.body.to_string();
         Some(LogLine { cursor: Cursor::of(entry.position), id, body })
     };
     let (transactions, next) = page(&entries, after, |last| Cursor::of(last.position), line);
@@ -167,7 +168,8 @@ async fn transaction(
     let as_of = api.as_of();
     let found = api.read(move |store| {
         let Located { id, member } = locate_transaction(store, id)?;
-        let (entry, bytes) = (store.entry(&id)?, store.transaction(&id)?);
+        let entry = store.entry(&id)?;
+        let bytes = store.transaction(&id)?;
         if is_transaction_pruned(store, &id) {
             return None;
         }
@@ -238,7 +240,8 @@ async fn body(
             return None;
         }
         let tx_status = TxStatus::of_body(store, &attachments, as_of);
-        let (entry, bytes) = (store.entry(first)?, store.transaction(first)?);
+        let entry = store.entry(first)?;
+        let bytes = store.transaction(first)?;
         Some((entry, bytes, attachments, tx_status, is_authentic(store, &entry)))
     });
     let (entry, bytes, attachments, tx_status, authentic) = found.await?.ok_or_else(absent)?;

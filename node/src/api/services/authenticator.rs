@@ -50,7 +50,8 @@ impl Authenticator {
         if token.has_digest(&self.internal.digest()) {
             return Ok(Reader::Unrestricted);
         }
-        let (store, name) = (self.store.clone(), token.name().clone());
+        let store = self.store.clone();
+        let name = token.name().clone();
         let verified = spawn_blocking(move || store.verify(&token)).await;
         let scope = verified.map_err(|_| Problem::stopping())?.map_err(|error| {
             let detail = format!(

@@ -139,7 +139,8 @@ pub(crate) fn next_sequence(
     address: &Address,
     mut account: Account,
 ) -> Sequence {
-    let (archive, mut next) = (Archive::new(store), account.next());
+    let archive = Archive::new(store);
+    let mut next = account.next();
     let restart = sequence_restart(archive, address);
     let mut highest = Vec::new();
     for id in store.highest_bodies(address, next, SEARCHED_MAX) {

@@ -105,7 +105,8 @@ impl TokenKey {
 
 impl Decode for Claims {
     fn decode(reader: &mut codec::Reader<'_>) -> Result<Self, DecodeError> {
-        let (account, grant) = (Address::decode(reader)?, BodyId::decode(reader)?);
+        let account = Address::decode(reader)?;
+        let grant = BodyId::decode(reader)?;
         Ok(Self { account, grant, device: Address::decode(reader)?, key: KeyId::decode(reader)? })
     }
 }

@@ -64,7 +64,8 @@ pub(crate) struct OfferIndex {
 /// The traits of a listed offer with this description.
 pub(crate) fn traits(listing: &Listing, description: &[u8]) -> OfferTraits {
     let (text, profile) = offer::split(str::from_utf8(description).unwrap_or_default());
-    let (stream, title) = (listing.offer.stream.as_str(), listing.offer.title.as_str());
+    let stream = listing.offer.stream.as_str();
+    let title = listing.offer.title.as_str();
     OfferTraits::new(stream, title, text, &profile.unwrap_or_default())
 }
 
@@ -105,7 +106,8 @@ impl OfferIndex {
         let shortest = conditions.iter().min_by_key(length).map_or(&[][..], Vec::as_slice);
         let mut lists: Vec<_> =
             shortest.iter().map(|term| self.list(*term, after).peekable()).collect();
-        let (mut found, mut next) = (Vec::new(), after);
+        let mut found = Vec::new();
+        let mut next = after;
         for _ in 0..EXAMINED_MAX {
             let heads = lists.iter_mut().filter_map(|list| Some((*list.peek()?, list)));
             let Some((key, list)) = heads.min_by_key(|(key, _)| *key) else { break };
@@ -147,7 +149,8 @@ impl OfferIndex {
     }
 
     fn insert(&mut self, key: OfferKey, seller: Address, offer: &OfferTraits) {
-        let (hash, mut terms) = (|term: Term<'_>| self.hasher.hash_one(term), BTreeSet::new());
+        let hash = |term: Term<'_>| self.hasher.hash_one(term);
+        let mut terms = BTreeSet::new();
         for word in &offer.words {
             terms.extend((terms.len() < WORDS_MAX).then(|| hash(Term::Word(stem(word)))));
         }
@@ -179,7 +182,8 @@ impl OfferIndex {
 
 /// The cells of one grid that cover `area`.
 fn cells(area: Area) -> Vec<Term<'static>> {
-    let ((lat, lon), (north, east)) = (area.centre.degrees(), area.reach());
+    let (lat, lon) = area.centre.degrees();
+    let (north, east) = area.reach();
     let cover = |(grid, side): (usize, f64)| {
         let rows = step((lat - north).max(-90.0), side)..=step((lat + north).min(90.0), side);
         let columns = (step(lon - east, side)..=step(lon + east, side))

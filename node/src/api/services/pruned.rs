@@ -37,7 +37,8 @@ pub(crate) fn is_consumer_pruned(
 /// Whether a stored body may have taken effect in a deleted commit. The outcomes of its later
 /// attachments then say nothing about the body.
 pub(crate) fn is_body_pruned(store: &dyn Store, id: &BodyId) -> bool {
-    let (archive, attachments) = (Archive::new(store), store.attachments(id));
+    let archive = Archive::new(store);
+    let attachments = store.attachments(id);
     let consumes = |id| archive.verdict(id).is_some_and(|it| it.outcome.consumes_sequence());
     let may_have_applied = |SealedBody { body, .. }| {
         is_consumer_pruned(archive, &body.issuer, body.sequence)

@@ -44,7 +44,8 @@ pub(crate) async fn run(api: SharedApi, key: Arc<Key>) {
 
 async fn upgrade(api: &Api, key: &Arc<Key>) {
     let own = Address::of(key.public_key().id());
-    let (mut since, mut posted) = (Instant::now(), None::<(Sequence, Instant)>);
+    let mut since = Instant::now();
+    let mut posted = None::<(Sequence, Instant)>;
     while api.genesis.committee.author_of(&api.own).is_some() {
         let status = api.status.borrow().clone();
         let Some(protocol) = api.awaited_protocol(&status) else { return };

@@ -37,7 +37,8 @@ impl Api {
             match self.attach_again(sealed, before).await {
                 Ok(id) => before = Some(id),
                 Err(problem) => {
-                    let (body, code) = (sealed.body.id(), problem.code());
+                    let body = sealed.body.id();
+                    let code = problem.code();
                     tracing::warn!(%body, code, "cannot attach an open body; retrying later");
                     if problem.is_temporary() {
                         return;

@@ -141,7 +141,8 @@ impl TxStatus {
     /// still can, else the status of the last ordered attachment.
     fn of_first(store: &dyn Store, ids: &[TxId], as_of: AsOf) -> Self {
         let archive = Archive::new(store);
-        let (mut found, mut pending) = (None, false);
+        let mut found = None;
+        let mut pending = false;
         for id in ids {
             let Some(verdict) = archive.verdict(id) else {
                 pending |= !as_of.is_stale(store, id);

@@ -313,7 +313,8 @@ impl<C: Default + Serialize + DeserializeOwned> Layers<C> {
             settings.insert(name.into(), value.clone());
         }
         self.config = C::deserialize(Value::Table(self.applied.clone())).map_err(|error| {
-            let (key, cause) = (key.clone(), hint::explain(error.message(), &value, default));
+            let key = key.clone();
+            let cause = hint::explain(error.message(), &value, default);
             ConfigError::Value { key, origin: origin.into(), cause }
         })?;
         self.origins.insert(key, origin.into());

@@ -29,10 +29,12 @@ impl Config {
             within(key, count as u64, 1, 1 << 24, "it must be between 1 and 2^24")?;
         }
         let held = &self.ingest;
-        let (tried, target) = (self.p2p.peers_target as u64, self.p2p.peers_max as u64);
+        let tried = self.p2p.peers_target as u64;
+        let target = self.p2p.peers_max as u64;
         let wait = api.submit_timeout_ms;
         within("p2p.peers_target", tried, 0, target, "it must not be above p2p.peers_max")?;
-        let (send, receive) = (self.p2p.send_bytes as u64, self.p2p.receive_bytes.into());
+        let send = self.p2p.send_bytes as u64;
+        let receive = self.p2p.receive_bytes.into();
         within("p2p.send_bytes", send, 1 << 16, 1 << 32, QUEUE_RULE)?;
         within("p2p.receive_bytes", receive, 1 << 16, 1 << 32, QUEUE_RULE)?;
         within("api.submit_timeout_ms", wait, 1, api.request_timeout_ms, SUBMIT_RULE)?;
@@ -44,7 +46,8 @@ impl Config {
         within("machine.waiting_bytes", self.machine.waiting_bytes, 1 << 20, 1 << 40, CACHE_RULE)?;
         let taken = self.machine.take_bytes_per_s;
         within("machine.take_bytes_per_s", taken, 1 << 16, 1 << 40, TAKE_RULE)?;
-        let (protocol, newest) = (self.machine.protocol_max.into(), PROTOCOL_NEWEST.into());
+        let protocol = self.machine.protocol_max.into();
+        let newest = PROTOCOL_NEWEST.into();
         within("machine.protocol_max", protocol, 1, newest, PROTOCOL_RULE)?;
         let expanded = self.ingest.expanded_key_bytes;
         within("ingest.expanded_key_bytes", expanded, 0, 1 << 40, "it must be at most 1 TiB")?;

@@ -75,8 +75,10 @@ impl Controller {
         history: &StoredHistory,
         target: impl FnOnce(u64) -> CommitIndex,
     ) {
-        let (excess, floor) = (self.policy.excess_bytes(space), (history.lowest, history.first));
-        let (is_exceeded, used_bytes) = (self.policy.is_exceeded(space), space.used_bytes);
+        let excess = self.policy.excess_bytes(space);
+        let floor = (history.lowest, history.first);
+        let is_exceeded = self.policy.is_exceeded(space);
+        let used_bytes = space.used_bytes;
         let can_compact = !self.policy.archive && space.free_bytes >= space.compaction_bytes;
         self.phase = match self.phase {
             _ if excess == 0 || !can_compact => self.finish(),

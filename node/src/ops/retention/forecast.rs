@@ -42,7 +42,8 @@ impl Forecast {
         space: &Space,
         history: &StoredHistory,
     ) -> Option<u64> {
-        let (used, limit) = (space.used_bytes, policy.limit_bytes(space));
+        let used = space.used_bytes;
+        let limit = policy.limit_bytes(space);
         if used > limit {
             return Some(0);
         }

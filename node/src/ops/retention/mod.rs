@@ -84,7 +84,8 @@ pub(crate) struct DiskMonitor(Mutex<DiskUsage>, UnfundedShare);
 impl DiskMonitor {
     /// Measures once, so that a full node refuses readings from its first request on.
     pub(crate) fn new(config: &NodeConfig, store: &dyn Store) -> Self {
-        let (policy, space) = (Policy::of(config), store.space().unwrap_or_default());
+        let policy = Policy::of(config);
+        let space = store.space().unwrap_or_default();
         let state = Controller::new(policy).state(&space);
         let usage = DiskUsage { policy, space, state, ..DiskUsage::default() };
         Self(Mutex::new(usage), UnfundedShare::new(&config.data_dir))
@@ -101,7 +102,8 @@ impl DiskMonitor {
 
 /// Runs until the node stops. A running compaction completes first.
 pub(crate) async fn run(api: SharedApi) {
-    let (mut stop, controller) = (api.stopping.clone(), Controller::new(api.disk.usage().policy));
+    let mut stop = api.stopping.clone();
+    let controller = Controller::new(api.disk.usage().policy);
     let (schedule, forecast, share) = Default::default();
     let mut task = RetentionTask { api, controller, schedule, forecast, share };
     loop {
@@ -127,7 +129,8 @@ struct RetentionTask {
 impl RetentionTask {
     /// Measures, publishes the result, and compacts if that is due. Returns the next pause.
     fn step(&mut self) -> Duration {
-        let (store, began) = (self.api.checks.store.clone(), Instant::now());
+        let store = self.api.checks.store.clone();
+        let began = Instant::now();
         let Some(space) = store.space() else { return PAUSE_MAX };
         let pause = (began.elapsed() * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX);
         // The store reports a failed read itself.
@@ -153,7 +156,8 @@ impl RetentionTask {
     }
 
     fn decide(&mut self, space: Space, store: &dyn Store) -> DiskUsage {
-        let (now, policy) = (self.api.clock.now(), self.api.disk.usage().policy);
+        let now = self.api.clock.now();
+        let policy = self.api.disk.usage().policy;
         let status = self.api.status.borrow().clone();
         let history = StoredHistory::read(&status, store);
         let target = |bytes| history.target(bytes, space.used_bytes, history.log(store));
@@ -172,7 +176,8 @@ impl RetentionTask {
 
     /// Whether the share of unfunded issuers applies. The search takes at most `pause / 4`.
     fn limits_unfunded(&mut self, usage: &DiskUsage, pause: Duration, store: &dyn Store) -> bool {
-        let (share, deadline) = (self.api.disk.share(), Instant::now() + pause / 4);
+        let share = self.api.disk.share();
+        let deadline = Instant::now() + pause / 4;
         self.share.reload(share, self.api.genesis.kind);
         read_for_client(store, |store| self.share.applies(share, usage, store, deadline))
             .unwrap_or(false)
@@ -183,7 +188,8 @@ impl RetentionTask {
         if before.state == usage.state {
             return;
         }
-        let (used_bytes, limit_bytes) = (usage.space.used_bytes, usage.limit_bytes());
+        let used_bytes = usage.space.used_bytes;
+        let limit_bytes = usage.limit_bytes();
         let action = match usage.state {
             RetentionState::Keeping => return tracing::info!(limit_bytes, "disk space available"),
             RetentionState::Pruning => "deleting the oldest readings",

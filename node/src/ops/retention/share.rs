@@ -127,7 +127,8 @@ impl UnfundedShare {
             Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
             Err(error) => return Some(error.to_string()),
         };
-        let (mut exempt, mut mistake) = (BTreeSet::new(), None);
+        let mut exempt = BTreeSet::new();
+        let mut mistake = None;
         for (number, line) in (1..).zip(text.lines()) {
             let line = line.split('#').next().unwrap_or_default().trim();
             match Address::parse(line, kind) {
@@ -155,7 +156,8 @@ impl ShareMonitor {
     pub(super) fn reload(&mut self, share: &UnfundedShare, kind: NetworkKind) {
         let mistake = share.load_exempt(kind);
         if let Some(error) = mistake.as_ref().filter(|_| mistake != self.mistake) {
-            let (file, hint) = (share.path.display(), "write one address per line");
+            let file = share.path.display();
+            let hint = "write one address per line";
             tracing::warn!(%file, %error, hint, "cannot read all exempt accounts");
         }
         self.mistake = mistake;

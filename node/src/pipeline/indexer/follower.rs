@@ -185,7 +185,8 @@ impl<I: Indexer> Thread<I> {
 
     /// Does one step of a sweep, if the store has pruned further commits.
     fn sweep(&mut self, lowest: CommitIndex) -> IndexResult<()> {
-        let (sweeps, began) = (&mut self.sweeps, Instant::now());
+        let sweeps = &mut self.sweeps;
+        let began = Instant::now();
         if sweeps.open.is_none() && lowest > sweeps.lowest && began >= sweeps.due {
             let confirmed = read_for_client(&*self.store, |store| {
                 confirmation_time(store, &Archive::new(store).record(lowest)?)

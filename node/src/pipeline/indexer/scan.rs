@@ -85,7 +85,8 @@ fn scan_stored(
     last: CommitIndex,
     add: AddRows<'_>,
 ) -> Result<Scanned, MissingCommit> {
-    let (archive, mut work) = (Archive::new(store), 0);
+    let archive = Archive::new(store);
+    let mut work = 0;
     loop {
         let commit = next.commit();
         let record = archive.record(commit).ok_or(MissingCommit(commit))?;

@@ -248,7 +248,8 @@ async fn agreements(
     Params(paging): Params<Paging>,
     client: ClientProtocol,
 ) -> ApiResult<Json<AgreementPage>> {
-    let (account, (after, limit)) = (api.address(&text)?, paging.read_ids()?);
+    let account = api.address(&text)?;
+    let (after, limit) = paging.read_ids()?;
     let after = after.map(BodyId);
     let found = api.read_ledger(move |ledger| {
         let ids = ledger.archive.agreements_of(&account, after, limit);

@@ -62,7 +62,8 @@ async fn agreement_proof(
         let agreement = ledger.archive.agreement(&id).ok_or_else(|| no_agreement(&id))?;
         Ok([ObjectKey::agreement(&id), ObjectKey::module(&agreement.spec.module)].into())
     };
-    let (mut certificates, until) = (api.feed.certificates(), Instant::now() + CERTIFICATE_WAIT);
+    let mut certificates = api.feed.certificates();
+    let until = Instant::now() + CERTIFICATE_WAIT;
     loop {
         let answer = api.state_proof(keys).await;
         let waits = answer.as_ref().is_err_and(|problem| problem.code() == codes::NOT_PROVEN)
@@ -92,7 +93,8 @@ async fn reading_evidence(
     protocol: ClientProtocol,
     Segment(id): Segment<TxId>,
 ) -> ApiResult<Response> {
-    let (recent, as_of) = (api.committed(), api.as_of());
+    let recent = api.committed();
+    let as_of = api.as_of();
     let found = api.read(move |store| {
         let Located { id: tx, member } = locate_decisive(store, id)?;
         if let Err(outdated) =

@@ -141,8 +141,8 @@ impl StepView {
                     Answer::End { result, effects } => (effects.as_slice(), Some(*result)),
                     Answer::Reject(_) => (&[][..], None),
                 };
-                let (effects, ends) =
-                    (effects.iter().map(EffectView::of).collect(), result.is_some());
+                let effects = effects.iter().map(EffectView::of).collect();
+                let ends = result.is_some();
                 Self { fuel: Some(*fuel), effects, ends, result, ..Self::of_event(event, kind) }
             }
             Action::TimerFailed => Self::named("timer_failed"),
@@ -230,7 +230,8 @@ impl EffectView {
             Effect::Pay { from, to, amount } => Self::Pay { from, to, amount: amount.to_string() },
             Effect::Transfer { device, to } => Self::Transfer { device, to },
             Effect::Grant { device, to, actions, expiry } => {
-                let (actions, expiry) = (actions.to_string(), expiry.as_millis());
+                let actions = actions.to_string();
+                let expiry = expiry.as_millis();
                 Self::Grant { device, to, actions, expiry }
             }
             Effect::Notify { level, ref text } => {

@@ -85,8 +85,9 @@ async fn steps(
     let from = params.from.unwrap_or(0);
     let limit = positive("limit", params.limit.as_deref(), LIMIT_MAX)?.unwrap_or(LIMIT_DEFAULT);
     let wait = Duration::from_millis(params.wait.unwrap_or(0).min(api.config.submit_timeout_ms));
-    let (until, mut progress, mut stop) =
-        (Instant::now() + wait, api.feed.progress(), api.stopping.clone());
+    let until = Instant::now() + wait;
+    let mut progress = api.feed.progress();
+    let mut stop = api.stopping.clone();
     loop {
         let certified = progress.borrow().certified;
         let read = || {
@@ -139,7 +140,9 @@ fn read_page(
         None if stored_from(0).is_none() => return Err(NoPage::Unknown),
         _ => {}
     }
-    let (mut steps, mut next, mut bytes) = (Vec::new(), from, 0);
+    let mut steps = Vec::new();
+    let mut next = from;
+    let mut bytes = 0;
     'page: loop {
         let found = archive.steps(id, next, STEPS_PER_READ.min(limit));
         for (number, step) in &found {

@@ -50,7 +50,8 @@ pub(super) struct Watcher {
 
 impl Watcher {
     pub(super) fn new(api: SharedApi, rate: u32, slot: OwnedSemaphorePermit) -> Self {
-        let (live, finality) = (api.feed.subscribe(), api.feed.finality());
+        let live = api.feed.subscribe();
+        let finality = api.feed.finality();
         let mut beats = interval(BEAT);
         beats.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let sample = Sample::new(rate, api.wall.now());
@@ -113,7 +114,8 @@ struct Shown {
 
 impl Picture {
     fn new(sample: Sample, network: NetworkKind) -> Self {
-        let (shown, order) = (HashMap::new(), VecDeque::new());
+        let shown = HashMap::new();
+        let order = VecDeque::new();
         Self {
             sample,
             network,

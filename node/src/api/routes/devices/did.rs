@@ -51,7 +51,8 @@ pub(super) fn routes() -> Routes {
 async fn did(State(api): State<SharedApi>, Segment(text): Segment<String>) -> ApiResult<Response> {
     let address = api.address(&text)?;
     let device = api.read_ledger(move |ledger| ledger.device(&address)).await??;
-    let (network, kind) = (api.genesis.id(), api.genesis.kind);
+    let network = api.genesis.id();
+    let kind = api.genesis.kind;
     let did = |account: Address| format!("did:weft:{network}:{}", account.text(kind));
     let mut methods = Vec::new();
     if let Some(id) = device.key.filter(|_| device.state == DeviceState::Enabled) {

@@ -24,7 +24,8 @@ impl DeviceEvent {
         first: u32,
         kind: NetworkKind,
     ) -> Vec<Self> {
-        let (archive, mut events) = (Archive::new(store), Vec::new());
+        let archive = Archive::new(store);
+        let mut events = Vec::new();
         for (id, number) in archive.steps_in(index) {
             let Some((_, step)) = archive.steps(&id, number, 1).pop() else { continue };
             let effects = device_effects(archive, (&id, number), &step);

@@ -114,7 +114,8 @@ async fn devices(
     Params(paging): Params<Paging>,
 ) -> ApiResult<Json<DevicePage>> {
     let Some(owner) = owner else { return all_devices(&api, &paging).await.map(Json) };
-    let (owner, (after, limit)) = (api.address(&owner)?, paging.read_ids::<32>()?);
+    let owner = api.address(&owner)?;
+    let (after, limit) = paging.read_ids::<32>()?;
     let after = after.map(|id| Address::of(KeyId(id)));
     let found = api.read_ledger(move |ledger| {
         let addresses = ledger.archive.devices_of(&owner, after, limit);
@@ -166,7 +167,9 @@ async fn changes(
     Segment(text): Segment<String>,
     Params(paging): Params<Paging>,
 ) -> ApiResult<Json<DeviceHistoryPage>> {
-    let (address, (after, limit), kind) = (api.address(&text)?, paging.read()?, api.genesis.kind);
+    let address = api.address(&text)?;
+    let (after, limit) = paging.read()?;
+    let kind = api.genesis.kind;
     let found = api.read(move |store| {
         let found = Archive::new(store).device_history(&address, place_at(after), limit);
         let (changes, next) = page(

@@ -44,7 +44,8 @@ impl Kinds {
         let Some(other) = self.commits.replace(kind).filter(|other| *other != kind) else {
             return Ok(());
         };
-        let (other, kind) = (other.name(), kind.name());
+        let other = other.name();
+        let kind = kind.name();
         Err(Problem::parameter(format!("{other} and {kind} need one event stream each")))
     }
 

@@ -114,8 +114,11 @@ impl Subscriber {
 
     /// Reads one page from the store. A failed read ends the stream.
     async fn replay(&mut self) -> Option<()> {
-        let (filter, next, kind) = (self.filter.clone(), self.next, self.api.genesis.kind);
-        let (floor, lists) = (self.floor, self.api.lists.clone());
+        let filter = self.filter.clone();
+        let next = self.next;
+        let kind = self.api.genesis.kind;
+        let floor = self.floor;
+        let lists = self.api.lists.clone();
         let status = self.api.status.borrow().clone();
         let page = self.api.read(move |store| {
             let (entries, end) = match &filter.stream {
@@ -131,7 +134,8 @@ impl Subscriber {
                     (entries, end)
                 }
             };
-            let (mut bodies, mut last) = (Vec::<(Position, Vec<Reading>)>::new(), None);
+            let mut bodies = Vec::<(Position, Vec<Reading>)>::new();
+            let mut last = None;
             for entry in entries {
                 if bodies.iter().map(|(_, readings)| readings.len()).sum::<usize>() >= REPLAY_PAGE {
                     return (bodies, last, Ok(false));
@@ -279,8 +283,11 @@ impl Subscriber {
     /// Sends the events of the next commit up to `last` that has any. A failed read ends the
     /// stream, and so do pruned steps and readings.
     async fn show_commit(&mut self, kind: CommitKind, last: CommitIndex) -> Option<()> {
-        let (filter, from, network) = (self.filter.clone(), self.shown, self.api.genesis.kind);
-        let (next, skips_pruned) = (from.commit.0.saturating_add(1), !self.kinds.is_gapless());
+        let filter = self.filter.clone();
+        let from = self.shown;
+        let network = self.api.genesis.kind;
+        let next = from.commit.0.saturating_add(1);
+        let skips_pruned = !self.kinds.is_gapless();
         // Archive nodes have the pruned commits.
         let start = if skips_pruned { next.max(self.api.status.borrow().lowest.0) } else { next };
         if filter.device.is_some() {
@@ -320,7 +327,8 @@ impl Subscriber {
         self.unread = unread.unwrap_or_default();
         for (at, (number, json)) in events.into_iter().enumerate() {
             // The id of the last event marks the commit as complete.
-            let (commit, leaves) = (CommitIndex(index.0 - 1), number.saturating_add(1));
+            let commit = CommitIndex(index.0 - 1);
+            let leaves = number.saturating_add(1);
             self.shown = if is_complete && at + 1 == count {
                 CommitProgress::all_of(index)
             } else {

@@ -98,7 +98,8 @@ impl Api {
     ) -> ApiResult<HistoryPage> {
         let wait = Duration::from_millis(self.config.request_timeout_ms) * 2 / 3;
         let until = Instant::now() + wait.min(WAIT_MAX);
-        let (mut progress, mut stopping) = (self.feed.progress(), self.stopping.clone());
+        let mut progress = self.feed.progress();
+        let mut stopping = self.stopping.clone();
         loop {
             if self.status.borrow().sync.is_some() {
                 return Err(SubmitRefusal::Behind.into());

@@ -120,7 +120,9 @@ impl PageReader<'_> {
         first_leaf: u32,
     ) -> Result<Option<HistoryCommit>, PageError> {
         self.bytes += COMMIT_BYTES;
-        let (confirmed, link, transactions) = (None, None, Vec::new());
+        let confirmed = None;
+        let link = None;
+        let transactions = Vec::new();
         let mut commit = HistoryCommit { record, confirmed, first_leaf, link, transactions };
         if commit.record.leaves == 0 {
             return Ok(Some(commit));
@@ -217,7 +219,8 @@ impl PageReader<'_> {
 
     /// Links a commit to the first certificate that covers the commit.
     fn link(&mut self, commit: &HistoryCommit, leaves: &[Leaf]) -> Option<CommitLink> {
-        let (archive, index) = (Archive::new(self.store), commit.record.index);
+        let archive = Archive::new(self.store);
+        let index = commit.record.index;
         let certified = self.certify(index)?;
         let unread = leaves.iter().skip(commit.transactions.len());
         let unread = unread.filter_map(|leaf| Some(self.read_body(leaf)?.body.beacon));

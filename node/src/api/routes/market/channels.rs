@@ -112,7 +112,8 @@ async fn channel(
     Segment(id): Segment<BodyId>,
 ) -> ApiResult<Json<ChannelView>> {
     api.whole_ledger()?;
-    let (kind, commit) = (api.genesis.kind, api.committed());
+    let kind = api.genesis.kind;
+    let commit = api.committed();
     let found = api.read(move |store| {
         let archive = Archive::new(store);
         let now = Now::of(commit, archive);
@@ -150,7 +151,8 @@ async fn of_account(
     api.whole_ledger()?;
     let (after, limit) = paging.read_ids::<32>()?;
     let after = after.map(BodyId);
-    let (kind, commit) = (api.genesis.kind, api.committed());
+    let kind = api.genesis.kind;
+    let commit = api.committed();
     let page = api.read(move |store| {
         let archive = Archive::new(store);
         let now = Now::of(commit, archive);

@@ -62,7 +62,8 @@ async fn fund(
 ) -> ApiResult<Json<FaucetPayment>> {
     let address = api.address(&address)?.text(api.genesis.kind);
     let missing = || Problem::not_found("only `weft dev` gives test money; ask a holder of units");
-    let (faucet, (done, paid)) = (api.market.faucet.get().ok_or_else(missing)?, oneshot::channel());
+    let faucet = api.market.faucet.get().ok_or_else(missing)?;
+    let (done, paid) = oneshot::channel();
     let sent = faucet.try_send(FaucetRequest { address, done });
     sent.map_err(|_| Problem::busy("too many requests for test money"))?;
     let paid = paid.await.map_err(|_| Problem::stopping())?;

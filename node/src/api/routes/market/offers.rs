@@ -161,7 +161,8 @@ async fn offers(
         stream: query.stream.map(|name| stream_name(&name)).transpose()?.map(|name| name.id()),
         seller: query.seller.map(|text| api.address(&text)).transpose()?,
     };
-    let (market, commit) = (api.market.clone(), api.committed());
+    let market = api.market.clone();
+    let commit = api.committed();
     let found = api.read(move |store| {
         let archive = Archive::new(store);
         let now = Now::of(commit, archive);

@@ -156,8 +156,11 @@ async fn network(
     Extension(reader): Extension<Reader>,
 ) -> ApiResult<Json<NetworkInfo>> {
     let status = api.status.borrow().clone();
-    let (epoch, index, (id, time)) = (&status.epoch, status.anchor.index, status.committed);
-    let (config, kind) = (epoch.current.config.clone(), api.genesis.kind);
+    let epoch = &status.epoch;
+    let index = status.anchor.index;
+    let (id, time) = status.committed;
+    let config = epoch.current.config.clone();
+    let kind = api.genesis.kind;
     let pending = epoch.pending.clone();
     let has_ledger = api.whole_ledger().is_ok();
     let stored = api.read(move |store| {

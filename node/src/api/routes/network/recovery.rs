@@ -74,7 +74,8 @@ pub(super) async fn post_recovery(
 ) -> ApiResult<Json<RecoveryAccepted>> {
     let shared = api.clone();
     let queued = spawn_blocking(move || {
-        let (message, sender) = (RecoveryCommand::message, "weft committee recover");
+        let message = RecoveryCommand::message;
+        let sender = "weft committee recover";
         let command = match shared.operator.authenticate(&request, message, sender)? {
             RecoveryCommand::Sign { commit, without } => Recovery::Sign { commit, without },
             RecoveryCommand::Trust { handover } => Recovery::Trust(handover),
@@ -108,10 +109,12 @@ pub(super) async fn post_dismissal(
     State(api): State<SharedApi>,
     Octets(request): Octets<BYTES_MAX>,
 ) -> ApiResult<Json<RecoveryAccepted>> {
-    let (shared, mut status) = (api.clone(), api.split.status.subscribe());
+    let shared = api.clone();
+    let mut status = api.split.status.subscribe();
     let mut dismissed = status.borrow().reports.clone();
     let queued = spawn_blocking(move || {
-        let (message, sender) = (DismissReports::message, "weft committee recover --dismiss");
+        let message = DismissReports::message;
+        let sender = "weft committee recover --dismiss";
         let DismissReports(reporters) = shared.operator.authenticate(&request, message, sender)?;
         shared.split.dismiss(reporters.clone());
         shared.queue.put([(Input::Tick, 0)]).map(|()| reporters).map_err(|_| Problem::stopping())

@@ -64,8 +64,10 @@ fn activity(
     batches: &[(Time, SealedBatch)],
 ) -> Option<OfferActivity> {
     let committed = batches.iter().map(|(committed, _)| *committed).max()?;
-    let (unit, batches) = (listing.offer.unit, || batches.iter().map(|(_, batch)| batch));
-    let (first, last) = (batches().map(|it| it.first).min()?, batches().map(|it| it.last).max()?);
+    let unit = listing.offer.unit;
+    let batches = || batches.iter().map(|(_, batch)| batch);
+    let first = batches().map(|it| it.first).min()?;
+    let last = batches().map(|it| it.last).max()?;
     let readings: u128 = batches().map(|it| u128::from(OfferDetails::net_ticks(it))).sum();
     let ticks: u128 =
         if is_net { readings } else { batches().map(|it| u128::from(unit.ticks(it, 0))).sum() };

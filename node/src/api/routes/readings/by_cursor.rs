@@ -46,7 +46,8 @@ impl Api {
         (issuer, device): (Option<Address>, Option<NamedDevice>),
         (after, limit): (Cursor, usize),
     ) -> ApiResult<Result<ReadingPage, Undecided>> {
-        let (lists, kind) = (self.lists.clone(), self.genesis.kind);
+        let lists = self.lists.clone();
+        let kind = self.genesis.kind;
         let status = self.status.borrow().clone();
         let stream = name.id();
         let page = self.read(move |store| {
@@ -55,7 +56,9 @@ impl Api {
                     && device.as_ref().is_none_or(|it| it.admits(name.as_str(), body.issuer, None))
             };
             let is_of_stream = |reading: &BodyReading<'_>| reading.data.stream == name;
-            let (mut readings, mut next, mut bytes) = (Vec::new(), after, 0);
+            let mut readings = Vec::new();
+            let mut next = after;
+            let mut bytes = 0;
             for entry in store.readings(&stream, after.position(), limit) {
                 if bytes > PAGE_BYTES || readings.len() >= limit {
                     break;
@@ -74,7 +77,8 @@ impl Api {
                 bytes += decoded_bytes.max(entry.bytes as usize);
                 readings.extend(found.into_iter().map(PageItem::Attached));
             }
-            let (next, pruned_before) = (next.to_string(), pruned_before(store));
+            let next = next.to_string();
+            let pruned_before = pruned_before(store);
             Ok(ReadingPage { readings, next, pruned_before, ignored: Vec::new(), by_time: None })
         });
         page.await

@@ -59,7 +59,8 @@ fn page(
     }
     let (entries, mut more) =
         rows.read(store, Limit { rows: selection.limit, bytes: PAGE_BYTES })?;
-    let (mut readings, mut next) = (Vec::new(), selection.after);
+    let mut readings = Vec::new();
+    let mut next = selection.after;
     for entry in &entries {
         if store.is_page_full() {
             more = true;

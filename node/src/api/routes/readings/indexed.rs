@@ -214,7 +214,8 @@ impl Api {
         &self,
         read: impl FnOnce(&mut IndexedStore<'_>) -> ApiResult<T> + Send + 'static,
     ) -> ApiResult<T> {
-        let (index, kind) = (self.index.index.clone(), self.genesis.kind);
+        let index = self.index.index.clone();
+        let kind = self.genesis.kind;
         let names = self.index.names.clone();
         let bodies = self.final_bodies.clone();
         let answer = self.read(move |store| {
@@ -255,7 +256,8 @@ impl IndexedStore<'_> {
 
     /// Loads the reading of a row. `None` if the store pruned the reading meanwhile.
     pub(super) fn reading(&mut self, row: &Row) -> ApiResult<Option<FinalReading>> {
-        let (reading, commit) = (self.load(row), row.order.position.commit());
+        let reading = self.load(row);
+        let commit = row.order.position.commit();
         if reading.is_none() && commit >= Archive::new(self.store).lowest() {
             return Err(index_failure(format!("the store lacks a reading of commit {commit}")));
         }

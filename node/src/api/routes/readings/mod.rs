@@ -134,7 +134,8 @@ pub(in crate::api) async fn encode_stream_name(mut request: Request) -> Request 
     let uri = request.uri();
     let name = uri.path().strip_prefix("/v1/streams/").and_then(|it| it.strip_suffix("/readings"));
     if let Some(name) = name {
-        let (name, query) = (name.replace('/', "%2F"), uri.query().unwrap_or_default());
+        let name = name.replace('/', "%2F");
+        let query = uri.query().unwrap_or_default();
         if let Ok(encoded) = format!("/v1/streams/{name}/readings?{query}").parse() {
             *request.uri_mut() = encoded;
         }

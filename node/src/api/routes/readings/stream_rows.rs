@@ -92,7 +92,8 @@ impl StreamRows {
             return Ok((rows.into_iter().map(Entry::Picked).collect(), more));
         }
         let count = limit.rows.min(limit.bytes / size_of::<Entry>()).max(1);
-        let (mut entries, descending) = (Vec::new(), self.selection.descending);
+        let mut entries = Vec::new();
+        let descending = self.selection.descending;
         let mut rows = self.indexed(store, &self.selection.remainder(), descending);
         while let Some(row) = rows.next().transpose()? {
             if entries.len() == count {

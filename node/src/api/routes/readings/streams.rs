@@ -106,7 +106,9 @@ async fn streams(
     let page = api.read_indexed(move |store| {
         let prefix = pattern.as_ref().map_or("", StreamPattern::prefix);
         let after = after.as_ref().map_or("", |name| name.as_str());
-        let (mut streams, mut next, mut more) = (Vec::new(), after.to_owned(), false);
+        let mut streams = Vec::new();
+        let mut next = after.to_owned();
+        let mut more = false;
         for name in store.index.streams(prefix, after) {
             let name = name?;
             if !reader.reads(&name)

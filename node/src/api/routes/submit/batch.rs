@@ -73,7 +73,9 @@ pub(super) async fn post_bodies(
     }
     // The checks share the cores. The work does not: each one needs the parent before it.
     let checked = join_all(bodies.iter().map(|sealed| api.known_or_due(sealed))).await;
-    let (mut queued, mut refused, mut before) = (Vec::new(), None, None);
+    let mut queued = Vec::new();
+    let mut refused = None;
+    let mut before = None;
     for (sealed, state) in bodies.iter().zip(checked) {
         match api.queue_body(client, sealed, state, before).await {
             Ok((id, body)) => {

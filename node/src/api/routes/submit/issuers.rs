@@ -101,10 +101,12 @@ impl Api {
         let (_, ledger_time) = self.status.borrow().committed;
         let decided_at = self.wall.now().max(ledger_time) + ORDER_TIME;
         let first = self.committed();
-        let (mut updates, deadline) = (self.status.clone(), Instant::now() + MEMBER_WAIT);
+        let mut updates = self.status.clone();
+        let deadline = Instant::now() + MEMBER_WAIT;
         loop {
             let status = updates.borrow().clone();
-            let (commit, (_, time)) = (status.anchor.index, status.committed);
+            let commit = status.anchor.index;
+            let (_, time) = status.committed;
             if self.is_admitted(body.clone(), status).await? {
                 return Ok(());
             }
@@ -122,11 +124,13 @@ impl Api {
     /// and that of a disabled device pass too: a gateway acts on their outcome `bad_key`.
     async fn is_admitted(&self, body: Body, status: Arc<Status>) -> ApiResult<bool> {
         self.read(move |store| {
-            let (archive, key) = (Archive::new(store), body.signing_key());
+            let archive = Archive::new(store);
+            let key = body.signing_key();
             let is_own_key = key == body.issuer.first_key()
                 || Authentic::under(&body, archive.account(&body.issuer).as_ref()).is_some()
                 || archive.device(&body.issuer).is_some_and(|device| device.key == Some(key));
-            let (config, (_, time)) = (&status.epoch.current.config, status.committed);
+            let config = &status.epoch.current.config;
+            let (_, time) = status.committed;
             is_own_key && archive.admits(&body, &[], config, time)
         })
         .await
@@ -157,7 +161,8 @@ impl Api {
         if !body.payload.has_readings() || !self.disk.usage().limits_unfunded {
             return Ok(None);
         }
-        let (disk, body) = (self.disk.clone(), body.clone());
+        let disk = self.disk.clone();
+        let body = body.clone();
         self.read(move |store| {
             let archive = Archive::new(store);
             // Anybody can repeat the pruned bodies of an account, so their signer does not pay.
@@ -170,7 +175,8 @@ impl Api {
     }
 
     fn charge_share(&self, key: KeyId, sealed: &SealedBody) -> ApiResult<ShareCharge> {
-        let (bytes, limit_bytes) = (sealed.to_bytes().len(), self.disk.usage().limit_bytes());
+        let bytes = sealed.to_bytes().len();
+        let limit_bytes = self.disk.usage().limit_bytes();
         let now = Instant::now().into_std();
         self.disk.share().take(key, bytes as u64, limit_bytes, now).map_err(|pause| {
             let detail = format!(

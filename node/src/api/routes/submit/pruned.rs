@@ -14,7 +14,8 @@ impl Api {
     /// consumed the sequence; attached again, it would seem to have lost to another one.
     pub(super) async fn refuse_pruned_sequence(&self, sealed: &SealedBody) -> ApiResult<()> {
         let Some(pruned) = self.pruned_at() else { return Ok(()) };
-        let (issuer, sequence) = (sealed.body.issuer, sealed.body.sequence);
+        let issuer = sealed.body.issuer;
+        let sequence = sealed.body.sequence;
         let is_lost =
             self.read(move |store| is_consumer_pruned(Archive::new(store), &issuer, sequence));
         if !is_lost.await? {

@@ -106,7 +106,8 @@ impl Purchases {
         let buyer = config.market.buyer();
         let token = buyer.map(|_| Token::open(&config.node.data_dir)).transpose()?;
         let key = buyer.filter(|uri| !Location::of(uri).is_file()).map(open_key).transpose()?;
-        let (running, beginning) = (Mutex::default(), tokio::sync::Mutex::default());
+        let running = Mutex::default();
+        let beginning = tokio::sync::Mutex::default();
         let config = config.market.clone();
         let key_problem = Mutex::default();
         let purchases =
@@ -199,7 +200,8 @@ impl Purchases {
     }
 
     async fn begin(&self, offer: BodyId) -> Result<(Buying, Arc<Key>), PurchaseError> {
-        let (key, node) = (self.key()?, self.node()?);
+        let key = self.key()?;
+        let node = self.node()?;
         let poster = Poster::open(node.clone(), key.clone(), Attach::Here).await;
         let poster = Arc::new(poster.map_err(MarketError::from)?);
         let ledger = HttpLedger::open(node, poster).await.map_err(MarketError::from)?;

@@ -121,7 +121,8 @@ impl CsvEncoder {
     }
 
     fn encode(&mut self, reading: &FinalReading, page: &mut Writer<Vec<u8>>) {
-        let (decoded, origin) = (&reading.decoded, reading.table_origin());
+        let decoded = &reading.decoded;
+        let origin = reading.table_origin();
         let Layout::Wide(selected) = &self.layout else {
             return self.style.long_rows(decoded, &origin).iter().for_each(|row| write(page, row));
         };

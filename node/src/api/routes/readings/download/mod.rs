@@ -110,7 +110,8 @@ async fn readings_csv(
     let selection = Selection::by_time(&query, &paging, api.wall.now())?;
     let has_start = selection.range.start.time > Time::ZERO;
     let (request, selection) = selection.restrict(request, grant)?;
-    let (layout, style) = (params.layout()?, params.style());
+    let layout = params.layout()?;
+    let style = params.style();
     let is_partial = flag("partial", params.partial.as_deref())?;
     let slot = api.subscribers.clone().try_acquire_owned();
     let slot = slot.map_err(|_| Problem::busy("too many open event streams and downloads"))?;

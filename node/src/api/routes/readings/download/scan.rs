@@ -94,7 +94,8 @@ impl Scan {
         }
         let descending = selection.descending;
         let mut scan = Self { streams: BTreeMap::new(), descending, ahead_bytes: 0, omissions };
-        let (mut newest, mut width) = (0, 0);
+        let mut newest = 0;
+        let mut width = 0;
         for (name, signers) in found {
             let end = end.unwrap_or_default();
             let mut rows = StreamRows::open(store, &name, signers, selection.clone(), end)?;
