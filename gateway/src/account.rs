@@ -114,7 +114,8 @@ impl GatewayAccount {
         let implied = has_posted.then_some(Address::of(key));
         let before = self.recorded.map(|link| link.account).or(implied);
         let Some(before) = before.filter(|before| *before != self.address) else { return Ok(None) };
-        let (before, named) = (before.text(kind), self.address.text(kind));
+        let before = before.text(kind);
+        let named = self.address.text(kind);
         let known = node.account(&before).await?;
         if known.next > 0 && known.ledger.key == key.to_string() {
             return Ok(Some(AccountProblem::TwoAccounts { before, named }));

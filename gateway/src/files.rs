@@ -86,7 +86,8 @@ impl GatewayFiles {
 
     /// Notes that the missing files at or below `paths` are gone on purpose.
     pub fn forget(&self, paths: &[PathBuf]) -> Result<(), FilesError> {
-        let (mut kept, mut gone) = (self.used()?, Roles::new());
+        let mut kept = self.used()?;
+        let mut gone = Roles::new();
         kept.extend(self.implied()?.into_iter().chain(self.present()));
         for path in paths {
             let is_meant = |role: &String, used: &mut PathBuf| {
@@ -155,7 +156,8 @@ impl GatewayFiles {
     /// Lists new files, and reports vanished ones, until the future is dropped. The gateway keeps
     /// the content of a vanished file. A vanished store sets `stuck`: its writes would be lost.
     pub(crate) async fn watch(self, metrics: Arc<Metrics>, stuck: watch::Sender<Option<String>>) {
-        let (mut known, mut reported) = (self.present(), Vec::new());
+        let mut known = self.present();
+        let mut reported = Vec::new();
         let mut is_listed = false;
         loop {
             sleep(REGISTRY_POLL_PERIOD).await;
@@ -251,7 +253,8 @@ impl GatewayFiles {
     /// A path in the folder of the registry is relative, so that the folder can move. The separator
     /// is `/` on each system, as in a role.
     fn line(&self, path: &Path) -> String {
-        let (path, folder) = (absolute(path), absolute(&self.registry).with_file_name(""));
+        let path = absolute(path);
+        let folder = absolute(&self.registry).with_file_name("");
         path.strip_prefix(folder)
             .unwrap_or(&path)
             .to_string_lossy()

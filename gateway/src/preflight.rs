@@ -54,10 +54,12 @@ impl Tls {
         if !config.tls.is_on() {
             return Ok(None);
         }
-        let (certificate, key) = (&config.tls.certificate_file, &config.tls.key_file);
+        let certificate = &config.tls.certificate_file;
+        let key = &config.tls.key_file;
         let certificate = ServedCertificate::open(certificate, key)
             .map_err(|error| StartError::Tls(error.to_string()))?;
-        let (mqtt, http) = (certificate.acceptor(&[b"mqtt"]), certificate.acceptor(&[b"http/1.1"]));
+        let mqtt = certificate.acceptor(&[b"mqtt"]);
+        let http = certificate.acceptor(&[b"http/1.1"]);
         Ok(Some(Self { mqtt, http, certificate }))
     }
 }

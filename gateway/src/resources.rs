@@ -72,8 +72,9 @@ pub(crate) async fn maintain(
     loop {
         // Not at the start: the clock can still be wrong, and the registry incomplete.
         sleep(PERIOD).await;
-        let (queue, devices, limit) =
-            (queue.clone(), devices.clone(), clock.now().before(REMOVED_KEEP));
+        let queue = queue.clone();
+        let devices = devices.clone();
+        let limit = clock.now().before(REMOVED_KEEP);
         let done = spawn_blocking(move || {
             warn_of_little_space(queue.dir());
             queue.store()?.expire_devices(limit, |name| devices.device(name).is_some())

@@ -94,7 +94,8 @@ impl Gateway {
         let reported = Arc::new(ReportedStreams::open(&config, account)?);
         let (stuck, is_stuck) = watch::channel(None);
         let shared = Shared::open(&config, (&key, &node), &reported, clock, &stuck)?;
-        let (devices, claims) = (shared.ingest.devices.clone(), shared.ingest.devices.claims());
+        let devices = shared.ingest.devices.clone();
+        let claims = shared.ingest.devices.claims();
         let blocks = Blocks::restore(devices.clone(), shared.current.clone(), &claims);
         let blocks = blocks.map_err(|error| not_opened(&config, &error))?;
         bind_network(&config, &shared.current, &node).await?;
@@ -130,9 +131,10 @@ impl Gateway {
             shared.open_listeners(&config, tls, &epcis, &stopping, &mut listeners).await?;
         let downlink = shared.connections.clone();
         let Shared { ingest, metrics, logins, current, backlog, clock, incoming, .. } = shared;
-        let (keep, chunks) = (config.queue.fleet_keep.span(), engine.chunks.clone());
-        let (issuer, files) =
-            ((account, node.clone()), files.watch(metrics.clone(), stuck.clone()));
+        let keep = config.queue.fleet_keep.span();
+        let chunks = engine.chunks.clone();
+        let issuer = (account, node.clone());
+        let files = files.watch(metrics.clone(), stuck.clone());
         let private = PrivateService::new(issuer, ingest, chunks, metrics, clock.clone(), keep);
         listeners.spawn(private.run(epcis.clone(), current.clone(), stopping.clone()));
         listeners.spawn(epcis.run(stopping));

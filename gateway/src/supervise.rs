@@ -134,8 +134,9 @@ impl QueueSupervisor {
     }
 
     fn writer(&self, store: Arc<Store>) -> Result<Writer, StoreError> {
-        let (backlog, wakeup, confirmed_acks) =
-            (self.backlog.clone(), self.wakeup.clone(), self.confirmed_acks.clone());
+        let backlog = self.backlog.clone();
+        let wakeup = self.wakeup.clone();
+        let confirmed_acks = self.confirmed_acks.clone();
         Writer::new(
             store,
             backlog,
@@ -176,7 +177,8 @@ impl QueueSupervisor {
     fn reopen(&self, incoming: &mut mpsc::Receiver<Incoming>, backoff: &mut Backoff) {
         while !incoming.is_closed() {
             let is_short = || self.current.shortage(0).is_some();
-            let (start, was_short) = (Instant::now(), is_short());
+            let start = Instant::now();
+            let was_short = is_short();
             let pause = backoff.next_pause();
             while start.elapsed() < pause && (!was_short || is_short()) {
                 refuse(incoming);
@@ -240,10 +242,12 @@ pub(crate) async fn monitor_disk_and_clock(
     clock: Clock,
     stuck: watch::Sender<Option<String>>,
 ) {
-    let (mut was_short, mut failed_at) = (false, None);
+    let mut was_short = false;
+    let mut failed_at = None;
     loop {
         tokio::time::sleep(WATCH_PERIOD).await;
-        let (seen, queued) = (current.clone(), lock(&backlog).stats().bytes);
+        let seen = current.clone();
+        let queued = lock(&backlog).stats().bytes;
         let look = move || {
             let store = seen.store().ok();
             store.iter().for_each(|store| store.check());

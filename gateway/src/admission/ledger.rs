@@ -54,7 +54,8 @@ impl Blocks {
 
     async fn set(&self, name: &DeviceName, is_blocked: bool) {
         self.devices.set_blocked(name, is_blocked);
-        let (current, name) = (self.current.clone(), name.clone());
+        let current = self.current.clone();
+        let name = name.clone();
         let written = spawn_blocking(move || current.store()?.set_blocked(&name, is_blocked));
         if let Ok(Err(error)) = written.await {
             tracing::warn!(%error, "cannot store the state of a claimed device");

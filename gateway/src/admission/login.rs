@@ -123,7 +123,8 @@ impl LoginService {
         clock: Clock,
     ) -> Result<Self, StoreError> {
         let owners = Vec::from_iter(config.owners.iter().map(|owner| owner.address()));
-        let (store, now) = (current.store()?, clock.now());
+        let store = current.store()?;
+        let now = clock.now();
         let mut stored = store.logins()?;
         stored.sort_by_key(|(_, login)| login.expiry);
         for (address, login) in stored {
@@ -159,12 +160,15 @@ impl LoginService {
         if !self.is_on() {
             return Err(LoginError::Off);
         }
-        let (id, seed) = (self.reserve()?, random()?);
-        let (trust, key) = (self.trust().await?.clone(), self.key.clone());
+        let id = self.reserve()?;
+        let seed = random()?;
+        let trust = self.trust().await?.clone();
+        let key = self.key.clone();
         let answered = spawn_blocking(move || {
-            let (address, credentials) = (key.signs_for(), &Credentials::default());
-            let (verifier, key) =
-                (Verifier::new(trust, &HostVerifier, UPTIME), LoginKey::new(&*key));
+            let address = key.signs_for();
+            let credentials = &Credentials::default();
+            let verifier = Verifier::new(trust, &HostVerifier, UPTIME);
+            let key = LoginKey::new(&*key);
             let own = Identity { address, key: &key, credentials };
             Responder::new(&hello, own, &verifier, &[], &seed).map_err(|error| key.explain(error))
         });
@@ -240,7 +244,9 @@ impl LoginService {
     }
 
     fn reserve(&self) -> Result<HandshakeId, LoginError> {
-        let (id, start, mut handshakes) = (random()?, Instant::now(), lock(&self.handshakes));
+        let id = random()?;
+        let start = Instant::now();
+        let mut handshakes = lock(&self.handshakes);
         let ended = handshakes.partition_point(|one| start - one.start >= HANDSHAKE_TIME);
         handshakes.drain(..ended);
         let limiting = handshakes.iter().nth_back(HANDSHAKES_PER_SECOND - 1);
@@ -338,7 +344,8 @@ impl LoginService {
     async fn set(&self, address: Address, login: Option<Login>) -> bool {
         self.devices.set_login(address, login);
         let _writing = self.writing.lock().await;
-        let (current, login) = (self.current.clone(), self.devices.logins().get(&address).cloned());
+        let current = self.current.clone();
+        let login = self.devices.logins().get(&address).cloned();
         let written = spawn_blocking(move || current.store()?.set_login(&address, login.as_ref()));
         let written = written.await.unwrap_or(Err(StoreError::Stopped));
         written.inspect_err(|error| tracing::warn!(%error, "cannot store a login")).is_ok()

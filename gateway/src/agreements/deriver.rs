@@ -53,7 +53,8 @@ impl Deriver {
     /// Adopts the present reports; `None` if they are unchanged.
     pub(crate) fn refresh(&mut self) -> Option<NewStreams> {
         let (version, reports) = self.reported.derived_reports(self.version)?;
-        let (earlier, mut new) = (std::mem::take(&mut self.streams), NewStreams::new());
+        let earlier = std::mem::take(&mut self.streams);
+        let mut new = NewStreams::new();
         for (text, report) in reports {
             let (Some(device), Some(name), Some(definition)) =
                 (device_name(&text), stream_of(&text), DerivedStream::parse(&text))

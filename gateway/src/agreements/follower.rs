@@ -110,7 +110,8 @@ impl StepFollower<'_> {
             return Ok(());
         }
         let after = *cursor.get_or_insert(newest);
-        let (kind, account) = (self.node.tips().await?.kind, self.reported.account);
+        let kind = self.node.tips().await?.kind;
+        let account = self.reported.account;
         let owners = Owners { node: self.node, kind, devices: self.devices, account };
         self.read_agreements(&owners, Time::from_millis(network.last_commit.time)).await?;
         self.reported.followed.send_replace(Some(newest.commit));

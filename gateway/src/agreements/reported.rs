@@ -80,7 +80,8 @@ impl ReportedStreams {
         Config { gateway: config, queue, .. }: &Config,
         account: Address,
     ) -> Result<Self, RegistryError> {
-        let (registry, accepted_file) = (&config.devices_file, config.data_dir.join(ACCEPTED_FILE));
+        let registry = &config.devices_file;
+        let accepted_file = config.data_dir.join(ACCEPTED_FILE);
         let state = State {
             file: FileWatch::new(Reports::path(registry)),
             listed: load(registry, account)?,
@@ -106,7 +107,8 @@ impl ReportedStreams {
     /// Waits until the reports that started up to `commit` have their readings from all messages
     /// of the queue. Returns `false` after a timeout.
     pub(crate) async fn await_derived(&self, commit: u64) -> bool {
-        let (mut followed, mut derived) = (self.followed.subscribe(), self.derived.subscribe());
+        let mut followed = self.followed.subscribe();
+        let mut derived = self.derived.subscribe();
         let both = async {
             let _ = followed.wait_for(|followed| *followed >= Some(commit)).await;
             let version = *self.version.borrow();
@@ -132,7 +134,8 @@ impl ReportedStreams {
         let reports = definitions.filter(|it| is_derived(it)).filter_map(|definition| {
             let report = state.reports(definition).max_by_key(|report| state.end(report))?;
             let is_accepted = state.accepted_report(definition).is_some();
-            let (agreement, end) = (report.agreement, state.end(report));
+            let agreement = report.agreement;
+            let end = state.end(report);
             Some((definition.clone(), DerivedReport { agreement, end, is_accepted }))
         });
         Some((version, reports.collect()))
@@ -140,7 +143,8 @@ impl ReportedStreams {
 
     /// Returns the agreements that receive a derived stream of `device`.
     pub(crate) fn agreements_of(&self, device: &DeviceName) -> BTreeSet<BodyId> {
-        let (state, prefix) = (lock(&self.state), format!("{device}/"));
+        let state = lock(&self.state);
+        let prefix = format!("{device}/");
         let definitions = [&state.listed, &state.accepted].into_iter().flat_map(|reports| {
             let later = reports.range::<str, _>((Bound::Included(&*prefix), Bound::Unbounded));
             later.map(|(definition, _)| definition).take_while(|it| it.starts_with(&prefix))
@@ -250,7 +254,8 @@ impl ReportedStreams {
     }
 
     async fn store_accepted(&self) {
-        let (file, reports) = (self.accepted_file.clone(), lock(&self.state).accepted.clone());
+        let file = self.accepted_file.clone();
+        let reports = lock(&self.state).accepted.clone();
         if let Ok(Err(error)) = spawn_blocking(move || write_accepted(&file, &reports)).await {
             tracing::warn!(%error, "cannot store the accepted reports; a restart needs the node");
         }
@@ -344,7 +349,8 @@ fn load(registry: &Path, own: Address) -> Result<ReportsByStream, RegistryError>
             tracing::warn!(stream, %agreement, "{message}");
             continue;
         }
-        let (since, end) = (Time::from_millis(report.since), Time::from_millis(report.end));
+        let since = Time::from_millis(report.since);
+        let end = Time::from_millis(report.end);
         streams.insert(stream, ActiveReport { agreement, since, end, base_fuel: report.fuel });
     }
     Ok(streams)

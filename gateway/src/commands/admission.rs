@@ -93,7 +93,8 @@ impl Commands {
         let account = order.as_ref().map_or(sender.account, |order| order.permit.account);
         let key = repeat_key(target.device.address, account, &stamp.id);
         let arrival = Arrival { sender, command, stamp, target, order, key };
-        let (turn, commands) = (self.open_ids.lock_of(key), self.clone());
+        let turn = self.open_ids.lock_of(key);
+        let commands = self.clone();
         match turn.clone().try_lock_owned() {
             Ok(turn) => self.take_turn(arrival, turn).await,
             Err(_) => Ticket::waiting(async move {
@@ -103,7 +104,8 @@ impl Commands {
     }
 
     async fn take_turn(self: &Arc<Self>, arrival: Arrival, turn: OwnedMutexGuard<()>) -> Ticket {
-        let (device, id) = (arrival.command.device.clone(), arrival.stamp.id.clone());
+        let device = arrival.command.device.clone();
+        let id = arrival.stamp.id.clone();
         match self.admit(arrival, turn).await {
             Ok(admitted) => {
                 let result = self.start(admitted).await;
@@ -138,7 +140,8 @@ impl Commands {
             }
         }
         let Arrival { sender, command, stamp: Stamp { issued, id }, order, key, .. } = arrival;
-        let (order, expiry) = (order?, Duration::from_millis(command.expiry().as_millis()));
+        let order = order?;
+        let expiry = Duration::from_millis(command.expiry().as_millis());
         if expiry.is_zero() || (command.id.is_some() && id.starts_with(GENERATED_ID)) {
             let detail = "the gateway does not know this id: the command never reached it, or the \
                           gateway was restored from a copy; check the device, and use a new id";

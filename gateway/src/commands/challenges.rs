@@ -61,7 +61,8 @@ impl Challenges {
         drop(window);
         let ms = u64::try_from(self.start.elapsed().as_millis()).unwrap_or(u64::MAX);
         let fields = [number.to_le_bytes(), ms.to_le_bytes()].concat();
-        let (tag, mut challenge) = (hmac::sign(&self.key, &fields), Challenge::default());
+        let tag = hmac::sign(&self.key, &fields);
+        let mut challenge = Challenge::default();
         challenge.challenge = HEXLOWER.encode(&[&fields, tag.as_ref()].concat());
         challenge.id = id_of(tag.as_ref());
         challenge
@@ -88,7 +89,8 @@ impl Challenges {
 impl Window {
     /// Sets the bit of a challenge, and returns its value before.
     fn replace(&mut self, number: u64, is_unused: bool) -> bool {
-        let (place, bit) = ((number % WINDOW / 8) as usize, 1 << (number % 8));
+        let place = (number % WINDOW / 8) as usize;
+        let bit = 1 << (number % 8);
         self.unused.resize(self.unused.len().max(place + 1), 0);
         let Some(byte) = self.unused.get_mut(place) else { return false };
         let before = *byte & bit != 0;

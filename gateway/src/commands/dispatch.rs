@@ -43,7 +43,8 @@ impl Commands {
         self: &Arc<Self>,
         admitted: Admitted,
     ) -> oneshot::Receiver<CommandReport> {
-        let ((queued, is_queued), (done, result)) = (oneshot::channel(), oneshot::channel());
+        let (queued, is_queued) = oneshot::channel();
+        let (done, result) = oneshot::channel();
         tokio::spawn(self.clone().dispatch(admitted, queued, done));
         // The task only drops the sender.
         let _ = is_queued.await;
@@ -56,7 +57,8 @@ impl Commands {
         queued: oneshot::Sender<()>,
         done: oneshot::Sender<CommandReport>,
     ) {
-        let (mut stop, log) = (self.stop.subscribe(), admitted.order.permit.log);
+        let mut stop = self.stop.subscribe();
+        let log = admitted.order.permit.log;
         let (store, number, entry) = match self.record(&admitted).await {
             Ok(recorded) => recorded,
             // An error means that the sender has left.
@@ -114,7 +116,8 @@ impl Commands {
             purpose: permit.purpose,
             salt,
         };
-        let (store, bytes) = (self.store().await?, serde_json::to_vec(&entry).unwrap_or_default());
+        let store = self.store().await?;
+        let bytes = serde_json::to_vec(&entry).unwrap_or_default();
         let number = store.append_command((permit.log, receipt), *key, bytes.clone()).await;
         Ok((store, number.map_err(|error| self.storage_refusal(&error))?, bytes))
     }
@@ -142,7 +145,8 @@ impl Commands {
     }
 
     async fn await_refusal(&self, outgoing: &Outgoing) -> CommandRefusal {
-        let (mut states, mut files) = (self.follower.changes(), self.devices.command_changes());
+        let mut states = self.follower.changes();
+        let mut files = self.devices.command_changes();
         loop {
             if let Err(refusal) = self.check_again(outgoing) {
                 return refusal;

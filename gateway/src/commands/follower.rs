@@ -142,7 +142,8 @@ impl Follower {
 
     /// Returns the later of the clock, and of the newest commit plus the time since its arrival.
     pub(super) fn now(&self) -> Time {
-        let (committed, mut floor) = (self.state.borrow().committed, lock(&self.floor));
+        let committed = self.state.borrow().committed;
+        let mut floor = lock(&self.floor);
         let elapsed = u64::try_from(floor.1.elapsed().as_millis()).unwrap_or(u64::MAX);
         let bound = floor.0 + Span::from_millis(elapsed);
         if committed > bound {
@@ -156,9 +157,10 @@ impl Follower {
         if self.state().read.is_none() {
             return self.read_again().await;
         }
-        let (account, _turn) =
-            (self.state().rights.account_of(sender), self.key_reads.acquire().await);
-        let (state, is_old) = (self.state(), |read: &Instant| read.elapsed() > KEY_AGE_MAX);
+        let account = self.state().rights.account_of(sender);
+        let _turn = self.key_reads.acquire().await;
+        let state = self.state();
+        let is_old = |read: &Instant| read.elapsed() > KEY_AGE_MAX;
         if state.is_offline || !state.keys_read.get(&account).is_some_and(is_old) {
             return;
         }
@@ -184,7 +186,8 @@ impl Follower {
 
     /// While the node answers: waits for a read that begins after this call.
     pub(super) async fn read_again(&self) {
-        let (start, mut states) = (Some(Instant::now()), self.state.subscribe());
+        let start = Some(Instant::now());
+        let mut states = self.state.subscribe();
         if self.devices.commands().is_empty() {
             return;
         }
@@ -222,9 +225,11 @@ impl Follower {
         let mut files = self.devices.command_changes();
         let commit = self.refresh(&Outdated::All).await?;
         let Ok(events) = self.node.device_events(commit).await else { return Ok(()) };
-        let (mut events, mut last) = (pin!(events), Instant::now());
+        let mut events = pin!(events);
+        let mut last = Instant::now();
         // The accounts of events, and their newest commit, until a read includes that commit.
-        let (mut named, mut awaited) = (BTreeSet::new(), None);
+        let mut named = BTreeSet::new();
+        let mut awaited = None;
         loop {
             tokio::select! {
                 event = events.try_next() => {
@@ -273,7 +278,8 @@ impl Follower {
         let stored = lock(&self.stored).clone();
         let is_changed = stored.rights != state.rights;
         if is_changed || state.committed.since(stored.committed) >= STORED_AGE_MAX {
-            let (current, time) = (self.current.clone(), state.committed);
+            let current = self.current.clone();
+            let time = state.committed;
             let bytes = is_changed.then(|| state.rights.to_bytes());
             let written = spawn_blocking(move || current.store()?.set_command_rights(time, bytes));
             match written.await.unwrap_or(Err(StoreError::Stopped)) {

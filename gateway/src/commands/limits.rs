@@ -37,7 +37,8 @@ struct Bucket {
 impl Limits {
     /// Returns the place of one open command; `None` beyond a limit.
     pub(super) fn admit(&self, key: LimitKey) -> Option<OwnedSemaphorePermit> {
-        let (mut buckets, now) = (lock(&self.0), Instant::now());
+        let mut buckets = lock(&self.0);
+        let now = Instant::now();
         let new = || Bucket { full_at: now, open: Arc::new(Semaphore::new(BURST as usize)) };
         let bucket = buckets.entry(key).or_insert_with(new);
         let full_at = bucket.full_at.max(now) + INTERVAL;

@@ -127,7 +127,9 @@ impl Commands {
         sender: &Sender,
         device: &str,
     ) -> Result<Vec<CommandSummary>, CommandRefusal> {
-        let (target, mut allowed, mut refused) = (self.target(device)?, Vec::new(), None);
+        let target = self.target(device)?;
+        let mut allowed = Vec::new();
+        let mut refused = None;
         for (name, definition) in &target.set.commands {
             match self.permit(sender, &target, (name.as_str(), Some(definition))) {
                 Ok(_) => {

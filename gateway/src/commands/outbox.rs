@@ -195,7 +195,8 @@ impl Commands {
         device: DeviceName,
         filter: impl Fn(&str) -> bool + Send + 'static,
     ) -> Listener<'_> {
-        let (number, woken) = (self.outbox.numbers.fetch_add(1, Ordering::Relaxed), Arc::default());
+        let number = self.outbox.numbers.fetch_add(1, Ordering::Relaxed);
+        let woken = Arc::default();
         let entry = (number, Box::new(filter) as Filter, Arc::clone(&woken));
         self.outbox.change(&device, |queue| queue.listeners.push(entry));
         Listener { commands: self, device, number, woken }

@@ -78,8 +78,8 @@ impl Rights {
             return Err(CommandRefusal::Disabled);
         }
         let account = self.authenticate(sender)?;
-        let (log, purpose) =
-            (ReceiptLog { device: device.id, owner: device.owner }, Purpose::SERVICE);
+        let log = ReceiptLog { device: device.id, owner: device.owner };
+        let purpose = Purpose::SERVICE;
         let limit = (device.id, account.first_key().0);
         let permit = Permit { log, account, grant: None, purpose, time: now, limit };
         let is_known = self.keys.contains_key(&account);

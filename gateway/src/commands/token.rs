@@ -24,7 +24,8 @@ pub(crate) const TOKEN_PREFIX: &str = "command_";
 impl Commands {
     pub(super) async fn issue_token(&self, sender: Sender) -> Result<CommandToken, CommandRefusal> {
         let describe = || {
-            let (state, mut token) = (self.follower.state(), CommandToken::default());
+            let state = self.follower.state();
+            let mut token = CommandToken::default();
             let grant = state.rights.grant_of(&sender, self.follower.now())?;
             token.scope = grant.rights.scope.to_string();
             token.until = grant.expiry.map(Time::as_millis);
@@ -67,7 +68,8 @@ impl Commands {
     }
 
     async fn create_secret(&self) -> Result<[u8; 32], CommandRefusal> {
-        let (mut secret, current) = ([0; 32], self.current.clone());
+        let mut secret = [0; 32];
+        let current = self.current.clone();
         rand::fill(&mut secret).map_err(|_| CommandRefusal::Storage)?;
         let stored = spawn_blocking(move || current.store()?.set_token_secret(secret));
         stored.await.unwrap_or(Err(StoreError::Stopped)).map(|()| secret).map_err(|error| {

@@ -77,7 +77,8 @@ impl Mailboxes {
         if !self.has_room(sender, receiver, kind) {
             return Err(ControlError::Full);
         }
-        let (sender, receiver) = (sender.cloned(), receiver.clone());
+        let sender = sender.cloned();
+        let receiver = receiver.clone();
         self.waiting.push_back(Waiting { sender, receiver, message, expiry: now + LIFETIME });
         Ok(())
     }

@@ -159,7 +159,8 @@ impl Control {
     ) -> Result<Bytes, ControlError> {
         let device = name.parse().ok().filter(|device| self.devices.is_enabled(device));
         let device = device.ok_or_else(|| ControlError::NoDevice(name.to_owned()))?;
-        let (kind, (operator, answer)) = (request_kind(kind)?, oneshot::channel());
+        let kind = request_kind(kind)?;
+        let (operator, answer) = oneshot::channel();
         let key = (device.clone(), kind);
         match lock(&self.requests).entry(key.clone()) {
             Entry::Occupied(_) => return Err(ControlError::Full),
@@ -206,7 +207,8 @@ impl Inbox<'_> {
     /// Subscribes to the kinds whose topic `matches`, and receives their waiting messages.
     pub(crate) fn subscribe(&self, matches: impl Fn(&str) -> bool) {
         let kinds = ControlKind::ALL.into_iter().filter(|kind| matches(&kind.topic(&self.device)));
-        let (kinds, now) = (kinds.collect(), self.control.clock.now());
+        let kinds = kinds.collect();
+        let now = self.control.clock.now();
         lock(&self.control.mailboxes).subscribe(&self.device, &self.sender, kinds, now);
     }
 }

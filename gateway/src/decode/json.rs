@@ -31,7 +31,8 @@ fn reading(json: &str) -> Decoded {
 
 /// Removes white space between the tokens of valid JSON.
 fn without_white_space(json: &[u8]) -> Vec<u8> {
-    let (mut in_string, mut escaped) = (false, false);
+    let mut in_string = false;
+    let mut escaped = false;
     let keep = |byte: &u8| {
         if in_string {
             (in_string, escaped) = match (*byte, escaped) {

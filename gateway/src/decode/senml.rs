@@ -52,7 +52,8 @@ fn wrong_unit(error: TimeError) -> Option<Box<FormatError>> {
 }
 
 fn encode(pack: &Pack, now: Time) -> Result<Decoded, FormatError> {
-    let (bytes, time) = (pack.to_cbor(), pack.absolute_time());
+    let bytes = pack.to_cbor();
+    let time = pack.absolute_time();
     if bytes.len() > RESOLVED_BYTES_MAX {
         let rule = "the resolved pack exceeds 20 KiB; send fewer records";
         return Err(ContentError::Senml(rule).into());

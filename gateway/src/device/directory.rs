@@ -174,7 +174,8 @@ impl DeviceDirectory {
 
     fn load_claims(&self) -> Result<(), RegistryError> {
         let claims = Claims::load(&self.path)?;
-        let (mut book, mut sorted) = (AddressBook::default(), Vec::from_iter(&claims.devices));
+        let mut book = AddressBook::default();
+        let mut sorted = Vec::from_iter(&claims.devices);
         sorted.sort_by_key(|(_, claim)| claim.generation);
         for (name, claim) in sorted {
             let Ok(address) = parse_address(&claim.address) else { continue };

@@ -51,7 +51,8 @@ impl CommonBudget {
 
 impl Budget {
     pub(super) fn new(common: Arc<CommonBudget>) -> Self {
-        let (requests, workers) = (semaphore(COMPANY_REQUESTS_MAX), semaphore(COMPANY_WORKERS_MAX));
+        let requests = semaphore(COMPANY_REQUESTS_MAX);
+        let workers = semaphore(COMPANY_WORKERS_MAX);
         Self { common, requests, workers }
     }
 

@@ -39,7 +39,8 @@ pub(crate) struct Company {
 
 impl Company {
     pub(super) fn start(context: Arc<Context>, store: TraceStore, device: AccountRef) -> Self {
-        let (store, budget) = (Arc::new(store), Budget::new(context.budget.clone()));
+        let store = Arc::new(store);
+        let budget = Budget::new(context.budget.clone());
         let captures = Captures::start(Indexer::new(context.clone(), store.clone(), device));
         Self { captures, context, store, followers: Mutex::default(), budget }
     }
@@ -55,7 +56,8 @@ impl Company {
         scope: Scope,
         read: impl FnOnce(&View<'_>) -> T + Send + 'static,
     ) -> Result<T, EpcisError> {
-        let (store, permit) = (self.store.clone(), self.budget.worker().await);
+        let store = self.store.clone();
+        let permit = self.budget.worker().await;
         blocking(move || {
             let _permit = permit;
             Ok(read(&store.view(&scope)))
@@ -84,7 +86,8 @@ impl Company {
     ) -> Result<Vec<String>, EpcisError> {
         let mut warnings = Vec::new();
         if *scope == Scope::All {
-            let (sources, store) = (self.sources(refresh).await, self.store.clone());
+            let sources = self.sources(refresh).await;
+            let store = self.store.clone();
             let now = self.context.now();
             for (name, status) in sources {
                 warnings.extend(status.warning(&name, now));
@@ -120,7 +123,8 @@ impl Company {
         for (name, source) in sources {
             let target = source.target().expect("loaded settings are checked");
             if followers.get(name).is_none_or(|follower| follower.target != target) {
-                let (context, store) = (self.context.clone(), self.store.clone());
+                let context = self.context.clone();
+                let store = self.store.clone();
                 let follower = Follower::start(context, store, name, target);
                 followers.insert(name.clone(), Arc::new(follower));
             }

@@ -94,7 +94,8 @@ impl Follower {
         let cursor_id = delivery_key(&[&endpoint.0, &device.to_bytes(), &stream.id().0, &grant.0]);
         let prover = StreamProver { context, store, origin, cursor_id };
         let reader = SourceReader { target: target.clone(), prover, progress: Default::default() };
-        let (requests, progress) = (watch::Sender::new(0), reader.progress.subscribe());
+        let requests = watch::Sender::new(0);
+        let progress = reader.progress.subscribe();
         let task = JoinSet::from_iter([reader.run(requests.subscribe())]);
         Self { target, requests, progress, _task: task }
     }
@@ -106,7 +107,8 @@ impl Follower {
     /// Brings the store up to date, and returns the status afterwards.
     pub(super) async fn refresh(&self) -> SourceStatus {
         self.requests.send_modify(|number| *number += 1);
-        let (request, mut progress) = (*self.requests.borrow(), self.progress.clone());
+        let request = *self.requests.borrow();
+        let mut progress = self.progress.clone();
         let is_unreachable = self.status().state == SourceState::Unreachable;
         let limit = if is_unreachable { UNREACHABLE_TIMEOUT } else { REFRESH_TIMEOUT };
         let is_late = timeout(limit, progress.wait_for(|it| it.answered >= request)).await.is_err();
@@ -228,8 +230,8 @@ impl SourceReader {
         let address = BuyerEndpoint::resolve(host).await;
         let address = address.ok_or_else(|| unreachable(format!("{host} has no IP address")))?;
         let query = Query::Chunks(ChunkQuery { grant, stream: stream.clone(), next, follow: true });
-        let (peer, request) =
-            (PeerAddress { id: endpoint, address }, Request { account, device, query });
+        let peer = PeerAddress { id: endpoint, address };
+        let request = Request { account, device, query };
         AccessClient::connect(&**socket, peer, request, &key).await.map_err(|error| match error {
             AccessClientError::Denied(Denial::NoStream) => Interruption::no_stream(received),
             error => error.into(),

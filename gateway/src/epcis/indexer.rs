@@ -109,7 +109,8 @@ async fn copy_chunks(
     stream: &PrivateStream,
 ) -> Result<Infallible, EpcisError> {
     let chunks = prover.context.chunks.open().await?;
-    let (mut finished, mut next) = (chunks.follow(stream), next_chunk(prover, stream).await?);
+    let mut finished = chunks.follow(stream);
+    let mut next = next_chunk(prover, stream).await?;
     loop {
         while let Some(LocalChunk { body: Some(body), batch, readings, .. }) =
             chunks.read_local(stream, next).await?

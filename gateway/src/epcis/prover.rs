@@ -98,7 +98,8 @@ impl StreamProver {
             }
         };
         trust.report(None);
-        let (stream, bytes) = (self.origin.stream.clone(), posted.batch.to_bytes().into());
+        let stream = self.origin.stream.clone();
+        let bytes = posted.batch.to_bytes().into();
         let expected = Data { stream, content_type: ContentType::SEALED_BATCH, bytes };
         let body = &proof.proof.body;
         if body.issuer != posted.issuer || body.payload.reading() != Some(&expected) {
@@ -114,7 +115,8 @@ impl StreamProver {
     }
 
     async fn find_invalid_proof(&self) -> Result<InvalidProof, EpcisError> {
-        let (mut from, mut backoff) = (0, Backoff::new(PAUSE_MIN, PAUSE_MAX));
+        let mut from = 0;
+        let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
         loop {
             let next = self.with_store(move |this| this.store.next_unproved(&this.origin, from));
             let Some((first, posted)) = next.await? else {

@@ -141,7 +141,8 @@ impl Epcis {
         &self,
         slot: Arc<Slot>,
     ) -> Result<(Arc<Company>, Option<CompanySettings>), EpcisError> {
-        let (device, devices) = (slot.device, &self.context.ingest.devices);
+        let device = slot.device;
+        let devices = &self.context.ingest.devices;
         let company = self.open_company(slot).await?;
         let name = devices.name_of(&device.address).filter(|name| devices.is_enabled(name));
         let settings = name.and_then(|name| {

@@ -94,7 +94,8 @@ pub(crate) async fn serve(
         let Some((request, slot)) = request.zip(slots.clone().try_acquire_owned().ok()) else {
             continue;
         };
-        let (socket, server) = (socket.clone(), server.clone());
+        let socket = socket.clone();
+        let server = server.clone();
         tokio::spawn(async move {
             if let Some(answer) = answer(&server, request, from).await
                 && let Ok(bytes) = answer.to_bytes_unlimited()
@@ -261,7 +262,9 @@ async fn handle_request(
         MessageType::Confirmable => UploadKind::Answered,
         _ => UploadKind::Unanswered,
     };
-    let (token, topic, payload) = (&token, &stream, &payload);
+    let token = &token;
+    let topic = &stream;
+    let payload = &payload;
     let upload = Upload { device: device.clone(), token, topic, payload, declared, delivery, kind };
     let accepted = server.ingest.store(upload).await?;
     let mut reply = reply_to_block(ResponseType::Changed, request);
@@ -290,7 +293,8 @@ impl Server {
             RequestError::new(ResponseType::BadRequest, "invalid Block1 option: reserved value")
         })?;
         let Some(block) = block else { return Ok(Some(request.payload.clone())) };
-        let (from, tags) = (from.to_string(), options::request_tags(request));
+        let from = from.to_string();
+        let tags = options::request_tags(request);
         let parts = [device.as_str().as_bytes(), stream.as_bytes(), from.as_bytes(), &tags];
         let part = BlockRequest {
             device,

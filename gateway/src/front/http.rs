@@ -229,7 +229,8 @@ async fn read_body(
         return Err(too_long(actual));
     }
     let collect = async {
-        let (mut payload, mut chunks) = (Vec::new(), body.into_data_stream());
+        let mut payload = Vec::new();
+        let mut chunks = body.into_data_stream();
         while let Some(chunk) = chunks.next().await {
             payload.extend_from_slice(&chunk?);
             if payload.len() > limit {

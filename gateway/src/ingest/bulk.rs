@@ -40,7 +40,8 @@ impl Ingest {
     ) -> Result<(), Refusal> {
         // The writer still counts the usage.
         let settings = Device { quota: Quota::UNLIMITED, ..Device::new(TokenHash::UNKNOWN) };
-        let (settings, mut answers) = (Arc::new(settings), Vec::new());
+        let settings = Arc::new(settings);
+        let mut answers = Vec::new();
         for content in contents {
             let (answer, pending) = oneshot::channel();
             let incoming = Incoming {

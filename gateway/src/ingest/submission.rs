@@ -39,7 +39,8 @@ impl Ingest {
         }
         let stream = stream_name(&upload.device, &secrets::mask_text(&stream, upload.token));
         let (content, delivery, sealed) = self.content(&upload, stream, input.as_deref())?;
-        let (device, payload_bytes) = (upload.device, upload.payload.len() as u64);
+        let device = upload.device;
+        let payload_bytes = upload.payload.len() as u64;
         let now = self.clock.date(self.clock.now());
         // A transfer shows no reading of a private device.
         let is_transfer = sealed.as_ref().is_some_and(|it| !it.body.payload.has_readings());
@@ -47,7 +48,8 @@ impl Ingest {
             if is_transfer { content } else { self.privacy.protect(&device, content, now)? };
         let packing = if is_bulk { Packing::Batch } else { self.packing(&device, &content) };
         let (answer, pending) = oneshot::channel();
-        let (settings, is_admitted) = (Arc::new(settings), false);
+        let settings = Arc::new(settings);
+        let is_admitted = false;
         let incoming = Incoming {
             device,
             settings,

@@ -92,7 +92,9 @@ impl ChunkStore {
         let gap = self.open().await?.skip_to(stream, next).await?;
         if !gap.is_empty() {
             self.metrics.lost_chunks(gap.end - gap.start);
-            let (stream, first, last) = (stream.name.as_str(), gap.start, gap.end - 1);
+            let stream = stream.name.as_str();
+            let first = gap.start;
+            let last = gap.end - 1;
             tracing::warn!(stream, first, last, "gap: a restore has lost chunks; readers are told");
         }
         Ok(())
@@ -123,7 +125,8 @@ impl ChunkStore {
         }
         // A chunk of an earlier attempt can have other messages than this batch.
         entries = queue.entries(first.flow(), &messages).map_err(|error| error.to_string())?;
-        let (stream, content_type) = (stream.name.to_string(), ContentType::SEALED_BATCH);
+        let stream = stream.name.to_string();
+        let content_type = ContentType::SEALED_BATCH;
         let content =
             BodyContent { stream, content_type, time: batch.last, bytes: batch.to_bytes() };
         Ok(Some(NextBody::Reading(content, entries)))
@@ -183,7 +186,8 @@ impl ChunkStore {
         if *stream == PrivateStream::fleet() {
             return store.seal_fleet(fleet_readings(entries), now).await;
         }
-        let (mut readings, mut bytes) = (Vec::new(), 0);
+        let mut readings = Vec::new();
+        let mut bytes = 0;
         for entry in entries {
             let Some((_, reading)) = parts(entry).filter(|(own, _)| own == stream) else {
                 continue;

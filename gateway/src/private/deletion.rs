@@ -60,7 +60,9 @@ impl<'a> Deleter<'a> {
         queue: &'a Arc<CurrentStore>,
     ) -> Self {
         let now = Instant::now();
-        let (next_expiry, next_erasure_purge, next_expiry_purge) = (now, now, now + HOUR);
+        let next_expiry = now;
+        let next_erasure_purge = now;
+        let next_expiry_purge = now + HOUR;
         Self { upkeep, consumer, queue, next_expiry, next_erasure_purge, next_expiry_purge }
     }
 
@@ -81,7 +83,8 @@ impl<'a> Deleter<'a> {
     }
 
     async fn run_once(&mut self, retentions: &[(AccountRef, Span)]) -> Result<(), StoreError> {
-        let (Upkeep { store, host, .. }, now) = (self.upkeep, Instant::now());
+        let Upkeep { store, host, .. } = self.upkeep;
+        let now = Instant::now();
         for device in store.devices_with_erasures().await? {
             self.delete(device, None).await?;
         }
@@ -128,7 +131,8 @@ impl<'a> Deleter<'a> {
     /// queue. After a failure the mark stays, and so the purge is repeated.
     async fn purge(&self, reason: Deletion) -> Result<(), StoreError> {
         sleep(QUEUE_PAUSE).await;
-        let (store, queue) = (self.upkeep.store, self.queue.clone());
+        let store = self.upkeep.store;
+        let queue = self.queue.clone();
         let is_store_purged = store.purge().await?;
         match spawn_blocking(move || queue.purge()).await {
             Ok(Ok(true)) if is_store_purged => {

@@ -54,7 +54,8 @@ impl DeletionRules {
 
     /// Reads the file, and returns after `store` has its erasures. An invalid file changes nothing.
     pub(super) async fn apply(&self, store: &PrivateStore) -> Result<(), StoreError> {
-        let (mut content, registry) = (self.content.lock().await, self.registry.clone());
+        let mut content = self.content.lock().await;
+        let registry = self.registry.clone();
         let loaded = spawn_blocking(move || Retentions::load(&registry)).await;
         let loaded = loaded.map_err(|error| StoreError::Stopped { cause: error.to_string() })?;
         lock(&self.file).set_failed(loaded.is_err());

@@ -112,7 +112,8 @@ impl PrivateService {
             sleep(REGISTRY_POLL_PERIOD).await;
         }
         let upkeep = self.upkeep().await;
-        let (host, verify) = (self.host.clone(), Arc::new(HostVerifier));
+        let host = self.host.clone();
+        let verify = Arc::new(HostVerifier);
         let service =
             Arc::new(AccessService::new(upkeep.store.clone(), host, self.account, verify));
         self.chunks.service.get_or_init(|| Arc::downgrade(&service));

@@ -80,7 +80,8 @@ impl Upkeep<'_> {
     /// Deletes the fleet chunks that are older than `keep`, and reports the oldest unread one.
     pub(super) async fn prune_fleet(&self, keep: Span, metrics: &Metrics) -> Infallible {
         loop {
-            let (now, store) = (self.host.now(), self.store);
+            let now = self.host.now();
+            let store = self.store;
             let pruned = store.prune_fleet(self.host.cutoff(keep)).await;
             match pruned.and(store.oldest_unread().await) {
                 Ok(oldest) => metrics.fleet_unread(now.since(oldest.unwrap_or(now))),
@@ -105,7 +106,8 @@ impl Upkeep<'_> {
 
     /// Returns whether the queue has stored the root. The queue drops a repeat.
     async fn enqueue(&self, root: ReceiptRoot) -> bool {
-        let (bytes, (answer, stored)) = (root.to_bytes(), oneshot::channel());
+        let bytes = root.to_bytes();
+        let (answer, stored) = oneshot::channel();
         let quota = Quota::UNLIMITED;
         let incoming = Incoming {
             device: ROOT_SENDER.parse().expect("the name is valid"),
@@ -128,7 +130,8 @@ impl Upkeep<'_> {
 
     /// Looks at one stream of each device, so the number of streams costs nothing until a sale.
     async fn erase_once(&self, consumer: &dyn ChunkConsumer) -> Result<(), StoreError> {
-        let (fleet, mut after) = (PrivateStream::fleet().device, None);
+        let fleet = PrivateStream::fleet().device;
+        let mut after = None;
         while let Some(first) = self.store.next_device(after).await? {
             let device = *after.insert(first.device);
             if device == fleet || self.is_in_use(&first) || !self.is_of_earlier_owner(&first).await

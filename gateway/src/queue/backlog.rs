@@ -244,8 +244,8 @@ impl Backlog {
     /// lagging devices to exceed their guaranteed rate.
     pub(crate) fn next_batch(&mut self, now: Time, is_idle: bool) -> Option<ScheduledBatch> {
         self.refill(now);
-        let (has_tokens, behind) =
-            (self.lagging_tokens >= 1_000, self.next_device(Class::Lagging, now));
+        let has_tokens = self.lagging_tokens >= 1_000;
+        let behind = self.next_device(Class::Lagging, now);
         // A live device is served between two lagging ones, however many tokens were saved.
         let is_first = has_tokens && !self.was_lagging;
         let device = match behind {

@@ -49,8 +49,10 @@ pub(crate) fn next_body(entries: Vec<Entry>) -> Option<NextBody> {
         Content::Sealed(bytes) => return Some(NextBody::Sealed(bytes.clone(), first)),
         Content::Private { .. } | Content::Fleet(_) => return None,
         Content::Reading { stream, content_type, time, bytes } => {
-            let (stream, bytes) = (stream.clone(), bytes.clone());
-            let (content_type, time) = (*content_type, *time);
+            let stream = stream.clone();
+            let bytes = bytes.clone();
+            let content_type = *content_type;
+            let time = *time;
             (stream.clone(), BodyContent { stream, content_type, time, bytes })
         }
     };
@@ -67,7 +69,9 @@ pub(crate) fn next_body(entries: Vec<Entry>) -> Option<NextBody> {
         }
         let Some(left) = room.checked_sub(cost(bytes)) else { break };
         room = left;
-        let (content_type, time, bytes) = (*content_type, *time, bytes.clone());
+        let content_type = *content_type;
+        let time = *time;
+        let bytes = bytes.clone();
         readings.push(Reading { content_type, time, bytes });
         messages.push(entry);
     }
@@ -75,7 +79,8 @@ pub(crate) fn next_body(entries: Vec<Entry>) -> Option<NextBody> {
     let newest = readings.iter().map(|reading| reading.time).max().unwrap_or(single.time);
     let content = match Chunk::new(readings) {
         Ok(chunk) if !is_alone => {
-            let (content_type, bytes) = (ContentType::BATCH, chunk.to_bytes());
+            let content_type = ContentType::BATCH;
+            let bytes = chunk.to_bytes();
             BodyContent { stream, content_type, time: newest, bytes }
         }
         // A single reading needs no chunk. A chunk is never too large, because of the limit above.

@@ -20,7 +20,8 @@ impl Store {
         name: &DeviceName,
         is_blocked: bool,
     ) -> Result<(), StoreError> {
-        let (key, mut writes) = (key(b'x', name.as_str().as_bytes()), self.write_batch());
+        let key = key(b'x', name.as_str().as_bytes());
+        let mut writes = self.write_batch();
         match (self.records.contains_key(&key)?, is_blocked) {
             (false, true) => writes.insert(key, []),
             (true, false) => writes.remove(key),

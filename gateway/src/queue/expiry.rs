@@ -17,7 +17,8 @@ impl Store {
         limit: Time,
         is_known: impl Fn(&DeviceName) -> bool,
     ) -> Result<(), StoreError> {
-        let (mut writes, mut count) = (self.write_batch(), 0);
+        let mut writes = self.write_batch();
+        let mut count = 0;
         for item in self.records.prefix(b"s").chain(self.records.prefix(b"u")) {
             let (record, value) = item.into_inner()?;
             let Some(name) = device_of(&record).filter(|name| !is_known(name)) else { continue };

@@ -57,7 +57,8 @@ impl Store {
         address: &Address,
         login: Option<&Login>,
     ) -> Result<(), StoreError> {
-        let (key, mut writes) = (key(b'l', address.first_key().as_bytes()), self.write_batch());
+        let key = key(b'l', address.first_key().as_bytes());
+        let mut writes = self.write_batch();
         match login {
             Some(login) => writes.insert(key, login.to_bytes()),
             None => writes.remove(key),

@@ -112,6 +112,8 @@ fn deliveries(database: &Database, records: &Keyspace) -> Result<(), StoreError>
 fn old_record(key: &[u8], value: &[u8]) -> Option<DeliveryRecord> {
     let name = key.get(1..)?.try_into().ok()?;
     let mut numbers = value.chunks(8).map(little);
-    let (id, at_ms, number) = (numbers.next()??, numbers.next()??, numbers.next()??);
+    let id = numbers.next()??;
+    let at_ms = numbers.next()??;
+    let number = numbers.next()??;
     Some(DeliveryRecord::new(number, name, KnownDelivery { id: MessageId(id), at_ms, content: 0 }))
 }

@@ -111,7 +111,8 @@ impl Encode for ReaderRecord {
 impl Decode for ReaderRecord {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let invalid = |field, rule| DecodeError::NotCanonical { field, rule };
-        let (expiry_s, used) = (reader.u32()?, Time::from_millis(reader.u64()?));
+        let expiry_s = reader.u32()?;
+        let used = Time::from_millis(reader.u64()?);
         let cursor =
             LedgerCursor { commit: reader.u64()?, number: reader.u32()?, row: reader.u32()? };
         let packet_id = NonZeroU16::new(reader.u16()?).ok_or(invalid("packet id", "not 0"))?;
@@ -170,7 +171,9 @@ impl Store {
         has_expired: impl Fn(&ReaderRecord) -> bool,
         writes: &mut WriteBatch<'_>,
     ) -> Result<bool, StoreError> {
-        let (login, mut own, mut count) = (new.login_prefix(), Vec::new(), 0);
+        let login = new.login_prefix();
+        let mut own = Vec::new();
+        let mut count = 0;
         for item in self.records.prefix([PREFIX]) {
             let (key, value) = item.into_inner()?;
             let record = decoded(&value)?;

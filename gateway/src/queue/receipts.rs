@@ -43,7 +43,8 @@ impl Store {
     ) -> Result<Option<Vec<u8>>, StoreError> {
         let in_fleet = self.entries(&FLEET, &[id])?.iter().any(|entry| entry.device == *device);
         if in_fleet || self.records.contains_key(waiting(device, id))? {
-            let (device, messages) = (device.clone(), vec![id]);
+            let device = device.clone();
+            let messages = vec![id];
             let stage = Stage::Accepted(Remarks::default());
             return Ok(Some(Receipt { device, messages, stage }.to_json()));
         }

@@ -47,11 +47,13 @@ pub(crate) struct NextChunk {
 impl Store {
     /// Notes whether the files in `dir` are a copy of those of the last start.
     pub(super) fn detect_copy(&self, dir: &Path) -> Result<(), StoreError> {
-        let (known, found) = (self.records.get(IDENTITY)?, identity(&dir.join("version"))?);
+        let known = self.records.get(IDENTITY)?;
+        let found = identity(&dir.join("version"))?;
         if known.as_deref() == Some(found.as_slice()) {
             return Ok(());
         }
-        let (mut writes, end) = (self.write_batch(), self.next_id()?);
+        let mut writes = self.write_batch();
+        let end = self.next_id()?;
         writes.insert(IDENTITY, found);
         // Chunks of an earlier queue refer to the numbers of its messages.
         if known.is_some() || (end == 0 && dir.join("private").exists()) {

@@ -38,7 +38,8 @@ impl Encode for MqttSession {
 
 impl Decode for MqttSession {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (expiry_s, used) = (reader.u32()?, Time::from_millis(reader.u64()?));
+        let expiry_s = reader.u32()?;
+        let used = Time::from_millis(reader.u64()?);
         let mut filters = Vec::new();
         while reader.remaining() > 0 {
             let filter = String::from_utf8(reader.blob("filter", FILTER_BYTES_MAX)?.to_vec());
@@ -69,7 +70,8 @@ impl Store {
         state: Option<&MqttSession>,
         connected: &[[u8; 32]],
     ) -> Result<(), StoreError> {
-        let (own, mut writes) = (session(device, client), self.write_batch());
+        let own = session(device, client);
+        let mut writes = self.write_batch();
         match state {
             None => writes.remove(own),
             Some(state) => {
@@ -87,7 +89,8 @@ impl Store {
         connected: &[[u8; 32]],
         writes: &mut WriteBatch<'_>,
     ) -> Result<(), StoreError> {
-        let (mut others, mut oldest) = (0, None);
+        let mut others = 0;
+        let mut oldest = None;
         for item in self.records.prefix(sessions(device)) {
             let (key, value) = item.into_inner()?;
             if key == own {

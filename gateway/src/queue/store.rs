@@ -162,7 +162,8 @@ impl Store {
         let deliveries = Mutex::new(DeliveryIndex::of(deliveries.collect::<Result<_, _>>()?));
         let next_sequence = Mutex::new(Sequence(counter(&records, NEXT_SEQUENCE)?));
         let old_receipts = counter(&records, OLD_RECEIPTS)?;
-        let (unwritten, synced) = (Mutex::default(), GroupCommit::default());
+        let unwritten = Mutex::default();
+        let synced = GroupCommit::default();
         let first_new_id = counter(&records, NEXT_ID)?;
         let mut signed = QueuedBodies::default();
         // The loading of the backlog reports a corrupt entry.

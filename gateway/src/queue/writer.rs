@@ -125,7 +125,8 @@ impl Writer {
         deriver: Deriver,
     ) -> Result<Self, StoreError> {
         let dedup = Deduplicator::open(store.clone(), confirmed_acks)?;
-        let (next_id, logged) = (store.next_id()?, HashMap::new());
+        let next_id = store.next_id()?;
+        let logged = HashMap::new();
         store.begin_derivations()?;
         Ok(Self { store, backlog, wakeup, downlink, clock, dedup, deriver, next_id, logged })
     }
@@ -163,8 +164,10 @@ impl Writer {
 
     fn write(&mut self, incoming: Vec<Incoming>) {
         let store = self.store.clone();
-        let (mut writes, mut group) = (store.write_batch(), Group::default());
-        let (followed_ms, now) = (self.clock.followed_ms(), self.clock.now());
+        let mut writes = store.write_batch();
+        let mut group = Group::default();
+        let followed_ms = self.clock.followed_ms();
+        let now = self.clock.now();
         // The write reports a failure of the disk.
         self.next_id = self.next_id.max(store.id_floor().unwrap_or(0));
         self.dedup.begin(&mut writes);
@@ -172,7 +175,8 @@ impl Writer {
             let Incoming { device, settings, content, packing, payload_bytes, delivery, .. } =
                 message;
             let entry = Entry { id: MessageId(self.next_id), device, received: now, content };
-            let (finding, is_admitted) = (message.finding.as_deref(), message.is_admitted);
+            let finding = message.finding.as_deref();
+            let is_admitted = message.is_admitted;
             let settings = &settings;
             let admission =
                 Admission { settings, packing, payload_bytes, delivery, finding, is_admitted };
@@ -358,7 +362,8 @@ impl DeviceUsage {
         sizes: &[u64],
         now: Time,
     ) -> Result<Self, Refusal> {
-        let (Self { usage, work }, quota) = (self, settings.quota);
+        let Self { usage, work } = self;
+        let quota = settings.quota;
         let messages = usage.messages.saturating_add(sizes.len() as u64);
         let bytes = usage.bytes.saturating_add(sizes.iter().sum());
         if messages > quota.messages_per_day {

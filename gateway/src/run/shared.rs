@@ -76,8 +76,10 @@ impl Shared {
         let (queue, incoming) = mpsc::channel(INGEST_QUEUE_MAX);
         let backlog = Arc::new(Mutex::new(Backlog::new(limits(&config.queue))));
         let devices = Arc::new(DeviceDirectory::open(&config.gateway.devices_file, clock.clone())?);
-        let (waiting, counted) = (backlog.clone(), metrics.clone());
-        let (streams, seal) = (reported.clone(), (config.queue.seal, Lookup::new(node.clone())));
+        let waiting = backlog.clone();
+        let counted = metrics.clone();
+        let streams = reported.clone();
+        let seal = (config.queue.seal, Lookup::new(node.clone()));
         let ingest =
             Ingest::new(devices.clone(), streams, seal, queue, waiting, counted, clock.clone());
         let ingest = Arc::new(ingest);
@@ -100,7 +102,8 @@ impl Shared {
             Arc::new(Control::new(commands, devices.clone(), metrics.clone(), clock.clone()));
         let mqtt =
             Arc::new(Mqtt::new(ingest.clone(), control.clone(), connections.clone(), readers));
-        let (account, devices) = ((key.clone(), node.clone()), (devices, metrics.clone()));
+        let account = (key.clone(), node.clone());
+        let devices = (devices, metrics.clone());
         let logins = LoginService::open(
             &config.devices,
             account,
@@ -164,10 +167,12 @@ impl Shared {
         listeners.spawn(listen(listener, None, handler, for_mqtt.clone(), stop.clone()));
         let (http_at, listener) = bind("HTTP", config.http.listen).await?;
         listeners.spawn(listen(listener, None, http.clone(), for_http.clone(), stop.clone()));
-        let (mut mqtts, mut https) = (None, None);
+        let mut mqtts = None;
+        let mut https = None;
         if let Some(tls) = tls {
             let (at, listener) = bind("MQTT over TLS", config.mqtt.tls_listen).await?;
-            let (handler, stop_too) = (self.mqtt.clone(), stop.clone());
+            let handler = self.mqtt.clone();
+            let stop_too = stop.clone();
             listeners.spawn(listen(listener, Some(tls.mqtt), handler, for_mqtt, stop_too));
             mqtts = Some(at);
             let (at, listener) = bind("HTTPS", config.http.tls_listen).await?;
@@ -178,7 +183,8 @@ impl Shared {
         let failed = |cause| StartError::Listen { what: "CoAP", address, cause };
         let socket = UdpSocket::bind(address).await.map_err(failed)?;
         let coap = socket.local_addr().map_err(failed)?;
-        let (ingest, most) = (self.ingest.clone(), config.coap.requests_max);
+        let ingest = self.ingest.clone();
+        let most = config.coap.requests_max;
         listeners.spawn(coap::serve(socket, ingest, self.control.clone(), most, stop.clone()));
         listeners.spawn(self.control.commands.clone().run(stop.clone()));
         let run_file = self.management.announce(http_at);

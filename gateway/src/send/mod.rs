@@ -143,7 +143,8 @@ impl Sender {
         // Before the first reading is dated.
         self.compare_clocks(true).await;
         let tips = self.node.tips().await.map_err(text)?;
-        let (account, next) = (poster.address(), poster.next_sequence().await);
+        let account = poster.address();
+        let next = poster.next_sequence().await;
         self.check_account(&poster).await?;
         self.follow_restart(next).map_err(|error| error.to_string())?;
         self.check_restore(&account, next).await.map_err(|error| error.to_string())?;

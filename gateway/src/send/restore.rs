@@ -84,7 +84,8 @@ impl Sender {
         if !bodies.roots.is_empty() {
             self.chunks.open().await?.adopt_roots(bodies.roots.clone()).await?;
         }
-        let (next_chunks, count) = (self.next_chunks(&bodies).await?, bodies.shown + bodies.hidden);
+        let next_chunks = self.next_chunks(&bodies).await?;
+        let count = bodies.shown + bodies.hidden;
         let mut writes = self.store.write_batch();
         next_chunks.iter().for_each(|(name, next)| writes.set_next_chunk(name, *next));
         writes.set_first_chunk(self.store.first_chunk()?.saturating_add(bodies.hidden));
@@ -157,7 +158,8 @@ impl Sender {
         if !self.chunks.exists() {
             return Ok(());
         }
-        let (chunks, queue) = (self.chunks.open().await?, self.store.clone());
+        let chunks = self.chunks.open().await?;
+        let queue = self.store.clone();
         let mut orphans = chunks.pending_messages().await?;
         orphans.sort_unstable();
         let orphans = spawn_blocking(move || {

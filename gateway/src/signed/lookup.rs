@@ -72,7 +72,8 @@ impl Lookup {
 
     async fn examine(&self, SealedBody { body, seal }: &SealedBody) -> Finding {
         let (ledger, verdict) = self.ask_in_time(body).await.unzip();
-        let (id, key) = (body.id(), self.keys.get(&body.signing_key()));
+        let id = body.id();
+        let key = self.keys.get(&body.signing_key());
         let is_valid =
             key.map(|key| HostVerifier.verify(&key, id.as_bytes(), &seal.signature).is_ok());
         let verdict = match (verdict, is_valid) {

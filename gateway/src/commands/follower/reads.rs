@@ -42,7 +42,8 @@ pub(super) enum Outdated {
 impl Outdated {
     /// Returns those of `all` that are outdated, have no time in `read`, or are among the oldest.
     fn due(&self, all: &BTreeSet<Address>, read: &BTreeMap<Address, Instant>) -> Vec<Address> {
-        let (mut due, mut old) = (Vec::new(), Vec::new());
+        let mut due = Vec::new();
+        let mut old = Vec::new();
         for address in all {
             let is_named = !matches!(self, Self::Accounts(named) if !named.contains(address));
             match read.get(address).filter(|_| !is_named) {
@@ -63,7 +64,8 @@ impl Follower {
         &self,
         outdated: &Outdated,
     ) -> Result<(u64, State), FollowError> {
-        let (start, commit) = (Instant::now(), self.newest_commit().await?);
+        let start = Instant::now();
+        let commit = self.newest_commit().await?;
         let (devices, devices_read) = self.read_devices(outdated).await?;
         let owners = BTreeSet::from_iter(devices.values().flatten().map(|device| device.owner));
         let mut grants = self.read_grants(&owners, OWNER_PAGES_MAX).await?;
@@ -89,13 +91,15 @@ impl Follower {
         keys.retain(|account, _| accounts.contains(account));
         keys_read.retain(|account, _| accounts.contains(account));
         let rights = Rights { devices, grants, keys };
-        let (read, is_offline) = (Some(start), false);
+        let read = Some(start);
+        let is_offline = false;
         Ok((commit.index, State { rights, committed, read, keys_read, devices_read, is_offline }))
     }
 
     /// Fails at a node that is behind the state.
     pub(super) async fn newest_commit(&self) -> Result<LastCommit, FollowError> {
-        let (known, commit) = (self.state().committed, self.node.network().await?.last_commit);
+        let known = self.state().committed;
+        let commit = self.node.network().await?.last_commit;
         if Time::from_millis(commit.time) < known { Err(FollowError::Behind) } else { Ok(commit) }
     }
 
@@ -109,7 +113,9 @@ impl Follower {
         &self,
         outdated: &Outdated,
     ) -> Result<(Devices, BTreeMap<Address, Instant>), FollowError> {
-        let (mut devices, mut read, state) = (Devices::new(), BTreeMap::new(), self.state());
+        let mut devices = Devices::new();
+        let mut read = BTreeMap::new();
+        let state = self.state();
         for claim in self.devices.commands().values().map(|set| &set.claim) {
             let Ok(address) = parse_address(&claim.address) else { continue };
             let known = state.rights.devices.get(&address).cloned().flatten();
@@ -148,7 +154,9 @@ impl Follower {
         giver: Address,
         pages_max: usize,
     ) -> Result<Vec<Grant>, FollowError> {
-        let (giver, mut grants, mut after) = (self.text(giver).await?, Vec::new(), None);
+        let giver = self.text(giver).await?;
+        let mut grants = Vec::new();
+        let mut after = None;
         for _ in 0..pages_max {
             let page = self.node.grants_by(&giver, after.as_deref(), PAGE).await?;
             let in_force = page.items.iter().filter(|info| !info.void).map(|info| info.decoded());

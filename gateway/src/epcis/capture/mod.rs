@@ -88,7 +88,8 @@ struct CaptureTask {
 
 impl Captures {
     pub(super) fn start(indexer: Indexer) -> Self {
-        let ((commands, receiver), device) = (mpsc::channel(1), indexer.device);
+        let (commands, receiver) = mpsc::channel(1);
+        let device = indexer.device;
         let task = CaptureTask { indexer: Arc::new(indexer), pending: None, last_job: 0 };
         Self { device, commands, _task: JoinSet::from_iter([task.run(receiver)]) }
     }
@@ -176,7 +177,8 @@ impl CaptureTask {
 
     async fn capture(&mut self, document: Document) -> Result<(u64, CaptureCounts), EpcisError> {
         self.last_job = self.indexer.context.now().as_millis().max(self.last_job + 1);
-        let (job, device) = (self.last_job, document.device.clone());
+        let job = self.last_job;
+        let device = document.device.clone();
         let planned = self.with_pending(move |pending, indexer| {
             let start = pending.end();
             document.admit(job, pending, indexer).inspect_err(|_| pending.truncate(start))
@@ -236,7 +238,8 @@ impl Document {
         let Indexer { context, store, device, .. } = indexer;
         let own = self.own_stream();
         self.partner.iter().chain([&own]).for_each(|stream| indexer.add_stream(stream));
-        let (start, streams) = (pending.end(), &indexer.streams());
+        let start = pending.end();
+        let streams = &indexer.streams();
         let planner = CapturePlanner { store, pending, streams, job };
         let counts = planner.plan(&self.records, &own, self.partner.as_ref())?;
         // Runs of one stream fill the chunks. The company's stream is first, so after a crash no
@@ -245,7 +248,8 @@ impl Document {
         new.sort_by_key(|record| &record.stream);
         let contents = Vec::from_iter(new.into_iter().map(|record| {
             // The sender dates the reading.
-            let (time, bytes) = (Time::ZERO, record.reading.clone());
+            let time = Time::ZERO;
+            let bytes = record.reading.clone();
             let reading = Reading { time, content_type: ContentType::JSON, bytes };
             Content::Private { device: *device, stream: record.stream.clone(), reading }
         }));

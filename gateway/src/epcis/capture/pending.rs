@@ -102,7 +102,8 @@ impl PendingRecords {
         }
         let mut salt = [0; 16];
         aws_lc_rs::rand::fill(&mut salt).expect("the library aborts if it has no random source");
-        let (reading, order) = (record.to_reading(salt), record.order(0, self.end()));
+        let reading = record.to_reading(salt);
+        let order = record.order(0, self.end());
         let keys = match EventStream::parse(stream.as_str()) {
             Some((_, EventStream::Company)) => record.withdrawal_keys(),
             _ => Vec::new(),
@@ -172,7 +173,8 @@ impl Lookup for OwnRecords<'_> {
         let Some(pending) = self.pending.records.get(&position) else {
             return self.stored.entry(position);
         };
-        let (record, company) = (Record::from_reading(&pending.reading)?, self.company.clone());
+        let record = Record::from_reading(&pending.reading)?;
+        let company = self.company.clone();
         Ok(Some(Entry { record, company, recorded: pending.order.recorded, proved: false }))
     }
 }

@@ -37,7 +37,8 @@ impl CapturePlanner<'_> {
         own: &StreamName,
         partner: Option<&StreamName>,
     ) -> Result<CaptureCounts, EpcisError> {
-        let (start, mut stored) = (self.pending.end(), 0);
+        let start = self.pending.end();
+        let mut stored = 0;
         for packed in records.iter() {
             let record = self.stored_spelling(packed.unpack()?)?;
             stored += usize::from(self.add(own, &record)?);

@@ -44,7 +44,8 @@ pub(super) async fn recover(indexer: &Arc<Indexer>) -> Result<PendingRecords, Ep
 }
 
 fn queued(indexer: &Indexer) -> Result<Vec<(StreamName, Reading)>, EpcisError> {
-    let (queue, mut readings) = (indexer.context.queue.store()?, Vec::new());
+    let queue = indexer.context.queue.store()?;
+    let mut readings = Vec::new();
     for entry in queue.messages() {
         if let Content::Private { device, stream, reading } = entry?.content
             && device == indexer.device
@@ -59,12 +60,14 @@ fn queued(indexer: &Indexer) -> Result<Vec<(StreamName, Reading)>, EpcisError> {
 
 async fn sealed(indexer: &Indexer) -> Result<Vec<(StreamName, Reading)>, EpcisError> {
     let chunks = indexer.context.chunks.open().await?;
-    let (mut streams, mut page) = (Vec::new(), chunks.streams_of(indexer.device, None).await?);
+    let mut streams = Vec::new();
+    let mut page = chunks.streams_of(indexer.device, None).await?;
     while !page.is_empty() {
         streams.extend(page.iter().filter(|stream| indexer.add_found(&stream.name)).cloned());
         page = chunks.streams_of(indexer.device, page.last()).await?;
     }
-    let (mut readings, mut bytes) = (Vec::new(), 0);
+    let mut readings = Vec::new();
+    let mut bytes = 0;
     for stream in streams {
         let mut next = indexer.next_chunk(&stream).await?;
         while let Some(chunk) =

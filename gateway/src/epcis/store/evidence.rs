@@ -14,7 +14,8 @@ use super::{
 impl View<'_> {
     /// Returns the file of a trace over this view.
     pub(crate) fn trace_file(&self, trace: &Trace) -> Result<TraceFile, EpcisError> {
-        let (store, mut file) = (self.store, TraceFile::new(trace));
+        let store = self.store;
+        let mut file = TraceFile::new(trace);
         let mut wanted = BTreeSet::from_iter(trace.evidence.iter().copied());
         while let Some(position) = wanted.pop_first() {
             let first = position - u64::from(store.read::<StoredReading>(READING, position)?.item);

@@ -45,7 +45,8 @@ pub(crate) struct Identity {
 
 impl Identity {
     fn of(company: Address, record: &Record) -> Self {
-        let (company, fingerprint) = (company.to_bytes(), record.fingerprint());
+        let company = company.to_bytes();
+        let fingerprint = record.fingerprint();
         let name = match record.event().filter(|event| !event.is_declaration()) {
             Some(event) => delivery_key(&[&company, b"id", event.id().as_bytes()]),
             None => delivery_key(&[&company, b"content", &fingerprint]),
@@ -72,10 +73,12 @@ impl TraceStore {
 
     /// Returns one warning per stream with invalid readings.
     pub(crate) fn warnings(&self) -> Result<Vec<String>, EpcisError> {
-        let (origins, mut warnings) = (lock(&self.origins).clone(), Vec::new());
+        let origins = lock(&self.origins).clone();
+        let mut warnings = Vec::new();
         for (number, origin) in origins {
             let role = if origin.device == self.device { "company" } else { "source" };
-            let (name, count) = (origin.name, self.skipped(number)?);
+            let name = origin.name;
+            let count = self.skipped(number)?;
             warnings.extend((count > 0).then(|| {
                 format!("{role} {name}: invalid events skipped: {count}; see the gateway's log")
             }));
@@ -107,7 +110,8 @@ impl TraceStore {
     ) -> Result<(), EpcisError> {
         let origin = self.origin(number)?;
         let partition = self.partition(origin.device, &origin.stream).unwrap_or(number);
-        let (mut added, mut faults) = (HashMap::new(), Vec::new());
+        let mut added = HashMap::new();
+        let mut faults = Vec::new();
         let without_blinding = readings.iter().take(readings.len().saturating_sub(1));
         for (position, reading) in (first..).zip(without_blinding) {
             let record = Record::from_reading(&reading.bytes);
@@ -154,7 +158,8 @@ impl TraceStore {
         }
         for chunk in self.records.prefix([CHUNK]) {
             let first = u64::from_be_bytes(key_fields(&chunk.key()?).array()?);
-            let ((origin, readings), mut batch) = (self.chunk(first)?, self.database.batch());
+            let (origin, readings) = self.chunk(first)?;
+            let mut batch = self.database.batch();
             self.index_chunk(origin, first, &readings, &mut batch)?;
             self.database.write(batch)?;
         }

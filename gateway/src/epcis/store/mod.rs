@@ -163,7 +163,8 @@ impl TraceStore {
     /// Stores the time of the last contact with a source.
     pub(crate) fn set_contact(&self, id: &[u8; 32], contact: Time) -> Result<(), EpcisError> {
         let _appending = lock(&self.next_position);
-        let (cursor, mut batch) = (Cursor { contact, ..self.cursor(id)? }, self.database.batch());
+        let cursor = Cursor { contact, ..self.cursor(id)? };
+        let mut batch = self.database.batch();
         batch.insert(&self.records, key(CURSOR, &[id]), cursor.to_bytes());
         self.commit(batch)
     }
@@ -171,13 +172,14 @@ impl TraceStore {
     /// Moves the cursor to the chunk `next`, and notes that the chunks before it are lost.
     pub(crate) fn skip(&self, origin: &Origin, id: &[u8; 32], next: u64) -> Result<(), EpcisError> {
         let _appending = lock(&self.next_position);
-        let (cursor, mut batch) = (self.cursor(id)?, self.database.batch());
+        let cursor = self.cursor(id)?;
+        let mut batch = self.database.batch();
         if next <= cursor.next_chunk {
             return Ok(());
         }
         tracing::warn!(stream = %origin.stream, next, "gap: a restore has lost events");
-        let (number, cursor) =
-            (self.register(origin).to_le_bytes(), Cursor { next_chunk: next, ..cursor });
+        let number = self.register(origin).to_le_bytes();
+        let cursor = Cursor { next_chunk: next, ..cursor };
         batch.insert(&self.records, key(CURSOR, &[id]), cursor.to_bytes());
         batch.insert(&self.records, key(ORIGIN, &[&number]), origin.to_bytes());
         batch.insert(&self.records, key(GAP, &[&number, &next.to_le_bytes()]), []);
@@ -192,9 +194,11 @@ impl TraceStore {
         FinalChunk { posted, readings, proof }: FinalChunk,
         now: Time,
     ) -> Result<(), EpcisError> {
-        let (mut next, mut batch) = (lock(&self.next_position), self.database.batch());
+        let mut next = lock(&self.next_position);
+        let mut batch = self.database.batch();
         self.check_writable()?;
-        let (number, first) = (self.register(origin), *next);
+        let number = self.register(origin);
+        let first = *next;
         let cursor = Cursor { next_chunk: posted.batch.chunk.saturating_add(1), contact: now };
         batch.insert(&self.records, key(CURSOR, &[cursor_id]), cursor.to_bytes());
         batch.insert(&self.records, key(ORIGIN, &[&number.to_le_bytes()]), origin.to_bytes());

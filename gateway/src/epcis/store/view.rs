@@ -40,7 +40,8 @@ impl TraceStore {
             Scope::All | Scope::Own => Some(MAIN_PARTITION),
             Scope::Partner(stream) => self.number_of(self.device, stream),
         };
-        let (snapshot, shows_sources) = (self.database.snapshot(), *scope == Scope::All);
+        let snapshot = self.database.snapshot();
+        let shows_sources = *scope == Scope::All;
         View { store: self, snapshot, partition, shows_sources }
     }
 }

@@ -48,7 +48,8 @@ pub(super) fn send(
     let Some(payload) = server.assemble(request, from, body, CONTROL_BYTES_MAX)? else {
         return Ok(reply_to_block(ResponseType::Continue, request));
     };
-    let (key, mut sent) = (exchange_key(request, from, &payload), lock(&server.last_sent));
+    let key = exchange_key(request, from, &payload);
+    let mut sent = lock(&server.last_sent);
     if sent.get(&device) != Some(&key) {
         server.control.send(&device, target, payload.into())?;
         sent.insert(device, key);
@@ -97,11 +98,13 @@ pub(super) fn take_command(
             "take a command with DELETE",
         ));
     }
-    let (key, mut taken) = (exchange_key(request, from, &[]), lock(&server.last_taken));
+    let key = exchange_key(request, from, &[]);
+    let mut taken = lock(&server.last_taken);
     if taken.get(&device).is_none_or(|last| last.request != key)
         && let Some(delivery) = server.control.commands.listen(device.clone(), |_| true).take()
     {
-        let (payload, deadline) = (delivery.message().payload.clone(), delivery.deadline());
+        let payload = delivery.message().payload.clone();
+        let deadline = delivery.deadline();
         taken.insert(device.clone(), TakenCommand { request: key, payload, deadline });
         delivery.mark_sent();
     }

@@ -109,7 +109,8 @@ async fn take(
     (Path(name), RawQuery(query)): (Path<String>, RawQuery),
     headers: HeaderMap,
 ) -> Result<Response, Response> {
-    let (mut changes, mut stop) = (http.ingest.devices.changes(), http.stop.clone());
+    let mut changes = http.ingest.devices.changes();
+    let mut stop = http.stop.clone();
     let (in_url, query) = split_query(&query.unwrap_or_default());
     let token = Some(header_token(&headers, &name)).filter(|it| !it.is_empty()).unwrap_or(in_url);
     let authenticate = || http.ingest.authenticate(&name, token.as_bytes());

@@ -100,7 +100,8 @@ async fn write(
 ) -> Result<StatusCode, Response> {
     let refused = |refusal| api.problem(&refusal);
     let invalid = |detail: String| problem_text(StatusCode::BAD_REQUEST, "format", &detail, None);
-    let (ingest, query) = (&*http.ingest, query.unwrap_or_default());
+    let ingest = &*http.ingest;
+    let query = query.unwrap_or_default();
     let (device, token) = authenticate(ingest, &headers, &query).map_err(refused)?;
     let precision = api.precision(&query).map_err(|error| invalid(error.to_string()))?;
     let slot = timeout(BUSY_TIME, slots.acquire(&device)).await;
@@ -109,7 +110,8 @@ async fn write(
     let text = str::from_utf8(&body)
         .map_err(|error| invalid(format!("{error}; send line protocol in UTF-8")))?;
     let now = Some(http.clock.date(http.clock.now())).filter(|now| *now != Time::ZERO);
-    let (now, is_bulk) = (now.unwrap_or(UNSET_CLOCK), text.lines().nth(BULK_LINES).is_some());
+    let now = now.unwrap_or(UNSET_CLOCK);
+    let is_bulk = text.lines().nth(BULK_LINES).is_some();
     let request = WriteRequest { ingest, device, token, now, is_bulk, precision };
     if api == Api::V3 && parameter(&query, "accept_partial").is_some_and(|it| it == "false") {
         request.check_all(text).await.map_err(refused)?;
@@ -131,7 +133,8 @@ impl Api {
     /// Telegraf's output for version 1 drops its points after each status from 400 to 499.
     fn problem(self, refusal: &Refusal) -> Response {
         if self == Self::V1 && matches!(refusal, Refusal::Quota { .. }) {
-            let (status, detail) = (StatusCode::SERVICE_UNAVAILABLE, refusal.to_string());
+            let status = StatusCode::SERVICE_UNAVAILABLE;
+            let detail = refusal.to_string();
             return problem_text(status, refusal.code(), &detail, refusal.retry_after());
         }
         problem(refusal)
@@ -209,7 +212,9 @@ impl WriteRequest<'_> {
 
     /// Stores the valid points of `text` in their order.
     async fn store(&self, text: &str) -> Result<(), Refusal> {
-        let (mut group, mut dropped, mut first_error) = (Vec::new(), 0, None);
+        let mut group = Vec::new();
+        let mut dropped = 0;
+        let mut first_error = None;
         let mut lines = LineCounts::default();
         for (number, point) in (1..).zip(line_protocol::parse(text, self.precision)) {
             let point = self.check(point).map_err(|cause| self.refuse(cause));

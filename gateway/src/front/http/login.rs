@@ -37,7 +37,8 @@ pub(super) enum Authorization<'a> {
 
 pub(super) fn authorization(headers: &HeaderMap) -> Option<Authorization<'_>> {
     let (scheme, credentials) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
-    let (is, credentials) = (|name| scheme.eq_ignore_ascii_case(name), credentials.trim());
+    let is = |name| scheme.eq_ignore_ascii_case(name);
+    let credentials = credentials.trim();
     if is("bearer") || is("token") {
         return Some(Authorization::Token(credentials));
     }

@@ -72,7 +72,9 @@ struct Query {
 
 impl Query {
     fn parse(query: &str) -> Option<Self> {
-        let (mut account, mut after, mut trust) = (None, 0, 0);
+        let mut account = None;
+        let mut after = 0;
+        let mut trust = 0;
         for pair in query.split('&') {
             match pair.split_once('=')? {
                 ("account", text) => account = Some(address(text)?),
@@ -116,7 +118,8 @@ pub(super) async fn next(
     let Some((first, last)) = text(RANGE.as_str()).and_then(parse_range) else {
         return Ok((head, proof).into_response());
     };
-    let (length, end) = (proof.len(), last.saturating_add(1).min(proof.len()));
+    let length = proof.len();
+    let end = last.saturating_add(1).min(proof.len());
     Ok(match proof.get(first..end).filter(|piece| !piece.is_empty()) {
         Some(piece) => {
             let range = [(CONTENT_RANGE, format!("bytes {first}-{}/{length}", end - 1))];

@@ -22,7 +22,8 @@ use super::{Http, problem_text, read_body};
 use crate::private::{PrivateSeries, QueryError};
 
 pub(super) fn routes(http: &Http) -> Router<Arc<Http>> {
-    let (chunks, devices) = (http.management.chunks.clone(), http.ingest.devices.clone());
+    let chunks = http.management.chunks.clone();
+    let devices = http.ingest.devices.clone();
     Router::new()
         .route("/query", get(query).post(query))
         .route("/v1/series", get(series_page))

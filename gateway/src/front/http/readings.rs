@@ -52,7 +52,8 @@ pub(super) async fn post(
         let key = delivery_key(&[b"http", name.as_bytes(), topic.as_bytes(), key.as_bytes()]);
         Delivery::keyed(key, payload)
     });
-    let (topic, kind) = (&topic, UploadKind::Answered);
+    let topic = &topic;
+    let kind = UploadKind::Answered;
     store(&http, Upload { device, token, topic, payload, declared, delivery, kind }).await
 }
 
@@ -68,13 +69,17 @@ pub(super) async fn get(
         return Err(problem_text(StatusCode::FORBIDDEN, "not_allowed", detail, None));
     }
     let (token, values) = login::split_query(&query.unwrap_or_default());
-    let (token, topic, payload) = (token.as_bytes(), &topic, values.as_bytes());
+    let token = token.as_bytes();
+    let topic = &topic;
+    let payload = values.as_bytes();
     let device = http.ingest.authenticate(&name, token).map_err(|refusal| problem(&refusal))?;
     if payload.is_empty() {
         let detail = "no reading in the URL; add it, as in ?token=TOKEN&temperature=21.4";
         return Err(problem_text(StatusCode::BAD_REQUEST, "format", detail, None));
     }
-    let (declared, delivery, kind) = (Declared::Nothing, Delivery::Untracked, UploadKind::Answered);
+    let declared = Declared::Nothing;
+    let delivery = Delivery::Untracked;
+    let kind = UploadKind::Answered;
     let upload = Upload { device, token, topic, payload, declared, delivery, kind };
     let stored = store(&http, upload).await?;
     Ok((StatusCode::OK, [(CACHE_CONTROL, "no-store")], stored).into_response())

@@ -37,7 +37,8 @@ pub(super) async fn metrics(State(http): State<Arc<Http>>) -> Response {
 
 /// Returns the time of the last message of each enabled device.
 fn last_messages(http: &Http) -> Result<Vec<(DeviceName, Time)>, StoreError> {
-    let (store, registry) = (http.current.store()?, http.ingest.devices.registry());
+    let store = http.current.store()?;
+    let registry = http.ingest.devices.registry();
     let enabled = registry.devices.iter().filter(|(_, device)| device.enabled);
     enabled.map(|(name, _)| Ok((name.clone(), store.usage(name)?.last))).collect()
 }

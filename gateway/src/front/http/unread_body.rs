@@ -51,7 +51,8 @@ fn shared_body(chunks: Arc<Mutex<Fuse<BodyDataStream>>>) -> Body {
 }
 
 async fn discard(body: Body) {
-    let (mut chunks, mut bytes) = (body.into_data_stream(), 0);
+    let mut chunks = body.into_data_stream();
+    let mut bytes = 0;
     while bytes < DISCARDED_BYTES_MAX
         && let Ok(Some(Ok(chunk))) = timeout(PAUSE_MAX, chunks.next()).await
     {

@@ -128,7 +128,8 @@ struct Registration<'a> {
 
 impl Connections {
     pub(crate) fn new(current: Arc<CurrentStore>, metrics: Arc<Metrics>, clock: Clock) -> Self {
-        let (started, numbers) = (clock.now(), AtomicU64::new(0));
+        let started = clock.now();
+        let numbers = AtomicU64::new(0);
         Self { current, metrics, clock, started, list: Mutex::default(), numbers }
     }
 
@@ -138,7 +139,8 @@ impl Connections {
 
     /// Returns the keys of the connected clients of `device`.
     fn clients(&self, device: &DeviceName) -> Vec<[u8; 32]> {
-        let (list, first) = (self.list(), (device.clone(), String::new()));
+        let list = self.list();
+        let first = (device.clone(), String::new());
         let own = list.range(first..).take_while(|((of, _), _)| of == device);
         own.map(|((_, client), _)| client_name(device, client)).collect()
     }

@@ -222,7 +222,8 @@ pub(super) enum Outbound {
 
 /// Creates a PUBLISH with QoS 0 and without properties.
 pub(super) fn at_most_once(topic: &str, payload: Bytes, retain: bool) -> Message {
-    let (qos, topic) = (QoS::AtMostOnce, topic.into());
+    let qos = QoS::AtMostOnce;
+    let topic = topic.into();
     Message { dup: false, retain, qos, topic, packet_id: None, payload, properties: None }
 }
 

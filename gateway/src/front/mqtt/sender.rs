@@ -71,7 +71,8 @@ pub(super) async fn run<Io: AsyncRead + AsyncWrite + Unpin>(
     link.send(Outbound::ConnectAccepted { assigned, is_present: false }).await?;
     let (filters, open) = Default::default();
     let mut session = SenderSession { link, commands, sender, filters, open };
-    let (mut last_received, mut checks) = (Instant::now(), interval(CHECK_PERIOD));
+    let mut last_received = Instant::now();
+    let mut checks = interval(CHECK_PERIOD);
     loop {
         let reason = tokio::select! {
             biased;

@@ -51,8 +51,10 @@ impl<'a> ClientState<'a> {
         is_clean: bool,
         expiry_s: u32,
     ) -> Result<(Self, bool), Refusal> {
-        let (client, now) = (client_name(&device, client), connections.clock.now());
-        let (current, key) = (connections.current.clone(), (device.clone(), client));
+        let client = client_name(&device, client);
+        let now = connections.clock.now();
+        let current = connections.current.clone();
+        let key = (device.clone(), client);
         let found = blocking(move || current.store()?.session(&key.0, &key.1)).await?;
         let resumed = found
             .clone()
@@ -176,7 +178,8 @@ impl<'a> ClientState<'a> {
     /// Stores the session, or removes it if it has no lifetime beyond its connection.
     async fn keep(&self) -> Result<(), Refusal> {
         let current = self.connections.current.clone();
-        let (device, client) = (self.device.clone(), self.client);
+        let device = self.device.clone();
+        let client = self.client;
         let session = Some(self.session.clone()).filter(|session| session.expiry_s > 0);
         let connected = self.connections.clients(&device);
         blocking(move || {

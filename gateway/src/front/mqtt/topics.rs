@@ -58,7 +58,8 @@ pub(super) fn is_filter(filter: &str) -> bool {
 
 /// Whether `filter` matches `topic`.
 pub(super) fn matches(filter: &str, topic: &str) -> bool {
-    let (mut filter, mut topic) = (filter.split('/'), topic.split('/'));
+    let mut filter = filter.split('/');
+    let mut topic = topic.split('/');
     loop {
         match (filter.next(), topic.next()) {
             (Some("#"), _) | (None, None) => return true,

@@ -150,12 +150,14 @@ pub(super) fn sent(sent: Outbound) -> MqttPacket {
         }),
         Outbound::Subscribed(packet_id, granted) => {
             let status = granted.into_iter().map(filter_reason).collect();
-            let (properties, reason_string) = (Vec::new(), None);
+            let properties = Vec::new();
+            let reason_string = None;
             Packet::SubscribeAck(SubscribeAck { packet_id, properties, reason_string, status })
         }
         Outbound::Unsubscribed(packet_id, count) => {
             let status = vec![UnsubscribeAckReason::Success; count];
-            let (properties, reason_string) = (Vec::new(), None);
+            let properties = Vec::new();
+            let reason_string = None;
             Packet::UnsubscribeAck(UnsubscribeAck { packet_id, properties, reason_string, status })
         }
         Outbound::Pong => Packet::PingResponse,
@@ -208,7 +210,8 @@ fn connack(reason_code: ConnectAckReason) -> ConnectAck {
 }
 
 fn puback(packet_id: NonZeroU16) -> PublishAck {
-    let (reason_code, reason_string) = (PublishAckReason::Success, None);
+    let reason_code = PublishAckReason::Success;
+    let reason_string = None;
     PublishAck { packet_id, reason_code, properties: Vec::new(), reason_string }
 }
 

@@ -59,7 +59,8 @@ impl Wills {
             return;
         }
         // Locked first, so that the timer finds the will.
-        let (mut waiting, wills) = (lock(&self.waiting), self.clone());
+        let mut waiting = lock(&self.waiting);
+        let wills = self.clone();
         let timer = tokio::spawn(async move {
             let _ = timeout(delay, wait_until_set(&mut stop)).await;
             let due = lock(&wills.waiting).remove(&client);

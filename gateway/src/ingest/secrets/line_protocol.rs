@@ -11,7 +11,9 @@ use super::{
 
 /// `None` unless all of `text` is line protocol.
 pub(super) fn edits(text: &str) -> Option<Vec<Edit>> {
-    let (whole, mut edits, mut at) = (text.as_bytes(), Vec::new(), 0);
+    let whole = text.as_bytes();
+    let mut edits = Vec::new();
+    let mut at = 0;
     for point in line_protocol::parse(text, None) {
         let point = point.ok()?;
         let line = span_of(whole, point.line.as_bytes());
@@ -28,7 +30,8 @@ fn add_point(whole: &[u8], point: &Point<'_>, edits: &mut Vec<Edit>) -> Option<(
     let names = point.tags.iter().filter(|(tag, _)| Role::of(tag.as_bytes()) == Role::Name);
     let names = names.map(|(_, name)| name).chain([&point.measurement]);
     let named = names.map(|name| Secrecy::of(name.as_bytes())).max()?;
-    let (mut rest, mut is_field) = (split(point.line.as_bytes(), b", ", name_escape).1, false);
+    let mut rest = split(point.line.as_bytes(), b", ", name_escape).1;
+    let mut is_field = false;
     loop {
         let pair = match rest {
             [b',', pair @ ..] => pair,

@@ -20,7 +20,8 @@ pub(super) fn masked(value: &[u8], secrecy: Secrecy) -> Option<Vec<u8>> {
 
 /// Finds the secrets of `text`, which is a slice of `whole`.
 pub(super) fn edits(whole: &[u8], text: &[u8]) -> Vec<Edit> {
-    let (mut edits, mut at) = (Vec::new(), 0);
+    let mut edits = Vec::new();
+    let mut at = 0;
     while let Some(offset) = text.iter().skip(at).position(|byte| b"=:>".contains(byte)) {
         let (before, rest) = text.split_at(at + offset);
         at += offset + 1;

@@ -115,7 +115,8 @@ impl PrivateSeries {
         let turn = timeout(QUERY_TIME_MAX, self.turns.clone().acquire_owned()).await;
         let Ok(Ok(turn)) = turn else { return Err(QueryError::Busy) };
         let scanner = Scanner::new(session.store().clone(), self.stop.clone());
-        let (devices, outlines) = (self.devices.clone(), self.outlines.clone());
+        let devices = self.devices.clone();
+        let outlines = self.outlines.clone();
         let task = spawn_blocking(move || {
             let _turn = turn;
             let source = PrivateSource::new(session, scanner, devices, outlines);

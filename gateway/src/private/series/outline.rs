@@ -96,7 +96,8 @@ impl Outlines {
         readable: &ReadableStream,
         read: impl FnOnce(&mut Outline) -> Result<T, QueryError>,
     ) -> Result<T, QueryError> {
-        let (store, PrivateStream { device, name }) = (&scanner.store, &readable.stream);
+        let store = &scanner.store;
+        let PrivateStream { device, name } = &readable.stream;
         let source = scanner.wait(store.source_of(&readable.stream))?;
         let key = OutlineKey {
             device: (device.address, device.generation),
@@ -143,7 +144,8 @@ impl Outline {
         let erased = scanner.wait(scanner.store.erased(&readable.stream, readable.since))?;
         let erased =
             Vec::from_iter(erased.iter().map(|span| span.start.as_millis()..span.end.as_millis()));
-        let (mut all, mut merged) = (Catalog::default(), BTreeSet::new());
+        let mut all = Catalog::default();
+        let mut merged = BTreeSet::new();
         let mut selected = self.segments.iter_mut().filter(|it| overlap(&it.extent.times, times));
         let result = selected.try_for_each(|segment| {
             let Extent { chunks, times, .. } = segment.extent.clone();

@@ -58,7 +58,8 @@ impl Scanner {
         let page = self.wait(self.store.read_remaining(stream, *since, chunks.clone()))?;
         for chunk in &page.chunks {
             for (item, reading) in &chunk.readings {
-                let (name, sent) = (stream.name.as_str(), reading.time.as_millis());
+                let name = stream.name.as_str();
+                let sent = reading.time.as_millis();
                 let rows = weft_formats::decode(name, reading.content_type, &reading.bytes, sent);
                 for mut decoded in rows {
                     decoded.item = *item;

@@ -35,7 +35,8 @@ impl PrivateSource {
         devices: Arc<DeviceDirectory>,
         outlines: Arc<Outlines>,
     ) -> Self {
-        let (session, rows) = (RefCell::new(session), RefCell::new(None));
+        let session = RefCell::new(session);
+        let rows = RefCell::new(None);
         Self { session, scanner, devices, outlines, rows }
     }
 
@@ -127,7 +128,9 @@ impl Source for PrivateSource {
     type Error = QueryError;
 
     fn streams(&self, prefix: &str) -> Result<Vec<String>, QueryError> {
-        let (store, mut names, mut bytes) = (&self.scanner.store, BTreeSet::new(), 0);
+        let store = &self.scanner.store;
+        let mut names = BTreeSet::new();
+        let mut bytes = 0;
         for device in self.candidates() {
             let mut page = self.scanner.wait(store.streams_of(device, None))?;
             while !page.is_empty() {

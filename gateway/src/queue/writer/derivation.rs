@@ -47,7 +47,8 @@ impl Writer {
         self.next_id = self.next_id.max(store.id_floor()?);
         let mut messages = flows.flat_map(|flow| store.messages_of(flow)).peekable();
         while messages.peek().is_some() {
-            let (mut writes, mut group) = (store.write_batch(), Group::default());
+            let mut writes = store.write_batch();
+            let mut group = Group::default();
             let followed_ms = self.clock.followed_ms();
             for entry in messages.by_ref().take(GROUP_MAX) {
                 let mut entry = entry?;
@@ -81,7 +82,8 @@ impl Writer {
             if let Content::Reading { stream, .. } = &content {
                 marks.insert(stream.clone(), DerivedMark { origin: origin.id, last: id });
             }
-            let (device, received) = (origin.device.clone(), origin.received);
+            let device = origin.device.clone();
+            let received = origin.received;
             let entry = Entry { id, device, received, content };
             writes.add_message(&entry);
             self.next_id += 1;

@@ -28,7 +28,8 @@ impl DeliveryPipeline {
         submitting: OwnedSemaphorePermit,
     ) {
         let device = batch.device.clone();
-        let (pipeline, periods) = (self.clone(), self.read_periods(&device).await);
+        let pipeline = self.clone();
+        let periods = self.read_periods(&device).await;
         let sealed = spawn_blocking(move || pipeline.seal_batch(&batch, &periods, permit)).await;
         let (bodies, has_waiting) = match sealed {
             Ok(Ok(sealed)) => sealed,
@@ -56,7 +57,8 @@ impl DeliveryPipeline {
         let subscribe = |body: InFlightBody| (self.outcomes.subscribe(body.id), body);
         let mut bodies: VecDeque<_> = bodies.into_iter().map(subscribe).collect();
         let mut followed = JoinSet::new();
-        let (mut not_before, sealed_at) = (Time::ZERO, Some(Instant::now()));
+        let mut not_before = Time::ZERO;
+        let sealed_at = Some(Instant::now());
         let mut is_batching = self.has_batch_route.load(Ordering::Relaxed);
         loop {
             if is_batching && bodies.len() > 1 {

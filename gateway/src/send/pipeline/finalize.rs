@@ -134,7 +134,8 @@ impl DeliveryPipeline {
         if let Ok(account) = self.sender.node.account(&address).await {
             self.next.fetch_max(account.next, Ordering::Relaxed);
         }
-        let (pipeline, id) = (self.clone(), body.id);
+        let pipeline = self.clone();
+        let id = body.id;
         let requeued = self.write(move || {
             let mut writes = pipeline.sender.store.write_batch();
             writes.requeue(id);
@@ -166,7 +167,9 @@ impl DeliveryPipeline {
         more: impl FnOnce(&mut WriteBatch<'_>) + Send + 'static,
     ) -> bool {
         let receipts = body.receipts(&stage);
-        let (pipeline, id, kept) = (self.clone(), body.id, receipts.clone());
+        let pipeline = self.clone();
+        let id = body.id;
+        let kept = receipts.clone();
         let outgoing = body.outgoing.clone();
         let ended = self.write(move || {
             pipeline.sender.chunks.finish(id, &outgoing.entries)?;
@@ -203,7 +206,8 @@ impl DeliveryPipeline {
     }
 
     fn publish(&self, receipt: &Receipt) {
-        let (downlink, device) = (&self.sender.downlink, &receipt.device);
+        let downlink = &self.sender.downlink;
+        let device = &receipt.device;
         if downlink.has_subscriber(device) {
             downlink.publish(device, &receipt.topic(), receipt.to_json().into());
         }

@@ -109,7 +109,8 @@ impl DeliveryPipeline {
             return self.complete(body, Stage::BadKey { body: body.id, tx, reason }).await;
         }
         let record = HeldRecord { issuer, message: entry.id, device: entry.device.clone(), tx };
-        let (pipeline, id) = (self.clone(), body.id);
+        let pipeline = self.clone();
+        let id = body.id;
         let written = self.write(move || {
             let mut writes = pipeline.sender.store.write_batch();
             writes.requeue(id);
@@ -160,14 +161,16 @@ impl DeliveryPipeline {
         // Read before the device, so that the state of the device is newer than each `bad_key`.
         let page = self.sender.store.held(&issuer, PAGE)?;
         let device = self.device(issuer).await?;
-        let (mut has_progress, mut due) = (false, Vec::new());
+        let mut has_progress = false;
+        let mut due = Vec::new();
         for (record, entry) in page {
             let Content::Sealed(bytes) = &entry.content else { continue };
             let sealed = SealedBody::from_bytes(bytes);
             let sealed = sealed.map_err(|error| StoreError::Record(error.to_string()))?;
             let action = Action::of(&device, &sealed);
             let outgoing = Outgoing { sequence: None, sealed: bytes.clone(), entries: vec![entry] };
-            let (id, outgoing) = (sealed.body.id(), Arc::new(outgoing));
+            let id = sealed.body.id();
+            let outgoing = Arc::new(outgoing);
             let body =
                 InFlightBody { id, sealed, outgoing, _permit: None, _flight: self.begin_flight() };
             match action {

@@ -47,7 +47,8 @@ pub(super) enum Verdict {
 impl DeliveryPipeline {
     /// Reads the agreements of `device`, and waits for the node during an outage.
     pub(super) async fn read_periods(&self, device: &DeviceName) -> Periods {
-        let (known_until, mut stages) = (*lock(&self.starts_known_until), BTreeMap::new());
+        let known_until = *lock(&self.starts_known_until);
+        let mut stages = BTreeMap::new();
         for id in self.sender.reported.agreements_of(device) {
             let stage = loop {
                 match self.sender.node.agreement(&id).await {
@@ -100,7 +101,8 @@ impl DeliveryPipeline {
         entries: &mut Vec<Entry>,
         periods: &Periods,
     ) -> Result<bool, StoreError> {
-        let (mut discarded, mut has_waiting) = (Vec::new(), false);
+        let mut discarded = Vec::new();
+        let mut has_waiting = false;
         for entry in std::mem::take(entries) {
             match self.check_period(&entry, periods)? {
                 Verdict::Send => entries.push(entry),

@@ -69,7 +69,8 @@ impl DeliveryPipeline {
     }
 
     fn keep(&self, sealed: SealedBody, outgoing: Arc<Outgoing>) -> Arc<InFlightBody> {
-        let (id, sequence) = (sealed.body.id(), sealed.body.sequence);
+        let id = sealed.body.id();
+        let sequence = sealed.body.sequence;
         let body =
             InFlightBody { id, sealed, outgoing, _permit: None, _flight: self.begin_flight() };
         let body = Arc::new(body);
@@ -114,7 +115,8 @@ impl DeliveryPipeline {
         };
         let due = Vec::from_iter(waiting.into_iter().filter(is_due).take(PAGE));
         self.sender.key.set_problem(obstacle.map(AccountProblem::Obstacle));
-        let (mut has_progress, mut sent) = (false, Vec::new());
+        let mut has_progress = false;
+        let mut sent = Vec::new();
         for body in due {
             match self.resumption(&body, next).await? {
                 Resumption::Wait(_) => break,
@@ -179,12 +181,15 @@ impl DeliveryPipeline {
         mut body: Arc<InFlightBody>,
         sealed: SealedBody,
     ) -> Result<(Arc<InFlightBody>, Posted), ResumeError> {
-        let (old, new) = (body.id, sealed.body.id());
+        let old = body.id;
+        let new = sealed.body.id();
         if old != new {
             let Outgoing { sequence, entries, .. } = &*body.outgoing;
-            let (sequence, entries) = (*sequence, entries.clone());
+            let sequence = *sequence;
+            let entries = entries.clone();
             let outgoing = Arc::new(Outgoing { sequence, sealed: sealed.to_bytes(), entries });
-            let (pipeline, stored) = (self.clone(), outgoing.clone());
+            let pipeline = self.clone();
+            let stored = outgoing.clone();
             let written = self.write(move || {
                 let mut writes = pipeline.sender.store.write_batch();
                 writes.requeue(old);

@@ -62,11 +62,13 @@ impl Sender {
             sleep(PAUSE_MIN).await;
             ledger = self.node.account(account).await?.ledger;
         }
-        let (store, clock) = (self.store.clone(), self.clock.clone());
+        let store = self.store.clone();
+        let clock = self.clock.clone();
         let waiting = spawn_blocking(move || WaitingMessages::load(&store, &clock)).await;
         let mut waiting = waiting.unwrap_or(Err(StoreError::Stopped))?;
-        let (mut bodies, mut from, mut expected) =
-            (UnknownBodies::default(), unknown.start, unknown.start);
+        let mut bodies = UnknownBodies::default();
+        let mut from = unknown.start;
+        let mut expected = unknown.start;
         // A restart of the sequences closes the one after a jump, which so has no body.
         let jumps = ledger.gaps.iter().filter(|gap| gap.end.saturating_sub(gap.first) > JUMP_MIN);
         let mut closed = BTreeSet::from_iter(jumps.map(|gap| gap.end));

@@ -40,7 +40,8 @@ struct Candidate {
 impl WaitingMessages {
     /// Reads the queue. Blocks.
     pub(super) fn load(store: &Store, clock: &Clock) -> Result<Self, StoreError> {
-        let (mut all, end) = (Self::default(), store.copied_end()?);
+        let mut all = Self::default();
+        let end = store.copied_end()?;
         for entry in store.waiting()? {
             let Some(candidate) = Candidate::of(entry?, clock).filter(|it| it.entry.id.0 < end)
             else {
@@ -70,7 +71,8 @@ impl WaitingMessages {
         time_ms: u64,
         bytes: &[u8],
     ) -> Option<Entry> {
-        let (queue, digest) = (self.public.get_mut(stream.as_str())?, delivery_key(&[bytes]));
+        let queue = self.public.get_mut(stream.as_str())?;
+        let digest = delivery_key(&[bytes]);
         let is_same = |one: &Candidate| one.digest == digest && one.is_between(time_ms, time_ms);
         let at = queue.iter().take(SEARCH_MAX).position(is_same)?;
         Some(queue.remove(at)?.entry)
@@ -89,7 +91,8 @@ impl WaitingMessages {
 
     /// Takes the first messages of `name` that fit the count and the times of `batch`.
     pub(super) fn take_batch(&mut self, name: &StreamName, batch: &SealedBatch) -> Vec<Entry> {
-        let (first, last) = (batch.first.as_millis(), batch.last.as_millis());
+        let first = batch.first.as_millis();
+        let last = batch.last.as_millis();
         // The last reading of a chunk is its blinding.
         let count = usize::from(batch.count).saturating_sub(1);
         self.take_first(name, count, |one| one.is_between(first, last))

@@ -43,7 +43,8 @@ pub(super) async fn by_id(
     caller: Caller,
     uri: Uri,
 ) -> Result<Response, Problem> {
-    let ((scope, _), id) = (parse(&caller, &uri)?, caller.id.clone());
+    let (scope, _) = parse(&caller, &uri)?;
+    let id = caller.id.clone();
     let warning = warning_header(&caller, &scope).await?;
     let permit = caller.company.budget.response().await;
     let found = caller.company.read(scope, move |view| {
@@ -59,7 +60,8 @@ pub(super) async fn by_id(
 }
 
 fn parse(caller: &Caller, uri: &Uri) -> Result<(Scope, Query), Problem> {
-    let (mut scope, mut filters) = (caller.scope(), Vec::new());
+    let mut scope = caller.scope();
+    let mut filters = Vec::new();
     for field in parameters::fields(uri) {
         if field.name != "own" {
             filters.push((field.name, field.value));

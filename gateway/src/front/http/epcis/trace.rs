@@ -71,14 +71,16 @@ async fn describe(Caller { company, device, partners, .. }: Caller, refresh: boo
         let contact = status.contact.map(time_text);
         json!({"name": name, "state": status.state, "cause": status.cause, "lastContact": contact})
     });
-    let (address, sources) = (company.address(), Vec::from_iter(sources));
+    let address = company.address();
+    let sources = Vec::from_iter(sources);
     Json(json!({"company": device, "address": address, "partners": partners, "sources": sources}))
 }
 
 impl TraceOptions {
     fn parse(item: &str, uri: &Uri) -> Result<Self, Problem> {
         let mut request = Request { item: item.to_owned(), ..Request::default() };
-        let (mut proofs, mut refresh) = (false, true);
+        let mut proofs = false;
+        let mut refresh = true;
         for field in parameters::fields(uri) {
             match (&*field.name, &*field.value) {
                 ("direction", "backward") => request.backward = true,

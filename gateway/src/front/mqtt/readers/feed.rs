@@ -61,7 +61,8 @@ impl FeedHandle {
         commit: u64,
         metrics: Arc<Metrics>,
     ) -> Self {
-        let (closed, subscribers) = (watch::Sender::new(None), Mutex::default());
+        let closed = watch::Sender::new(None);
+        let subscribers = Mutex::default();
         let feed = Arc::new(Feed { node, own, access, closed, subscribers, metrics });
         Self { task: tokio::spawn(feed.clone().run(commit)).abort_handle(), feed }
     }
@@ -111,7 +112,8 @@ impl Feed {
         let kinds = EventKinds { attached: true, committed: true, certified: false };
         let filter = EventFilter { kinds, ..EventFilter::default() };
         let mut events = pin!(self.node.events_after_commit(filter, commit));
-        let (mut pending, mut issuers) = (PendingReadings::default(), SignerCache::default());
+        let mut pending = PendingReadings::default();
+        let mut issuers = SignerCache::default();
         while let Some(event) = events.next().await {
             match event? {
                 NodeEvent::Reading(reading) => {
@@ -175,7 +177,8 @@ impl Feed {
         wanted: BTreeSet<TopicForm>,
         issuers: &mut SignerCache,
     ) -> Result<Vec<TopicForm>, ClientError> {
-        let (mut admitted, mut is_skipped) = (Vec::new(), false);
+        let mut admitted = Vec::new();
+        let mut is_skipped = false;
         for form in wanted {
             let is_admitted = match &form.owner {
                 Some(owner) => is_of_owner(&self.node, issuers, owner, origin).await?,

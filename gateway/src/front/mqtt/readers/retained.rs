@@ -28,7 +28,8 @@ pub(super) async fn messages(
             newest(feed, &scope, &stream.name).await?
         }
     };
-    let (forms, mut topics) = ([form.clone()], BTreeSet::new());
+    let forms = [form.clone()];
+    let mut topics = BTreeSet::new();
     let messages = readings.into_iter().flat_map(|reading| {
         ReadingMessage::all_of(&reading.stream, &reading.issuer, reading.decoded, &forms)
     });
@@ -43,7 +44,8 @@ async fn newest(
     scope: &NameScope,
     stream: &str,
 ) -> Result<Vec<FinalReading>, ClientError> {
-    let (mut readings, limit) = (Vec::new(), Some(SEARCHED_READINGS));
+    let mut readings = Vec::new();
+    let limit = Some(SEARCHED_READINGS);
     let mut query = TimeQuery { descending: true, limit, ..TimeQuery::default() };
     loop {
         let page = feed.node.readings_in(scope, stream, &query).await?;

@@ -71,7 +71,8 @@ pub(in crate::front::mqtt) async fn run<Io: AsyncRead + AsyncWrite + Unpin>(
         Err(refusal) => return refuse(mqtt, link, refusal).await,
     };
     let (subscriber, queue) = Subscriber::new(client, mqtt.readers.metrics.clone());
-    let (feed, _turn) = (&*handle.feed, mqtt.readers.take_over(key, &subscriber).await);
+    let feed = &*handle.feed;
+    let _turn = mqtt.readers.take_over(key, &subscriber).await;
     let (stored, follower) =
         match StoredSession::open(mqtt, &feed.node, (key, &subscriber), &connect).await {
             Ok(opened) => opened.unzip(),

@@ -75,7 +75,8 @@ impl<'a> StoredSession<'a> {
         (key, subscriber): (ReaderKey, &'a Subscriber),
         connect: &Connect,
     ) -> Result<Option<(Self, Follower)>, Refusal> {
-        let (connections, expiry_s) = (&*mqtt.connections, connect.expiry_s.min(EXPIRY_MAX_S));
+        let connections = &*mqtt.connections;
+        let expiry_s = connect.expiry_s.min(EXPIRY_MAX_S);
         let earlier = match load(connections, key, connect.is_clean).await {
             // Such a reader needs no disk.
             Err(_) if connect.is_clean && expiry_s == 0 => None,
@@ -130,14 +131,16 @@ impl<'a> StoredSession<'a> {
     /// Stores the session, or removes one without a lifetime. `false` if there is no room.
     pub(super) async fn save(&mut self) -> Result<bool, Refusal> {
         (self.saved, self.is_busy) = (Instant::now(), false);
-        let (started, now) = (self.connections.started, self.connections.clock.now());
+        let started = self.connections.started;
+        let now = self.connections.clock.now();
         let record = ReaderRecord {
             expiry_s: self.expiry_s,
             used: now,
             progress: self.window.progress(),
             subscriptions: self.subscriber.subscriptions().into_iter().map(Into::into).collect(),
         };
-        let (current, key) = (self.connections.current.clone(), self.key);
+        let current = self.connections.current.clone();
+        let key = self.key;
         blocking(move || match record.expiry_s {
             0 => current.store()?.remove_reader_session(key).map(|()| true),
             _ => current
@@ -208,7 +211,8 @@ async fn load(
     key: ReaderKey,
     is_clean: bool,
 ) -> Result<Option<ReaderRecord>, Refusal> {
-    let (started, now) = (connections.started, connections.clock.now());
+    let started = connections.started;
+    let now = connections.clock.now();
     let current = connections.current.clone();
     blocking(move || {
         let store = current.store()?;

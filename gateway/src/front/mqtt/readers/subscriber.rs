@@ -58,7 +58,8 @@ impl Subscriber {
         metrics: Arc<Metrics>,
     ) -> (Arc<Self>, mpsc::Receiver<QueuedMessage>) {
         let (queue, receiver) = mpsc::channel(QUEUE_BYTES_MAX / MESSAGE_BYTES);
-        let (closed, subscriptions) = (watch::Sender::new(None), Mutex::default());
+        let closed = watch::Sender::new(None);
+        let subscriptions = Mutex::default();
         let free_bytes = Arc::new(Semaphore::new(QUEUE_BYTES_MAX));
         metrics.reader_connected(1);
         (Arc::new(Self { client, closed, subscriptions, queue, free_bytes, metrics }), receiver)
@@ -66,7 +67,8 @@ impl Subscriber {
 
     /// Adds or replaces a subscription. Returns whether it is new; `None` above the limits.
     pub(super) fn subscribe(&self, subscription: &Subscription) -> Option<bool> {
-        let (mut all, filter) = (lock(&self.subscriptions), &subscription.filter);
+        let mut all = lock(&self.subscriptions);
+        let filter = &subscription.filter;
         let has_room = all.len() < FILTERS_MAX || all.contains_key(filter);
         (has_room && filter.len() <= FILTER_BYTES_MAX)
             .then(|| all.insert(filter.clone(), subscription.clone()).is_none())
@@ -98,7 +100,8 @@ impl Subscriber {
     /// Returns the forms in which this reader has subscribed to the stream of `topic`.
     pub(super) fn forms(&self, topic: &str) -> BTreeSet<TopicForm> {
         let form = |filter: &String| {
-            let (form, streams) = (TopicForm::of(filter), without_tags(filter));
+            let form = TopicForm::of(filter);
+            let streams = without_tags(filter);
             let below = form.owner.as_ref().map(|owner| topic_below(owner, topic));
             topics::matches(streams, below.as_deref().unwrap_or(topic)).then_some(form)
         };

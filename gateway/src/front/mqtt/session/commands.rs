@@ -43,7 +43,8 @@ pub(super) enum CommandEvent {
 
 impl<'a> CommandLink<'a> {
     pub(super) fn new(deadline: SendDeadline, receive_max: NonZeroU16) -> Self {
-        let (unacknowledged, last_id) = (Vec::new(), NonZeroU16::MAX);
+        let unacknowledged = Vec::new();
+        let last_id = NonZeroU16::MAX;
         Self { deadline, listener: None, unacknowledged, receive_max, last_id }
     }
 
@@ -112,11 +113,13 @@ impl Session<'_> {
         let CommandEvent::Due(delivery) = event else {
             return Err("a command expired without its acknowledgement");
         };
-        let (message, deadline) = (delivery.message(), delivery.deadline());
+        let message = delivery.message();
+        let deadline = delivery.deadline();
         let id = self.state.acknowledges(&message.topic).then(|| self.commands.next_id());
         let left_s = deadline.saturating_duration_since(Instant::now()).as_secs();
         let expiry_s = NonZeroU32::new(left_s.try_into().unwrap_or(0)).unwrap_or(NonZeroU32::MIN);
-        let (topic, payload) = (message.topic.clone(), message.payload.clone().into());
+        let topic = message.topic.clone();
+        let payload = message.payload.clone().into();
         if !link.offer(Outbound::Command(CommandPublish { topic, payload, id, expiry_s })).await? {
             return Ok(());
         }

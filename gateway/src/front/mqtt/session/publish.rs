@@ -28,7 +28,8 @@ const LOGGED_MAX: u8 = 16;
 impl Session<'_> {
     /// Decodes a message and adds it to the window.
     pub(super) fn submit(&mut self, mut message: Publish, is_v5: bool) {
-        let (id, is_exact) = (message.id, message.qos == QoS::ExactlyOnce);
+        let id = message.id;
+        let is_exact = message.qos == QoS::ExactlyOnce;
         // MQTT-4.3.3-10: until PUBREL, the identifier marks a repeat even without DUP.
         message.is_resent |= is_exact && id.is_some_and(|id| !self.unreleased.insert(id));
         let kind =
@@ -62,14 +63,17 @@ impl Session<'_> {
             declared => declared,
         };
         let delivery = id.map_or(Delivery::Untracked, |id| {
-            let (device, client) = (self.device.as_str().as_bytes(), self.client.as_bytes());
+            let device = self.device.as_str().as_bytes();
+            let client = self.client.as_bytes();
             let id = id.get().to_le_bytes();
             let slot = delivery_key(&[b"mqtt", device, client, &id]);
             let key = delivery_key(&[b"mqtt", device, client, &id, topic.as_bytes(), payload]);
-            let (client, resumed) = (self.state.client(), self.state.resumed());
+            let client = self.state.client();
+            let resumed = self.state.resumed();
             Delivery::Packet(PacketDelivery { client, slot, key, is_resent, resumed })
         });
-        let (device, token) = (self.device.clone(), &self.password);
+        let device = self.device.clone();
+        let token = &self.password;
         Ok(Upload { device, token, topic: stream, payload, declared, delivery, kind })
     }
 
@@ -83,7 +87,8 @@ impl Session<'_> {
         for (head, result) in results {
             match (result, head.id) {
                 (Ok(accepted), Some(id)) => {
-                    let (is_exact, receipt) = (head.is_exact, accepted.map(|one| one.id));
+                    let is_exact = head.is_exact;
+                    let receipt = accepted.map(|one| one.id);
                     link.buffer(Outbound::Acknowledged { id, is_exact, receipt }).await?;
                     highest = highest.max(receipt);
                 }
@@ -143,7 +148,8 @@ impl Session<'_> {
     fn log(&mut self, topic: &str, refusal: &Refusal) {
         if self.logged < LOGGED_MAX {
             self.logged += 1;
-            let (device, client) = (self.device.as_str(), self.client.as_str());
+            let device = self.device.as_str();
+            let client = self.client.as_str();
             let topic = &*mask_text(topic, &self.password);
             tracing::warn!(device, client, topic, %refusal, "message refused");
         }
