@@ -82,7 +82,8 @@ impl Network {
         let mut keys = Vec::new();
         for index in 0..ports.len() {
             let secret = key_file(&dir, index);
-            let (key, public) = (open_or_make_key(&secret)?, secret.with_extension("pub"));
+            let key = open_or_make_key(&secret)?;
+            let public = secret.with_extension("pub");
             if !is_taken(&public) {
                 public_key_file::store(&key, &public)?;
             }
@@ -144,7 +145,8 @@ impl Network {
         index: usize,
         set: &[Setting],
     ) -> Result<Config, Failure> {
-        let (file, mut config) = (self.config_file(index), self.config(index));
+        let file = self.config_file(index);
+        let mut config = self.config(index);
         let title = format!("Node {index} of network {:?}", self.genesis.label);
         store_config(&file, &title, &config)?;
         if !set.is_empty() {

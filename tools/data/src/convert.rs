@@ -16,7 +16,8 @@ const BATCH_BYTES: usize = 8 << 20;
 
 pub(crate) fn run() -> Result<(), Failure> {
     let mut writer = parquet_file::writer(BufWriter::new(io::stdout()), Table::Readings.schema())?;
-    let (mut batch, mut bytes) = (BatchBuilder::new(Table::Readings), 0);
+    let mut batch = BatchBuilder::new(Table::Readings);
+    let mut bytes = 0;
     for line in io::stdin().lines() {
         let line = line.map_err(Failure::failed)?;
         let reading: ExportedReading = serde_json::from_str(&line).map_err(Failure::failed)?;

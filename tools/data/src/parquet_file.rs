@@ -80,7 +80,8 @@ impl StoredFile {
 
     /// Opens a file that is in memory.
     pub(crate) async fn of_bytes(name: &str, bytes: Bytes) -> Result<Self, Failure> {
-        let (store, size) = (HistoryStore::in_memory(), bytes.len() as u64);
+        let store = HistoryStore::in_memory();
+        let size = bytes.len() as u64;
         store.replace(name, bytes).await?;
         Self::open(&store, name, size).await
     }
@@ -187,7 +188,8 @@ impl AsyncFileReader for ObjectReader {
         &'a mut self,
         _: Option<&'a ArrowReaderOptions>,
     ) -> BoxFuture<'a, Result<Arc<ParquetMetaData>, ParquetError>> {
-        let (reader, size) = (ParquetMetaDataReader::new(), self.size);
+        let reader = ParquetMetaDataReader::new();
+        let size = self.size;
         async move { reader.load_and_finish(self, size).await.map(Arc::new) }.boxed()
     }
 }

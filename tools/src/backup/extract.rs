@@ -72,14 +72,16 @@ impl CheckedBackup {
 
     fn check(mut file: File) -> io::Result<Self> {
         let length = file.metadata()?.len().saturating_sub(DIGEST_BYTES);
-        let (actual, mut stated) = (digest((&file).take(length))?, [0; 32]);
+        let actual = digest((&file).take(length))?;
+        let mut stated = [0; 32];
         if file.read_exact(&mut stated).is_err() || actual != stated {
             return Err(io::Error::other("the file is truncated, changed, or no backup"));
         }
         let mut archive = archive(&file)?;
         let mut entries = archive.entries()?;
         let manifest = read_manifest(entries.next().transpose()?)?;
-        let (mut digests, mut roots) = (BTreeMap::new(), BTreeSet::new());
+        let mut digests = BTreeMap::new();
+        let mut roots = BTreeSet::new();
         for entry in entries {
             let entry = entry?;
             let (place, rest) = split_name(&entry)?;

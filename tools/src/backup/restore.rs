@@ -49,7 +49,8 @@ pub(crate) fn restore(
     existing: Existing,
 ) -> Result<(Manifest, Vec<RestoredPlace>), Failure> {
     let backup = CheckedBackup::open(file)?;
-    let (mut places, mut locks) = (Vec::new(), Vec::new());
+    let mut places = Vec::new();
+    let mut locks = Vec::new();
     let ending = format!("replaced-{}", machine_time().as_millis());
     for place in &backup.manifest.places {
         let path = to.map_or_else(|| place.path.clone(), |folder| folder.join(&place.name));
@@ -117,7 +118,8 @@ fn refuse_mixture(backup: &CheckedBackup, places: &[RestoredPlace]) -> Result<()
 }
 
 fn install(backup: &CheckedBackup, places: &[RestoredPlace]) -> io::Result<()> {
-    let (mut folders, mut drafts) = (Vec::new(), BTreeMap::new());
+    let mut folders = Vec::new();
+    let mut drafts = BTreeMap::new();
     let named = backup.manifest.places.iter().map(|place| place.name.as_str()).zip(places);
     let named = Vec::from_iter(named.filter(|(_, place)| place.restored));
     for (name, place) in &named {

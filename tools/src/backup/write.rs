@@ -29,7 +29,8 @@ impl Backup {
                 .next("run this as the user of the service; a large store needs a high `ulimit -n`")
         };
         let paths = paths.iter().map(|path| resolve(path)).collect::<io::Result<Vec<_>>>();
-        let (paths, mut places) = (paths.map_err(unreadable)?, Vec::<Place>::new());
+        let paths = paths.map_err(unreadable)?;
+        let mut places = Vec::<Place>::new();
         for path in &paths {
             let is_inside = paths.iter().any(|other| other != path && path.starts_with(other));
             if is_inside || places.iter().any(|place| place.path == *path) {
@@ -45,7 +46,8 @@ impl Backup {
         // Raises the limit of open files, because a snapshot keeps each file open.
         OpenFiles::of_process();
         let entries = snapshot_files(&roots).map_err(unreadable)?;
-        let (kind, time) = (kind.to_owned(), machine_time().as_millis());
+        let kind = kind.to_owned();
+        let time = machine_time().as_millis();
         Ok(Self { manifest: Manifest { format: FORMAT, kind, time, places }, entries })
     }
 
@@ -63,7 +65,8 @@ impl Backup {
         };
         let path = resolve(file).map_err(unwritable)?;
         if let Some(place) = self.manifest.places.iter().find(|it| path.starts_with(&it.path)) {
-            let (file, place) = (file.display(), place.path.display());
+            let file = file.display();
+            let place = place.path.display();
             return Err(Failure::usage(format!("{file} would be a part of {place}"))
                 .next("select a file outside of the service's files"));
         }

@@ -39,7 +39,8 @@ pub(crate) fn run(args: Args, output: Output) -> Result<(), Failure> {
         Service::Gateway { file, files } => (file, take_gateway(&files, output)?),
         Service::Market { file, dir } => (file, take_market(&dir, output)?),
     };
-    let (bytes, manifest) = (backup.write(&file)?, &backup.manifest);
+    let bytes = backup.write(&file)?;
+    let manifest = &backup.manifest;
     let places = Vec::from_iter(manifest.places.iter().map(|it| it.path.display().to_string()));
     let file = file.display().to_string();
     let value = json!({ "file": file, "kind": manifest.kind, "time": manifest.time,
@@ -51,7 +52,8 @@ pub(crate) fn run(args: Args, output: Output) -> Result<(), Failure> {
 
 fn take_gateway(args: &FileArgs, output: Output) -> Result<Backup, Failure> {
     let config = args.load(None, output)?;
-    let (own, tls) = (&config.gateway, &config.tls);
+    let own = &config.gateway;
+    let tls = &config.tls;
     let (mut paths, _lock) = GatewayFiles::of(&config).all()?;
     if !paths.contains(&own.data_dir) {
         return Err(Failure::usage(format!("{} has no queue", own.data_dir.display()))

@@ -51,7 +51,8 @@ fn locks_text(locked: &AccountLocks) -> String {
         text += ", or more: the node cut the list, or needs a reader token for agreements";
     }
     for Lock { kind, id, amount, until, name, .. } in &locked.locks {
-        let ((purpose, event), amount) = (lock_text(*kind), grouped(Amount(*amount)));
+        let (purpose, event) = lock_text(*kind);
+        let amount = grouped(Amount(*amount));
         let end = until.map_or_else(|| event.to_owned(), |end| minute(Time::from_millis(end)));
         let object = match (kind, name) {
             (LockKind::Recovery, _) => String::new(),

@@ -49,7 +49,8 @@ struct Sources {
 
 pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let (Action::Check(sources) | Action::Print(sources)) = &args.action;
-    let (file, is_check) = (sources.config.as_deref(), matches!(args.action, Action::Check(_)));
+    let file = sources.config.as_deref();
+    let is_check = matches!(args.action, Action::Check(_));
     let of_node = Config::explain(file, environment(), &sources.set);
 
     let settings = if sources.gateway || of_node.as_ref().is_err_and(is_of_gateway) {
@@ -100,7 +101,8 @@ fn text(settings: &[InForce]) -> String {
     let line = |setting: &InForce| format!("{} = {}", setting.name, setting.value);
     let wide = settings.iter().map(|setting| line(setting).chars().count()).max().unwrap_or(0);
     let wide = wide.min(56);
-    let (mut text, mut current) = (String::new(), "");
+    let mut text = String::new();
+    let mut current = "";
     for setting in settings {
         if setting.section != current {
             let gap = if current.is_empty() { "" } else { "\n" };

@@ -43,7 +43,9 @@ use crate::{
 /// Last paragraph of `weft gateway --help`: how devices connect.
 fn after_help() -> String {
     let Config { mqtt, http, coap, .. } = Config::default();
-    let (mqtt, http, coap) = (mqtt.listen, http.listen, coap.listen);
+    let mqtt = mqtt.listen;
+    let http = http.listen;
+    let coap = coap.listen;
     format!(
         "`weft device new NAME` adds a device and prints its TOKEN. Devices publish to the stream \
          NAME/STREAM in one of these ways.\n\
@@ -127,7 +129,8 @@ async fn choose_account(
     let node = settings.node_client()?;
     let kind = node.tips().await?.kind;
     let account = addresses::parse(&labels::resolve(text)?, kind, Error::usage)?;
-    let (address, dir) = (account.text(kind), config.gateway.data_dir.display());
+    let address = account.text(kind);
+    let dir = config.gateway.data_dir.display();
     require_in_force(&node, &address, key).await?;
     Gateway::choose_account(config, key, account, kind).map_err(|error| {
         Failure::failed(format!("cannot write to {dir}: {error}"))

@@ -95,7 +95,8 @@ async fn show_newest(
     let indent = if args.received { "" } else { "       " };
     let mut entries = entries.iter().rev().peekable();
     let text = |entry: &StatementEntry| {
-        let (when, commit) = (date(entry.time), entry.commit);
+        let when = date(entry.time);
+        let commit = entry.commit;
         format!("{indent}{when}  commit {commit:<7} {}", entry_line(entry))
     };
     let mut all = Vec::new();

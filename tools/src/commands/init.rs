@@ -119,7 +119,8 @@ fn text(network: &Network, label: &str) -> String {
         text.push_str(&format!("  weft node --config {}\n", config.display()));
     }
     if let (Some(first), Some(last)) = (network.members.first(), network.members.last()) {
-        let (first, last) = (first.ports.api_address(), last.ports.api_address());
+        let first = first.ports.api_address();
+        let last = last.ports.api_address();
         text.push_str(&format!(
             "\nThen follow a stream on one node and post to it on another:\n\
              \x20 weft tail hall/temp --node http://{last}\n\

@@ -111,7 +111,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             let key = key_source::open(&file)?;
             let out = out.unwrap_or_else(|| file.with_extension("pub"));
             public_key_file::store(key.public_key(), &out)?;
-            let (out, node) = (out.display().to_string(), key.public_key().id().to_string());
+            let out = out.display().to_string();
+            let node = key.public_key().id().to_string();
             let value = json!({ "file": out, "node": node });
             output.show(&value, || format!("file      {out}\nnode      {node}"))
         }

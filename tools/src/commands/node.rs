@@ -124,7 +124,8 @@ impl Args {
 
 /// Refuses the key of another node than the one for which `weft init` has made the settings.
 fn check_key(config: &Config) -> Result<(), Failure> {
-    let (public, key) = (config.node.data_dir.join("node.pub"), &config.node.key_file);
+    let public = config.node.data_dir.join("node.pub");
+    let key = &config.node.key_file;
     if !public.exists() || public_key_file::load(&public)? == *key_source::open(key)?.public_key() {
         return Ok(());
     }
@@ -139,7 +140,9 @@ fn name_checks() -> Result<(), Failure> {
 }
 
 fn ready(node: &Node, output: Output) -> Result<(), Failure> {
-    let (id, api, p2p) = (node.id(), node.api_addr(), node.p2p_addr());
+    let id = node.id();
+    let api = node.api_addr();
+    let p2p = node.p2p_addr();
     let api = format!("http://{api}");
     let value = json!({ "event": "ready", "node": id.to_string(), "api": api,
         "p2p": p2p.to_string(), "peer": format!("{id}@{p2p}") });

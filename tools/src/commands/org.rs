@@ -105,7 +105,9 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Action::AddSet { file, out, terms, signer } => {
             let mut session = signer.open(None, output).await?;
             session.ledger.require("privacy sets", PROTOCOL_RECOVERY)?;
-            let (file, out, actions) = (&file, &out, Actions::MEMBER);
+            let file = &file;
+            let out = &out;
+            let actions = Actions::MEMBER;
             let set = AddressList { file, out, actions, scope: terms.role, expiry: terms.until };
             set.publish("privacy set", &mut session, output).await
         }
@@ -122,7 +124,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 /// Checks the proof before the body is sent, because a failed body can use up sequence 0.
 async fn join(file: &Path, signer: &SignerArgs, output: Output) -> Result<(), Failure> {
     let mut session = signer.open(None, output).await?;
-    let (ledger, own) = (&session.ledger, session.account.address());
+    let ledger = &session.ledger;
+    let own = session.account.address();
     ledger.require("privacy sets", PROTOCOL_RECOVERY)?;
     let proof = find_proof(file, &own.text(ledger.kind))?;
     let set = ledger.node.grant(proof.grant).await?;
@@ -145,7 +148,8 @@ async fn join(file: &Path, signer: &SignerArgs, output: Output) -> Result<(), Fa
 }
 
 async fn list(ledger: &Ledger, organisation: Address, output: Output) -> Result<(), Failure> {
-    let (address, mut count) = (&organisation.text(ledger.kind), 0);
+    let address = &organisation.text(ledger.kind);
+    let mut count = 0;
     let fetch =
         async |after: Option<String>| ledger.node.grants_by(address, after.as_deref(), PAGE).await;
     try_for_each::<_, _, Failure>(fetch, |info| {
@@ -170,8 +174,10 @@ async fn list(ledger: &Ledger, organisation: Address, output: Output) -> Result<
 
 async fn remove(address: &str, signer: &SignerArgs, output: Output) -> Result<(), Failure> {
     let mut session = signer.open(None, output).await?;
-    let (ledger, organisation) = (&session.ledger, session.account.address());
-    let (leaving, mut grants) = (ledger.account(address).await?, BTreeSet::new());
+    let ledger = &session.ledger;
+    let organisation = session.account.address();
+    let leaving = ledger.account(address).await?;
+    let mut grants = BTreeSet::new();
     let address = &leaving.text(ledger.kind);
     let fetch =
         async |after: Option<String>| ledger.node.grants_to(address, after.as_deref(), PAGE).await;

@@ -54,7 +54,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     query.filter.per_series |= args.per_series && query.selection.last.is_some();
     let mut merged = MergedQuery::open(&query, output.notes()).await?;
     let has_all_issuers = query.selection.issuer.as_deref() == Some("all");
-    let (mut oldest, mut count) = (None, 0);
+    let mut oldest = None;
+    let mut count = 0;
     while let Some(reading) = merged.next_reading(output.notes()).await? {
         output.show(&reading, || {
             let mut cells = vec![query.format(reading.decoded.time)];

@@ -83,7 +83,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         }
         Err(error) => return Err(explain(error).into()),
     };
-    let (key, address) = (next.key().public_key().id(), poster.address());
+    let key = next.key().public_key().id();
+    let address = poster.address();
     applied.describe(json!({ "account": address, "key": key.to_string() }));
     output.show(&applied.value, || {
         format!("{}\nkey {key} signs for {address}, final in commit {}", applied.id, applied.commit)

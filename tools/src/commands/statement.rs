@@ -52,12 +52,15 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let (node, zone) = (args.target.client()?, time_zone(args.local)?);
+    let node = args.target.client()?;
+    let zone = time_zone(args.local)?;
     let mut options = StatementOptions::default();
     (options.since, options.until) = (args.since, args.until);
     (options.partner, options.cause) = (args.partner, args.cause);
-    let (query, address) = (options.query(&node, &zone).await?, args.account.address(&node).await?);
-    let (mut count, mut change) = (0_u64, 0_i128);
+    let query = options.query(&node, &zone).await?;
+    let address = args.account.address(&node).await?;
+    let mut count = 0_u64;
+    let mut change = 0_i128;
     let mut add = |entry: &StatementEntry| (count, change) = (count + 1, change + entry.change);
     let is_piped = args.csv.as_ref().is_some_and(|path| path.as_os_str() == "-");
     let statement = if let Some(path) = args.csv {
@@ -80,7 +83,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let value = json!({ "event": "summary", "address": address, "entries": count,
         "opening": opening.to_string(), "change": change.to_string(),
         "closing": closing.to_string(), "pruned_before": pruned_before });
-    let (opening, closing) = (grouped(Amount(opening)), grouped(Amount(closing)));
+    let opening = grouped(Amount(opening));
+    let closing = grouped(Amount(closing));
     let text = format!(
         "opening balance {opening}; {count} entries: {change:+}; closing balance {closing}"
     );

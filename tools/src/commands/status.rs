@@ -33,7 +33,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 fn text(status: &Status, peers: &[Peer], failed: Option<&[ReadinessCheck]>) -> String {
     let Status { node, version, network, label, position, tips, .. } = status;
     let seconds = status.uptime_ms / 1_000;
-    let (hours, minutes) = (seconds / 3_600, seconds / 60 % 60);
+    let hours = seconds / 3_600;
+    let minutes = seconds / 60 % 60;
     let syncing = match failed {
         _ if status.syncing => "syncing",
         Some([]) => "up to date",
@@ -59,7 +60,8 @@ fn text(status: &Status, peers: &[Peer], failed: Option<&[ReadinessCheck]>) -> S
         if name == "retention"
             && let Some(retention) = RetentionStatus::of(status)
         {
-            let (policy, usage) = (retention.policy(), retention.usage());
+            let policy = retention.policy();
+            let usage = retention.usage();
             text.push_str(&format!("retention  {policy}\nusage      {usage}\n"));
             continue;
         }

@@ -90,8 +90,9 @@ fn create(new: &NewToken, stores: &[TokenStore], output: Output) -> Result<(), F
     let value = json!({ "name": name.to_string(), "token": token, "read": scope.read,
         "all": scope.all, "until": until, "files": files });
     output.show(&value, || {
-        let (read, until, files) =
-            (read_text(&scope), until_text(&scope), files.join("\n        "));
+        let read = read_text(&scope);
+        let until = until_text(&scope);
+        let files = files.join("\n        ");
         format!(
             "token   {token}  (shown only once)\nreads   {read}\nuntil   {until}\ndigest  {files}"
         )

@@ -126,7 +126,9 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
         Failure::new(Exit::NotProven, format!("invalid proof {name}: {error}")).next(next)
     })?;
     let linked = &whole.linked;
-    let (proof, proven, trust) = (&linked.proof, &proven, &trust);
+    let proof = &linked.proof;
+    let proven = &proven;
+    let trust = &trust;
     if Authentic::executed(&proof.body, proven.outcome).is_none() {
         let cause = format!("{name} proves no statement of the issuer: {}", proven.outcome);
         return Err(Failure::new(Exit::Refused, cause)
@@ -139,7 +141,8 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
         args.reading.map(|place| BatchReading::of(payload, place)).or(sealed).transpose()?;
     let first = trust.config_for(&proof.certificate).unwrap_or(&trust.config).number;
     let later = linked.handovers.iter().filter(|one| one.config.number > first);
-    let (handovers, reading) = (later.count(), reading.as_ref());
+    let handovers = later.count();
+    let reading = reading.as_ref();
     let member = whole.opening.as_ref();
     let shown = VerifiedProof { proof, proven, sizes, trust, handovers, reading, member };
     shown.print(signers, args.content.as_deref(), output)
@@ -179,7 +182,8 @@ impl Sizes {
         let seal = signed.map_or(0, |signed| {
             signed.seal.to_bytes().len() + signed.key.as_ref().map_or(0, |key| key.to_bytes().len())
         });
-        let (certificate, body) = (proof.certificate.to_bytes().len(), proof.body.to_bytes().len());
+        let certificate = proof.certificate.to_bytes().len();
+        let body = proof.body.to_bytes().len();
         Self { whole, certificate, body, seal }
     }
 }
@@ -205,8 +209,8 @@ impl VerifiedProof<'_> {
         content: Option<&Path>,
         output: Output,
     ) -> Result<(), Failure> {
-        let (mut value, mut text) =
-            (self.value(), self.text(signers.committee.quorum()) + &self.trusted(signers));
+        let mut value = self.value();
+        let mut text = self.text(signers.committee.quorum()) + &self.trusted(signers);
         let committed = (self.proven.outcome, self.proof.record.time);
         let files = content
             .map(|path| Comparison::of_body(path, &self.proof.body, committed))
@@ -329,7 +333,8 @@ fn describe_payload(payload: &Payload, kind: NetworkKind) -> String {
         }
         Payload::KeyRotate(rotation) => format!("a change to key {}", rotation.key.id()),
         Payload::Offer(offer) => {
-            let (stream, unit) = (offer.stream.as_str(), offer.unit.name());
+            let stream = offer.stream.as_str();
+            let unit = offer.unit.name();
             format!("an offer of stream {stream:?} for {} per {unit}", offer.price)
         }
         Payload::OfferEnd(end) => format!("the end of offer {}", end.offer),

@@ -53,7 +53,8 @@ impl AddressList<'_> {
         };
         let lines = String::from_iter(list.proofs(grant).map(line));
         text_file::create(out, &format!("address,proof\n{lines}"))?;
-        let (out, applied) = (out.display().to_string(), session.send(&sealed).await);
+        let out = out.display().to_string();
+        let applied = session.send(&sealed).await;
         let applied = applied
             .map_err(|failure| failure.during(format!("{name} with the proofs in {out}")))?;
         let text = format!("{grant}, a {name} of {count} {scope}, proofs in {out}");
@@ -63,7 +64,8 @@ impl AddressList<'_> {
 
 /// Reads at most one address more than a list takes, and draws their salts.
 pub(crate) fn read_entries(file: &Path, kind: NetworkKind) -> Result<Vec<BatchEntry>, Failure> {
-    let (mut entries, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut entries = Vec::new();
+    let mut seen = BTreeSet::new();
     for (number, line) in (1..).zip(lines(file)?) {
         let line = line?;
         let text = fields(&line).next().unwrap_or_default();

@@ -64,7 +64,8 @@ impl<'a> Audit<'a> {
         let posted = page.root.and_then(|root| self.posted.get(&root.to_bytes()).copied());
         let Some(PostedRoot { root, body, .. }) = posted else { return Ok((page, None)) };
         let stream = StreamName::parse(ROOT_STREAM).map_err(Failure::failed)?;
-        let (content_type, bytes) = (ContentType::ACCESS_RECEIPTS, root.to_bytes().into());
+        let content_type = ContentType::ACCESS_RECEIPTS;
+        let bytes = root.to_bytes().into();
         let is_proved =
             self.prover.prove(body, self.gateway, Data { stream, content_type, bytes }).await?;
         Ok((page, posted.filter(|_| is_proved)))
@@ -92,7 +93,8 @@ pub(crate) async fn check_gateway(
     expected: Option<&str>,
     output: Output,
 ) -> Result<(), Failure> {
-    let (device, claimed) = (device.text(ledger.kind), claimed.text(ledger.kind));
+    let device = device.text(ledger.kind);
+    let claimed = claimed.text(ledger.kind);
     let known = gateways::find(&device)?;
     let expected = match expected {
         Some(text) => Some(ledger.account(text).await?.text(ledger.kind)),

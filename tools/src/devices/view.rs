@@ -34,7 +34,8 @@ pub(crate) fn device_value(ledger: &Ledger, device: &Device, now: Time) -> Value
 /// One line per field of a device at the ledger time `now`.
 pub(crate) fn device_text(ledger: &Ledger, device: &Device, now: Time) -> String {
     let made = device.origin.as_ref().map_or("not proved".to_owned(), |origin| {
-        let (manufacturer, made) = (ledger.named(&origin.manufacturer), minute(origin.made));
+        let manufacturer = ledger.named(&origin.manufacturer);
+        let made = minute(origin.made);
         format!("{}, batch of {made} by {manufacturer}", origin.model)
     });
     let sale = device.open_sale(now).map_or("not for sale".to_owned(), |sale| {

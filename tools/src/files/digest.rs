@@ -78,7 +78,8 @@ impl HashedFile {
     /// As [`Self::blinded`], and first creates a missing salt. An existing one is kept, because an
     /// earlier digest needs it.
     pub(crate) fn blind(&self) -> Result<String, Failure> {
-        let (path, mut salt) = (salt_path(&self.path), [0; 32]);
+        let path = salt_path(&self.path);
+        let mut salt = [0; 32];
         if !is_taken(&path) {
             getrandom::fill(&mut salt).map_err(Failure::failed)?;
             text_file::create(&path, &format!("{}\n", hex(&salt)))?;
@@ -116,8 +117,8 @@ fn list(folder: &Path, prefix: &str, found: &mut Vec<(PathBuf, String)>) -> Resu
     let mut entries = entries.map_err(|error| unreadable(folder, &error))?;
     entries.sort_by_key(fs::DirEntry::file_name);
     for entry in entries {
-        let (path, name) =
-            (entry.path(), format!("{prefix}{}", entry.file_name().to_string_lossy()));
+        let path = entry.path();
+        let name = format!("{prefix}{}", entry.file_name().to_string_lossy());
         if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
             list(&path, &format!("{name}/"), found)?;
         } else if path.is_dir() {
@@ -136,8 +137,10 @@ fn list(folder: &Path, prefix: &str, found: &mut Vec<(PathBuf, String)>) -> Resu
 
 fn hash_file(path: &Path) -> io::Result<(u64, Vec<u8>)> {
     let mut file = File::open(path)?;
-    let (before, mut context) = (file.metadata()?, Context::new(&SHA256));
-    let (mut piece, mut size) = (vec![0; PIECE_BYTES], 0);
+    let before = file.metadata()?;
+    let mut context = Context::new(&SHA256);
+    let mut piece = vec![0; PIECE_BYTES];
+    let mut size = 0;
     loop {
         match file.read(&mut piece) {
             Ok(0) => break,

@@ -27,7 +27,9 @@ struct Fields {
 
 /// Creates a public key file. Never overwrites a file.
 pub(crate) fn store(key: &PublicKey, file: &Path) -> Result<(), Failure> {
-    let (node, scheme, key) = (key.id(), key.scheme().name(), hex(key.as_bytes()));
+    let node = key.id();
+    let scheme = key.scheme().name();
+    let key = hex(key.as_bytes());
     let text = format!("node = \"{node}\"\nscheme = \"{scheme}\"\nkey = \"{key}\"\n");
     Ok(text_file::create(file, &text)?)
 }

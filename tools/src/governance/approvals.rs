@@ -43,7 +43,8 @@ impl GovernorKey {
             .map_err(|failure| key_source::next_for_file(failure, &file, next))?;
         let address = account.text(kind);
         if config.approval_weight(&[account]) == 0 {
-            let (file, number) = (file.display(), config.number);
+            let file = file.display();
+            let number = config.number;
             let cause = format!("account {address} ({file}) is not a governor of config {number}");
             return Err(Failure::new(Exit::Refused, cause).next(next));
         }

@@ -66,7 +66,8 @@ impl Conflict {
             [first, second, ..] if distance(second) < distance(first) => configs.get(1..)?,
             all => all,
         };
-        let (origin, base) = (configs.first()?, configs.last()?);
+        let origin = configs.first()?;
+        let base = configs.last()?;
         let since = configs.iter().flat_map(|config| differing(origin, config, kind));
         let since = BTreeSet::from_iter(since.map(|(name, ..)| name));
         let mut undone = differing(base, &changed(base)?, kind);
@@ -81,7 +82,8 @@ impl Conflict {
     }
 
     pub(super) fn refusal(&self, open: &ProposalInfo) -> Failure {
-        let (id, Self { undone, commands }) = (short(open.id), self);
+        let id = short(open.id);
+        let Self { undone, commands } = self;
         let cause = format!("proposal {id} would undo a later change: it sets {undone}");
         Failure::new(Exit::Refused, cause).next(format!("propose it anew with {commands}"))
     }
@@ -94,7 +96,8 @@ pub(super) async fn earlier_epochs(
     info: &NetworkInfo,
     goes_on: impl Fn(&EpochInfo) -> bool,
 ) -> Result<Vec<NetworkConfig>, Failure> {
-    let (mut configs, mut number) = (Vec::new(), Some(info.epoch));
+    let mut configs = Vec::new();
+    let mut number = Some(info.epoch);
     while let Some(current) = number.filter(|_| configs.len() < EPOCHS_MAX) {
         let epoch = match node.network_config(current).await {
             Err(error) if error.problem().is_some_and(|problem| problem.status == 404) => break,
@@ -124,7 +127,8 @@ fn differing(
         }));
         fields
     };
-    let (old, new) = (fields(old), fields(new));
+    let old = fields(old);
+    let new = fields(new);
     let value =
         |fields: &BTreeMap<_, String>, name| fields.get(name).cloned().unwrap_or("0".into());
     let names = BTreeSet::from_iter(old.keys().chain(new.keys())).into_iter();

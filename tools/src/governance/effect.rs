@@ -69,7 +69,8 @@ pub(crate) fn dominance(old: &Committee, new: &Committee) -> Option<String> {
         let quorum = committee.quorum();
         Some((node, weight >= quorum, committee.total() - weight < quorum))
     };
-    let ((_, decided, halted), (node, decides, halts)) = (heaviest(old)?, heaviest(new)?);
+    let (_, decided, halted) = heaviest(old)?;
+    let (node, decides, halts) = heaviest(new)?;
     let node = short(node);
     if decides && !decided {
         return Some(format!("node {node} then decides alone, and can certify anything"));
@@ -84,8 +85,10 @@ pub(super) fn weight_of(node: &NodeId, committee: &Committee) -> u64 {
 
 /// Size, quorum and tolerated faults, such as `5 validators, 4 needed; tolerates 1`.
 pub(crate) fn tolerance(committee: &Committee) -> String {
-    let (count, total) = (committee.len(), committee.total());
-    let (quorum, faulty) = (committee.quorum(), committee.faulty());
+    let count = committee.len();
+    let total = committee.total();
+    let quorum = committee.quorum();
+    let faulty = committee.faulty();
     let size = if count == 1 { "1 validator".to_owned() } else { format!("{count} validators") };
     if total == count as u64 {
         return format!("{size}, {quorum} needed; tolerates {faulty}");

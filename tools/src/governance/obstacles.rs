@@ -19,7 +19,8 @@ pub(super) async fn of_config(
     let mut lines = too_old(info, next.protocol);
     let inactive = info.validators.iter().filter(|one| one.state != "signing");
     lines.extend(inactive.map(|one| format!("validator {} {}", short(one.node), state(one))));
-    let (peers, own) = (node.peers().await?, short(info.node));
+    let peers = node.peers().await?;
+    let own = short(info.node);
     let is_absent = |id: &&NodeId| {
         **id != info.node
             && info.config.decoded().committee.author_of(id).is_none()

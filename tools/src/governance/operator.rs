@@ -25,7 +25,9 @@ pub(crate) async fn node_key(
             _ => failure,
         })?;
     if info.node != key.public_key().id().into() {
-        let (file, id, url) = (file.display(), short(info.node), node.url());
+        let file = file.display();
+        let id = short(info.node);
+        let url = node.url();
         return Err(
             Failure::usage(format!("{file} is not the key of node {id} at {url}")).next(next)
         );

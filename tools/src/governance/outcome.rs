@@ -56,7 +56,8 @@ pub(super) struct Approved<'a> {
 impl ProposalResult {
     /// Prints that the config in force needs no proposal.
     pub(crate) fn show_needless(info: &NetworkInfo, output: Output) -> Result<(), Failure> {
-        let (epoch, protocol) = (Some(info.epoch), info.config.protocol);
+        let epoch = Some(info.epoch);
+        let protocol = info.config.protocol;
         let result = Self {
             state: "in_force",
             config: epoch,
@@ -79,7 +80,8 @@ impl ProposalResult {
         node: &NodeClient,
         dialog: DialogArgs,
     ) -> Result<Self, Failure> {
-        let (number, proposal) = (config.number, id.map(|id| id.to_string()).unwrap_or_default());
+        let number = config.number;
+        let proposal = id.map(|id| id.to_string()).unwrap_or_default();
         let text = format!("approved   as config {number}; `weft committee` shows the progress");
         let pending =
             Self { proposal, state: "pending", config: Some(number), text, ..Self::default() };

@@ -48,7 +48,8 @@ pub(crate) fn validators(info: &NetworkInfo, kind: NetworkKind) -> String {
     );
     for one in &info.validators {
         let protocol = one.newest_protocol.map_or("unknown".to_owned(), |known| known.to_string());
-        let (node, state) = (short(one.node), obstacles::state(one));
+        let node = short(one.node);
+        let state = obstacles::state(one);
         text += &format!("{:<6} {node}  {:<7} {protocol:<16} {state}\n", one.place, one.weight);
     }
     text
@@ -62,7 +63,8 @@ pub(crate) fn parameters(info: &NetworkInfo, kind: NetworkKind) -> String {
 
 /// Prints the open proposals, oldest first.
 pub(crate) async fn show_proposals(node: &NodeClient, output: Output) -> Result<(), Failure> {
-    let (info, kind) = (fetch(node).await?, node.genesis().await?.kind);
+    let info = fetch(node).await?;
+    let kind = node.genesis().await?.kind;
     if info.proposals.is_empty() {
         output.note("no proposal is open");
     }

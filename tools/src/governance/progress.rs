@@ -21,7 +21,8 @@ pub(crate) async fn wait_for_epoch(
     number: u32,
     patience: Duration,
 ) -> Result<(NetworkInfo, Duration), Failure> {
-    let (start, mut switched) = (Instant::now(), None);
+    let start = Instant::now();
+    let mut switched = None;
     let is_running = |info: &NetworkInfo, switched: Option<Duration>| {
         let config = info.config.decoded();
         let is_outside =

@@ -61,7 +61,8 @@ impl GovernorSession {
         args: GovernorArgs,
         output: Output,
     ) -> Result<Self, Failure> {
-        let (mut info, kind) = (fetch_started(&node).await?, node.genesis().await?.kind);
+        let mut info = fetch_started(&node).await?;
+        let kind = node.genesis().await?.kind;
         if !info.accepts_proposals {
             info = watch(&node, STATUS_TIME, |info| info.accepts_proposals).await?;
         }
@@ -129,12 +130,14 @@ impl GovernorSession {
         if self.has_all(changes) && !matches!(changes[..], [ConfigChange::Protocol(_)]) {
             return self.finish_repeated(Some(open.id), changes).await;
         }
-        let (keys, next) = (self.keys()?, self.changed(open.decoded())?);
+        let keys = self.keys()?;
+        let next = self.changed(open.decoded())?;
         if let Some(conflict) = Conflict::find(open, &self.node, &self.info, self.kind).await? {
             return Err(conflict.refusal(open));
         }
         self.confirm(open.decoded(), &next, "Approve this change?").await?;
-        let (id, before) = (open.id, self.info.config.decoded().clone());
+        let id = open.id;
+        let before = self.info.config.decoded().clone();
         self.complete(id, keys, &before).await
     }
 
@@ -211,7 +214,8 @@ impl GovernorSession {
         next: &NetworkConfig,
         question: &str,
     ) -> Result<(), Failure> {
-        let (info, deadline) = (&self.info, proposal.deadline.as_millis());
+        let info = &self.info;
+        let deadline = proposal.deadline.as_millis();
         let mut effects = differences(info.config.decoded(), next, self.kind);
         if effects.is_empty() {
             effects.push("committee and parameters stay as they are in force".to_owned());
@@ -268,7 +272,8 @@ impl GovernorSession {
             );
             return Ok(ProposalResult::open(id, text));
         }
-        let (config, before) = (self.base(), before.committee.nodes().to_vec());
+        let config = self.base();
+        let before = before.committee.nodes().to_vec();
         let approved = Approved { id: Some(id), config, before, is_repeated: false };
         ProposalResult::of_approved(approved, &self.node, self.dialog).await
     }

@@ -75,11 +75,13 @@ fn with_examples(command: Command, parent: &str, examples: &[&str]) -> Command {
 /// The list stays one paragraph with an indented line per command, as scripts expect.
 fn with_groups(command: Command, path: &str) -> Command {
     let Some((_, groups)) = GROUPS.iter().find(|(known, _)| *known == path) else { return command };
-    let (mut list, bold) = (heading(&command, "Commands"), command.get_styles().get_literal());
+    let mut list = heading(&command, "Commands");
+    let bold = command.get_styles().get_literal();
     for (title, names) in *groups {
         let _ = write!(list, "\n{title}");
         for below in names.split(' ').filter_map(|name| command.find_subcommand(name)) {
-            let (name, about) = (below.get_name(), below.get_about().cloned().unwrap_or_default());
+            let name = below.get_name();
+            let about = below.get_about().cloned().unwrap_or_default();
             let _ = write!(list, "\n  {bold}{name:<11}{bold:#}  {about}");
         }
     }

@@ -89,7 +89,8 @@ fn lines_around_a_table_become_neither_names_nor_readings() {
 
 #[test]
 fn refuses_a_file_that_would_read_back_differently() {
-    let (plain, by_time) = (FormatOptions::default(), timed("t", "UTC"));
+    let plain = FormatOptions::default();
+    let by_time = timed("t", "UTC");
     for (text, options, cause) in [
         ("2025-01-15 07:00,4.1,OK\n2025-01-15 07:10,4.2,OK", &plain, "no row with column names"),
         ("Logger 7\n15.01.2025;4,1;\n16.01.2025;4,2;Alarm", &plain, "no row with column names"),

@@ -105,7 +105,8 @@ pub(crate) fn marked(head: &[u8]) -> Result<Option<&'static Encoding>, Failure> 
     }
     let (pairs, _) = head.as_chunks::<2>();
     let zeros = |at: fn(&[u8; 2]) -> u8| pairs.iter().filter(|pair| at(pair) == 0).count();
-    let (first, second) = (zeros(|pair| pair[0]), zeros(|pair| pair[1]));
+    let first = zeros(|pair| pair[0]);
+    let second = zeros(|pair| pair[1]);
     Ok(match (first * 2 > pairs.len(), second * 2 > pairs.len()) {
         (false, true) if first == 0 => Some(UTF_16LE),
         (true, false) if second == 0 => Some(UTF_16BE),
@@ -133,7 +134,8 @@ fn is_utf8(mut bytes: impl Read) -> io::Result<bool> {
 /// Guesses the encoding of a text that is not UTF-8.
 fn guess(mut bytes: impl Read) -> io::Result<&'static Encoding> {
     let new = || EncodingDetector::new(Iso2022JpDetection::Deny);
-    let (mut all, mut letters) = (new(), new());
+    let mut all = new();
+    let mut letters = new();
     let mut is_over = false;
     while !is_over {
         let mut chunk = Vec::new();

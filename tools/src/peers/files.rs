@@ -120,7 +120,8 @@ impl TokenFile {
 }
 
 fn load<T: Decode>(file: &Path, kind: &str) -> Result<T, Failure> {
-    let (name, mut bytes) = (file.display(), Vec::new());
+    let name = file.display();
+    let mut bytes = Vec::new();
     let read = File::open(file).and_then(|file| file.take(FILE_BYTES_MAX).read_to_end(&mut bytes));
     read.map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
     T::from_bytes(&bytes).map_err(|error| Failure::usage(format!("{name} is not {kind}: {error}")))

@@ -94,7 +94,8 @@ impl Refresh<'_> {
         known: Vec<BodyId>,
         output: Output,
     ) -> Result<Vec<BodyId>, Failure> {
-        let (mut ids, mut others) = (Vec::new(), Vec::new());
+        let mut ids = Vec::new();
+        let mut others = Vec::new();
         for id in self.grants {
             ids.push(id.resolve(node, IdKind::Grant).await?);
         }
@@ -105,7 +106,8 @@ impl Refresh<'_> {
         let fetch =
             async |after: Option<String>| node.grants_to(receiver, after.as_deref(), PAGE).await;
         for_each(fetch, |info| {
-            let (grant, actions) = (info.decoded(), info.decoded().rights.actions);
+            let grant = info.decoded();
+            let actions = info.decoded().rights.actions;
             let is_usable = actions.includes(Actions::READ) || actions.includes(Actions::COMMAND);
             let is_name = PublishedName::of(grant).is_some();
             let list = if is_for_peer(grant) { &mut ids } else { &mut others };

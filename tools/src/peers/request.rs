@@ -58,7 +58,8 @@ impl Caller<'_> {
         sockets: &[SocketAddr],
         (address, request): (Address, Option<Request>),
     ) -> Result<PeerConnection, Failure> {
-        let (mut credentials, grants) = (self.file.credentials(), self.file.proved_grants()?);
+        let mut credentials = self.file.credentials();
+        let grants = self.file.proved_grants()?;
         credentials.tokens.extend(self.token.iter().map(|file| file.token.clone()));
         let choose = |peer: &Device| Some(self.select(&grants, peer, request.as_ref()?));
         let mut failure = Failure::new(Exit::NotFound, "the peer has no endpoint");
@@ -103,7 +104,8 @@ impl Caller<'_> {
                 link.receiver_generation =
                     link.grant.rights.receiver.account().map(|it| it.generation);
             }
-            let (own, name) = (&self.file.address, request.plain_name());
+            let own = &self.file.address;
+            let name = request.plain_name();
             check_access(peer, &chain, own, request.action, name, machine_time()).is_ok()
         };
         let mut needed = Vec::from_iter(grants.iter().filter(|(grant, _)| is_needed(grant)));

@@ -34,7 +34,8 @@ pub(crate) fn parse(text: &str, kind: NetworkKind) -> Result<(Address, Option<&s
 /// The sockets of `endpoints`, which commas or white space separate. Fails if none resolves.
 pub(crate) async fn resolve(endpoints: &str) -> Result<Vec<SocketAddr>, Failure> {
     let each = endpoints.split(|c: char| c == ',' || c.is_whitespace());
-    let (mut sockets, mut cause) = (Vec::new(), "no host".to_owned());
+    let mut sockets = Vec::new();
+    let mut cause = "no host".to_owned();
     for endpoint in each.filter(|endpoint| !endpoint.is_empty()).take(SOCKETS_MAX) {
         let endpoint = match endpoint.trim_matches(['[', ']']).parse::<IpAddr>() {
             Ok(ip) => SocketAddr::new(ip, PORT).to_string(),

@@ -29,7 +29,8 @@ impl Output {
 
     /// Prints that an earlier command has made the key of `account` its key in force.
     pub(crate) fn key_in_force(self, account: &Account, kind: NetworkKind) -> Result<(), Failure> {
-        let (key, address) = (account.key().public_key().id(), account.address().text(kind));
+        let key = account.key().public_key().id();
+        let address = account.address().text(kind);
         let value = json!({ "account": address, "key": key.to_string(), "in_force": true });
         self.show(&value, || format!("in force   key {key} already signs for {address}"))
     }

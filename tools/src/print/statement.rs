@@ -6,7 +6,8 @@ use weft_sdk::{StatementEntry, files::labels::labelled, text::grouped};
 /// An entry without its time.
 pub(crate) fn entry_line(entry: &StatementEntry) -> String {
     let StatementEntry { kind, cause, id, .. } = entry;
-    let (amount, balance) = (grouped(Amount(entry.amount)), grouped(Amount(entry.balance)));
+    let amount = grouped(Amount(entry.amount));
+    let balance = grouped(Amount(entry.balance));
     let word = match kind.as_str() {
         "credit" => "from",
         "debit" => "to",
@@ -14,7 +15,8 @@ pub(crate) fn entry_line(entry: &StatementEntry) -> String {
     };
     let partner = entry.partner.as_ref().map(|partner| format!(" {word} {}", labelled(partner)));
     let reference = entry.reference.as_ref().map(|text| format!(" ({text:?})"));
-    let (partner, reference) = (partner.unwrap_or_default(), reference.unwrap_or_default());
+    let partner = partner.unwrap_or_default();
+    let reference = reference.unwrap_or_default();
     let source = if entry.change == 0 { ", paid from its deposit" } else { "" };
     format!(
         "{kind:<6} {amount:>13} {cause}{partner}{reference}{source}; balance {balance}\n       {id}"

@@ -98,7 +98,8 @@ impl TraceText<'_> {
             let longest = events.iter().map(|event| text(event).chars().count()).max();
             longest.unwrap_or(0).min(COLUMN_CHARS_MAX)
         };
-        let (names, steps) = (width(|event| &event.company.name), width(|event| &event.step));
+        let names = width(|event| &event.company.name);
+        let steps = width(|event| &event.step);
         let selected = events.iter().enumerate().filter(move |(_, one)| one.direction == direction);
         selected.map(move |(index, event)| {
             let TracedEvent { company, step, summary, id, .. } = event;

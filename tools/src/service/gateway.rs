@@ -213,7 +213,8 @@ pub(crate) async fn open(
 /// Selects the registry of `weft dev` in place of the default, if `weft device new` in this folder
 /// has added devices to its demo device.
 fn follow_device_commands(config: &mut Config, output: Output) {
-    let (file, nearby) = (&mut config.gateway.devices_file, nearby_registry());
+    let file = &mut config.gateway.devices_file;
+    let nearby = nearby_registry();
     let has_added = || Registry::load(nearby).is_ok_and(|registry| registry.devices.len() > 1);
     if *file == Config::default().gateway.devices_file && file != nearby && has_added() {
         *file = nearby.into();

@@ -68,7 +68,8 @@ impl Gap {
     }
 
     fn read(log: &DeltaLog, name: &str, first: u64) -> Option<Self> {
-        let (txn, time) = (log.txns().get(name)?, |end| log.cursor(&format!("{name}.{end}")));
+        let txn = log.txns().get(name)?;
+        let time = |end| log.cursor(&format!("{name}.{end}"));
         // Earlier programs record only the time at which they found the gap.
         let until = time("until").or(txn.last_updated).unwrap_or(u64::MAX);
         Some(Self { positions: first..=txn.version, since: time("since").unwrap_or(0), until })
@@ -136,7 +137,8 @@ impl Coverage {
 
     /// Removes the positions of `filled` from the gaps. Returns the actions that record this.
     pub(crate) fn fill(&mut self, filled: &Gap) -> Vec<Action> {
-        let (mut actions, mut later) = (Vec::new(), Vec::new());
+        let mut actions = Vec::new();
+        let mut later = Vec::new();
         let overlaps =
             |gap: &&mut Gap| gap.first() <= filled.last() && filled.first() <= gap.last();
         for gap in self.start.iter_mut().chain(&mut self.gaps).filter(overlaps) {

@@ -16,7 +16,8 @@ pub(crate) fn describe_gaps(
 ) -> Vec<String> {
     let all = feeds.iter().flat_map(|it| it.missing().map(|gap| (&it.feed, gap)));
     let (selected, others): (Vec<_>, Vec<_>) = all.partition(|(_, gap)| is_selected(gap));
-    let (name, listed) = (table.name(), selected.iter().take(LISTED_MAX));
+    let name = table.name();
+    let listed = selected.iter().take(LISTED_MAX);
     let mut notes = Vec::from_iter(listed.map(|(feed, gap)| describe(name, feed, gap)));
     if let Some(more @ 1..) = selected.len().checked_sub(LISTED_MAX) {
         notes.push(format!("note: further gaps of the table {name}: {more}"));
@@ -30,9 +31,11 @@ pub(crate) fn describe_gaps(
 
 /// One note for the ledger and one for all sealed feeds, unless they end after `until`.
 pub(crate) fn describe_ends(table: Table, feeds: &[Coverage], until: u64) -> Vec<String> {
-    let (name, time) = (table.name(), |coverage: &Coverage| coverage.mark.map(|mark| mark.time));
+    let name = table.name();
+    let time = |coverage: &Coverage| coverage.mark.map(|mark| mark.time);
     let end = |coverage: &Coverage| {
-        let (position, time) = (coverage.cursor?, time(coverage));
+        let position = coverage.cursor?;
+        let time = time(coverage);
         let end = match coverage.feed {
             Feed::Ledger => format!("commit {}", HistoryPosition(position).commit()),
             Feed::Sealed(_) => coverage.feed.name(position),
@@ -56,7 +59,8 @@ pub(crate) fn describe_ends(table: Table, feeds: &[Coverage], until: u64) -> Vec
 }
 
 fn describe(table: &str, feed: &Feed, gap: &Gap) -> String {
-    let (next, until) = (feed.name(gap.last() + 1), format_time(gap.until));
+    let next = feed.name(gap.last() + 1);
+    let until = format_time(gap.until);
     let place = match gap.first() {
         0 => format!("begins with {next}"),
         first => format!("has a gap at {}, and continues with {next}", feed.name(first)),

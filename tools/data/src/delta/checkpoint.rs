@@ -29,7 +29,8 @@ pub(super) fn encode(mut actions: impl Iterator<Item = Action>) -> Result<Bytes,
 
 /// Calls `visit` with each action. Columns that other writers add are not read.
 pub(super) fn decode(bytes: Bytes, mut visit: impl FnMut(Action)) -> Result<(), ArrowError> {
-    let (builder, known) = (ParquetRecordBatchReaderBuilder::try_new(bytes)?, schema());
+    let builder = ParquetRecordBatchReaderBuilder::try_new(bytes)?;
+    let known = schema();
     let is_known = |path: &[String]| {
         match path {
         [action, field, ..] => known.field_with_name(action).is_ok_and(|action| {
@@ -54,8 +55,10 @@ pub(super) fn decode(bytes: Bytes, mut visit: impl FnMut(Action)) -> Result<(), 
 
 fn schema() -> SchemaRef {
     let of = |kind: DataType| move |name: &str| Field::new(name, kind.clone(), true);
-    let (text, long) = (of(DataType::Utf8), of(DataType::Int64));
-    let (int, flag) = (of(DataType::Int32), of(DataType::Boolean));
+    let text = of(DataType::Utf8);
+    let long = of(DataType::Int64);
+    let int = of(DataType::Int32);
+    let flag = of(DataType::Boolean);
     let group = |name, fields: Vec<Field>| Field::new_struct(name, fields, true);
     let key = || Field::new("key", DataType::Utf8, false);
     let map = |name| Field::new_map(name, "key_value", key(), text("value"), false, true);

@@ -55,7 +55,8 @@ impl DeltaLog {
     /// Reads all entries that still exist, the newest first.
     pub(crate) async fn deletions(&self) -> Result<Deletions, Failure> {
         let app_id = Feed::Ledger.app_id();
-        let (mut found, mut removed) = (Deletions::default(), HashSet::new());
+        let mut found = Deletions::default();
+        let mut removed = HashSet::new();
         let mut oldest_cursor = self.cursor(&app_id);
         for version in (0..self.next).rev() {
             let Some((_, actions)) = self.read_entry(version).await? else {

@@ -139,7 +139,8 @@ impl DeltaLog {
 
     /// Reads the new entries before a write. A cursor moves back if its entry was replaced.
     pub(crate) async fn refresh(&mut self) -> Result<(), Failure> {
-        let (name, known) = (self.entry_name(self.next.saturating_sub(1)), self.last_entry.clone());
+        let name = self.entry_name(self.next.saturating_sub(1));
+        let known = self.last_entry.clone();
         self.read_entries().await?;
         // Another engine can have deleted the entry with its successors, or have replaced it.
         if known.is_none() || self.store.read(&name).await? != known {
@@ -172,7 +173,8 @@ impl DeltaLog {
     }
 
     fn empty(store: &HistoryStore, table: Table) -> Self {
-        let (store, (metadata, cursors, files, tombstones)) = (store.clone(), Default::default());
+        let store = store.clone();
+        let (metadata, cursors, files, tombstones) = Default::default();
         Self {
             store,
             table,
@@ -200,7 +202,8 @@ impl DeltaLog {
         }
         if let Some(remove) = action.remove {
             // The same entry can have added the path again, with another deletion vector.
-            let (path, vector) = (decode_path(&remove.path), remove.deletion_vector.clone());
+            let path = decode_path(&remove.path);
+            let vector = remove.deletion_vector.clone();
             if self.files.get(&path).is_some_and(|add| add.deletion_vector == vector) {
                 self.files.remove(&path);
             }

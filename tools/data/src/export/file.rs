@@ -45,14 +45,16 @@ impl SpanFile {
     ) -> Result<Self, Failure> {
         let day: String = format_time(committed.as_millis()).chars().take(10).collect();
         let path = format!("{PARTITION}={day}/{stem}.parquet");
-        let (store, name) = (&log.store, format!("{}/{path}", log.table.name()));
-        let (mut writer, mut bounds) =
-            (parquet_file::writer(Vec::new(), log.table.schema())?, Bounds::default());
+        let store = &log.store;
+        let name = format!("{}/{path}", log.table.name());
+        let mut writer = parquet_file::writer(Vec::new(), log.table.schema())?;
+        let mut bounds = Bounds::default();
         for batch in batches {
             bounds.include(&batch);
             writer.write(&batch)?;
         }
-        let (rows, stats) = (bounds.rows, bounds.stats().to_string());
+        let rows = bounds.rows;
+        let stats = bounds.stats().to_string();
         let rules = log.rules()?.number().to_string();
         let ends = [(LAST, &last.to_string()), (MARK, &json!(mark).to_string())];
         for (key, value) in [(RULES_PROPERTY, &rules), (STATS, &stats)].into_iter().chain(ends) {
@@ -93,7 +95,8 @@ impl SpanFile {
 
 /// Reports a file that the log has got.
 pub(super) fn show_file(log: &DeltaLog, file: &SpanFile, output: Output) {
-    let (name, rows) = (format!("{}/{}", log.table.name(), file.add.path), file.rows);
+    let name = format!("{}/{}", log.table.name(), file.add.path);
+    let rows = file.rows;
     let noun = if rows == 1 { "row" } else { "rows" };
     let value = json!({ "event": "file", "file": name, "rows": rows });
     output.show(&value, || format!("wrote {name}: {rows} {noun}"));

@@ -61,7 +61,8 @@ pub(crate) async fn run(job: &Export, output: Output) -> Result<(), Failure> {
         return Err(tables.close_after(failure).await);
     }
     let gaps = report_gaps(&Vec::from_iter(tables.coverages()), output);
-    let (url, until) = (&store.url, tables.resume().cursor.map(|it| source.feed.name(it)));
+    let url = &store.url;
+    let until = tables.resume().cursor.map(|it| source.feed.name(it));
     output.show(&json!({ "event": "done", "until": until, "gaps": gaps }), || match &until {
         Some(until) if gaps > 0 => format!("{url} ends with {until}, and has gaps"),
         Some(until) => format!("{url} is complete up to {until}"),

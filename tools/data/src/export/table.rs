@@ -152,7 +152,8 @@ impl TableWriter {
         let (Some(last), Some(_)) = (self.cursor, self.span.take()) else {
             return Ok(Progress::InOrder);
         };
-        let (before, end) = (self.logged(), (last, self.mark));
+        let before = self.logged();
+        let end = (last, self.mark);
         self.log.refresh().await?;
         match (self.first.take(), self.rows.take()) {
             _ if self.logged() != before || before == Some(last) => {}
@@ -191,7 +192,8 @@ impl TableWriter {
     /// Records the `start` of the whole history. Returns whether the table begins later than that,
     /// by its coverage `own`, and so gets a gap.
     pub(super) async fn extend(&mut self, mut own: Coverage, start: &Gap) -> Result<bool, Failure> {
-        let (recorded, gap) = (self.coverage().start, own.extend(start));
+        let recorded = self.coverage().start;
+        let gap = own.extend(start);
         if own.start.is_none() || own.start == recorded {
             return Ok(false);
         }
@@ -210,7 +212,8 @@ impl TableWriter {
         if self.cursor >= Some(record.position) {
             return Ok(Progress::InOrder);
         }
-        let (before, span) = (record.position - 1, record.committed.as_millis() / self.span_ms);
+        let before = record.position - 1;
+        let span = record.committed.as_millis() / self.span_ms;
         let is_next = self.cursor == Some(before);
         if (!is_next || self.span != Some(span)) && self.flush().await? == Progress::Moved {
             return Ok(Progress::Moved);

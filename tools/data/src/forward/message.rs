@@ -68,14 +68,16 @@ impl Message {
         selector: &Selector,
         (feed, final_by): (&Feed, Option<Time>),
     ) -> Vec<Self> {
-        let (decoded, data) = (&reading.decoded, readings::binary(reading));
+        let decoded = &reading.decoded;
+        let data = readings::binary(reading);
         let series = decoded.series();
         if !selector.matches_tags(&series.tags) {
             return Vec::new();
         }
         let bytes: usize = series.tags.iter().map(|(name, value)| name.len() + value.len()).sum();
         let tags = (bytes <= TAGS_BYTES_MAX).then(|| Rc::new(series.tags));
-        let (mut values, mut fields) = (decoded.values.iter(), series.fields.iter().peekable());
+        let mut values = decoded.values.iter();
+        let mut fields = series.fields.iter().peekable();
         let message = |row: ReadingRow<'_>| {
             let field = values.next().and_then(|it| fields.next_if(|one| ptr::eq(one.value, it)));
             let is_selected = field
@@ -121,7 +123,8 @@ impl Message {
             proved: (!is_proved).then_some(false),
         });
         let [stream, issuer, name] = [stream, issuer, name].map(str::to_owned);
-        let (unit, json) = (unit.map(str::to_owned), json.expect("texts and numbers are JSON"));
+        let unit = unit.map(str::to_owned);
+        let json = json.expect("texts and numbers are JSON");
         Self {
             id,
             stream,

@@ -147,7 +147,8 @@ impl Sender<'_> {
             }
             output.note(&format!("note: {}", gap.cause));
         }
-        let (patterns, mut messages) = (&self.patterns, Vec::new());
+        let patterns = &self.patterns;
+        let mut messages = Vec::new();
         readings::for_each_reading(record, source.genesis.kind, self.cursor.rules, |reading| {
             if patterns.is_empty() || patterns.iter().any(|it| it.matches(&reading.stream)) {
                 messages.extend(Message::selected(

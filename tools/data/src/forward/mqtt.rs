@@ -85,7 +85,8 @@ impl Mqtt {
                 }
             }
         });
-        let (prefix, network) = (endpoint.topic(), endpoint.network.clone());
+        let prefix = endpoint.topic();
+        let network = endpoint.network.clone();
         Ok(Self { publisher: Publisher { client, prefix, network, packet_max }, task })
     }
 }
@@ -95,7 +96,8 @@ impl Publisher {
     async fn publish(&self, messages: &[Message]) -> Option<Result<(), SendError>> {
         let mut notices = Vec::with_capacity(messages.len());
         for message in messages {
-            let (topic, properties) = (self.topic(message), properties(message, &self.network));
+            let topic = self.topic(message);
+            let properties = properties(message, &self.network);
             if let Err(error) = self.check_size(message, &topic, &properties) {
                 return Some(Err(error));
             }
@@ -125,7 +127,8 @@ impl Publisher {
         properties: &PublishProperties,
     ) -> Result<(), SendError> {
         let Some(limit) = self.packet_max else { return Ok(()) };
-        let (json, properties) = (message.json.clone(), Some(properties.clone()));
+        let json = message.json.clone();
+        let properties = Some(properties.clone());
         let size =
             Publish { pkid: 1, ..Publish::new(topic, QoS::AtLeastOnce, json, properties) }.size();
         if size > limit as usize {

@@ -49,7 +49,8 @@ impl Nats {
         let servers = endpoint.address.hosts().map(|(host, port)| format!("{host}:{port}"));
         let client =
             options.connect(Vec::from_iter(servers)).await.map_err(SendError::transient)?;
-        let (prefix, network) = (endpoint.topic().replace('/', "."), endpoint.network.clone());
+        let prefix = endpoint.topic().replace('/', ".");
+        let network = endpoint.network.clone();
         Ok(Self { context: jetstream::new(client), prefix, network })
     }
 
@@ -75,7 +76,8 @@ impl Nats {
         let prefix = utf8_percent_encode(&self.prefix, CONTROLS);
         let mut headers = HeaderMap::new();
         headers.insert("Nats-Msg-Id", format!("{}.{prefix}.{}", self.network, message.id));
-        let (subject, json) = (self.subject(message), message.json.clone());
+        let subject = self.subject(message);
+        let json = message.json.clone();
         self.context.publish_with_headers(subject, headers, json.into()).await?.await.map(drop)
     }
 

@@ -71,7 +71,9 @@ impl<'a> Target<'a> {
 
     /// Returns when the target has acknowledged all messages.
     pub(super) async fn deliver(&mut self, messages: &[Message]) -> Result<(), Failure> {
-        let (mut retry, mut rest, mut count) = (Retry::new(self.output), messages, messages.len());
+        let mut retry = Retry::new(self.output);
+        let mut rest = messages;
+        let mut count = messages.len();
         while let Some((part @ [first, ..], later)) = rest.split_at_checked(count) {
             match self.send(part).await {
                 Ok(()) => (retry, rest) = (Retry::new(self.output), later),
@@ -119,7 +121,8 @@ impl<'a> Target<'a> {
     }
 
     async fn connect(&self) -> Result<Connection, SendError> {
-        let (endpoint, output) = (&self.endpoint, self.output);
+        let endpoint = &self.endpoint;
+        let output = self.output;
         Ok(match endpoint.address.protocol {
             Protocol::Nats => {
                 Connection::Nats(Box::new(in_time(BROKER_TIMEOUT, Nats::connect(endpoint)).await?))

@@ -48,7 +48,8 @@ impl Webhook {
         if secret.is_none() {
             output.note(&format!("note: webhooks are not signed; set {SECRET}"));
         }
-        let (mut url, (_, password)) = (endpoint.address.url.clone(), endpoint.login());
+        let mut url = endpoint.address.url.clone();
+        let (_, password) = endpoint.login();
         if !url.username().is_empty() {
             url.set_password(password.as_deref()).expect("the URL has a host");
         }

@@ -39,7 +39,8 @@ impl<'a> SortedRun<'a> {
         if is_sorted {
             return Ok(vec![whole]);
         }
-        let (mut runs, mut rows) = (Vec::new(), SortedReadings::default());
+        let mut runs = Vec::new();
+        let mut rows = SortedReadings::default();
         while let Some(batch) = whole.batches.next().await? {
             readings::of_batch(&batch)?
                 .filter(|row| selects(job, row))

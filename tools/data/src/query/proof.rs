@@ -38,7 +38,8 @@ use crate::{
 };
 
 pub(crate) async fn run(job: &ProofQuery, options: Options, output: Output) -> Result<(), Failure> {
-    let (store, at) = (HistoryStore::open(&job.history)?, HistoryPosition(job.position));
+    let store = HistoryStore::open(&job.history)?;
+    let at = HistoryPosition(job.position);
     let linked = link(&store, assemble(&store, at).await?, job.trust).await?;
     let proof = select(linked, options.member_item, at, output)?.to_bytes();
     if let Some((item, file)) = &job.item {
@@ -50,7 +51,8 @@ pub(crate) async fn run(job: &ProofQuery, options: Options, output: Output) -> R
         return out.write_all(&proof).and_then(|()| out.flush()).map_err(Failure::of_stdout);
     }
     write(&job.out, &proof)?;
-    let (file, bytes) = (job.out.display(), proof.len());
+    let file = job.out.display();
+    let bytes = proof.len();
     let known = if job.trust == 0 { "GENESIS" } else { "COMMITTEE_FILE" };
     let path = job.item.as_ref().map(|(_, path)| format!(" --path {}", path.display()));
     output.show(&json!({ "file": file.to_string(), "bytes": bytes }), || {
@@ -189,8 +191,10 @@ async fn rows_of(
     table: Table,
     at: HistoryPosition,
 ) -> Result<Vec<RecordBatch>, Failure> {
-    let (log, mut rows) = (DeltaLog::open(store, table).await?, Vec::new());
-    let (index, commit) = (at.commit().0, at.commit().0.cast_signed());
+    let log = DeltaLog::open(store, table).await?;
+    let mut rows = Vec::new();
+    let index = at.commit().0;
+    let commit = at.commit().0.cast_signed();
     for (name, add) in log.files().filter(|(_, add)| add.bounds("commit").contains(&index)) {
         let file = StoredFile::open(store, &name, add.size).await?;
         let mut batches = file.read(|group| may_overlap(group, "commit", &(commit..commit + 1)))?;

@@ -34,7 +34,9 @@ pub(crate) async fn run(job: &ReadingQuery, output: Output) -> Result<(), Failur
     let files = files.filter(|(times, ..)| times.start < range.end && range.start < times.end);
     let mut files = Vec::from_iter(files.map(|(times, name, size)| (times.start, name, size)));
     files.sort_unstable_by(|one, other| other.cmp(one));
-    let (mut open, mut printer, mut unproved) = (BTreeMap::new(), Printer::new(), 0_u64);
+    let mut open = BTreeMap::new();
+    let mut printer = Printer::new();
+    let mut unproved = 0_u64;
     // The number of a step distinguishes rows with equal keys.
     let mut step = 0_u64;
     loop {

@@ -38,7 +38,8 @@ pub(crate) struct RowBuffer {
 
 impl RowBuffer {
     pub(crate) fn new(table: Table, kind: NetworkKind, rules: Rules) -> Self {
-        let (sorted, plain) = (SortedReadings::default(), BatchBuilder::new(table));
+        let sorted = SortedReadings::default();
+        let plain = BatchBuilder::new(table);
         Self { table, kind, rules, sorted, plain, plain_bytes: 0 }
     }
 
@@ -112,7 +113,8 @@ impl RowBuffer {
         batch: &SealedBatch,
         content: Option<&[u8]>,
     ) {
-        let (issuer, bytes) = (issuer.text(self.kind), batch.to_bytes());
+        let issuer = issuer.text(self.kind);
+        let bytes = batch.to_bytes();
         let cells = [
             Cell::Int(record.leaf),
             Cell::Text(Some(stream.as_str())),
@@ -133,8 +135,10 @@ impl RowBuffer {
     }
 
     fn add_proof(&mut self, record: &Record, Transaction { ordered, key, .. }: &Transaction) {
-        let (id, outcome) = (ordered.leaf.tx.to_string(), ordered.leaf.outcome.to_string());
-        let (bytes, key) = (ordered.to_bytes(), key.as_ref().map(|key| key.to_bytes()));
+        let id = ordered.leaf.tx.to_string();
+        let outcome = ordered.leaf.outcome.to_string();
+        let bytes = ordered.to_bytes();
+        let key = key.as_ref().map(|key| key.to_bytes());
         let cells = [
             Cell::Int(record.leaf),
             Cell::Text(Some(&id)),

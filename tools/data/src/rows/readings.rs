@@ -81,14 +81,21 @@ pub(crate) fn of_batch<'a>(
     batch: &'a RecordBatch,
 ) -> Result<impl Iterator<Item = ReadingRow<'a>>, Failure> {
     let times = |name| column::<TimestampMicrosecondArray>(batch, name);
-    let (texts, ints) =
-        (|it| column::<StringArray>(batch, it), |it| column::<Int32Array>(batch, it));
-    let (time, committed, stream) = (times("time")?, times("committed")?, texts("stream")?);
-    let (issuer, name, unit, text) =
-        (texts("issuer")?, texts("name")?, texts("unit")?, texts("text")?);
-    let (kind, leaf, item, part) = (ints("type")?, ints("leaf")?, ints("item")?, ints("part")?);
-    let (value, commit) =
-        (column::<Float64Array>(batch, "value")?, column::<Int64Array>(batch, "commit")?);
+    let texts = |it| column::<StringArray>(batch, it);
+    let ints = |it| column::<Int32Array>(batch, it);
+    let time = times("time")?;
+    let committed = times("committed")?;
+    let stream = texts("stream")?;
+    let issuer = texts("issuer")?;
+    let name = texts("name")?;
+    let unit = texts("unit")?;
+    let text = texts("text")?;
+    let kind = ints("type")?;
+    let leaf = ints("leaf")?;
+    let item = ints("item")?;
+    let part = ints("part")?;
+    let value = column::<Float64Array>(batch, "value")?;
+    let commit = column::<Int64Array>(batch, "commit")?;
     let data = column::<BinaryArray>(batch, "data")?;
     Ok((0..batch.num_rows()).map(move |at| {
         let optional = |it: &'a StringArray| it.is_valid(at).then(|| it.value(at));
@@ -221,8 +228,8 @@ fn decode_chunk(
             None => (opened.stream.clone(), reading.clone()),
         };
         let data = Data { stream, content_type: reading.content_type, bytes: reading.bytes.into() };
-        let (mut all, mut part) =
-            (rules.decode_final(&data, reading.time, clock).unwrap_or_default(), 0);
+        let mut all = rules.decode_final(&data, reading.time, clock).unwrap_or_default();
+        let mut part = 0;
         // A reading can itself be a batch, whose rows need distinct keys too.
         for decoded in &mut all {
             (decoded.item, decoded.part) = (item, part);

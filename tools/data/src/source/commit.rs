@@ -59,7 +59,8 @@ fn split(record: &CommitRecord, transactions: Vec<Transaction>) -> impl Iterator
         contents.push((0, Content::Empty));
     }
     let CommitRecord { index, time: committed, .. } = *record;
-    let (count, mark) = (contents.len(), Some(CommitMark::of(record)));
+    let count = contents.len();
+    let mark = Some(CommitMark::of(record));
     (0..).zip(contents).map(move |(number, (leaf, content))| {
         let position = HistoryPosition::new(index, number).0;
         let is_last = number as usize + 1 == count;

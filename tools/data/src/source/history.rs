@@ -72,7 +72,8 @@ impl HistoryGuard {
 
     /// Waits for a node that lags, as long as the node makes progress.
     async fn await_commit(&mut self, mark: CommitMark) -> Result<(), Failure> {
-        let (mut retry, mut reached) = (Retry::new(self.output), 0);
+        let mut retry = Retry::new(self.output);
+        let mut reached = 0;
         loop {
             match ask_node(self.output, || mark.compare(&self.node)).await? {
                 NodeHistory::Other => return Err(self.conflict(mark)),

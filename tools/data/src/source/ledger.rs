@@ -38,7 +38,8 @@ impl LedgerReader {
         output: Output,
     ) -> Result<Self, Failure> {
         let end = if once { Some(HistoryPosition::end_of(last_commit(node).await?)) } else { None };
-        let (node, pause) = (node.clone(), if once { Duration::ZERO } else { pause });
+        let node = node.clone();
+        let pause = if once { Duration::ZERO } else { pause };
         Ok(Self {
             node,
             proofs,
@@ -68,7 +69,9 @@ impl LedgerReader {
     ) -> Result<Option<Vec<Record>>, Failure> {
         while self.end.is_none() || self.after < self.end {
             sleep_until(self.not_before).await;
-            let (node, proofs, output) = (&self.node, self.proofs, self.output);
+            let node = &self.node;
+            let proofs = self.proofs;
+            let output = self.output;
             let fetch = |after| ask_node(output, move || node.history_page(after, proofs));
             let page = match fetch(self.after).await {
                 Err(error) if error.has_code(codes::PRUNED) => fetch(None).await?,

@@ -179,7 +179,8 @@ impl Feed {
 
     /// Error for deleted data after `cursor` and before `position`.
     pub(crate) fn gap(&self, cursor: u64, position: u64) -> Failure {
-        let (wanted, oldest) = (self.name(cursor + 1), self.name(position));
+        let wanted = self.name(cursor + 1);
+        let oldest = self.name(position);
         let (cause, other) = match self {
             Self::Ledger => ("the node has deleted", "select an archive node with --node"),
             Self::Sealed(_) => ("the gateway has deleted", "restore the deleted data"),

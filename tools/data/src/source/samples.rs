@@ -66,7 +66,8 @@ pub(crate) fn commit(index: u64, payloads: Vec<Payload>) -> Vec<Record> {
     parts.resize(parts.len().max(1), Vec::new());
     let mut buffer = CommitBuffer::default();
     let add = |(first_leaf, transactions)| {
-        let (record, link) = (record.clone(), (first_leaf == 0).then(|| link.clone()));
+        let record = record.clone();
+        let link = (first_leaf == 0).then(|| link.clone());
         let commits =
             vec![HistoryCommit { record, confirmed: None, first_leaf, link, transactions }];
         buffer.add(HistoryPage { commits, certified: certified.clone(), ..HistoryPage::default() })

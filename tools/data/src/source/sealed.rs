@@ -101,7 +101,8 @@ impl SealedReader {
             FLEET_DEVICE => 0,
             device => node.device(&device.text(kind)).await?.generation,
         };
-        let (node, trust) = (node.clone(), trusted_committee()?);
+        let node = node.clone();
+        let trust = trusted_committee()?;
         Ok(Self {
             node,
             trust,
@@ -143,7 +144,8 @@ impl SealedReader {
                     return Ok(Some(vec![record]));
                 }
                 Ok(Some(ChunkEvent::Pruned(first))) => {
-                    let (from, last) = (self.next, first - 1);
+                    let from = self.next;
+                    let last = first - 1;
                     self.output.note(&format!(
                         "note: gap: the gateway has deleted the chunks {from} to {last}, or lost \
                          them in a restore"
@@ -200,7 +202,8 @@ impl SealedReader {
             ));
         }
         self.is_unproved = proof.is_none();
-        let (issuer, stream) = (self.issuer, self.dialer.query.stream.clone());
+        let issuer = self.issuer;
+        let stream = self.dialer.query.stream.clone();
         let (mark, leaf, committed) = match proof {
             Some(proof) => {
                 let data = proof.body.payload.reading().filter(|data| data.stream == stream);
@@ -269,7 +272,8 @@ impl SealedReader {
 
 /// A record without content after deleted chunks, so that their gap needs no further chunk.
 fn end_of_gap(cursor: u64) -> Record {
-    let (committed, content) = (machine_time(), Content::Empty);
+    let committed = machine_time();
+    let content = Content::Empty;
     Record { position: cursor + 1, cursor, mark: None, leaf: 0, committed, content }
 }
 

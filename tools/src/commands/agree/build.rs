@@ -126,7 +126,8 @@ fn build(dir: &Path, output: Output) -> Result<(), Failure> {
     let code = weft_durable::read_file(&compiled)
         .map_err(|error| Failure::failed(format!("cannot read {}: {error}", compiled.display())))?;
     let code = weft_vm::lower(&code).map_err(Failure::usage)?;
-    let (id, bytes) = (Rules::compile(&code)?.id, code.len());
+    let id = Rules::compile(&code)?.id;
+    let bytes = code.len();
     let file = dir.join(compiled.file_name().unwrap_or_default());
     text_file::replace(&file, &code)?;
     let file = file.display().to_string();

@@ -32,7 +32,9 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
         let next = "run this command beside the folder of `weft dev`, or pass --dir";
         signer_of(key).address().map(|it| it.text(kind)).map_err(|failure| failure.next(next))
     };
-    let (seller, sensor, arbiter) = (address(SELLER)?, address(SENSOR)?, address(ARBITER)?);
+    let seller = address(SELLER)?;
+    let sensor = address(SENSOR)?;
+    let arbiter = address(ARBITER)?;
     let announce = |line: &str, key: &str| {
         output.note(&format!("\n$ weft agree {line} --key {}", args.dir.join(key).display()));
         parse(line)

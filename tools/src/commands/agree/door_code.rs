@@ -48,7 +48,8 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
     })?;
     let ledger = connect(signer, output).await?;
     let agreement = find(&args.agreement.id, signer, &ledger).await?;
-    let (mut key, mut pruned) = (None, None);
+    let mut key = None;
+    let mut pruned = None;
     stored_steps::visit(&ledger.node, &agreement, |entry| {
         match entry {
             Stored::Pruned(numbers) => pruned = Some(numbers),

@@ -99,7 +99,8 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
             try_join_all(named.iter().map(|id| id.resolve(node, IdKind::Transaction))).await?
         }
     };
-    let (mut presented, mut unchanged) = (0, 0);
+    let mut presented = 0;
+    let mut unchanged = 0;
     for id in &transactions {
         if open.agreement.has_ended() {
             break;
@@ -125,13 +126,17 @@ async fn find_transactions(
         let parse = |text| time_text::parse_past(text, open.now(), &TimeZone::UTC);
         text.as_deref().map(parse).transpose().map_err(Failure::usage)
     };
-    let (since, until) = (parse(&args.since)?.or(open.agreement.start), parse(&args.until)?);
-    let (ledger, mut seen, mut found) = (&open.session.ledger, BTreeSet::new(), BTreeMap::new());
+    let since = parse(&args.since)?.or(open.agreement.start);
+    let until = parse(&args.until)?;
+    let ledger = &open.session.ledger;
+    let mut seen = BTreeSet::new();
+    let mut found = BTreeMap::new();
     let sources = open.sources.iter();
     for source in
         sources.filter(|one| args.stream.as_ref().is_none_or(|name| one.carries(name.as_str())))
     {
-        let (issuer, limit) = (Some(source.account.text(ledger.kind)), Some(PAGE));
+        let issuer = Some(source.account.text(ledger.kind));
+        let limit = Some(PAGE);
         let mut query = TimeQuery { since, until, issuer, limit, ..TimeQuery::default() };
         loop {
             let request =
@@ -183,7 +188,8 @@ async fn present(
                 .next("`weft agree show` lists the sources")
         })?;
     let step = open.try_event(event)?;
-    let (before, after) = (&open.agreement, &step.after);
+    let before = &open.agreement;
+    let after = &step.after;
     let is_same =
         (before.status, &before.state, before.timer) == (after.status, &after.state, after.timer);
     if is_same && step.effects.is_empty() {
@@ -217,7 +223,8 @@ fn sealed_chunk(
 }
 
 fn read_chunks(file: &Path) -> Result<Chunks, Failure> {
-    let (mut chunks, mut blindings) = (Chunks::new(), Vec::new());
+    let mut chunks = Chunks::new();
+    let mut blindings = Vec::new();
     for (number, line) in (1..).zip(lines(file)?) {
         let line = line?;
         let row = serde_json::from_str::<ChunkRow>(&line).ok();

@@ -24,8 +24,8 @@ impl LockArgs {
         output: Output,
     ) {
         for lock in devices.iter().filter(|_| template == Some(LEASE)) {
-            let (url, settings) =
-                (self.lock_gateway.as_deref(), signer.target.settings().complete());
+            let url = self.lock_gateway.as_deref();
+            let settings = signer.target.settings().complete();
             let gateway = settings.and_then(|it| CommandGateway::select(url, &it, output.notes()));
             let marked = match gateway {
                 Ok(gateway) => gateway.client().tenant_commands(lock).await.ok(),

@@ -30,7 +30,8 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
     let id = Rules::compile(&code).map_err(|failure| failure.during(args.file.display()))?.id;
     let mut session = signer.sign_at(connect(signer, output).await?).await?;
     let applied = publish(code, args.until, &mut session).await?;
-    let (mut text, mut fields) = (format!("module {id}"), vec![("module", id.to_string())]);
+    let mut text = format!("module {id}");
+    let mut fields = vec![("module", id.to_string())];
     // Another account holds the bond if it needs the module longer.
     if let Some(stored) = session.ledger.node.module(&id).await? {
         let is_own = stored.holder == session.account.address();
@@ -43,7 +44,9 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
 
 /// Reads a compiled module.
 pub(super) fn read_code(file: &Path) -> Result<Vec<u8>, Failure> {
-    let (name, limit, mut code) = (file.display(), LONG_CODE_BYTES_MAX as u64 + 1, Vec::new());
+    let name = file.display();
+    let limit = LONG_CODE_BYTES_MAX as u64 + 1;
+    let mut code = Vec::new();
     let cause = match File::open(file).and_then(|file| file.take(limit).read_to_end(&mut code)) {
         Ok(..=LONG_CODE_BYTES_MAX) => return Ok(code),
         Ok(_) => format!("{name} has more than {LONG_CODE_BYTES_MAX} bytes"),

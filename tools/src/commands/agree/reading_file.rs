@@ -74,14 +74,19 @@ impl FileFormat {
         has_tickets: bool,
         output: Output,
     ) -> Result<Vec<Reading>, Failure> {
-        let (sensor, mut sensors) = (&selection.field, Sensors::default());
+        let sensor = &selection.field;
+        let mut sensors = Sensors::default();
         let field = sensor.clone().with_tags(Tags::default());
         let selection = &Selection { field, origin: selection.origin.clone() };
-        let (mut options, name) = (self.options.clone(), file.display());
+        let mut options = self.options.clone();
+        let name = file.display();
         if options.time.is_empty() {
             options.time.push("time".to_owned());
         }
-        let (mut readings, mut first_series, mut ignored, mut others) = (Vec::new(), None, 0, 0);
+        let mut readings = Vec::new();
+        let mut first_series = None;
+        let mut ignored = 0;
+        let mut others = 0;
         for item in timed_rows(file, &options, output)? {
             let item = item?;
             let invalid =
@@ -222,7 +227,8 @@ fn cell(
     selection: &Selection,
 ) -> Option<Result<String, FieldError>> {
     let name = column_name(row, column)?;
-    let (sent, mut column) = (unquote(row.get(name)?), selection.at(name));
+    let sent = unquote(row.get(name)?);
+    let mut column = selection.at(name);
     // A column such as `Wh` has no other name than its unit.
     let is_unit = |to: &String| unit::is_ambiguous(name) || unit::convert(0.0, name, to).is_ok();
     let is_resolved = unit::is_ambiguous(name) && column.field.sent_unit.is_some();

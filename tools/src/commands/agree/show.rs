@@ -32,7 +32,9 @@ pub(super) struct Args {
 
 pub(super) fn templates(output: Output) -> Result<(), Failure> {
     for template in &TEMPLATES {
-        let (name, summary, roles) = (template.name, template.summary, template.roles);
+        let name = template.name;
+        let summary = template.summary;
+        let roles = template.roles;
         let module = ModuleId::of(template.code).to_string();
         let value = json!({ "name": name, "summary": summary, "roles": roles, "module": module });
         output.show(&value, || format!("{name:<15} {summary} ({})", roles.join(", ")))?;

@@ -87,7 +87,8 @@ pub(super) async fn define(
     output: Output,
 ) -> Result<(), Failure> {
     let registry = args.device.open(registry, output)?;
-    let (device, name) = (&args.device.device, &args.name);
+    let device = &args.device.device;
+    let name = &args.name;
     let mut definition = CommandDefinition::default();
     definition.topic = args.topic;
     definition.payload = args.payload;
@@ -100,7 +101,8 @@ pub(super) async fn define(
     change.commands.insert(name.clone(), Some(definition.clone()));
     registry.change_commands(device, change).await?;
 
-    let (topic, allowed) = (definition.topic(device, name), definition.allowed());
+    let topic = definition.topic(device, name);
+    let allowed = definition.allowed();
     let value = json!({ "device": device, "name": name, "topic": topic, "definition": definition });
     output.show(&value, || {
         let payload = definition.payload(name, allowed.as_ref().map(|_| "VALUE"));
@@ -127,7 +129,8 @@ pub(super) async fn remove(
     output: Output,
 ) -> Result<(), Failure> {
     let registry = args.device.open(registry, output)?;
-    let (device, name) = (&args.device.device, &args.name);
+    let device = &args.device.device;
+    let name = &args.name;
     let record = registry.record(device).await?.ok_or_else(|| registry.unknown(device))?;
     // A typing error must not pass for the end of an access.
     if !record.commands.is_some_and(|set| set.commands.contains_key(name)) {
@@ -146,7 +149,8 @@ pub(super) async fn set(
     args: SetArgs,
     output: Output,
 ) -> Result<(), Failure> {
-    let (device, max_age_ms) = (&args.device.device, args.max_age.as_millis());
+    let device = &args.device.device;
+    let max_age_ms = args.max_age.as_millis();
     let mut change = CommandChange::default();
     change.max_age_ms = Some(max_age_ms);
     args.device.open(registry, output)?.change_commands(device, change).await?;

@@ -70,7 +70,10 @@ pub(super) async fn run(
     check_gateway(&ledger, (device, gateway), args.gateway_account.as_deref(), output).await?;
     let log = ReceiptLog { device, owner: sender.account };
     let mut audit = Audit::open(&ledger, &prover, (gateway, log), commit).await?;
-    let (mut shown, mut unproved, mut altered, mut from) = (0, 0, Vec::new(), 0);
+    let mut shown = 0;
+    let mut unproved = 0;
+    let mut altered = Vec::new();
+    let mut from = 0;
     loop {
         let (checked, proved) = audit.handle_page(receipts_of(&page)?).await?;
         for (receipt, path) in checked.receipts.iter().filter(|it| it.0.action == Actions::COMMAND)

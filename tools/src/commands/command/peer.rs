@@ -53,7 +53,8 @@ pub(super) async fn send(
     let key_file = named_or_default_key(signer.key.as_deref(), output.notes())?;
     let (address, key) = open_unlocked(Some(&key_file), output.notes())?;
     let path = credentials.unwrap_or_else(|| beside(&key_file, ".credentials"));
-    let (node, stored) = (signer.target.client()?, is_taken(&path));
+    let node = signer.target.client()?;
+    let stored = is_taken(&path);
     let stored = stored.then(|| CredentialsFile::load(&path, &address)).transpose()?;
     let kind = match &stored {
         Some(file) => file.trust.kind,
@@ -93,7 +94,8 @@ async fn connect(
     sockets: &[SocketAddr],
     (peer, request): (Address, Request),
 ) -> Result<(PeerConnection, Instant), Failure> {
-    let (start, caller) = (Instant::now(), Caller { local, file, token: None });
+    let start = Instant::now();
+    let caller = Caller { local, file, token: None };
     Ok((caller.dial(sockets, (peer, Some(request))).await?, start))
 }
 

@@ -125,7 +125,8 @@ impl ValidatorArgs {
         change: impl FnOnce(NodeId) -> ConfigChange,
     ) -> Result<(), Failure> {
         let change = async |session: &GovernorSession| {
-            let (prefix, base) = (&self.validator, session.base());
+            let prefix = &self.validator;
+            let base = session.base();
             match find_validator(prefix, &base.committee) {
                 Err(error) if error.kind() == Exit::NotFound => {
                     let former = former_validator(prefix, &session.node, &session.info).await?;

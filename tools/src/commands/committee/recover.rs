@@ -164,7 +164,8 @@ async fn confirm_file(
         return Ok((None, handover.config.number));
     }
     // A new node must first learn the handovers before that of the file.
-    let (before, number) = (handover.last.leader.round.epoch(), handover.config.number);
+    let before = handover.last.leader.round.epoch();
+    let number = handover.config.number;
     let knows = |info: &NetworkInfo| info.epoch >= before || info.needs_recovery_file.is_some();
     let info = watch(node, args.dialog.patience(), knows).await?;
     if !knows(&info) {
@@ -231,7 +232,8 @@ fn describe_file(
     info: &NetworkInfo,
     kind: NetworkKind,
 ) -> String {
-    let (old, new) = (info.config.decoded(), &handover.config);
+    let old = info.config.decoded();
+    let new = &handover.config;
     let replaced =
         old.committee.nodes().iter().filter(|one| new.committee.author_of(one).is_none());
     let retire = replaced.map(|node| {

@@ -55,7 +55,8 @@ pub(super) async fn check_next(
     handover: &Handover,
     node: &NodeClient,
 ) -> Result<(), TrustError> {
-    let (mut reached, epoch) = (trust.clone(), handover.config.number);
+    let mut reached = trust.clone();
+    let epoch = handover.config.number;
     let replaced = handover.last.leader.round.epoch();
     match node.advance_trust(&mut reached).await {
         Err(TrustError::Unsigned(next)) if next == epoch && reached.config.number >= replaced => {

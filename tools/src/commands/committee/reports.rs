@@ -29,7 +29,8 @@ pub(super) async fn dismiss(
         return output.show(&value, || "no report of a recovery is open".to_owned());
     }
     let lines = reports.iter().map(|one| {
-        let (epoch, commit) = (one.epoch, one.commit);
+        let epoch = one.epoch;
+        let commit = one.commit;
         format!("node {}: epoch {epoch} after commit {commit}, file id {}", one.reporter, one.file)
     });
     let risk = "if a report is true, this node continues a replaced chain, and payments that it \

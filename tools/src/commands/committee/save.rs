@@ -59,7 +59,8 @@ pub(super) async fn run(args: &Args, node: &NodeClient, output: Output) -> Resul
             .next("--recovery FILE trusts it only for this file"),
         _ => Failure::new(Exit::NotProven, error),
     })?;
-    let (epoch, genesis) = (trust.config.number, trust.genesis.to_string());
+    let epoch = trust.config.number;
+    let genesis = trust.genesis.to_string();
     match old {
         None => text_file::create(&args.file, &trust.to_string())?,
         Some(old) if old.genesis == trust.genesis && old.config.number <= epoch => {

@@ -26,7 +26,8 @@ pub(super) async fn wait(
     patience: Duration,
     output: Output,
 ) -> Result<NetworkInfo, Failure> {
-    let (first, start_ms) = (fetch(node).await?, now_ms());
+    let first = fetch(node).await?;
+    let start_ms = now_ms();
     // The commits that a node fetches after a disk failure are older than the command.
     let is_live = |NetworkInfo { last_commit, .. }: &NetworkInfo| {
         last_commit.index > first.last_commit.index && last_commit.time > start_ms
@@ -46,7 +47,8 @@ pub(super) async fn wait(
         return Ok(info);
     }
     if is_live(&info) {
-        let (epoch, commit) = (info.epoch, info.last_commit.index);
+        let epoch = info.epoch;
+        let commit = info.last_commit.index;
         let cause = format!("finality has not stopped: epoch {epoch} just made commit {commit}");
         return Err(Failure::new(Exit::Refused, cause)
             .next("no recovery is needed; `weft committee replace` replaces a failed validator"));
@@ -76,7 +78,8 @@ fn obstacles(info: &NetworkInfo, is_excluded: impl Fn(&NodeId) -> bool) -> Vec<S
 
 /// The lines `state` and `newest`.
 pub(super) fn describe(info: &NetworkInfo) -> String {
-    let (last, all) = (&info.last_commit, &info.validators);
+    let last = &info.last_commit;
+    let all = &info.validators;
     let states = all.iter().map(|one| format!("validator {} {}", short(one.node), state(one)));
     let same = all.iter().filter_map(|one| one.commit.as_ref()).filter(|one| one.id == last.id);
     format!(

@@ -83,8 +83,8 @@ pub(super) async fn run(args: &Args, node: &NodeClient, output: Output) -> Resul
         output.require_consent(args.yes, &preview, question)?;
     }
     outdated.iter().try_for_each(|file| store(file, &trust))?;
-    let (verb, epoch) =
-        (if outdated.is_empty() { "in force" } else { "trusted" }, trust.config.number);
+    let verb = if outdated.is_empty() { "in force" } else { "trusted" };
+    let epoch = trust.config.number;
     let lines =
         files.iter().map(|file| format!("committee of epoch {epoch} in {}", file.display()));
     let mut value = fields(Some(&trust));
@@ -131,7 +131,8 @@ async fn recovered(
     handover: &Handover,
     node: &NodeClient,
 ) -> Result<Trust, Failure> {
-    let (epoch, last) = (handover.config.number, handover.last.vote());
+    let epoch = handover.config.number;
+    let last = handover.last.vote();
     let same_start =
         base.replaced.iter().any(|one| (one.recovery_epoch, one.last) == (epoch, last));
     if same_start && (base.config.number > epoch || base.config == handover.config) {
@@ -163,7 +164,8 @@ async fn named(
     output: Output,
 ) -> Result<Trust, Failure> {
     let mut trust = committee_file::load(source)?;
-    let (genesis, epoch) = (trust.genesis, trust.config.number);
+    let genesis = trust.genesis;
+    let epoch = trust.config.number;
     for (_, old) in present.iter().filter(|(_, old)| old.genesis == genesis) {
         for one in old.replaced.iter().filter(|one| one.recovery_epoch <= epoch) {
             if trust.replaced.iter().all(|known| known.recovery_epoch != one.recovery_epoch) {
@@ -227,7 +229,8 @@ fn describe(trust: &Trust) -> String {
     let Trust { label, genesis, config, .. } = trust;
     let validators = list(config.committee.nodes().iter().map(short));
     let replaced = trust.replaced.iter().map(|one| {
-        let (epoch, last) = (one.recovery_epoch, one.last.index);
+        let epoch = one.recovery_epoch;
+        let last = one.last.index;
         format!("the committees before epoch {epoch} prove the commits up to {last}")
     });
     rows("network", [format!("{label:?}, genesis {genesis}")])

@@ -96,7 +96,9 @@ impl DemoGateway {
     /// Commands to copy into another terminal.
     pub(super) fn tries(&self) -> String {
         let Addresses { mqtt, http, coap, .. } = self.server.addresses();
-        let (device, token, port) = (DEVICE, self.token.as_str(), mqtt.port());
+        let device = DEVICE;
+        let token = self.token.as_str();
+        let port = mqtt.port();
         let coap_client = coap_client();
         format!(
             "\nSend readings as a device, through the gateway:\n  export TOKEN={token}\n  \

@@ -157,7 +157,8 @@ fn open_network(args: &Args, count: u16, output: Output) -> Result<Network, Fail
         Failure::failed(cause).next("select other ports with --api-port PORT")
     })?;
     if let Some(first) = ports.first().filter(|first| first.api != args.api_port) {
-        let (wanted, api) = (args.api_port, first.api);
+        let wanted = args.api_port;
+        let api = first.api;
         output.note(&format!("ports from {wanted} are taken; using ports from {api}"));
     }
     let protocol = args.protocol.unwrap_or(PROTOCOL_NEWEST);
@@ -203,7 +204,8 @@ async fn run_sensor(
         let client = NodeClient::new(&format!("http://{}", node.api_addr()))?;
         Ok::<_, Failure>(client.with_token(node.reader_token()))
     };
-    let (first, last) = (client(nodes.first())?, client(nodes.last())?);
+    let first = client(nodes.first())?;
+    let last = client(nodes.last())?;
     upgrade::run(args.protocol, network, &first, output).await?;
     // Subscribes before the sensor starts, so no reading is missed.
     let kinds = EventKinds { certified: false, ..EventKinds::ALL };
@@ -227,7 +229,8 @@ async fn run_sensor(
     tokio::spawn(sensor.run(stopping, report));
     let mut gone = select_all(nodes.iter().map(|node| Box::pin(node.stopped())));
     let end = args.seconds.map(|seconds| Instant::now() + Duration::from_secs(seconds));
-    let (mut until, mut is_silent) = (None, false);
+    let mut until = None;
+    let mut is_silent = false;
     while until.is_none() || !(is_silent && arrivals.is_complete()) {
         tokio::select! {
             asked = &mut asked, if until.is_none() => {

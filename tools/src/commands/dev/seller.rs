@@ -54,7 +54,8 @@ pub(super) struct DemoSeller {
 impl DemoSeller {
     /// A seller at the endpoint of `node`, for the account of `sensor`.
     pub(super) fn new(network: &Network, node: &Node, sensor: &Sensor) -> Result<Self, Failure> {
-        let (guests, http) = (node.host(ALPN).map_err(Failure::failed)?, node.p2p_addr());
+        let guests = node.host(ALPN).map_err(Failure::failed)?;
+        let http = node.p2p_addr();
         let endpoint =
             SellerEndpoint { guests, endpoint: node.id(), addresses: vec![http], door: None };
         let market = MarketContext {
@@ -95,7 +96,8 @@ impl DemoSeller {
         if let Err(error) = site.listen_http(self.http, None).await {
             let _ = events.send(DemoEvent::Failed(format!("browsers cannot buy: {error}"))).await;
         }
-        let (site, dir) = (Arc::new(site), &self.market.dir);
+        let site = Arc::new(site);
+        let dir = &self.market.dir;
         let whole =
             open(&site, format!("{STREAM}/paid"), "Telemetry of this machine", dir.clone()).await?;
         let _ = events.send(DemoEvent::Offered(whole.listing().id)).await;
@@ -104,7 +106,8 @@ impl DemoSeller {
         };
         let singles = try_join_all(GAUGES.map(gauge)).await?;
         drop(site);
-        let (mut beat, mut gauges) = (interval(PERIOD), Gauges::new());
+        let mut beat = interval(PERIOD);
+        let mut gauges = Gauges::new();
         beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
         for period in (0..GAUGE_PERIODS).cycle() {
             tokio::select! {
@@ -141,6 +144,7 @@ async fn open(
 }
 
 fn reading(value: &Value) -> Reading {
-    let (time, bytes) = (Time::from_millis(now_ms()), value.to_string().into_bytes());
+    let time = Time::from_millis(now_ms());
+    let bytes = value.to_string().into_bytes();
     Reading { time, content_type: ContentType::JSON, bytes }
 }

@@ -60,7 +60,8 @@ impl Banner<'_> {
             "sensor": { "address": self.sensor.address(), "stream": STREAM,
                 "key": self.network.dir().join(SENSOR_KEY) },
         });
-        let (file, mut text) = (self.network.dir().join(BANNER), self.text());
+        let file = self.network.dir().join(BANNER);
+        let mut text = self.text();
         private_file::replace(&file, &text)?;
         text.push_str(&format!("This text is also in {}.\n", file.display()));
         if !is_quiet {
@@ -317,8 +318,10 @@ fn line(reading: &Reading, arrived: u64, took: Option<u64>) -> String {
     let delay = delay.map_or_else(String::new, |ms| format!("{ms} ms"));
     let took = took.map_or_else(|| "not yet".to_owned(), |ms| format!("{ms} ms"));
     let content = &reading.content;
-    let (stream, sequence) = (&content.stream, reading.sequence);
-    let (arrived, text) = (clock(arrived), summary(content, reading.time));
+    let stream = &content.stream;
+    let sequence = reading.sequence;
+    let arrived = clock(arrived);
+    let text = summary(content, reading.time);
     format!(
         "sent {sent}  arrived {arrived}  {delay:>7}  final {took:>7}  {stream} #{sequence}  {text}"
     )

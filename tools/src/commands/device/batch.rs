@@ -28,7 +28,9 @@ pub(super) struct Args {
 
 pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut session = args.signer.open(None, output).await?;
-    let (file, out, actions) = (&args.file, &args.out, Actions::MANUFACTURED);
+    let file = &args.file;
+    let out = &args.out;
+    let actions = Actions::MANUFACTURED;
     let batch = AddressList { file, out, actions, scope: args.model, expiry: None };
     batch.publish("batch", &mut session, output).await
 }

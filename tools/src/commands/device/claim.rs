@@ -67,12 +67,14 @@ pub(super) async fn run(
         return args.claim_plain(registry, output).await;
     }
     let mut session = args.signer.manager(registry)?.session().await?;
-    let (genesis, owner) = (session.poster.genesis(), session.account.address());
+    let genesis = session.poster.genesis();
+    let owner = session.account.address();
     // The session locks the account, so the next body has this sequence.
     let sequence = session.poster.next_sequence().await;
     let (mut claim, name) = match &args.device_key {
         Some(file) => {
-            let (key, device) = (key_source::open(file)?, address_of(Some(file))?);
+            let key = key_source::open(file)?;
+            let device = address_of(Some(file))?;
             let claim = DeviceClaim::new(&genesis, &owner, sequence, device, &*key);
             (claim.map_err(Failure::failed)?, args.name.clone())
         }

@@ -36,13 +36,14 @@ impl CompanyArgs {
         }
         let url = gateway_url(self.gateway.as_deref(), registry);
         let gateway = NodeClient::new(&url).map_err(|error| gateway_failure(&url, error))?;
-        let (company, node) =
-            (Some(format!("{}/epcis/{name}", gateway.url())), signer.target.job()?);
+        let company = Some(format!("{}/epcis/{name}", gateway.url()));
+        let node = signer.target.job()?;
         if Contexts::load()?.contexts.get(name.as_str()).is_some_and(|old| old.company != company) {
             return Err(Failure::usage(format!("the context {name} already exists"))
                 .next(format!("select another name, or run `weft context remove {name}`")));
         }
-        let (key, devices) = (signer.key.clone(), Some(registry.location().to_owned()));
+        let key = signer.key.clone();
+        let devices = Some(registry.location().to_owned());
         let context = Context {
             node: Some(node.url),
             key,

@@ -52,7 +52,8 @@ pub(super) async fn run(
     for event in &events {
         output.show(event, || {
             let what = event.content.summary.replace(&format!(" {address}"), "");
-            let (time, by) = (minute(Time::from_millis(event.time)), labelled(&event.issuer));
+            let time = minute(Time::from_millis(event.time));
+            let by = labelled(&event.issuer);
             format!("{time}  commit {:<7} {what}, by {by}", event.commit)
         })?;
     }
@@ -140,7 +141,8 @@ async fn collect<T, K>(
     fetch: impl AsyncFn(Cursor) -> Result<Page<T>, ClientError>,
     select: impl Fn(T) -> Option<K>,
 ) -> Result<Vec<K>, Failure> {
-    let (mut kept, mut after) = (Vec::new(), Cursor::START);
+    let mut kept = Vec::new();
+    let mut after = Cursor::START;
     loop {
         let Page { items, next } = fetch(after).await?;
         kept.extend(items.into_iter().filter_map(&select));

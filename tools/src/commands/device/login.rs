@@ -43,11 +43,12 @@ pub(super) struct Args {
 pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let trust = committee_file::require(args.committee.as_deref())?;
     let account = addresses::parse(&labels::resolve(&args.account)?, trust.kind, Error::usage)?;
-    let (key, device) = (key_source::open(&args.key)?, address_of(Some(&args.key))?);
+    let key = key_source::open(&args.key)?;
+    let device = address_of(Some(&args.key))?;
     let mut seed = [0; 32];
     getrandom::fill(&mut seed).map_err(Failure::failed)?;
-    let (client, pinned) =
-        (args.gateway.client()?, args.gateway_key.unwrap_or(account.first_key()));
+    let client = args.gateway.client()?;
+    let pinned = args.gateway_key.unwrap_or(account.first_key());
     let login = client.login_at((trust, account), pinned, (device, &*key), &seed).await;
     let login = login.map_err(|error| match error {
         LoginError::Client(error) => gateway_failure(&args.gateway.gateway, error),
@@ -61,7 +62,9 @@ pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         }
         other => Failure::new(Exit::NotProven, other).next("check the address of the gateway"),
     })?;
-    let (name, token, seconds) = (login.name, login.token, login.validity.as_millis() / 1_000);
+    let name = login.name;
+    let token = login.token;
+    let seconds = login.validity.as_millis() / 1_000;
     let value = json!({ "device": name, "token": token, "valid_seconds": seconds });
     output.show(&value, || {
         format!("device  {name}\ntoken   {token}  (valid for {} h)", seconds / 3_600)

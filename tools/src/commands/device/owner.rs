@@ -93,7 +93,8 @@ pub(super) async fn key(
     let grant =
         ShortId::resolve_some(args.grant.as_ref(), &session.ledger.node, IdKind::Grant).await?;
     let applied = set_key(&mut session, &device, grant, next.key()).await?;
-    let (key, ledger) = (next.key().public_key().id(), &session.ledger);
+    let key = next.key().public_key().id();
+    let ledger = &session.ledger;
     let text = format!("{} signs for {}", args.to.display(), ledger.named(&device.id));
     output.applied(
         &applied,
@@ -122,9 +123,11 @@ pub(super) async fn sell(
          channels, {offers} offers"
     ));
     let sale = DeviceOperation::Sell(Some(Sale { buyer, price, expiry: args.until }));
-    let (applied, ledger) = (session.apply(update(&device, None, sale)).await?, &session.ledger);
+    let applied = session.apply(update(&device, None, sale)).await?;
+    let ledger = &session.ledger;
     let buyer = buyer.map_or("anyone".to_owned(), |buyer| ledger.named(&buyer));
-    let (name, until) = (ledger.named(&device.id), view::until(Some(args.until)));
+    let name = ledger.named(&device.id);
+    let until = view::until(Some(args.until));
     let fields = [("device", device.id.text(ledger.kind)), ("price", price.to_string())];
     output.applied(&applied, "offered", &format!("{name} for {price} to {buyer}, {until}"), &fields)
 }
@@ -151,7 +154,8 @@ pub(super) async fn buy(
         Some(file) => Some(next_key(&session, &device, file).await?),
         None => None,
     };
-    let (network, issuer) = (session.poster.network(), session.account.address());
+    let network = session.poster.network();
+    let issuer = session.account.address();
     // The limit is the price just read, so the seller cannot raise the price up to --max.
     let sealed = session.seal(|sequence| {
         let sign = |next: &Account| KeyRotate::new(network, &issuer, sequence, next.key());

@@ -32,11 +32,12 @@ pub(super) struct Args {
 }
 
 pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let (key, name) = (key_source::open(&args.key)?, args.name.as_str());
+    let key = key_source::open(&args.key)?;
+    let name = args.name.as_str();
     let failed = |error| gateway_failure(&args.gateway.gateway, error);
     let gateway = args.gateway.client()?.with_token(&args.token);
-    let (mut device, start) =
-        (PairingResponder::new(address_of(Some(&args.key))?, None), machine_time());
+    let mut device = PairingResponder::new(address_of(Some(&args.key))?, None);
+    let start = machine_time();
     device.start_pairing(start);
     output.note("in pairing mode for 2 minutes; run `weft device claim` or `weft device presence`");
     for topic in [PairingTopic::Claim, PairingTopic::Presence].into_iter().cycle() {

@@ -91,7 +91,8 @@ pub(super) async fn run(
     let Some(id) = args.id.clone() else { return stop(registry, &args, output).await };
     let node = args.target.client()?;
     let id: BodyId = id.resolve(&node, IdKind::Agreement).await?;
-    let (kind, agreement) = (node.tips().await?.kind, node.agreement(&id).await?);
+    let kind = node.tips().await?.kind;
+    let agreement = node.agreement(&id).await?;
     let now = Time::from_millis(fetch(&node).await?.last_commit.time);
     let agreement = agreement.filter(|agreement| agreement.is_open(now)).ok_or_else(|| {
         Failure::new(Exit::NotFound, format!("agreement {id} does not exist, or has ended"))
@@ -115,7 +116,8 @@ pub(super) async fn run(
                 .next(format!("end that report with `weft device report {stream} --stop`")));
         }
     }
-    let (since, end) = (now.as_millis(), agreement.end_in_force().as_millis());
+    let since = now.as_millis();
+    let end = agreement.end_in_force().as_millis();
     let report = Report { agreement: id.to_string(), accounts, since, end, fuel: args.fuel };
     // Only the acceptance by its owner reports a private device, so its stop is just removed.
     let resumes = record.as_ref().is_some_and(|record| record.private) && !stopped.is_empty();
@@ -140,7 +142,8 @@ pub(super) async fn run(
 }
 
 async fn stop(registry: &RegistryAccess, args: &Args, output: Output) -> Result<(), Failure> {
-    let (device, stream) = (&args.stream.device, args.stream.name.as_str());
+    let device = &args.stream.device;
+    let stream = args.stream.name.as_str();
     let record = registry.record(device).await?;
     let claim = record.as_ref().and_then(|record| record.claim.clone());
     let mut listed = record.map(|one| one.reports).unwrap_or_default();
@@ -195,7 +198,8 @@ async fn stops_of_accepted(
         Some(claim) => Some(node.device(&claim.address).await?.owner),
         None => None,
     };
-    let (mut active, kind) = (node.agreements_of(gateway).await?, node.tips().await?.kind);
+    let mut active = node.agreements_of(gateway).await?;
+    let kind = node.tips().await?.kind;
     active.retain(|agreement| {
         let mut parties = agreement.spec.parties.iter().filter(|party| party.must_accept);
         agreement.status == Status::Active
@@ -208,7 +212,8 @@ async fn stops_of_accepted(
         let since = agreement.start.map_or(0, Time::as_millis);
         for source in DefinedSource::all(&agreement.spec, node).await? {
             if source.account == *gateway && source.carries(stream) {
-                let (id, accounts) = (agreement.id.to_string(), vec![gateway.text(kind)]);
+                let id = agreement.id.to_string();
+                let accounts = vec![gateway.text(kind)];
                 stops.insert(source.definition, Report::stop(id, accounts, since));
             }
         }

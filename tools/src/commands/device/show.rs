@@ -117,7 +117,8 @@ async fn show_proven(
     }
     output.show(&value, || {
         let age = span(machine_time().since(state.time).as_millis());
-        let (text, commit) = (view::device_text(ledger, device, state.time), state.commit);
+        let text = view::device_text(ledger, device, state.time);
+        let commit = state.commit;
         format!("{text}\nverified   state of commit {commit}, {age} ago")
     })
 }

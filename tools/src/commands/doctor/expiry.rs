@@ -38,8 +38,8 @@ pub(super) fn of_files(tls: &TlsConfig) -> Option<Finding> {
 }
 
 fn finding((kind, seconds): (ExpiryKind, i64)) -> Finding {
-    let ((thing, next), distance_ms) =
-        (kind.describe(), seconds.unsigned_abs().saturating_mul(1_000));
+    let (thing, next) = kind.describe();
+    let distance_ms = seconds.unsigned_abs().saturating_mul(1_000);
     if seconds < 0 {
         let detail = format!("{thing} expired {} ago", span(distance_ms));
         // The end of a token or a Grant can be intended.

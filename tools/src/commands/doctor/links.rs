@@ -40,7 +40,8 @@ fn findings(peers: &[Peer]) -> Vec<Finding> {
 /// A limit is a warning and no failure, because a state sync or a burst fills any link.
 fn warning(peer: &Peer, link: &Link) -> Option<Finding> {
     let limit = link.limit.as_ref()?;
-    let (loss, waiting) = (link.loss_ratio * 100.0, link.waiting_ratio * 100.0);
+    let loss = link.loss_ratio * 100.0;
+    let waiting = link.waiting_ratio * 100.0;
     let mbit = limit.bytes_per_second / 125_000.0;
     // A full link with a short queue drops packets without delay, as a radio link does.
     let (cause, next) = if limit.cause == "loss" {

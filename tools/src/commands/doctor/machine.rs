@@ -75,7 +75,8 @@ fn key(file: &Path, findings: &mut Vec<Finding>) -> Option<String> {
 fn genesis(file: &Path, findings: &mut Vec<Finding>) {
     match genesis_file::load(file) {
         Ok(genesis) => {
-            let (network, label) = (genesis.network(), &genesis.label);
+            let network = genesis.network();
+            let label = &genesis.label;
             let detail = format!("{}, network {network} ({label:?})", file.display());
             findings.push(Finding::fine("genesis", detail));
             findings.push(clock(&genesis));
@@ -149,7 +150,8 @@ fn space(dir: &Path) -> Finding {
     let Some(disk) = disk else {
         return Finding::fine("space", "unknown on this system");
     };
-    let (free, mount) = (disk.available_space(), disk.mount_point().display());
+    let free = disk.available_space();
+    let mount = disk.mount_point().display();
     let detail = format!("{} MiB free on {mount}", free >> 20);
     if free >= DISK_BYTES_MIN {
         return Finding::fine("space", detail);

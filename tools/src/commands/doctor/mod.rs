@@ -62,7 +62,8 @@ impl Finding {
 
     fn failure(name: &'static str, failure: &Failure) -> Self {
         let next = failure.next_step().map(str::to_owned);
-        let (detail, exit) = (failure.cause().to_owned(), failure.exit());
+        let detail = failure.cause().to_owned();
+        let exit = failure.exit();
         Self { name, ok: false, detail, next, exit }
     }
 }

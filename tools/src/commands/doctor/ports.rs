@@ -10,7 +10,8 @@ use weft_node::{Config, config::Readers};
 use super::Finding;
 
 pub(super) fn look(config: &Config) -> Vec<Finding> {
-    let (api, p2p) = (config.api.listen, config.p2p.listen);
+    let api = config.api.listen;
+    let p2p = config.p2p.listen;
     vec![
         port("API port", api, "api.listen", TcpListener::bind(api).map(drop)),
         exposure(api, config.api.readers),

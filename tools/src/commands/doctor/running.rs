@@ -21,7 +21,9 @@ pub(super) async fn look(node: &NodeClient) -> Vec<Finding> {
         Ok(status) => status,
         Err(error) => return vec![Finding::failure("node", &Failure::from(error))],
     };
-    let (id, version, label) = (short(&status.node), &status.version, &status.label);
+    let id = short(&status.node);
+    let version = &status.version;
+    let label = &status.label;
     let seconds = status.uptime_ms / 1_000;
     let detail = format!("{id} at {}, version {version}, {label:?}, up {seconds} s", node.url());
     let mut findings = vec![Finding::fine("node", detail), version_of(version)];
@@ -29,7 +31,8 @@ pub(super) async fn look(node: &NodeClient) -> Vec<Finding> {
     findings.extend(links::look(node).await);
     findings.extend(missing_keys(&status.more));
     findings.extend(epoch(node).await);
-    let (lost, damage) = (lost(&status.more), damage(&status.more));
+    let lost = lost(&status.more);
+    let damage = damage(&status.more);
     findings.extend(Some(lost).filter(|lost| !lost.ok || damage.is_empty()));
     findings.extend(damage);
     findings.extend(RetentionStatus::of(&status).iter().flat_map(retention));
@@ -94,7 +97,8 @@ async fn readiness(node: &NodeClient) -> Vec<Finding> {
 /// Reports the epoch and a change in progress. `None` for a node of protocol 1.
 async fn epoch(node: &NodeClient) -> Option<Finding> {
     let info = node.network().await.ok()?;
-    let (config, supported) = (info.config.decoded(), info.newest_protocol);
+    let config = info.config.decoded();
+    let supported = info.newest_protocol;
     if let Some(pending) = info.pending.as_ref().filter(|one| one.config.protocol > supported) {
         let needed = pending.config.protocol;
         let detail = format!("protocol {needed} is approved, and the node has {supported} at most");
@@ -102,7 +106,8 @@ async fn epoch(node: &NodeClient) -> Option<Finding> {
         return Some(Finding::wrong("epoch", detail, next));
     }
     let change = obstacles::phase(&info).map(|phase| format!("; change in progress: {phase}"));
-    let (committee, change) = (tolerance(&config.committee), change.unwrap_or_default());
+    let committee = tolerance(&config.committee);
+    let change = change.unwrap_or_default();
     let detail = format!("{}, protocol {}, {committee}{change}", info.epoch, config.protocol);
     Some(Finding::fine("epoch", detail))
 }

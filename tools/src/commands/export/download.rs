@@ -84,7 +84,8 @@ impl NodeTable {
         let binary = header.iter().position(|name| name == BINARY.as_bytes());
         self.is_used = vec![false; header.len()];
         let mut row = ByteRecord::new();
-        let (mut last_time, mut last_rows) = (Vec::new(), 0);
+        let mut last_time = Vec::new();
+        let mut last_rows = 0;
         let mut time_ms = 0;
         while reader.read_byte_record(&mut row).ok()? {
             let time = row.get(0)?;

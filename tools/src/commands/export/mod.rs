@@ -170,7 +170,8 @@ async fn write_file(stream: &str, args: &Args, output: Output) -> Result<(), Fai
         export.write_summaries(&format, writer).await?
     };
     let Some(file) = destination.complete()? else { return Ok(()) };
-    let (file, Summary { rows, times, pruned_before }) = (file.display().to_string(), summary);
+    let file = file.display().to_string();
+    let Summary { rows, times, pruned_before } = summary;
     let (first, last) = times.unzip();
     let value = json!({
         "file": file, "rows": rows, "first_time": first, "last_time": last,

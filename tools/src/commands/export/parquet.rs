@@ -21,7 +21,8 @@ pub(super) struct Parquet {
 impl Parquet {
     pub(super) fn start(mut writer: Box<dyn Write + Send>) -> Result<Self, Failure> {
         let mut process = DataProcess::start(Task::Parquet)?;
-        let (input, file) = (process.0.stdin.take().map(BufWriter::new), process.0.stdout.take());
+        let input = process.0.stdin.take().map(BufWriter::new);
+        let file = process.0.stdout.take();
         let copy = file.map(|mut file| {
             thread::spawn(move || io::copy(&mut file, &mut writer).and_then(|_| writer.flush()))
         });

@@ -75,7 +75,8 @@ pub(super) async fn read_node(
     output: Output,
     mut write: impl FnMut(&ExportedReading) -> Result<(), Failure>,
 ) -> Result<Option<u64>, Failure> {
-    let (mut pruned_before, mut position) = (None, None);
+    let mut pruned_before = None;
+    let mut position = None;
     loop {
         let reading = merged.next_reading(output.notes()).await?;
         if let Some(before) = merged.pruned_before.filter(|before| pruned_before < Some(*before)) {

@@ -51,7 +51,8 @@ impl TableArgs {
         output: Output,
     ) -> Result<(), Failure> {
         let Self { span: span_ms, file_rows, no_proofs, single_writer, check, repair } = *self;
-        let (source, proofs) = (Source { once: source.once || check, ..source }, !no_proofs);
+        let source = Source { once: source.once || check, ..source };
+        let proofs = !no_proofs;
         let job = Export { source, history, span_ms, file_rows, proofs, single_writer };
         let mut options = Options::default();
         (options.check, options.repair) = (check, repair);

@@ -59,9 +59,11 @@ pub(super) async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         let cause = format!("{} exists, and is no manifest", out.display());
         return Err(Failure::usage(cause).next("select a new file"));
     }
-    let (mut trust, image) = (committee_file::load(&args.committee)?, Image::read(&args.image)?);
+    let mut trust = committee_file::load(&args.committee)?;
+    let image = Image::read(&args.image)?;
     let (ledger, manufacturer) = args.source.read(output).await?;
-    let (parts, grants) = (image.parts(), super::grants_of(&ledger, manufacturer, release).await?);
+    let parts = image.parts();
+    let grants = super::grants_of(&ledger, manufacturer, release).await?;
     let root = parts.root();
     let grant = grants.iter().find(|grant| grant.rights.terms == root).ok_or_else(|| {
         let cause = format!("{} is not the image of {release}", args.image.display());
@@ -76,14 +78,17 @@ pub(super) async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     if proven.is_none_or(|proven| proven.rights != grant.rights) {
         return Err(invalid("the proof does not contain the release"));
     }
-    let (commit, time, count) = (state.commit.0, state.time, handovers.len());
+    let commit = state.commit.0;
+    let time = state.time;
+    let count = handovers.len();
     let bytes = Manifest { grant: grant.id, parts, handovers, proof }.to_bytes();
     if count > Manifest::HANDOVERS_MAX || bytes.len() as u64 > FILE_BYTES_MAX {
         let cause = format!("{count} handovers are too many for a manifest");
         return Err(Failure::usage(cause).next("select a newer committee file"));
     }
     text_file::replace(out, &bytes)?;
-    let (file, length) = (out.display().to_string(), bytes.len());
+    let file = out.display().to_string();
+    let length = bytes.len();
     let value = json!({
         "release": release.to_string(), "file": file, "bytes": length, "handovers": count,
         "commit": commit, "time": time.as_millis(),
@@ -101,7 +106,8 @@ fn invalid(cause: &str) -> Failure {
 pub(super) fn provision(args: &ProvisionArgs, output: Output) -> Result<(), Failure> {
     let trust = committee_file::load(&args.committee)?;
     text_file::create(&args.out, &trust.to_bytes())?;
-    let (file, epoch) = (args.out.display().to_string(), trust.config.number);
+    let file = args.out.display().to_string();
+    let epoch = trust.config.number;
     let value = json!({ "file": file, "epoch": epoch, "genesis": trust.genesis.to_string() });
     output.show(&value, || format!("saved      committee of epoch {epoch} in {file}"))
 }

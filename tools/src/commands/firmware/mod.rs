@@ -152,7 +152,8 @@ async fn releases(
     ledger: &Ledger,
     manufacturer: Address,
 ) -> Result<Vec<(ReleaseName, Grant)>, Failure> {
-    let (address, mut releases) = (&manufacturer.text(ledger.kind), Vec::new());
+    let address = &manufacturer.text(ledger.kind);
+    let mut releases = Vec::new();
     let fetch =
         async |after: Option<String>| ledger.node.grants_by(address, after.as_deref(), PAGE).await;
     for_each(fetch, |info| {

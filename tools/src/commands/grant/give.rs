@@ -152,8 +152,10 @@ pub(super) async fn request(
     let device = session.ledger.device(&args.device).await?;
     warn_of_no_match(&session.ledger, Some(device.id), actions, &scope).await;
     let scope = limit_scope(actions, scope, since)?;
-    let (giver, device) = (device.owner, Some(device.id));
-    let (purpose, terms) = (purpose.unwrap_or(Purpose::SERVICE), terms.unwrap_or_default());
+    let giver = device.owner;
+    let device = Some(device.id);
+    let purpose = purpose.unwrap_or(Purpose::SERVICE);
+    let terms = terms.unwrap_or_default();
     let request = GrantRequest { giver, device, actions, scope, purpose, terms, expiry };
     let applied = session.apply(Payload::GrantRequest(Box::new(request))).await?;
     let grant = applied.body;

@@ -67,8 +67,8 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
     let gateway = args.gateway.open(registry, &ledger).await?;
     let Args { stream, from: next, follow, .. } = args;
     let query = ChunkQuery { grant, stream: stream.clone(), next, follow };
-    let (mut reader, mut count) =
-        (ChunkReader::open(gateway.into(), device, query, output.notes()).await?, 0);
+    let mut reader = ChunkReader::open(gateway.into(), device, query, output.notes()).await?;
+    let mut count = 0;
     while let Some((posted, readings)) = reader.next().await? {
         let proved = reader.prove(&posted).await?;
         readings.iter().try_for_each(|one| show(&stream, one, (&posted, proved), output))?;
@@ -113,7 +113,8 @@ fn show(
     let stream = opened.stream.as_str();
     let label = if opened.stream == *requested { String::new() } else { format!("{stream}  ") };
     for decoded in opened.decode() {
-        let (reading, is_first) = (&opened.reading, decoded.part == 0);
+        let reading = &opened.reading;
+        let is_first = decoded.part == 0;
         let is_exact = decoded.time == reading.time.as_millis()
             && decoded.text.as_ref().is_none_or(|text| text.as_bytes() == reading.bytes);
         let blinding = posted.blinding.as_ref().filter(|_| is_first && opened.item == 0);

@@ -85,7 +85,8 @@ async fn stream_names(
 ) -> Result<BTreeMap<StreamId, String>, Failure> {
     let name = ledger.names.name(&device.text(ledger.kind));
     let pattern = name.and_then(|name| format!("{name}/*").parse().ok());
-    let (mut names, mut after) = (BTreeMap::new(), None);
+    let mut names = BTreeMap::new();
+    let mut after = None;
     loop {
         let page = ledger.node.streams(pattern.as_ref(), after.as_deref()).await?;
         let named = page.streams.into_iter().map(|stream| stream.name);

@@ -95,7 +95,9 @@ async fn ask_node(
     let issued = ledger.node.grant_token(account, &*key, grant, device).await?;
     output.show(&issued, || {
         let until = view::until(issued.until.map(Time::from_millis));
-        let (token, scope, device) = (&issued.token, &issued.scope, ledger.named(&device));
+        let token = &issued.token;
+        let scope = &issued.scope;
+        let device = ledger.named(&device);
         format!(
             "token      {token}\nreads      {scope} of {device} at {}, {until}",
             ledger.node.url()

@@ -55,7 +55,9 @@ async fn find_start<T>(
     limit: u64,
 ) -> Result<Cursor, Failure> {
     let too_many = limit.saturating_mul(2).saturating_add(1);
-    let (mut low, mut high, mut probe) = (0, u64::MAX, 0);
+    let mut low = 0;
+    let mut high = u64::MAX;
+    let mut probe = 0;
     loop {
         match scan(fetch, Cursor(probe), too_many, |_| Ok(())).await? {
             count if count < limit => high = probe,

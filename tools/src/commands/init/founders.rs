@@ -82,8 +82,8 @@ impl FounderArgs {
         let mut nodes = Vec::new();
         for (index, founder) in founders.iter().enumerate() {
             let config = founder.config(config_in(&dir, index), &founders);
-            let (file, public) =
-                (dir.join(format!("node{index}.toml")), config.node.data_dir.join("node.pub"));
+            let file = dir.join(format!("node{index}.toml"));
+            let public = config.node.data_dir.join("node.pub");
             store_config(
                 &file,
                 &format!("Node at {} of network {:?}", founder.host, genesis.label),
@@ -102,7 +102,8 @@ impl FounderArgs {
 
     fn founders(&self) -> Result<Vec<Founder<'_>>, Failure> {
         let next = "give each validator one own key, and one own host or port";
-        let (files, hosts) = (self.validator.len(), self.host.len());
+        let files = self.validator.len();
+        let hosts = self.host.len();
         if files != hosts {
             return Err(Failure::usage(format!("{files} validators have {hosts} hosts")).next(next));
         }
@@ -158,8 +159,12 @@ impl Founder<'_> {
 }
 
 fn text(genesis: &Genesis, protocol: u16, founders: &[Founder<'_>], out: &Path) -> String {
-    let (number, label, id, dir) = (genesis.network(), &genesis.label, genesis.id(), out.display());
-    let (faulty, count) = (genesis.committee.faulty(), founders.len());
+    let number = genesis.network();
+    let label = &genesis.label;
+    let id = genesis.id();
+    let dir = out.display();
+    let faulty = genesis.committee.faulty();
+    let count = founders.len();
     let mut text = format!(
         "network    {number} ({label:?}), protocol {protocol}, in {dir}\n\
          genesis    {id}\n\

@@ -81,7 +81,8 @@ pub(super) async fn run(
     let file = dir.join("node.toml");
     store_config(&file, &format!("Node of network {:?}", genesis.label), &config)?;
 
-    let (api, p2p) = (format!("http://{}", config.api.listen), config.p2p.listen);
+    let api = format!("http://{}", config.api.listen);
+    let p2p = config.p2p.listen;
     let node = json!({
         "config": file, "id": id.to_string(), "api": api, "p2p": p2p, "public_key_file": public,
     });
@@ -136,6 +137,8 @@ fn confirm(genesis: &Genesis, output: Output) -> Result<(), Failure> {
 }
 
 fn describe(genesis: &Genesis) -> String {
-    let (number, label, count) = (genesis.network(), &genesis.label, genesis.committee.len());
+    let number = genesis.network();
+    let label = &genesis.label;
+    let count = genesis.committee.len();
     format!("network    {number} ({label:?}), {count} validators\ngenesis    {}", genesis.id())
 }

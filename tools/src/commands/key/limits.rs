@@ -107,7 +107,8 @@ impl Limits {
         if self.0.as_ref().is_none_or(|allowed| allowed.contains(&kind)) {
             return Ok(());
         }
-        let (kind, allowed) = (kind.name(), self.names().unwrap_or_default().join(", "));
+        let kind = kind.name();
+        let allowed = self.names().unwrap_or_default().join(", ");
         Err(Reason {
             cause: format!("kind {kind} is not allowed, only {allowed}"),
             next: format!("use another key, or ask the operator of the agent for --allow {kind}"),

@@ -117,8 +117,10 @@ async fn listen(path: &Path, mode: u32) -> Result<UnixListener, Failure> {
 }
 
 fn ready(agent: &Agent, socket: &Path, daily_amount: Option<u64>) -> Result<(), Failure> {
-    let (uri, key) = (format!("agent:{}", socket.display()), agent.key.public_key().id());
-    let (allowed, amount) = (agent.limits.names(), daily_amount.map(|amount| amount.to_string()));
+    let uri = format!("agent:{}", socket.display());
+    let key = agent.key.public_key().id();
+    let allowed = agent.limits.names();
+    let amount = daily_amount.map(|amount| amount.to_string());
     let value = json!({
         "event": "ready", "uri": uri, "key": key.to_string(), "allow": allowed,
         "daily_amount": amount,

@@ -52,7 +52,8 @@ impl Spending {
     /// Fails if `amount` exceeds the rest of the daily amount.
     pub(super) fn check(&self, amount: u64, now_ms: u64) -> Result<(), Reason> {
         let counted = self.hours.range(first_hour(now_ms)..).map(|(_, amount)| *amount);
-        let (limit, signed) = (self.limit, counted.fold(0, u64::saturating_add));
+        let limit = self.limit;
+        let signed = counted.fold(0, u64::saturating_add);
         let rest = limit.saturating_sub(signed);
         if amount <= rest {
             return Ok(());

@@ -129,7 +129,8 @@ async fn follow(
 ) -> Result<(), Failure> {
     let stream = purchase.stream.listing().offer.stream.as_str().to_owned();
     let mut asked = pin!(shutdown_signal());
-    let (mut left, mut deadline) = (limit.unwrap_or(u64::MAX), None);
+    let mut left = limit.unwrap_or(u64::MAX);
+    let mut deadline = None;
     if left == 0 {
         purchase.stream.stop();
     }

@@ -75,7 +75,8 @@ pub(crate) async fn claim(args: ClaimArgs, output: Output) -> Result<(), Failure
     let mut all = Vec::new();
     let result = claim_payments(&market, args.channel.as_ref(), &mut all, output.notes()).await;
     for claimed in &all {
-        let (channel, index) = (claimed.channel, claimed.index);
+        let channel = claimed.channel;
+        let index = claimed.index;
         let paid_out = claimed.paid_out.map(|amount| amount.to_string());
         let value = json!({ "channel": channel.to_string(), "ticks": index,
                 "paid_out": paid_out });
@@ -114,7 +115,9 @@ pub(crate) async fn close(args: CloseArgs, output: Output) -> Result<(), Failure
     close_from(&dir, channel.id, &context.ledger).await?;
     let closed = context.node.channel(channel.id).await?;
     output.show(&closed, || {
-        let (id, paid_out, rest) = (closed.id, closed.paid_out, closed.rest);
+        let id = closed.id;
+        let paid_out = closed.paid_out;
+        let rest = closed.rest;
         format!("{id}  closed: {paid_out} paid out, {rest} refunded to {}", labelled(&closed.payer))
     })
 }
@@ -140,7 +143,9 @@ pub(crate) async fn top_up(args: TopUpArgs, output: Output) -> Result<(), Failur
 async fn show(node: &NodeClient, channel: BodyId, output: Output) -> Result<(), Failure> {
     let channel = node.channel(channel).await?;
     output.show(&channel, || {
-        let (id, deposit, rest) = (channel.id, channel.terms.deposit, channel.rest);
+        let id = channel.id;
+        let deposit = channel.terms.deposit;
+        let rest = channel.rest;
         if channel.state == ChannelState::Closed {
             return format!("{id}  rest: {rest} of {deposit}, refunded to the payer");
         }

@@ -34,7 +34,8 @@ pub(super) async fn list_all(
     node: &NodeClient,
     address: &str,
 ) -> Result<Vec<LedgerChannel>, Failure> {
-    let (mut channels, mut after) = (Vec::new(), None);
+    let mut channels = Vec::new();
+    let mut after = None;
     loop {
         let page = node.channels(address, after.as_deref(), PAGE).await?;
         channels.extend(page.items);
@@ -58,7 +59,9 @@ fn describe(channel: &LedgerChannel, address: &str) -> String {
     } else {
         format!("from {}", labelled(payer))
     };
-    let (deposit, price, expiry) = (terms.deposit, terms.price, date(terms.expiry));
+    let deposit = terms.deposit;
+    let price = terms.price;
+    let expiry = date(terms.expiry);
     format!(
         "{id}  {state}, {other}\n  {claimed} paid units of {price} collected: paid out {paid_out} \
          of {deposit}, rest {rest}, expires {expiry}"

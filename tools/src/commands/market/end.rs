@@ -23,7 +23,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         let value =
             json!({ "offer": id.to_string(), "stream": offer.stream, "bond": bond.to_string() });
         output.show(&value, || {
-            let (stream, bond) = (&offer.stream, grouped(Amount(bond)));
+            let stream = &offer.stream;
+            let bond = grouped(Amount(bond));
             format!("ended      {id}, the offer of {stream:?}; its bond of {bond} has returned")
         })?;
     }

@@ -70,8 +70,11 @@ fn describe(detailed: &DetailedOffer, near: Option<Area>) -> String {
         0 => "no sample".to_owned(),
         count => format!("free sample of {count} readings"),
     };
-    let (title, stream, price) = (&offer.title, &offer.stream, offer.price);
-    let (unit, expiry) = (&offer.unit, date(offer.expiry));
+    let title = &offer.title;
+    let stream = &offer.stream;
+    let price = offer.price;
+    let unit = &offer.unit;
+    let expiry = date(offer.expiry);
     let stream = if title == stream { String::new() } else { format!("  stream {stream:?}") };
     let claims = claims(&profile, near).join("; ");
     let lines = [

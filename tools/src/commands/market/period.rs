@@ -40,9 +40,11 @@ pub(super) async fn buy(
 ) -> Result<(), Failure> {
     // A file that cannot be written costs nothing.
     let table = csv.map(|path| Destination::open(Some(path))).transpose()?;
-    let (offer, price) = (buyer.listing().await?.offer, buyer.quote(times.clone()).await?);
+    let offer = buyer.listing().await?.offer;
+    let price = buyer.quote(times.clone()).await?;
     output.note(&describe(&price));
-    let (stream, kept) = (offer.stream.as_str(), buyer.buy_period((times, price), budget).await?);
+    let stream = offer.stream.as_str();
+    let kept = buyer.buy_period((times, price), budget).await?;
     let Some((destination, writer)) = table else {
         return kept.iter().try_for_each(|KeptReading { chunk, place, batch, reading }| {
             output.value(&ReadingRow::new(stream, (*chunk, *place), reading, batch.to_string()))
@@ -54,7 +56,8 @@ pub(super) async fn buy(
     });
     // The wide table has no place on the ledger.
     let readings = decoded.map(|decoded| {
-        let (stream, issuer) = (stream.to_owned(), issuer.clone());
+        let stream = stream.to_owned();
+        let issuer = issuer.clone();
         ExportedReading { decoded, stream, issuer, commit: 0, leaf: 0, committed: 0 }
     });
     let rows = write_table(readings, (&destination, writer), zone, output)?;
@@ -64,7 +67,9 @@ pub(super) async fn buy(
 }
 
 fn describe(price: &PeriodPrice) -> String {
-    let (all, new, amount) = (price.readings, price.new_readings, grouped(price.price));
+    let all = price.readings;
+    let new = price.new_readings;
+    let amount = grouped(price.price);
     match (all, new) {
         (0, _) => "the seller has no readings in this period".to_owned(),
         (_, 0) => format!("this directory has bought all {all} readings before; the price is 0"),

@@ -81,7 +81,8 @@ impl ReadingRow {
     /// Values for a CSV file.
     pub(super) fn columns(&self) -> [String; 6] {
         let value = self.text.as_ref().or(self.data.as_ref()).cloned().unwrap_or_default();
-        let (chunk, place) = (self.chunk.to_string(), self.place.to_string());
+        let chunk = self.chunk.to_string();
+        let place = self.place.to_string();
         let stream = self.stream.clone();
         [self.time.to_string(), stream, chunk, place, self.content_type.clone(), value]
             .map(|text| foreign::cell(&text).into())

@@ -59,7 +59,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         "unclaimed": unclaimed.to_string(), "total": total.to_string(),
         "pruned_before": ended.pruned_before });
     output.show(&value, || {
-        let (count, closed) = (sold.len(), ended.channels.len());
+        let count = sold.len();
+        let closed = ended.channels.len();
         let since = ended.pruned_before.map(|time| format!(", since {}", date(time)));
         format!(
             "revenue: {total}\n  paid out: {paid_out} for {ticks} units in {count} open channels; \
@@ -77,7 +78,8 @@ async fn ended(
     open: &BTreeSet<String>,
     output: Output,
 ) -> Result<Ended, Failure> {
-    let (mut ended, mut query) = (Ended::default(), StatementQuery::default());
+    let mut ended = Ended::default();
+    let mut query = StatementQuery::default();
     query.cause = Some(Cause::Channel.name().to_owned());
     let scanned = scan(node, address, query, |entry| {
         if entry.kind == EntryKind::Credit.name() && !open.contains(&entry.id) {

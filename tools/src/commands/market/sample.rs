@@ -29,8 +29,10 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             output.value(&row.with_blinding(blinding))?;
         }
     }
-    let (count, quote) = (terms.chunks.len(), terms.quote);
-    let (price, unit) = (quote.price, quote.unit.name());
+    let count = terms.chunks.len();
+    let quote = terms.quote;
+    let price = quote.price;
+    let unit = quote.unit.name();
     let chunks = match quote.next.checked_sub(1) {
         Some(last) if quote.first <= last => format!("chunks {} to {last}", quote.first),
         _ => "no chunks yet".to_owned(),

@@ -64,7 +64,8 @@ pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         return Err(Failure::usage("only a claimed device can sign a delegation token")
             .next("derive a grant on the ledger with `weft grant create --parent ID`"));
     }
-    let (kind, grants) = (file.trust.kind, file.proved_grants()?);
+    let kind = file.trust.kind;
+    let grants = file.proved_grants()?;
     let is_own = |to: AccountRef| to.address == file.address;
     let id = prefix::find(&args.grant, grants.iter().map(|(grant, _)| grant.id))?;
     let found = grants.iter().find(|(grant, _)| {
@@ -90,13 +91,15 @@ pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         ..parent.rights.clone()
     };
     let now = file.verifier()?.now(Span::default()).max(machine_time());
-    let (period, key) = ((now, args.lifetime), args.device.key()?);
+    let period = (now, args.lifetime);
+    let key = args.device.key()?;
     let token = DelegationToken::issue(file.trust.genesis, parent, rights, period, &*key);
     let token = token.map_err(|error| match error {
         TokenError::Key(_) => Failure::failed(error),
         _ => Failure::usage(error),
     })?;
-    let (expiry, scope) = (token.grant().expiry, token.grant().rights.scope.clone());
+    let expiry = token.grant().expiry;
+    let scope = token.grant().rights.scope.clone();
     text_file::create(&args.out, &TokenFile { token, parent: (*proof).clone() }.to_bytes())?;
 
     let value = json!({

@@ -38,7 +38,8 @@ impl RunningProgram {
         data: &[u8],
     ) -> io::Result<Self> {
         // Files instead of pipes: a program that does not read its input blocks nothing.
-        let (mut input, output) = (tempfile::tempfile()?, tempfile::tempfile()?);
+        let mut input = tempfile::tempfile()?;
+        let output = tempfile::tempfile()?;
         input.write_all(data)?;
         input.rewind()?;
         let mut command = Command::new(program);
@@ -52,7 +53,8 @@ impl RunningProgram {
         if !status.success() {
             return Err(io::Error::other(format!("the program ended with {status}")));
         }
-        let (mut output, mut bytes) = (&self.output, Vec::new());
+        let mut output = &self.output;
+        let mut bytes = Vec::new();
         output.rewind()?;
         if output.take(OUTPUT_BYTES_MAX as u64 + 1).read_to_end(&mut bytes)? > OUTPUT_BYTES_MAX {
             return Err(io::Error::other(format!("the output exceeds {OUTPUT_BYTES_MAX} bytes")));

@@ -80,7 +80,8 @@ struct Server {
 
 pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let file = args.handshake.device.load()?;
-    let (address, kind) = (file.address, file.trust.kind);
+    let address = file.address;
+    let kind = file.trust.kind;
     if file.own_state()?.0.is_none() {
         let cause =
             format!("{} is no claimed device, so nobody could verify it", address.text(kind));
@@ -100,7 +101,8 @@ pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         None => advertiser.listen((Ipv4Addr::UNSPECIFIED, uri::PORT).into()).await,
     };
     let mut listener = PeerListener::bind(listen).await?;
-    let (account, socket) = (address.text(kind), listener.local_addr()?);
+    let account = address.text(kind);
+    let socket = listener.local_addr()?;
     let _announcement = args.mdns.then(|| Daemon::announce(&account, socket)).transpose()?;
     let (host, port) = advertiser.place("device", socket, |_| "omit --listen".to_owned());
     let uri = format!("weft:{account}@{host}:{port}");
@@ -108,7 +110,8 @@ pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 
     let programs = Semaphore::new(PROGRAMS_MAX);
     let server = Arc::new(Server { args, local, address, kind, programs, journal, output });
-    let (mut credentials, mut tasks) = (file.credentials(), JoinSet::new());
+    let mut credentials = file.credentials();
+    let mut tasks = JoinSet::new();
     let mut stop = Box::pin(shutdown_signal());
     loop {
         tokio::select! {
@@ -138,7 +141,8 @@ impl Server {
         incoming: IncomingPeer,
         credentials: Credentials,
     ) -> Result<(), Failure> {
-        let (remote, start) = (incoming.remote_addr(), Instant::now());
+        let remote = incoming.remote_addr();
+        let start = Instant::now();
         let accepted = self.local.accept(incoming, &credentials, |asked| self.serves(asked)).await;
         let error = match accepted {
             Ok(mut connection) => {
@@ -233,7 +237,8 @@ impl Server {
         (peer, request): (&str, &Request),
         data: &[u8],
     ) -> Result<Reply, Failure> {
-        let (action, name) = (request.action.to_string(), request.plain_name());
+        let action = request.action.to_string();
+        let name = request.plain_name();
         let (text, hex) = text_or_hex(data);
         let value =
             json!({ "event": action, "peer": peer, "name": name, "text": text, "data": hex });

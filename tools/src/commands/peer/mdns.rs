@@ -36,7 +36,8 @@ impl Daemon {
     /// Announces that `address` listens at `socket`, on the interfaces that the socket covers.
     pub(super) fn announce(address: &str, socket: SocketAddr) -> Result<Self, Failure> {
         let name = String::from_iter(address.chars().take(NAME_CHARS));
-        let (host, properties) = (format!("{name}.local."), [(ADDRESS_KEY, address)]);
+        let host = format!("{name}.local.");
+        let properties = [(ADDRESS_KEY, address)];
         let fixed = Some(socket.ip()).filter(|ip| !ip.is_unspecified());
         let ips = fixed.as_slice();
         let service = ServiceInfo::new(SERVICE, &name, &host, ips, socket.port(), &properties[..]);
@@ -64,7 +65,8 @@ impl Drop for Daemon {
 pub(super) async fn search(address: &str) -> Result<Vec<SocketAddr>, Failure> {
     let daemon = Daemon::start()?;
     let events = daemon.0.browse(SERVICE).map_err(failed)?;
-    let (mut deadline, mut sockets) = (Instant::now() + SEARCH_TIME, Vec::new());
+    let mut deadline = Instant::now() + SEARCH_TIME;
+    let mut sockets = Vec::new();
     while let Ok(Ok(event)) = timeout_at(deadline, events.recv_async()).await {
         if let ServiceEvent::ServiceResolved(service) = event
             && service.get_property_val_str(ADDRESS_KEY) == Some(address)

@@ -28,12 +28,17 @@ pub(super) struct Args {
 }
 
 pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let (node, address) = (args.target.client()?, args.device.address()?);
-    let (path, committee) = (&args.device.credentials, args.committee.as_deref());
+    let node = args.target.client()?;
+    let address = args.device.address()?;
+    let path = &args.device.credentials;
+    let committee = args.committee.as_deref();
     let refresh = Refresh { path, address, committee, grants: &args.grants, peer: None };
     let file = refresh.run(&node, output).await?;
-    let ((device, time), text) = (file.own_state()?, address.text(file.trust.kind));
-    let (name, count, genesis) = (path.display(), file.grants.len(), file.trust.genesis);
+    let (device, time) = file.own_state()?;
+    let text = address.text(file.trust.kind);
+    let name = path.display();
+    let count = file.grants.len();
+    let genesis = file.trust.genesis;
     let state = device.as_ref().map(view::state);
     let value = json!({
         "file": name.to_string(), "address": text, "state": state,

@@ -106,7 +106,8 @@ impl Importer<'_, '_> {
             rows.digest.text(progress) == progress.digest
         };
         if is_same {
-            let (posted, count) = (progress.posted, file.count);
+            let posted = progress.posted;
+            let count = file.count;
             let bound = if progress.count > 0 { "at least " } else { "" };
             self.output.note(&format!("{bound}{posted} of {count} readings are already posted"));
         } else if !file.has_times() {
@@ -127,7 +128,8 @@ impl Importer<'_, '_> {
                 earliest = earliest.min(item?.time.unwrap_or(Time::ZERO));
             }
         }
-        let (mut new, mut skipped) = (Vec::<Range<u64>>::new(), 0);
+        let mut new = Vec::<Range<u64>>::new();
+        let mut skipped = 0;
         for (at, item) in (0..).zip(file.items()?) {
             if at >= start && self.overlap.is_exhausted() {
                 let first = new.pop_if(|range| range.end == at).map_or(at, |range| range.start);

@@ -135,7 +135,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         AttachAt::Node => Attach::AtNode,
     };
     let poster = account.poster(node.clone(), attach).await?;
-    let (address, key) = (poster.address(), account.key().public_key().id());
+    let address = poster.address();
+    let key = account.key().public_key().id();
     key_check::require_in_force(&node, &address, key).await?;
     let mut report =
         |posted: &Posted, count| show(posted, count, &args, output).map_err(|failure| failure.0);

@@ -169,7 +169,8 @@ impl<'a> Overlap<'a> {
         if timeout(FINALITY_PATIENCE, finality).await.is_err() {
             self.note_blind("the last readings of this account are not final");
         }
-        let (issuer, time) = (Some(self.issuer.clone()), Some(Time::from_millis(time_ms)));
+        let issuer = Some(self.issuer.clone());
+        let time = Some(Time::from_millis(time_ms));
         let all = TimeQuery { issuer, limit: Some(PAGE_READINGS), ..TimeQuery::default() };
         let forward = TimeQuery { since: time, ..all.clone() };
         let backward = TimeQuery { until: time, descending: true, ..all };

@@ -52,7 +52,8 @@ pub(super) async fn set(
     mut session: Session,
     output: Output,
 ) -> Result<(), Failure> {
-    let (ledger, own) = (&session.ledger, session.account.address());
+    let ledger = &session.ledger;
+    let own = session.account.address();
     let terms = terms(args, own, ledger)?;
     for account in terms.guardians().iter().chain([&own]) {
         if ledger.account_ref(&account.text(ledger.kind)).await?.generation > 0 {
@@ -66,7 +67,8 @@ pub(super) async fn set(
         let next = "run `weft recovery end`, and set the new policy after the delay";
         return Err(Failure::new(Exit::Refused, cause).next(next));
     }
-    let (text, account) = (describe(&terms), own.text(ledger.kind));
+    let text = describe(&terms);
+    let account = own.text(ledger.kind);
     let applied = session.apply(Payload::RecoveryPolicyUpdate(RecoveryPolicyUpdate::Set(terms)));
     output.applied(&applied.await?, "set", &text, &[("account", account)])
 }
@@ -81,7 +83,8 @@ fn terms(args: &SetArgs, own: Address, ledger: &Ledger) -> Result<RecoveryTerms,
         }
     }
     let majority = u8::try_from(guardians.len() / 2 + 1).unwrap_or(u8::MAX);
-    let (guardians, required) = (Vec::from_iter(guardians), args.required.unwrap_or(majority));
+    let guardians = Vec::from_iter(guardians);
+    let required = args.required.unwrap_or(majority);
     RecoveryTerms::new(guardians, required, args.delay, !args.no_objection).map_err(|error| {
         Failure::usage(format!("invalid policy: {error}")).next("see `weft recovery set --help`")
     })
@@ -102,7 +105,8 @@ pub(super) fn show(
     ledger: &Ledger,
     output: Output,
 ) -> Result<(), Failure> {
-    let (terms, pending) = (&policy.terms, policy.pending());
+    let terms = &policy.terms;
+    let pending = policy.pending();
     let guardians = policy.approvals().map(|(guardian, key)| {
         json!({ "address": guardian.text(ledger.kind), "approves": key.map(|key| key.to_string()) })
     });
@@ -130,7 +134,8 @@ pub(super) fn show(
 }
 
 fn describe(terms: &RecoveryTerms) -> String {
-    let (count, delay) = (terms.guardians().len(), time::span(terms.delay().as_millis()));
+    let count = terms.guardians().len();
+    let delay = time::span(terms.delay().as_millis());
     let objection = if terms.may_object() { "can" } else { "cannot" };
     format!(
         "{} of {count} guardians, delay {delay}, the current key {objection} object",

@@ -30,10 +30,12 @@ pub(super) async fn approve(
     mut session: Session,
     output: Output,
 ) -> Result<(), Failure> {
-    let (account, own) = (session.ledger.address(account)?, session.account.address());
+    let account = session.ledger.address(account)?;
+    let own = session.account.address();
     let name = session.ledger.named(&account);
     let before = super::recovery_policy(&session.ledger, &account).await?;
-    let (mut after, now) = (before.clone(), machine_time().max(session.ledger.time));
+    let mut after = before.clone();
+    let now = machine_time().max(session.ledger.time);
     if !after.set_approval(&own, key, now) {
         let cause = format!("{} is no guardian of {name}", session.ledger.named(&own));
         return Err(Failure::new(Exit::Refused, cause).next("check --key and `weft recovery show`"));
@@ -85,7 +87,8 @@ pub(super) async fn activate(
     let ledger = &session.ledger;
     let account = ledger.address(account)?;
     let next = Account::with_next_key(account, file, ledger.notes)?;
-    let (key, issuer) = (next.key().public_key().id(), session.account.address());
+    let key = next.key().public_key().id();
+    let issuer = session.account.address();
     let refused = |cause: String, next: &str| Err(Failure::new(Exit::Refused, cause).next(next));
     if is_in_force(&next, &ledger.node, ledger.kind).await? {
         next.keep_address(file, ledger.kind)?;
@@ -114,7 +117,8 @@ pub(super) async fn activate(
         Ok(payload(account, RecoveryStep::Activate(rotation)))
     });
     let sealed = sealed.await?;
-    let (sent, ledger) = (session.send(&sealed).await, &session.ledger);
+    let sent = session.send(&sealed).await;
+    let ledger = &session.ledger;
     if sent.is_err() && is_in_force(&next, &ledger.node, ledger.kind).await.unwrap_or(false) {
         return output.key_in_force(&next, ledger.kind);
     }

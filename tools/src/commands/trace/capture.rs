@@ -94,7 +94,8 @@ impl Args {
         company: &EpcisCompany,
         output: Output,
     ) -> Result<(Vec<Record>, Vec<BTreeSet<String>>), Failure> {
-        let (mut records, mut readers) = (Vec::new(), Vec::new());
+        let mut records = Vec::new();
+        let mut readers = Vec::new();
         for file in &self.files {
             let read = self.read(file, own, company, output).await;
             for SharedRecord { record, mut partners } in
@@ -108,7 +109,8 @@ impl Args {
         let unknown = readers.iter().flatten().find(|name| !company.partners.contains(name));
         // A declaration reaches each partner that has the event, also a former one.
         if let Some(name) = unknown.filter(|_| !self.withdraw) {
-            let (own, known) = (&company.name, &company.partners);
+            let own = &company.name;
+            let known = &company.partners;
             return Err(Failure::usage(format!(
                 "{name:?} is not among the partners of {own}: {known:?}"
             ))
@@ -131,7 +133,8 @@ impl Args {
                 return Ok(records.into_iter().map(unshared).collect());
             }
         };
-        let (sheet, mut loggers) = (EventSheet::read(&table, &self.sheet)?, BTreeMap::new());
+        let sheet = EventSheet::read(&table, &self.sheet)?;
+        let mut loggers = BTreeMap::new();
         for name in sheet.loggers() {
             let uri = logger_uri(own, name).await;
             loggers.insert(name, uri.map_err(|failure| failure.during("column logger"))?);
@@ -205,7 +208,9 @@ async fn withdraw(
     preview: &Preview,
     output: Output,
 ) -> Result<(), Failure> {
-    let (mut declarations, mut ids, now) = (Vec::new(), BTreeSet::new(), now_ms().cast_signed());
+    let mut declarations = Vec::new();
+    let mut ids = BTreeSet::new();
+    let now = now_ms().cast_signed();
     for (record, stored) in preview.select(records, &[EventState::Known]) {
         if !record.event().is_some_and(Event::is_declaration) && ids.insert(&stored.id) {
             let event = record.with_id(&stored.id);
@@ -276,8 +281,8 @@ fn report(
         }
         None => Vec::from_iter(records.iter().filter_map(Record::event).map(Event::id)),
     };
-    let (descriptions, repeated) =
-        (records.len() - ids.len(), records.len().saturating_sub(stored));
+    let descriptions = records.len() - ids.len();
+    let repeated = records.len().saturating_sub(stored);
     let value = json!({
         "company": company, "events": ids, "descriptions": descriptions, "stored": stored,
         "repeated": repeated, "shared": shared,

@@ -45,12 +45,13 @@ pub(super) struct CompanyArgs {
 impl CompanyArgs {
     pub(super) fn client(&self) -> Result<EpcisClient, Failure> {
         let selected = self.selected.as_deref().filter(|text| !text.is_empty());
-        let (all, unknown) = (Contexts::load()?, || {
+        let all = Contexts::load()?;
+        let unknown = || {
             Failure::usage("no company is selected").next(
                 "create one with `weft device new NAME --company`, or set WEFT_TRACE and \
                  WEFT_TRACE_TOKEN",
             )
-        });
+        };
         let given = self.company_token.as_deref().filter(|token| !token.is_empty());
         let (url, token) = match selected.ok_or_else(unknown)? {
             url if url.contains("/epcis/") => {

@@ -56,8 +56,8 @@ pub(super) async fn run(
     find_company(registry, &args.company).await?;
     let node = target.client()?;
     let grant = args.grant.resolve(&node, IdKind::Grant).await?;
-    let (kind, rights) =
-        (node.tips().await?.kind, node.grant(grant).await?.decoded().rights.clone());
+    let kind = node.tips().await?.kind;
+    let rights = node.grant(grant).await?.decoded().rights.clone();
     let stream = StreamName::parse(rights.scope.as_str()).ok();
     let (device, stream) = rights.device.zip(stream).ok_or_else(|| {
         Failure::usage(format!("grant {grant} names no single stream of a company"))
@@ -77,8 +77,10 @@ pub(super) async fn run(
     } else {
         args.key.clone()
     };
-    let (device, account) = (device.address.text(kind), gateway.account.text(kind));
-    let (stream, grant) = (rights.scope.to_string(), Some(grant.to_string()));
+    let device = device.address.text(kind);
+    let account = gateway.account.text(kind);
+    let stream = rights.scope.to_string();
+    let grant = Some(grant.to_string());
     let Args { company, source: name, .. } = args;
     let value = json!({ "company": company, "source": name, "device": device, "stream": stream });
     add(

@@ -58,7 +58,8 @@ pub(super) async fn summarize(
     trace: &mut Trace,
     output: Output,
 ) -> (Vec<LoggerSummary>, Result<(), Failure>) {
-    let (mut summaries, mut result) = (Vec::new(), Ok(()));
+    let mut summaries = Vec::new();
+    let mut result = Ok(());
     if trace.loggers.is_empty() {
         trace.warnings.push("no event puts a logger beside these goods".to_owned());
     }
@@ -89,7 +90,8 @@ async fn read(
     let mut query = TimeQuery { issuer: Some(span.address.clone()), ..TimeQuery::default() };
     let is_sealed = |one: &Decoded| ContentType(one.content_type) == ContentType::SEALED_BATCH;
     let unsigned = |ms: i64| ms.max(0).cast_unsigned();
-    let (since, until) = (unsigned(span.from), span.until.map_or_else(now_ms, unsigned));
+    let since = unsigned(span.from);
+    let until = span.until.map_or_else(now_ms, unsigned);
     let newest = fetch(&TimeQuery { last: Some(1), ..query.clone() }).await?;
     if newest.readings.iter().any(|reading| is_sealed(&reading.decoded)) {
         return Ok(None);

@@ -92,7 +92,8 @@ pub(super) async fn run(
     if args.out.is_some() && args.out == args.recall {
         return Err(Failure::usage("--recall and --out name one file").next("select two files"));
     }
-    let (client, zone) = (own.client()?, time_zone(args.local)?);
+    let client = own.client()?;
+    let zone = time_zone(args.local)?;
     let options = args.options(&zone)?;
     let answer: Box<RawValue> = client.trace(item, &options).await.map_err(company::failure)?;
     let (traced, file) = match args.out {
@@ -100,7 +101,8 @@ pub(super) async fn run(
         None => (&*answer, None),
     };
     // One object has the fields of both, and `flatten` cannot read the raw events of a trace.
-    let (mut trace, assessment): (Trace, Assessment) = (parse(traced)?, parse(traced)?);
+    let mut trace: Trace = parse(traced)?;
+    let assessment: Assessment = parse(traced)?;
     let notes = args.write_files(&trace, &assessment, file.as_ref())?;
     let (loggers, read) = if args.sensors {
         sensors::summarize(&own.target.client()?, &mut trace, output).await

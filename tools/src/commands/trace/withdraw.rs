@@ -24,7 +24,8 @@ pub(super) struct Args {
 }
 
 pub(super) async fn run(own: &CompanyArgs, args: &Args, output: Output) -> Result<(), Failure> {
-    let (client, id) = (own.client()?, &args.event);
+    let client = own.client()?;
+    let id = &args.event;
     let found = client.events(&[("EQ_eventID", id.clone()), ("own", "true".to_owned())]).await;
     let found = found.map_err(company::failure)?.to_string();
     let mut records = weft_trace::parse_document(found.as_bytes()).map_err(Failure::failed)?;

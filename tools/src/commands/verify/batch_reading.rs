@@ -71,7 +71,8 @@ impl BatchReading {
 
     fn new(place: usize, stream: Option<String>, reading: &Reading) -> Self {
         let (text, data) = text_or_hex(&reading.bytes);
-        let (time, content_type) = (reading.time.as_millis(), reading.content_type.0);
+        let time = reading.time.as_millis();
+        let content_type = reading.content_type.0;
         Self { place, stream, time, content_type, text, data }
     }
 

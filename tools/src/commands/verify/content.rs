@@ -137,8 +137,8 @@ impl Finding {
             sha256.or(sha256_blinded).unwrap_or_default().escape_debug().to_string()
         );
         let posted = name.as_ref().map_or(digest, quoted);
-        let (file, time) =
-            (self.file.as_ref().map(quoted).unwrap_or_default(), date(self.committed.unwrap_or(0)));
+        let file = self.file.as_ref().map(quoted).unwrap_or_default();
+        let time = date(self.committed.unwrap_or(0));
         match self.state {
             State::Same => format!("same         {file} has the digest of {time}\n"),
             State::Renamed => format!("renamed      {file} is {posted} of {time}\n"),

@@ -75,8 +75,8 @@ pub(super) fn compare(files: &[HashedFile], anchors: &[Anchor]) -> Vec<Finding> 
 
 impl<'a> Matcher<'a> {
     fn new(files: &'a [HashedFile], anchors: &'a [Anchor]) -> Self {
-        let (mut by_digest, mut by_name) =
-            (HashMap::<_, Vec<_>>::new(), HashMap::<_, Vec<_>>::new());
+        let mut by_digest = HashMap::<_, Vec<_>>::new();
+        let mut by_name = HashMap::<_, Vec<_>>::new();
         let has_salts = anchors.iter().any(|anchor| anchor.digest.sha256_blinded.is_some());
         for (index, file) in files.iter().enumerate() {
             let blinded =
@@ -86,7 +86,8 @@ impl<'a> Matcher<'a> {
             }
             by_name.entry(last_name(&file.name)).or_default().push(index);
         }
-        let (is_taken, of_anchor) = (vec![false; files.len()], vec![None; anchors.len()]);
+        let is_taken = vec![false; files.len()];
+        let of_anchor = vec![None; anchors.len()];
         Self { files, anchors, by_digest, by_name, is_taken, of_anchor }
     }
 
@@ -125,8 +126,8 @@ impl<'a> Matcher<'a> {
     /// The checked folder can lie above or below the posted one, so the shorter path must end the
     /// longer one. Returns the number of further levels.
     fn distance(&self, file: usize, digest: &FileDigest) -> Option<usize> {
-        let (own, posted) =
-            (self.files.get(file)?.name.rsplit('/'), digest.name.as_ref()?.rsplit('/'));
+        let own = self.files.get(file)?.name.rsplit('/');
+        let posted = digest.name.as_ref()?.rsplit('/');
         let fits = own.clone().zip(posted.clone()).all(|(own, posted)| own == posted);
         fits.then(|| own.count().abs_diff(posted.count()))
     }

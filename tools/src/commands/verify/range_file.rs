@@ -53,7 +53,8 @@ fn print(
     if output.is_json() {
         let readings = (!is_summary).then(|| range.readings().collect());
         let statement = statement(range.issuer.clone());
-        let (ok, content) = (files.is_none_or(Comparison::is_ok), files.map(Comparison::value));
+        let ok = files.is_none_or(Comparison::is_ok);
+        let content = files.map(Comparison::value);
         return output.value(&Verdict { ok, statement, range, readings, content });
     }
     let mut lines = String::new();

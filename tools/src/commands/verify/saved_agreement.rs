@@ -76,7 +76,8 @@ pub(super) fn verify(
     }
     let (first, further) = proof.steps.split_first().expect("a valid proof has a proposal");
     let proposal = Agreement::proposed(first).expect("a valid proof has a proposal");
-    let (mut replayed, mut lines) = (proposal.clone(), rules.lines(first, &[], &proposal));
+    let mut replayed = proposal.clone();
+    let mut lines = rules.lines(first, &[], &proposal);
     let mut last_state = Vec::new();
     for (step, number) in further.iter().zip(2..) {
         // A settlement or an expiry drops the state without a last word of the module.
@@ -110,7 +111,8 @@ fn show_partial(
     trust: &Trust,
     output: Output,
 ) -> Result<(), Failure> {
-    let (rules, agreement) = (Rules::load(proven.module)?, proven.agreement);
+    let rules = Rules::load(proven.module)?;
+    let agreement = proven.agreement;
     let missing = agreement.steps - steps.len() as u64;
     let mut lines = vec![StepLine::pruned(&(0..missing), agreement)];
     for (step, count) in steps.iter().zip(missing + 1..) {
@@ -132,9 +134,13 @@ fn show(
     trust: &Trust,
     output: Output,
 ) -> Result<(), Failure> {
-    let (agreement, kind, now) = (proven.agreement, trust.kind, proven.time);
-    let (proposal, devices) = (*proposal, Vec::new());
-    let (sensors, is_early_protocol) = (Vec::new(), false);
+    let agreement = proven.agreement;
+    let kind = trust.kind;
+    let now = proven.time;
+    let proposal = *proposal;
+    let devices = Vec::new();
+    let sensors = Vec::new();
+    let is_early_protocol = false;
     let sources = agreement.spec.sources.iter().map(DefinedSource::named).collect();
     let overview = Overview {
         rules,
@@ -147,8 +153,9 @@ fn show(
         now,
         is_early_protocol,
     };
-    let (commit, calls, mut value) =
-        (proven.commit, proven.invocations.len(), json!(overview.summary()));
+    let commit = proven.commit;
+    let calls = proven.invocations.len();
+    let mut value = json!(overview.summary());
     let verdict = json!({
         "ok": true, "commit": commit.0, "commit_time": now.as_millis(), "invocations": calls,
         "lines": lines, "missing_steps": missing, "last_state": last_state,

@@ -58,7 +58,8 @@ impl Feed {
         output: Output,
     ) -> (Self, Receiver<(Input, Position)>) {
         let (inputs, receiver) = channel(INPUTS_MAX);
-        let (definition, position) = (state.definition.clone(), state.position.clone());
+        let definition = state.definition.clone();
+        let position = state.position.clone();
         (Self { client, share, definition, position, inputs, cause: None, output }, receiver)
     }
 

@@ -137,7 +137,8 @@ impl Watcher {
     }
 
     fn print(&mut self) -> Result<(), Failure> {
-        let (state, subject) = (&self.state, self.state.definition.subject());
+        let state = &self.state;
+        let subject = self.state.definition.subject();
         for (number, report) in state.outbox.iter().filter(|(one, _)| *one >= state.printed) {
             self.output.show(&state.to_json(*number, report), || report.line(&subject))?;
         }

@@ -77,8 +77,10 @@ impl Layout {
         if fits(self.width, self.names.len(), row) {
             return Ok(());
         }
-        let (line, fields) = (row.line, row.fields.len().max(row.width()));
-        let (names, header) = (self.width, self.header);
+        let line = row.line;
+        let fields = row.fields.len().max(row.width());
+        let names = self.width;
+        let header = self.header;
         let cause = format!("line {line} has {fields} fields, line {header} has {names} names");
         let next = "correct the line, or set the line with the column names: --header LINE";
         Err(Failure::usage(cause).next(next))
@@ -162,7 +164,8 @@ fn choose(found: &[Candidate]) -> Result<Layout, Failure> {
     match (wide.next(), wide.next()) {
         (Some(table), None) => return Ok(table.clone()),
         (Some(first), Some(second)) => {
-            let (first, second) = (shown(first.separator), shown(second.separator));
+            let first = shown(first.separator);
+            let second = shown(second.separator);
             let cause = format!("the columns may be separated by {first} or by {second}");
             return Err(Failure::usage(cause).next(format!("select one: --separator {first}")));
         }
@@ -197,7 +200,8 @@ pub(super) fn shown(separator: u8) -> String {
 fn unique(header: &Record) -> Vec<String> {
     let mut names: Vec<String> = Vec::new();
     for name in &header.fields {
-        let (mut unique, mut count) = (name.to_owned(), 1);
+        let mut unique = name.to_owned();
+        let mut count = 1;
         let is_other = |unique: &str| header.fields.iter().any(|other| other == unique);
         while !name.is_empty() && (names.contains(&unique) || count > 1 && is_other(&unique)) {
             count += 1;

@@ -136,7 +136,8 @@ pub(super) fn live<R: BufRead>(
     mut text: R,
     options: &FormatOptions,
 ) -> Result<impl Iterator<Item = Result<Entry, Failure>> + use<R>, Failure> {
-    let (mut head, mut lines) = (String::new(), 0);
+    let mut head = String::new();
+    let mut lines = 0;
     while !has_names(&head, lines, options) {
         let line = (&mut text).take(HEAD_BYTES).read_line(&mut head);
         if line.map_err(unreadable)? == 0 {

@@ -10,7 +10,9 @@ use crate::failure::Failure;
 impl Table {
     /// Converts a row. An empty field becomes null, or is omitted if its column has no name.
     pub(super) fn object(&self, row: &Record) -> Result<String, Failure> {
-        let (mut members, mut units, mut nameless) = (Vec::new(), Vec::new(), 0);
+        let mut members = Vec::new();
+        let mut units = Vec::new();
+        let mut nameless = 0;
         for (column, (name, field)) in self.layout.names.iter().zip(&row.fields).enumerate() {
             if name.is_empty() && field.is_empty() {
                 continue;

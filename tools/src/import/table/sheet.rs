@@ -112,7 +112,8 @@ fn locate_names(
     options: &FormatOptions,
     is_known: impl Fn(&str) -> bool,
 ) -> FormatOptions {
-    let (mut found, mut most) = (options.clone(), 1);
+    let mut found = options.clone();
+    let mut most = 1;
     for separator in options.separator.map_or(SEPARATORS.to_vec(), |declared| vec![declared]) {
         for record in Records::new(head.as_bytes(), separator, 0).map_while(Result::ok) {
             let count = record.fields.iter().filter(|name| is_known(name)).count();

@@ -27,7 +27,8 @@ impl CellFormat {
 
     pub(crate) fn origin<'a>(&self, reading: &'a ExportedReading) -> Origin<'a> {
         let ExportedReading { decoded, stream, issuer, commit, leaf, committed } = reading;
-        let (time, committed) = (self.time(decoded.time), self.time(*committed));
+        let time = self.time(decoded.time);
+        let committed = self.time(*committed);
         Origin { time, committed, stream, issuer, commit: *commit, leaf: *leaf }
     }
 }

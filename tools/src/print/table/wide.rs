@@ -72,8 +72,8 @@ pub(crate) fn write_table(
     output: Output,
 ) -> Result<u64, Failure> {
     let write = || {
-        let (spool, format) =
-            (destination.temporary_file()?, CellFormat { zone, style: CellStyle::Guarded });
+        let spool = destination.temporary_file()?;
+        let format = CellFormat { zone, style: CellStyle::Guarded };
         let mut table =
             Box::new(WideCsv::new(writer, spool, Vec::new(), Selector::default(), format));
         let rows = readings.map(|reading| table.write(&reading)).sum::<io::Result<u64>>()?;
@@ -94,7 +94,8 @@ pub(crate) fn report_missing<'a>(names: impl Iterator<Item = &'a String>, output
 impl Encoder for WideCsv {
     fn write(&mut self, reading: &ExportedReading) -> io::Result<u64> {
         let fixed = self.format.style.wide_start(&self.format.origin(reading));
-        let (decoded, style) = (&reading.decoded, self.format.style);
+        let decoded = &reading.decoded;
+        let style = self.format.style;
         let rows = if self.selected.is_empty() {
             style.wide_rows(decoded, &self.series.columns(decoded))
         } else {

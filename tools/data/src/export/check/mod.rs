@@ -33,12 +33,14 @@ pub(crate) async fn run(job: &Export, repair: bool, output: Output) -> Result<()
         store.prepare(job.single_writer, output).await?;
         network = Some(NetworkFiles::create(&store, &source, output).await?);
     }
-    let (mut checks, mut unwritten) = (Vec::new(), Vec::new());
+    let mut checks = Vec::new();
+    let mut unwritten = Vec::new();
     for table in tables_of(&source.feed, job.proofs) {
         match DeltaLog::load(&store, table).await? {
             Some(log) if log.cursor(&source.feed.app_id()).is_some() => {
                 log.check_network(&genesis)?;
-                let (feed, kind) = (&source.feed, source.genesis.kind);
+                let feed = &source.feed;
+                let kind = source.genesis.kind;
                 checks.push(TableCheck::open(log, feed, kind, repair, output).await?);
             }
             // A history of `--no-proofs` has no such table.
@@ -50,7 +52,8 @@ pub(crate) async fn run(job: &Export, repair: bool, output: Output) -> Result<()
     let needed = Vec::from_iter(checks.iter().filter_map(TableCheck::needed));
     let cursor = needed.iter().map(|(after, _)| *after).min().flatten();
     source.resume(Resume { cursor, marks, choices: CHOICES }).await?;
-    let (end, mut reached) = (needed.iter().map(|(_, last)| *last).max(), None);
+    let end = needed.iter().map(|(_, last)| *last).max();
+    let mut reached = None;
     while reached < end
         && let Some(records) = source.next().await?
     {
@@ -73,8 +76,8 @@ pub(crate) async fn run(job: &Export, repair: bool, output: Output) -> Result<()
             .note("note: a repair can add rows of an erased sensor; repeat each erasure after it");
     }
     let gaps = report_gaps(&aligned(&checks), output);
-    let (missing, gaps) =
-        (if repair { 0 } else { missing }, if job.source.accept_gap { 0 } else { gaps });
+    let missing = if repair { 0 } else { missing };
+    let gaps = if job.source.accept_gap { 0 } else { gaps };
     conclude(&store.url, &unwritten, missing, gaps)
 }
 
@@ -91,9 +94,11 @@ fn aligned(checks: &[TableCheck]) -> Vec<(Table, Coverage)> {
 
 fn report(check: &TableCheck, tally: &Tally, repair: bool, output: Output) {
     let Tally { rows, missing, deleted, undecided, repeated, foreign, .. } = *tally;
-    let (table, feed) = (check.table().name(), &check.coverage().feed);
+    let table = check.table().name();
+    let feed = &check.coverage().feed;
     let names = |(first, last)| [first, last].map(|position| feed.name(position));
-    let (compared, lacking) = (tally.compared.map(names), tally.lacking.map(names));
+    let compared = tally.compared.map(names);
+    let lacking = tally.lacking.map(names);
     let value = json!({
         "event": "checked", "table": table, "compared": compared, "rows": rows,
         "missing": missing, "missing_between": lacking, "added": if repair { missing } else { 0 },

@@ -120,14 +120,16 @@ impl TableCheck {
         if self.coverage.feed == Feed::Ledger {
             return Some((None, self.coverage.cursor?));
         }
-        let (first, last) = (self.coverage.missing().next()?, self.coverage.missing().last()?);
+        let first = self.coverage.missing().next()?;
+        let last = self.coverage.missing().last()?;
         Some((first.first().checked_sub(1), last.last()))
     }
 
     pub(in crate::export) async fn push_all(&mut self, records: &[Record]) -> Result<(), Failure> {
         let is_ledger = self.coverage.feed == Feed::Ledger;
         for record in records {
-            let (position, time) = (record.position, record.committed.as_millis());
+            let position = record.position;
+            let time = record.committed.as_millis();
             let is_gap = self.coverage.missing().any(|gap| gap.positions.contains(&position));
             let is_needed = is_gap || (is_ledger && Some(position) <= self.coverage.cursor);
             if !is_needed || record.cursor < position {
@@ -159,7 +161,8 @@ impl TableCheck {
 
     async fn close_window(&mut self) -> Result<(), Failure> {
         let Some(window) = self.window.take() else { return Ok(()) };
-        let (mut expected, mut absent) = (Vec::new(), HashMap::<u64, u32>::new());
+        let mut expected = Vec::new();
+        let mut absent = HashMap::<u64, u32>::new();
         for batch in self.rows.take() {
             let identities = identity::of_rows(self.log.table, &batch)?;
             identities.iter().for_each(|identity| *absent.entry(*identity).or_default() += 1);
@@ -172,7 +175,8 @@ impl TableCheck {
             earlier.into_iter().for_each(|identity| *absent.entry(identity).or_default() += 1);
             self.subtract_stored(&window, &mut absent).await?;
         }
-        let (mut missing, mut digest) = (Vec::new(), 0_u64);
+        let mut missing = Vec::new();
+        let mut digest = 0_u64;
         for (batch, identities) in expected {
             let commits = column::<Int64Array>(&batch, "commit")?.values();
             let is_missing = identities.iter().zip(commits).map(|(identity, commit)| {
@@ -200,7 +204,8 @@ impl TableCheck {
         window: &Window,
         rows: &[(RecordBatch, Vec<u64>)],
     ) -> Result<Vec<u64>, Failure> {
-        let (last, mut kept) = (HistoryPosition(window.records.last()).commit().0, Vec::new());
+        let last = HistoryPosition(window.records.last()).commit().0;
+        let mut kept = Vec::new();
         for (batch, identities) in rows {
             let all = identities.iter().zip(column::<Int64Array>(batch, "commit")?.values());
             kept.extend(all.filter(|(_, commit)| commit.unsigned_abs() == last).map(|it| *it.0));
@@ -244,7 +249,8 @@ impl TableCheck {
 
     /// Counts an absent row. Returns whether the row is missing.
     fn count(&mut self, window: &Window, commit: u64) -> bool {
-        let (tally, records) = (&mut self.tally, &window.records);
+        let tally = &mut self.tally;
+        let records = &window.records;
         if !window.is_gap && self.deletions.is_logged(commit) {
             tally.deleted += 1;
             return false;
@@ -273,14 +279,15 @@ impl TableCheck {
         rows: Vec<RecordBatch>,
         digest: u64,
     ) -> Result<(), Failure> {
-        let (records, expected) = (&window.records, self.repairs.unwrap_or(0));
+        let records = &window.records;
+        let expected = self.repairs.unwrap_or(0);
         let mut actions = vec![Action::txn(REPAIRS.to_owned(), expected + 1)];
         self.log.refresh().await?;
         let mut file = None;
         if !rows.is_empty() {
             let stem = format!("{}-{digest:016x}", self.coverage.feed.name(records.first()));
-            let (place, end) =
-                ((stem.as_str(), Time::from_millis(records.since)), (records.last(), None));
+            let place = (stem.as_str(), Time::from_millis(records.since));
+            let end = (records.last(), None);
             let created =
                 file.insert(SpanFile::create(&self.log, place, end, rows.into_iter()).await?);
             actions.push(Action { add: Some(created.add.clone()), ..Action::default() });

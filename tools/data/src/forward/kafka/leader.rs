@@ -129,7 +129,8 @@ fn request(endpoint: &Endpoint<'_>, messages: &[Routed<'_>]) -> Result<ProduceRe
     let options = RecordEncodeOptions { version: 2, compression: Compression::None };
     for (partition, batch) in batches {
         let records = (0..).zip(batch).map(|(index, it)| record(index, it, &endpoint.network));
-        let (records, mut bytes) = (Vec::from_iter(records), Vec::new());
+        let records = Vec::from_iter(records);
+        let mut bytes = Vec::new();
         RecordBatchEncoder::encode(&mut bytes, &records, &options).map_err(Failure::failed)?;
         let data = PartitionProduceData::default().with_index(partition);
         topic.partition_data.push(data.with_records(Some(bytes.into())));

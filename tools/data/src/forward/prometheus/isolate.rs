@@ -15,7 +15,9 @@ pub(super) async fn write_all<T, E>(
     now_ms: u64,
     mut write: impl AsyncFnMut(&[T]) -> Result<Option<String>, E>,
 ) -> Result<(Vec<&T>, String), E> {
-    let (mut size, mut refused, mut reason) = (samples.len(), Vec::new(), String::new());
+    let mut size = samples.len();
+    let mut refused = Vec::new();
+    let mut reason = String::new();
     while let (part @ [_, ..], later) = samples.split_at(size.min(samples.len())) {
         match write(part).await? {
             None => (samples, size) = (later, part.len() * 2),

@@ -65,7 +65,9 @@ impl Prometheus {
         messages: &[Message],
         losses: &mut Losses,
     ) -> Result<Totals, SendError> {
-        let (now, mut numbers, mut lost) = (machine_time(), Vec::new(), Vec::new());
+        let now = machine_time();
+        let mut numbers = Vec::new();
+        let mut lost = Vec::new();
         for message in messages.iter().filter(|message| message.value.is_some()) {
             match Cause::to_omit(message, now) {
                 Some(cause) => lost.push((cause, message)),

@@ -47,7 +47,8 @@ pub(crate) async fn run(job: &Sql, output: Output) -> Result<(), Failure> {
     }
     let recent = recent::read(job, &logs, output).await?;
     let is_continued = recent.is_some();
-    let (mut recent, mut tables) = (recent.unwrap_or_default().into_iter(), Vec::new());
+    let mut recent = recent.unwrap_or_default().into_iter();
+    let mut tables = Vec::new();
     for log in &logs {
         let table = Arc::new(LoggedTable::new(log, &base, recent.next().unwrap_or_default()));
         context.register_table(log.table.name(), table.clone())?;

@@ -36,7 +36,8 @@ async fn print_table(
     mut batches: SendableRecordBatchStream,
     output: Output,
 ) -> Result<(), Failure> {
-    let (mut shown, mut rows) = (Vec::new(), 0);
+    let mut shown = Vec::new();
+    let mut rows = 0;
     while rows <= TABLE_ROWS_MAX
         && let Some(batch) = batches.try_next().await?
     {

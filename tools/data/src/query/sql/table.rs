@@ -59,7 +59,8 @@ pub(super) struct LoggedTable {
 impl LoggedTable {
     pub(super) fn new(log: &DeltaLog, base: &Url, recent: Vec<RecordBatch>) -> Self {
         let files = log.files().map(|(name, add)| {
-            let (mut url, path) = (base.clone(), log.store.path(&name));
+            let mut url = base.clone();
+            let path = log.store.path(&name);
             url.path_segments_mut().expect("the URL has a host").extend(path.parts());
             (url.into(), add.clone())
         });
@@ -101,10 +102,12 @@ impl LoggedTable {
         parts: &[T],
         range: impl Fn(&T, &str) -> Range<u64>,
     ) -> Option<Vec<bool>> {
-        let (filter, schema) = (conjunction(filters.iter().cloned())?, self.schema());
+        let filter = conjunction(filters.iter().cloned())?;
+        let schema = self.schema();
         let filter = state.create_physical_expr(filter, &schema.clone().try_into().ok()?).ok()?;
         let builder = PruningPredicateBuilder::new().with_file_schema(schema.clone());
-        let (predicate, mut needed) = (builder.try_build(filter).ok()?, Vec::new());
+        let predicate = builder.try_build(filter).ok()?;
+        let mut needed = Vec::new();
         for parts in parts.chunks(PRUNED_AT_ONCE) {
             let known = parts.iter().map(|part| {
                 let of_field = |field| bounds(|name| range(part, name), field);
@@ -151,7 +154,8 @@ impl TableProvider for LoggedTable {
         let urls = Vec::from_iter(files.map(|((url, _), _)| url.clone()));
         check_files(state, &urls).await?;
         let own: &SessionState = state.as_any().downcast_ref().expect("the only kind of session");
-        let (context, schema) = (SessionContext::new_with_state(own.clone()), self.table.schema());
+        let context = SessionContext::new_with_state(own.clone());
+        let schema = self.table.schema();
         let recent = MemTable::try_new(schema.clone(), vec![self.recent.clone()])?;
         let mut frame = context.read_table(Arc::new(recent))?;
         if !urls.is_empty() {

@@ -91,7 +91,8 @@ impl AlertWatcher {
     async fn check(&mut self, now: Time) -> Result<(Vec<(BodyId, Alert)>, Duration), Failure> {
         let agreements = self.agreements().await?;
         self.modules.retain(|id, _| agreements.iter().any(|one| one.spec.module == *id));
-        let (mut found, mut pause) = (Vec::new(), PAUSE_MAX);
+        let mut found = Vec::new();
+        let mut pause = PAUSE_MAX;
         for agreement @ Agreement { id, spec, .. } in &agreements {
             let rules = match self.modules.entry(spec.module) {
                 Entry::Occupied(known) => known.into_mut(),
@@ -138,7 +139,8 @@ impl AlertWatcher {
             self.output.line(&line)?;
         }
         let Some(webhook) = &self.webhook else { return Ok(()) };
-        let (Alert { kind, source, text, .. }, agreement) = (alert, id.to_string());
+        let Alert { kind, source, text, .. } = alert;
+        let agreement = id.to_string();
         let message = Message {
             id: format!("alert_{id}_{kind}_{}_{time_ms}", source.unwrap_or(0)),
             name: format!("alert {kind}"),

@@ -59,7 +59,8 @@ impl fmt::Display for Position {
 impl Cursor {
     /// Continues at the position in `file`, or begins at `start`.
     pub(super) fn open(file: Option<PathBuf>, start: Position) -> Result<Self, Failure> {
-        let (state, stored_at) = (State { position: start, commit: None }, Instant::now());
+        let state = State { position: start, commit: None };
+        let stored_at = Instant::now();
         let mut cursor =
             Self { state, compared_at: None, file: None, is_changed: false, stored_at };
         let Some(path) = file else { return Ok(cursor) };

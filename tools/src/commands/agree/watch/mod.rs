@@ -108,7 +108,8 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
     let alerts = AlertWatcher::new(subject, ledger.clone(), alert_hook, output);
     let default = || webhook.is_some().then(|| format!("weft-{name}.cursor").into());
     let cursor = Cursor::open(args.cursor.clone().or_else(default), start)?;
-    let (node, narrator) = (ledger.node, Narrator::default());
+    let node = ledger.node;
+    let narrator = Narrator::default();
     let mut watcher = Watcher { node, webhook, narrator, cursor, output };
     let ended = tokio::select! {
         biased;
@@ -134,7 +135,8 @@ async fn start(
         return Ok((Position::Agreement { id: id.to_string(), next: 0, ended: false }, short(id)));
     }
     let address = ledger.address(args.account.as_deref().unwrap_or_default())?;
-    let (account, after) = (address.text(ledger.kind), StepCursor::START);
+    let account = address.text(ledger.kind);
+    let after = StepCursor::START;
     Ok((Position::Account { account, after }, short(address.first_key())))
 }
 
@@ -197,7 +199,9 @@ impl Watcher {
         };
         for step in page {
             self.check_history().await?;
-            let (id, next, ended) = (id.to_owned(), step.number + 1, step.ends);
+            let id = id.to_owned();
+            let next = step.number + 1;
+            let ended = step.ends;
             self.handle(Some(&step), Position::Agreement { id, next, ended }).await?;
         }
         Ok(())

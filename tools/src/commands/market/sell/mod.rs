@@ -279,7 +279,8 @@ async fn publish(
     output: Output,
 ) -> Result<(), Failure> {
     if args.telemetry {
-        let (mut ticks, mut gauges) = (interval(TELEMETRY_INTERVAL), Gauges::new());
+        let mut ticks = interval(TELEMETRY_INTERVAL);
+        let mut gauges = Gauges::new();
         loop {
             ticks.tick().await;
             let text = serde_json::to_vec(&gauges.read()).map_err(Failure::failed)?;

@@ -77,7 +77,8 @@ pub(super) async fn run(
     host: Option<&str>,
     output: Output,
 ) -> Result<(), Failure> {
-    let (options, notes) = (args.options(), output.notes());
+    let options = args.options();
+    let notes = output.notes();
     let source = PatternSource::new(pattern, (market, &args.registry.devices), &options, notes);
     let names = source.names().await?;
     let cause = format!("no private stream of your devices matches {:?}", args.stream);
@@ -92,8 +93,8 @@ pub(super) async fn run(
     let kept = options.shared_chunks_max();
     output.note(&format!("{} streams match; each keeps its newest {kept} chunks", names.len()));
     let advertiser = Seller::advertiser(market, host, notes).await?;
-    let (source, seller) =
-        (&source, &Seller::open(None, &options, market, advertiser, notes).await?);
+    let source = &source;
+    let seller = &Seller::open(None, &options, market, advertiser, notes).await?;
     let (steps, known, waiting, running, summaries, starting) = Default::default();
     let failure = Some(failure);
     let mut sales = Sales {
@@ -126,7 +127,8 @@ pub(super) async fn run(
 impl Sales<'_> {
     /// Returns at a signal. Fails if none of `names` starts.
     async fn serve(&mut self, names: BTreeSet<String>) -> Result<(), Failure> {
-        let (mut asked, mut searches) = (pin!(shutdown_signal()), interval(SEARCH_INTERVAL));
+        let mut asked = pin!(shutdown_signal());
+        let mut searches = interval(SEARCH_INTERVAL);
         searches.set_missed_tick_behavior(MissedTickBehavior::Delay);
         searches.reset();
         self.handle(Step::Searched(Ok(names))).await?;

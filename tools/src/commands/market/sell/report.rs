@@ -17,11 +17,13 @@ pub(super) async fn show_offer(
     // The path of this program is valid only on this machine.
     let path = std::env::args().next().filter(|_| !sale.advertiser().is_real());
     let weft = path.unwrap_or_else(|| "weft".to_owned());
-    let (max, from) =
-        (offer.price.0.saturating_mul(10).max(1_000), if has_history { " --from 0" } else { "" });
+    let max = offer.price.0.saturating_mul(10).max(1_000);
+    let from = if has_history { " --from 0" } else { "" };
     let buy = format!("{weft} market buy {id} --max {max}{from}");
     let buy = sale.advertiser().with_node(node, &buy).await;
-    let (stream, price, unit) = (offer.stream.as_str(), offer.price, sale.unit());
+    let stream = offer.stream.as_str();
+    let price = offer.price;
+    let unit = sale.unit();
     let value = json!({ "event": "open", "offer": id.to_string(), "stream": stream,
         "price": price.to_string(), "unit": unit, "endpoint": offer.endpoint.to_string(),
         "addresses": offer.addresses, "url": sale.url(), "buy": buy });

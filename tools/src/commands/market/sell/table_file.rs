@@ -43,7 +43,8 @@ impl TableFile {
     pub(super) fn new_rows(self, sale: &Sale, output: Output) -> Result<Items, Failure> {
         let Self { file, rows } = self;
         let are_new = sale.select_rows(&rows)?;
-        let (all, new) = (are_new.len(), are_new.iter().filter(|is_new| **is_new).count());
+        let all = are_new.len();
+        let new = are_new.iter().filter(|is_new| **is_new).count();
         if new < all {
             output.note(&format!("{} of {all} rows are for sale already", all - new));
         }

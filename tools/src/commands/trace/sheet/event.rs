@@ -87,8 +87,8 @@ impl EventBuilder<'_, '_> {
     /// Adds time, places and document. Returns the location.
     fn add_circumstances(&mut self) -> Result<Option<Id>, Failure> {
         let (time, offset) = self.row.time.ok_or_else(|| missing("a time"))?;
-        let (sign, minutes) =
-            (if offset.is_negative() { '-' } else { '+' }, offset.seconds().abs() / 60);
+        let sign = if offset.is_negative() { '-' } else { '+' };
+        let minutes = offset.seconds().abs() / 60;
         self.set("eventTime", format_time(time.as_millis().cast_signed()));
         self.set("eventTimeZoneOffset", format!("{sign}{:02}:{:02}", minutes / 60, minutes % 60));
         for (column, list, member) in

@@ -118,7 +118,9 @@ impl<'a> EventSheet<'a> {
         let numbers = |column| self.sheet.numbers(self.columns.positions(&[column]).pop());
         let quantities =
             numbers(Column::Quantity)?.into_iter().zip(numbers(Column::InputQuantity)?);
-        let (mut records, mut seen, mut remarks) = (Vec::new(), Seen::default(), BTreeMap::new());
+        let mut records = Vec::new();
+        let mut seen = Seen::default();
+        let mut remarks = BTreeMap::new();
         for (((line, cells), time), (quantity, used)) in
             self.sheet.rows().zip(times).zip(quantities)
         {

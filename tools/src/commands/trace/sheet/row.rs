@@ -66,7 +66,8 @@ impl<'a> Row<'a> {
             None => self.code(Column::Item)?.map(str::to_owned),
         };
         let id = product.as_deref().map(|code| self.resolve(code, &[SSCC, GTIN])).transpose()?;
-        let (lot, serial) = (self.code(Column::Lot)?, self.code(Column::Serial)?);
+        let lot = self.code(Column::Lot)?;
+        let serial = self.code(Column::Serial)?;
         if let Some(gtin) = id.as_ref().and_then(bare_gtin) {
             return Id::product(&gtin, lot, serial).map(Some).map_err(Failure::usage);
         }
@@ -157,7 +158,8 @@ pub(super) fn bare_gtin(id: &Id) -> Option<String> {
 impl Gs1Key {
     /// `None` if `code` does not look like this key. A scanner also writes the application.
     fn parse(&self, code: &str) -> Option<Result<Id, Failure>> {
-        let (Self { application, digits: length }, code) = (self, code.replace(' ', ""));
+        let Self { application, digits: length } = self;
+        let code = code.replace(' ', "");
         let digits = code.strip_prefix(application).filter(|rest| rest.len() == *length);
         let digits = digits.unwrap_or(&code);
         let lost = length.checked_sub(digits.len())?;

@@ -126,7 +126,8 @@ impl Alarms {
     }
 
     fn take(&mut self, samples: &[Sample], clock: &Clock, rules: &Rules) -> Vec<Report> {
-        let (time, had_overflow) = (clock.ledger.time, self.sensors.has_overflow);
+        let time = clock.ledger.time;
+        let had_overflow = self.sensors.has_overflow;
         let handle = |sample| self.sensors.handle(sample, clock, rules);
         let mut reports = Vec::from_iter(samples.iter().flat_map(handle));
         if self.sensors.has_overflow && !had_overflow {

@@ -76,7 +76,8 @@ impl Sensors {
         if clock.observed <= self.next_deadline {
             return Vec::new();
         }
-        let (mut due, mut next) = (Vec::new(), u64::MAX);
+        let mut due = Vec::new();
+        let mut next = u64::MAX;
         let mut has_passed = |deadline: &u64| {
             if *deadline >= clock.observed {
                 next = next.min(*deadline);
