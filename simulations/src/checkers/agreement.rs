@@ -32,14 +32,17 @@ pub fn agreement<'a>(nodes: impl Iterator<Item = &'a Node> + Clone) -> Result<()
 fn named(commit: &Commit) -> String {
     let record = &commit.record;
     let CheckpointRef { round, author, .. } = record.leader;
-    let (index, id, count) = (record.index, record.id(), commit.leaves.len());
+    let index = record.index;
+    let id = record.id();
+    let count = commit.leaves.len();
     format!("commit {index} {id} of validator {} in round {round}, {count} leaves", author.0)
 }
 
 /// C13: no commit is reported twice or skipped, except below the snapshot that a node started from.
 /// Commit times ascend, whatever the clocks show.
 pub fn commits_in_order(node: &Node) -> Result<(), Violation> {
-    let (lowest, mut last) = (Archive::new(node.store()).lowest(), 0);
+    let lowest = Archive::new(node.store()).lowest();
+    let mut last = 0;
     for commit in &node.events().commits {
         let index = commit.record.index;
         let follows = index.0 == last + 1 || (index.0 > last && index <= lowest);

@@ -37,7 +37,8 @@ impl World {
         archive: usize,
         patience: Span,
     ) -> Result<(), Violation> {
-        let (until, mut open) = (self.now + patience, proposed(self.node(archive)));
+        let until = self.now + patience;
+        let mut open = proposed(self.node(archive));
         loop {
             let ledger = Archive::new(self.node(archive).store());
             open.retain(|id| ledger.agreement(id).is_some_and(|one| !one.has_ended()));
@@ -97,7 +98,8 @@ pub(crate) fn ordered_effects(action: &Action) -> &[Effect] {
 
 /// All agreements that were proposed, also those that have left the ledger.
 pub(crate) fn proposed(node: &Node) -> BTreeSet<BodyId> {
-    let (archive, commits) = (Archive::new(node.store()), &node.events().commits);
+    let archive = Archive::new(node.store());
+    let commits = &node.events().commits;
     commits.iter().flat_map(|one| archive.steps_in(one.record.index)).map(|(id, _)| id).collect()
 }
 
@@ -123,7 +125,8 @@ fn steps_repeat(node: &Node, stored: &Agreement, steps: &[Step]) -> Result<(), V
 
 /// A1: a node has the same object and steps. Only pruning and snapshots leave steps out.
 fn same_history(node: &Node, agreement: &Agreement, steps: &[Step]) -> Result<(), Violation> {
-    let (archive, id) = (Archive::new(node.store()), agreement.id);
+    let archive = Archive::new(node.store());
+    let id = agreement.id;
     let own = archive.steps(&id, 0, usize::MAX);
     let is_equal = |(number, step): &(u64, Step)| {
         usize::try_from(*number).is_ok_and(|number| steps.get(number) == Some(step))
@@ -140,7 +143,8 @@ fn same_history(node: &Node, agreement: &Agreement, steps: &[Step]) -> Result<()
 
 /// A3: the agreement ended in time, used no more than its timers, and holds no deposit or device.
 fn holds_nothing(node: &Node, agreement: &Agreement, steps: &[Step]) -> Result<(), Violation> {
-    let (archive, Agreement { id, spec, .. }) = (Archive::new(node.store()), agreement);
+    let archive = Archive::new(node.store());
+    let Agreement { id, spec, .. } = agreement;
     let check = |holds: bool, fault: &str| {
         expect(Rule::C3Conservation, holds, || format!("{id} {fault}: {agreement:?}"))
     };

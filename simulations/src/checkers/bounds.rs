@@ -70,7 +70,8 @@ pub(crate) fn bounds(node: &Node) -> Result<(), Violation> {
             format!("{what}: at most {limit}, actual {actual}")
         })?;
     }
-    let (next, stored) = (status.next, node.store().next_position());
+    let next = status.next;
+    let stored = node.store().next_position();
     expect(Rule::C10Bounds, next == stored, || {
         format!("the next position is {next}, but {stored} transactions are stored")
     })

@@ -78,7 +78,8 @@ impl World {
 
     /// C18, at any time.
     pub(super) fn check_handovers(&self) -> Result<(), Violation> {
-        let (chain, commits) = (self.handovers(), agreement::longest(self.nodes()));
+        let chain = self.handovers();
+        let commits = agreement::longest(self.nodes());
         for Handover { config, last, .. } in &chain {
             let executed = commits.iter().find(|commit| commit.record.index == last.index);
             expect(Rule::C18Handover, executed.is_none_or(|one| *one.record == *last), || {
@@ -103,7 +104,8 @@ fn stored_handovers(node: &Node) -> Vec<Handover> {
 /// C18: the handovers of a node are a prefix of `chain`, and their signatures cover the last
 /// commit.
 fn same_handovers(node: &Node, chain: &[Handover]) -> Result<(), Violation> {
-    let (mut before, network) = (&NetworkConfig::genesis(&node.genesis), node.genesis.network());
+    let mut before = &NetworkConfig::genesis(&node.genesis);
+    let network = node.genesis.network();
     for (own, other) in stored_handovers(node).iter().zip(chain) {
         let check = |holds: bool, fault: &str| {
             expect(Rule::C18Handover, holds, || {
@@ -147,7 +149,8 @@ fn commits_within_epochs(node: &Node, chain: &[Handover]) -> Result<(), Violatio
 /// C20: a node proves certified transactions to a verifier with the committee of any epoch since
 /// the last recovery file.
 pub(super) fn proofs_are_valid(node: &Node) -> Result<(), Violation> {
-    let (archive, events) = (Archive::new(node.store()), node.events());
+    let archive = Archive::new(node.store());
+    let events = node.events();
     let mut certificates = events.certificates.values().rev();
     let Some(newest) = certificates.find(|one| archive.record(one.vote.index).is_some()) else {
         return Ok(());
@@ -162,7 +165,8 @@ pub(super) fn proofs_are_valid(node: &Node) -> Result<(), Violation> {
         for leaf in leaves.iter().rev().step_by(leaves.len() / PROOFS + 1) {
             let prove = || -> Result<_, Box<dyn std::error::Error>> {
                 let bytes = archive.epoch_proof(&leaf.tx, trusted, &[newest])?.to_bytes();
-                let (proof, network) = (EpochProof::from_bytes(&bytes)?, node.genesis.network());
+                let proof = EpochProof::from_bytes(&bytes)?;
+                let network = node.genesis.network();
                 let (proven, _) = proof.verify(&trusted.config, network, &node.verifier(), None)?;
                 Ok((proven.tx, proven.outcome))
             };

@@ -37,12 +37,14 @@ impl Governance {
 
     /// Executes a proposal or an approval.
     pub(super) fn execute(&mut self, body: &Body) -> Outcome {
-        let (config, proposer) = (&self.config, body.issuer);
+        let config = &self.config;
+        let proposer = body.issuer;
         let governs = |account: &Address| config.approval_weight(&[*account]) > 0;
         let (id, mut ballot) = match &body.payload {
             _ if !governs(&body.issuer) => return Outcome::NotGovernor,
             Payload::GovernanceProposal(made) => {
-                let (changes, approvals) = (made.changes.clone(), BTreeSet::new());
+                let changes = made.changes.clone();
+                let approvals = BTreeSet::new();
                 (body.id(), Ballot { proposer, changes, approvals })
             }
             Payload::GovernanceApproval(approval)
@@ -79,7 +81,8 @@ impl Governance {
             || (is_recovery && config == self.config.successor(unused));
         self.config = config;
         expect(Rule::C18Handover, is_approved, || {
-            let (started, pending) = (self.config.number, pending.map(|one| one.number));
+            let started = self.config.number;
+            let pending = pending.map(|one| one.number);
             format!("config {started} started, but the pending config is {pending:?}")
         })
     }

@@ -18,7 +18,8 @@ use crate::world::Node;
 pub fn store_in_order(node: &Node) -> Result<(), Violation> {
     let store = node.store();
     let mut seen = BTreeSet::new();
-    let (log, is_whole) = (log(node), durability::is_whole(node));
+    let log = log(node);
+    let is_whole = durability::is_whole(node);
     let first = log.first().map_or(0, |first| first.position.0);
     expect(Rule::C5Integrity, first == 0 || !is_whole, || format!("the log starts at {first}"))?;
     for (index, entry) in (first..).zip(log) {

@@ -193,7 +193,8 @@ impl ReferenceLedger {
 
     /// Executes the claim of an existing account, without a manufacturer batch.
     fn claim(&mut self, owner: Address, claim: &DeviceClaim) -> Outcome {
-        let (device, bond) = (claim.device, 10 * self.dust().0);
+        let device = claim.device;
+        let bond = 10 * self.dust().0;
         let key = self.of(device).key.unwrap_or(device.first_key());
         if self.devices.refuses_owner(&owner) {
             return Outcome::NotAllowed;

@@ -20,7 +20,8 @@ pub fn acknowledged_are_ordered<'a>(
         for id in &other.events().acknowledged {
             let body = other.events().bodies.get(id);
             expect(Rule::C7Liveness, body.is_some_and(|body| settled.contains(&body.id)), || {
-                let (by, on) = (other.address(), node.address());
+                let by = other.address();
+                let on = node.address();
                 format!(
                     "{by} acknowledged {id}, and its body has no settled outcome on {on}: {body:?}"
                 )

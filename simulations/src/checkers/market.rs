@@ -211,7 +211,8 @@ impl Market {
         dust: Amount,
         balance: u64,
     ) -> Result<Moves, Outcome> {
-        let (id, from) = (body.id(), body.issuer);
+        let id = body.id();
+        let from = body.issuer;
         let in_time = |expiry| unless(may_expire(expiry, time), Outcome::BadExpiry);
         let has = |Amount(sum)| unless(sum <= balance, Outcome::Insufficient).map(|()| sum);
         let is = |owner: Address| unless(from == owner, Outcome::NotYours);

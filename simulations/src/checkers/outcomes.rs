@@ -27,7 +27,8 @@ pub(super) fn foreign_bodies_count_for_nobody(
     node: &Node,
     foreign: &[BodyId],
 ) -> Result<(), Violation> {
-    let (store, archive) = (node.store(), Archive::new(node.store()));
+    let store = node.store();
+    let archive = Archive::new(node.store());
     for id in foreign {
         let Some(sealed) = archive.kept_body(id) else { continue };
         let is_authentic =

@@ -66,7 +66,8 @@ impl World {
                 let prover = Prover::new(node, count).ok_or("no count or no certificate".into());
                 events.extend(prover.and_then(|one| one.check(count, &halts)).map_err(
                     |cause| {
-                        let (at, Count { issuer, stream, .. }) = (node.address(), count);
+                        let at = node.address();
+                        let Count { issuer, stream, .. } = count;
                         let what = format!("{at} cannot prove {stream:?} of {issuer:?}: {cause}");
                         self.located(&Violation::new(Rule::C20Proofs, what))
                     },

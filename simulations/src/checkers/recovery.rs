@@ -12,10 +12,12 @@ pub fn restart_keeps_the_state(node: &Node, now: Time) -> Result<(), Violation> 
     let state = |status: &Status| {
         (status.next, status.committed, status.lowest, status.unordered, status.round)
     };
-    let (first, second) = (node.restored(now), node.restored(now));
+    let first = node.restored(now);
+    let second = node.restored(now);
     for restored in [first, second] {
         expect(Rule::C16Recovery, state(&restored) == state(running), || {
-            let (was, is) = (state(running), state(&restored));
+            let was = state(running);
+            let is = state(&restored);
             format!("{} has the state {was:?} and would restart with {is:?}", node.address())
         })?;
     }

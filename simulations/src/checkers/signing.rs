@@ -41,7 +41,8 @@ pub fn only_equivocators_convicted(
         format!("{} convicted {wrong:?}", node.address())
     })?;
     for evidence in Archive::new(node.store()).evidence() {
-        let (network, epoch) = (node.genesis.network(), evidence.epoch());
+        let network = node.genesis.network();
+        let epoch = evidence.epoch();
         let committee = node.epochs.committee(epoch);
         let verified = committee.map(|one| evidence.verify(one, network, &node.verifier()));
         let accused = node.epochs.validator(epoch, evidence.author());

@@ -55,7 +55,8 @@ impl World {
         self.live().try_for_each(floor::has_no_far_anchor).map_err(|it| self.located(&it))?;
         let waiting = self.clients.iter().flat_map(Client::waiting).count();
         let commits = || self.live().map(|node| node.events().commits.len());
-        let (fewest, most) = (commits().min().unwrap_or(0), commits().max().unwrap_or(0));
+        let fewest = commits().min().unwrap_or(0);
+        let most = commits().max().unwrap_or(0);
         let states: Vec<String> = self.live().map(state).collect();
         let what = format!(
             "{waiting} bodies have no outcome, and the nodes have {fewest} to {most} commits; \
@@ -96,7 +97,8 @@ impl World {
     /// is stale. Peers do not fetch stale attachments (docs/spec/network.md, "State sync").
     fn differ_by_stale_attachments(&self) -> bool {
         let has_stale = |node: &Node| {
-            let (events, archive) = (node.events(), Archive::new(node.store()));
+            let events = node.events();
+            let archive = Archive::new(node.store());
             !events.stale.is_empty()
                 || events.acknowledged.iter().any(|id| archive.place(id).is_none())
         };

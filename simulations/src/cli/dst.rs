@@ -96,7 +96,8 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let deadline = args.minutes.map(|minutes| Instant::now() + Duration::from_secs(60 * minutes));
     let bar = Bar::new(usize::try_from(args.seeds).unwrap_or(0));
     let last = args.first.saturating_add(args.seeds);
-    let (mut next, mut tally) = (args.first, Tally::default());
+    let mut next = args.first;
+    let mut tally = Tally::default();
     let goes_on = |next: u64, tally: &Tally| match deadline {
         _ if args.until_broken && tally.failed > 0 => false,
         Some(deadline) => Instant::now() < deadline,

@@ -166,7 +166,8 @@ fn write(
 
 /// The command that reproduces a report.
 fn reproduce_command(scenario: &Scenario) -> String {
-    let (name, run) = (&scenario.scenario.name, &scenario.run);
+    let name = &scenario.scenario.name;
+    let run = &scenario.run;
     let program = "cargo run --release -p weft-simulations --";
     let as_shipped = read::open(name).is_ok_and(|mut shipped| {
         shipped.run = run.clone();

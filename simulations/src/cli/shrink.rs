@@ -25,7 +25,9 @@ pub(super) struct Args {
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let plan = args.which.plan()?;
     let shrunk = plan.shrink(args.runs, |plan| {
-        let (faults, nodes, load) = (plan.faults.len(), plan.nodes, plan.load.as_millis());
+        let faults = plan.faults.len();
+        let nodes = plan.nodes;
+        let load = plan.load.as_millis();
         say(format!("still fails with {faults} faults, {nodes} nodes, {load} ms"));
     });
     let Some(Shrunk { plan, runs }) = shrunk else {

@@ -66,10 +66,12 @@ pub(super) const fn adjust(settings: &mut Settings) {
 
 /// The plan of a seed.
 pub(super) fn draw(seed: u64) -> Plan {
-    let (mut dice, ms) = (Seed::new(seed).dice("agreements", 0), Span::from_millis);
+    let mut dice = Seed::new(seed).dice("agreements", 0);
+    let ms = Span::from_millis;
     let is_long = dice.chance(3);
     let validators = if is_long || dice.chance(40) { 1 } else { 4 };
-    let (follower, nodes) = (validators, validators + 1);
+    let follower = validators;
+    let nodes = validators + 1;
     let mut faults = chaos::draw(Seed::new(seed).dice("chaos", 0), nodes, CHAOS);
     let mut add = |after, fault| faults.push(PlannedFault { after, fault });
     let load = if is_long { LONG_LOAD } else { LOAD };
@@ -79,7 +81,8 @@ pub(super) fn draw(seed: u64) -> Plan {
     }
     add(if is_long { RETURN } else { CHAOS }, Fault::Join(dice.index(validators)));
     for _ in 0..dice.below(3) {
-        let (dust, snapshot_every) = (dice.between(1, 2_000), 16 << dice.below(3));
+        let dust = dice.between(1, 2_000);
+        let snapshot_every = 16 << dice.below(3);
         let params = Change::Params { work_bits: 0, dust, snapshot_every };
         add(dice.span(ms(0), load), proposal(params));
     }

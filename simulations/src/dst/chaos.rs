@@ -103,7 +103,8 @@ impl Chaos {
 
     fn one_way_blocks(&mut self) {
         for _ in 0..self.dice.between(1, 4) {
-            let (a, b) = (self.node(), self.node());
+            let a = self.node();
+            let b = self.node();
             let [from, to] = self.within();
             self.add(from, Fault::Block(a, b));
             self.add(to, Fault::Unblock(a, b));

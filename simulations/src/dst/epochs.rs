@@ -43,7 +43,8 @@ pub(super) const fn adjust(limits: &mut Limits) {
 
 /// The plan of a seed.
 pub(super) fn draw(seed: u64) -> Plan {
-    let (mut dice, ms) = (Seed::new(seed).dice("epochs", 0), Span::from_millis);
+    let mut dice = Seed::new(seed).dice("epochs", 0);
+    let ms = Span::from_millis;
     let recovers = dice.chance(20);
     let validators =
         if recovers { 4 } else { dice.pick(&[1, 1, 2, 3, 4, 4, 4, 4, 4, 5]).copied().unwrap_or(4) };
@@ -79,7 +80,8 @@ pub(super) fn draw(seed: u64) -> Plan {
 
 fn options(dice: &mut Dice, validators: usize) -> Options {
     let ms = Span::from_millis;
-    let (delay, jitter) = ([ms(1), dice.span(ms(2), ms(60))], dice.span(ms(0), ms(20)));
+    let delay = [ms(1), dice.span(ms(2), ms(60))];
+    let jitter = dice.span(ms(0), ms(20));
     Options {
         validators: validators as u64,
         snapshot_every: 16 << dice.below(4),
@@ -121,7 +123,8 @@ impl Draft {
             }
         }
         if self.dice.chance(25) {
-            let (node, upgraded) = (self.dice.index(nodes), self.time());
+            let node = self.dice.index(nodes);
+            let upgraded = self.time();
             let old = if self.dice.chance(30) { 1 } else { PROTOCOL_NEXT - 1 };
             self.add(Span::default(), Fault::Install(node, old));
             self.add(upgraded, Fault::Install(node, PROTOCOL_NEXT));
@@ -154,7 +157,8 @@ impl Draft {
 
     fn corrupt(&mut self, node: usize) {
         self.faulty.push(node);
-        let (after, [.., leader_timeout]) = (self.time(), self.plan.options.round_times);
+        let after = self.time();
+        let [.., leader_timeout] = self.plan.options.round_times;
         let delay = self.dice.span(Span::from_millis(20), leader_timeout);
         let fault = match self.dice.below(12) {
             0 => Fault::Corrupt(node, Behaviour::Silent),
@@ -194,7 +198,8 @@ impl Draft {
 
     fn crashes_in_transitions(&mut self) {
         for _ in 0..self.dice.below(8).saturating_sub(2) {
-            let (node, after) = (self.dice.index(self.plan.nodes), self.time());
+            let node = self.dice.index(self.plan.nodes);
+            let after = self.time();
             let transition = *self.dice.pick(&Transition::ALL).unwrap_or(&Transition::Close);
             let boundary = chaos::boundary(&mut self.dice);
             self.add(after, Fault::CrashIn(node, transition, boundary));

@@ -20,7 +20,8 @@ use crate::{
 /// Sends a parent and a child with a far anchor to each honest node: as its client, or through its
 /// peers, as nodes of an earlier program would relay them.
 pub(super) fn send(world: &mut World) {
-    let (seed, honest) = (Seed::new(world.settings().seed), world.honest_numbers());
+    let seed = Seed::new(world.settings().seed);
+    let honest = world.honest_numbers();
     let mut dice = seed.dice("far anchors", 0);
     for node in honest.iter().copied() {
         let Some((_, anchor, rules)) = world.attach_point(node) else { continue };
@@ -30,7 +31,8 @@ pub(super) fn send(world: &mut World) {
         let key = world.settings().scheme.key(&seed.bytes("far anchors", node as u64));
         // A registration contains its key, which the relaying peers lack.
         let sealed = Device::of(key, world.genesis().network()).body(vec![7; 8], world.now());
-        let (is_client, mut parent) = (honest.len() == 1 || dice.chance(30), TxId::ZERO);
+        let is_client = honest.len() == 1 || dice.chance(30);
+        let mut parent = TxId::ZERO;
         for _ in 0..2 {
             let tx = attach_to(&sealed, [TxId::ZERO, parent], anchor, &rules, dice.draw());
             parent = tx.id();
@@ -40,7 +42,8 @@ pub(super) fn send(world: &mut World) {
                 continue;
             }
             for from in honest.iter().filter(|from| **from != node) {
-                let (to, message) = (world.id(node), Message::Transaction(bytes_of(&tx)));
+                let to = world.id(node);
+                let message = Message::Transaction(bytes_of(&tx));
                 world.say(*from, ToNet::Send { to, message });
             }
         }

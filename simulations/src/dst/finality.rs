@@ -61,7 +61,8 @@ pub(super) fn unsold(seed: u64) -> Plan {
     let mut dice = Seed::new(seed).dice("finality", 0);
     let (options, clients) = options(&mut dice);
     let validators = usize::try_from(options.validators).unwrap_or(1);
-    let (mut nodes, mut static_peers) = (validators, plan::mesh(validators));
+    let mut nodes = validators;
+    let mut static_peers = plan::mesh(validators);
     for _ in 0..dice.below(3) {
         static_peers.push([nodes, dice.index(nodes)]);
         nodes += 1;

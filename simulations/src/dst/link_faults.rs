@@ -40,7 +40,8 @@ pub(super) fn swizzle(
 pub(super) fn flap([a, b]: [usize; 2], [from, to]: [Span; 2], half: Span) -> Vec<PlannedFault> {
     let step = half.as_millis().max(1);
     let later = |at: Span| Span::from_millis(at.as_millis() + step);
-    let (mut drawn, mut at) = (Vec::new(), from);
+    let mut drawn = Vec::new();
+    let mut at = from;
     while at < to {
         for (x, y) in [(a, b), (b, a)] {
             drawn.push(PlannedFault { after: at, fault: Fault::Block(x, y) });

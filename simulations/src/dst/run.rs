@@ -98,7 +98,8 @@ impl Plan {
 
     /// Runs the plan twice; both runs must deliver the same bytes (C6).
     pub fn end_twice(&self) -> Result<Report, FailedRun> {
-        let (first, second) = (self.end()?, self.end()?);
+        let first = self.end()?;
+        let second = self.end()?;
         determinism::same_run(self.seed, &first.trace, &second.trace)?;
         Ok(first)
     }
@@ -182,7 +183,8 @@ impl Plan {
     }
 
     fn report(&self, world: &World, rest_after: Span) -> Report {
-        let (mut copies, mut steps) = (0, [0, 0]);
+        let mut copies = 0;
+        let mut steps = [0, 0];
         for (number, node) in world.nodes().enumerate() {
             let held = node.status().map_or(0, |status| status.next.0).max(1);
             let received = world.traffic(number).of("transaction").frames;
@@ -232,7 +234,8 @@ fn heal(world: &mut World) {
 /// C14: validators with equal load get similar shares.
 pub(crate) fn probe(world: &mut World) -> Result<(), Violation> {
     let posting = Posting { every: Span::from_millis(500), ..Posting::default() };
-    let (from, earlier) = (world.now(), world.posters.len());
+    let from = world.now();
+    let earlier = world.posters.len();
     for node in world.honest_numbers() {
         world.add_poster(node, posting, PROBE_SPAN);
     }
@@ -299,7 +302,9 @@ fn event_counts(world: &World) -> BTreeMap<&'static str, u64> {
 
 /// Market operations that took effect, as far as a node still has the bodies.
 fn market_counts(world: &World, applied: impl Iterator<Item = BodyId>) -> [(&'static str, u64); 3] {
-    let (mut opened, mut claimed, mut ended) = (0, 0, 0);
+    let mut opened = 0;
+    let mut claimed = 0;
+    let mut ended = 0;
     let store = world.live().next().map(Node::store);
     for (store, id) in store.into_iter().cycle().zip(applied) {
         let sealed = store.sealed_body(&id).and_then(|bytes| SealedBody::from_bytes(&bytes).ok());

@@ -65,7 +65,8 @@ impl Sale {
     /// A random sale between two of these nodes, which may be the same.
     pub(super) fn draw(dice: &mut Dice, honest: &[usize]) -> Self {
         let mut home = || dice.pick(honest).copied().unwrap_or_default();
-        let (seller, buyer) = (home(), home());
+        let seller = home();
+        let buyer = home();
         Self { seller, buyer, every: dice.span(Span::from_millis(200), Span::from_secs(2)) }
     }
 
@@ -173,7 +174,8 @@ impl RunningSale {
             let what = format!("a trade makes no progress: {:?}", self.trade.stakes());
             return Err(self.world().located(&Violation::new(Rule::C7Liveness, what)));
         }
-        let (stakes, index) = (self.trade.stakes(), self.trade.written());
+        let stakes = self.trade.stakes();
+        let index = self.trade.written();
         let closed = self.trade.close(index)?;
         let settled = self.trade.exchange.settlement(&self.trade.channel());
         let claimed = settled.map(|settled| settled.channel.claimed);

@@ -20,7 +20,8 @@ pub struct Runs {
 /// # Panics
 /// A variable is not a number.
 pub fn run_all(campaign: CampaignKind, kept: Vec<Plan>) -> Runs {
-    let (first, others) = (number("WEFT_SEED", 0), number("WEFT_SEEDS", 20));
+    let first = number("WEFT_SEED", 0);
+    let others = number("WEFT_SEEDS", 20);
     let mut runs = Runs { reports: Vec::new(), broken: Vec::new(), others };
     let drawn = (first..first + others).map(|seed| Plan::draw(campaign, seed));
     for plan in kept.into_iter().chain(drawn) {

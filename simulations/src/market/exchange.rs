@@ -88,7 +88,8 @@ impl Exchange {
             device: Device::of(key(&world, number), network),
             home: *home,
         });
-        let (accounts, dice) = (accounts.collect(), world.seed.dice("exchange", 0));
+        let accounts = accounts.collect();
+        let dice = world.seed.dice("exchange", 0);
         let mut exchange = Self { world, accounts, posts: BTreeMap::new(), dice };
         for account in 0..homes.len() {
             let registered = exchange.execute(account, reading(vec![0]))?;
@@ -160,7 +161,8 @@ impl Exchange {
 
     /// Runs the world for 10 ms.
     pub fn step(&mut self) -> Result<(), Violation> {
-        let (now, time) = (self.world.now(), self.time());
+        let now = self.world.now();
+        let time = self.time();
         let mut due = Vec::new();
         for (id, post) in self.posts.iter_mut().filter(|(_, post)| post.ended.is_none()) {
             if self.world.finals().outcome(id).is_some() {
@@ -186,7 +188,8 @@ impl Exchange {
             return;
         }
         let Some(status) = node.status().filter(|_| self.world.runs(at)) else { return };
-        let (tips, anchor) = (status.tips.clone(), status.anchor);
+        let tips = status.tips.clone();
+        let anchor = status.anchor;
         let tx = attach(&post.sealed, &tips, anchor, self.world.rules(), &mut self.dice);
         self.world.submit_transaction(at, &tx);
         if let Some(post) = self.posts.get_mut(id) {

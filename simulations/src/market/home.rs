@@ -67,7 +67,8 @@ impl Trade {
 
     /// Whether the nodes of both sides can reach each other.
     pub(super) fn is_link_open(&self) -> bool {
-        let (seller, buyer) = (self.seller_home.node, self.buyer_home.node);
+        let seller = self.seller_home.node;
+        let buyer = self.buyer_home.node;
         seller == buyer || !self.exchange.world.network.is_blocked(seller, buyer)
     }
 }

@@ -66,7 +66,8 @@ impl Trade {
 
     /// Breaks a connection that was blocked for the idle timeout.
     fn check_link(&mut self) {
-        let (now, idle) = (self.exchange.world.now(), self.exchange.world.settings().idle);
+        let now = self.exchange.world.now();
+        let idle = self.exchange.world.settings().idle;
         self.blocked = (!self.is_link_open()).then(|| self.blocked.unwrap_or(now));
         if self.up.is_some() && self.blocked.is_some_and(|since| since + idle <= now) {
             self.links_cut += 1;
@@ -210,7 +211,8 @@ impl Trade {
 
     pub(super) fn tell_seller(&mut self, input: seller::Input) {
         let Some(seller) = &mut self.seller else { return };
-        let (now, mut out) = (self.exchange.world.now(), seller::Out::default());
+        let now = self.exchange.world.now();
+        let mut out = seller::Out::default();
         seller.handle(self.exchange.view(SELLER).clock(), input, &mut out);
         self.seller_writes.extend(out.writes.map(|writes| (now + SYNC, writes)));
         self.asks.extend(out.asks);
@@ -244,7 +246,8 @@ impl Trade {
 
     pub(super) fn tell_buyer(&mut self, input: buyer::Input) {
         let Some(buyer) = &mut self.buyer else { return };
-        let (now, mut out) = (self.exchange.world.now(), buyer::Out::default());
+        let now = self.exchange.world.now();
+        let mut out = buyer::Out::default();
         buyer.handle(self.exchange.view(BUYER).clock(), input, &mut out);
         self.buyer_writes.extend(out.write.map(|write| (now + SYNC, write)));
         self.looks.extend(out.looks.into_iter().map(|body| (now, body)));

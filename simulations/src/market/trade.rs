@@ -177,10 +177,12 @@ impl Trade {
             limits: self.limits,
         };
         let verify = Arc::new(self.exchange.world.settings().scheme.verifier());
-        let (opened, counters) = (self.opened.values(), self.counters.values());
+        let opened = self.opened.values();
+        let counters = self.counters.values();
         let published = self.chunks.values().filter(|stored| stored.is_published);
         let listed = published.map(|stored| stored.listed).collect();
-        let (opened, counters) = (opened.cloned().collect(), counters.cloned().collect());
+        let opened = opened.cloned().collect();
+        let counters = counters.cloned().collect();
         self.seller = Some(Seller::new(settings, verify, opened, counters, listed));
     }
 
@@ -232,7 +234,8 @@ impl Trade {
     /// # Panics
     /// No chunk can have so many readings.
     pub fn publish(&mut self, readings: u16) {
-        let (sequence, time) = (self.chunks.len() as u64, self.exchange.world.now());
+        let sequence = self.chunks.len() as u64;
+        let time = self.exchange.world.now();
         let reading = |at| Reading {
             time,
             content_type: ContentType::TEXT,

@@ -90,7 +90,8 @@ impl Dag {
              <rect width=\"{WIDTH}\" height=\"{height}\" fill=\"#FFFFFF\"/>\n"
         );
         for (lane, name) in self.lanes.iter().enumerate() {
-            let (y, name) = (y(lane), crate::report::page::escaped(name));
+            let y = y(lane);
+            let name = crate::report::page::escaped(name);
             line(&mut svg, [LEFT, y, WIDTH - 10.0, y], "#D9DDE3", 1.0);
             let _ =
                 writeln!(svg, "<text x=\"8\" y=\"{:.1}\" fill=\"#1C222B\">{name}</text>", y + 4.0);

@@ -69,7 +69,8 @@ fn head(page: &mut String, figures: &Figures) {
 }
 
 fn plot(page: &mut String, figure: &Figure, svg: &str, model: Option<&String>) {
-    let (id, title) = (escaped(&figure.id), escaped(&figure.title));
+    let id = escaped(&figure.id);
+    let title = escaped(&figure.title);
     let caption = &figure.caption;
     let _ = write!(
         page,

@@ -295,8 +295,10 @@ struct Entry<'a> {
 
 /// The distinct legend entries of all lines.
 fn legend(curves: &[Curve]) -> Vec<Entry<'_>> {
-    let (left, right) = (60, i32::try_from(SIZE.0).unwrap_or(i32::MAX));
-    let (mut x, mut line) = (left, 0);
+    let left = 60;
+    let right = i32::try_from(SIZE.0).unwrap_or(i32::MAX);
+    let mut x = left;
+    let mut line = 0;
     let mut entries: Vec<Entry<'_>> = Vec::new();
     for (index, curve) in curves.iter().enumerate() {
         let Curve { label, style, .. } = curve;
@@ -318,7 +320,8 @@ impl Entry<'_> {
     fn draw(&self, root: &Area<'_>) -> Drawn {
         let height = i32::try_from(LEGEND_LINE).unwrap_or(0);
         let line = i32::try_from(self.line).unwrap_or(0);
-        let (x, y) = (self.x, 4 + line * height + height / 2);
+        let x = self.x;
+        let y = 4 + line * height + height / 2;
         let dash = |from: i32, to: i32| {
             PathElement::new(vec![(x + from, y), (x + to, y)], self.colour.stroke_width(2))
         };

@@ -79,8 +79,10 @@ impl Scale {
     }
 
     fn decades(low: f64, high: f64) -> Self {
-        let (low, high) = (low.log10(), high.log10());
-        let (first, last) = ((low + 1e-9).floor(), (high - 1e-9).ceil());
+        let low = low.log10();
+        let high = high.log10();
+        let first = (low + 1e-9).floor();
+        let last = (high - 1e-9).ceil();
         let last = if last > first { last } else { first + 1.0 };
         let narrow = last - first <= 2.0;
         let every = ((last - first) / 6.0).ceil().max(1.0);
@@ -97,7 +99,8 @@ impl Scale {
         let low = if narrow { marks.iter().rev().find(|mark| **mark <= low) } else { None };
         let above = marks.iter().find(|mark| **mark >= high - 1e-9);
         let high = if narrow { above } else { None };
-        let (low, high) = (low.copied().unwrap_or(first), high.copied().unwrap_or(last));
+        let low = low.copied().unwrap_or(first);
+        let high = high.copied().unwrap_or(last);
         let (low, high) = if high > low { (low, high) } else { (first, last) };
         marks.retain(|mark| (low..=high).contains(mark));
         Self { log: true, low, high, marks }

@@ -52,7 +52,8 @@ fn points(writer: &mut csv::Writer<Vec<u8>>, id: &str, curve: &Curve) -> Result<
     };
     for point in &curve.points {
         let [low, high] = bounds(point.interval);
-        let (x, y) = (shown(point.x), shown(point.y));
+        let x = shown(point.x);
+        let y = shown(point.y);
         writer.write_record([kind, id, &curve.name, &x, &y, &low, &high, ""])?;
     }
     Ok(())

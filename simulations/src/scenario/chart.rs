@@ -158,7 +158,8 @@ impl PlanSamples<'_> {
         if let (Some(nodes), Some(load)) = (&scenario.nodes, &scenario.load) {
             let validators = fixed("nodes.validators", &nodes.validators);
             parts.push(format!("{validators} validators, {} followers", nodes.followers));
-            let (tps, bytes) = (fixed("load.tps", &load.tps), fixed("load.bytes", &load.bytes));
+            let tps = fixed("load.tps", &load.tps);
+            let bytes = fixed("load.bytes", &load.bytes);
             parts.push(match scenario.fleet() {
                 Some(fleet) => format!(
                     "{} sensors with {} B every {} at {} gateways",
@@ -179,8 +180,8 @@ impl PlanSamples<'_> {
             } else {
                 format!("round trips of {}", net.rtt)
             };
-            let (jitter, loss) =
-                (fixed("net.jitter_ms", &net.jitter_ms), fixed("net.loss", &net.loss));
+            let jitter = fixed("net.jitter_ms", &net.jitter_ms);
+            let loss = fixed("net.loss", &net.loss);
             parts.push(format!("{delay}, jitter {jitter} ms, loss {loss}"));
             let uplink = Some(net.uplink_bytes_per_ms).filter(|rate| *rate > 0);
             for (name, rate) in [("link", super::transport::of(scenario).0), ("uplink", uplink)] {
@@ -192,8 +193,8 @@ impl PlanSamples<'_> {
             parts.push(format!("{} with {} warm-up", time.duration, time.warmup));
         }
         if let Some(model) = &scenario.tangle {
-            let (rate, parents) =
-                (fixed("tangle.rate", &model.rate), fixed("tangle.parents", &model.parents));
+            let rate = fixed("tangle.rate", &model.rate);
+            let parents = fixed("tangle.parents", &model.parents);
             parts.push(format!(
                 "{} transactions, rate {rate} per h, k = {parents}",
                 model.transactions
@@ -231,7 +232,8 @@ impl PlanSamples<'_> {
         let named = spec.y.iter().map(|name| (name, Style::Simulated));
         for (name, style) in named.chain(spec.theory.iter().map(|name| (name, Style::Theory))) {
             for (point, place) in self.plan.points.iter().enumerate() {
-                let (mut x, mut rest) = (None, Vec::new());
+                let mut x = None;
+                let mut rest = Vec::new();
                 for (path, value) in &place.set {
                     if path == horizontal {
                         x = selector::number(value);
@@ -253,7 +255,8 @@ impl PlanSamples<'_> {
         for measured in &self.plan.scenario.measured {
             if measured.figure == spec.id {
                 let points = vec![Point { x: measured.x, y: measured.y, interval: None }];
-                let (name, label) = (measured.name.clone(), measured.name.clone());
+                let name = measured.name.clone();
+                let label = measured.name.clone();
                 add(&mut curves, Curve { name, label, style: Style::Measured, points });
             }
         }
@@ -336,7 +339,8 @@ impl PlanSamples<'_> {
                 };
                 let values: Vec<f64> = all.iter().filter_map(of_bar).collect();
                 if let Some(found) = mean(&values) {
-                    let (name, value) = (bar.clone(), found.mean);
+                    let name = bar.clone();
+                    let value = found.mean;
                     bars.push(Bar { name, value, interval: found.interval });
                 }
             }

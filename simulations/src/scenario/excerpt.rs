@@ -60,7 +60,8 @@ pub(super) fn of(
         };
         let spams = groups.spammers.contains(&one.issuer);
         let kind = if spams { Kind::Attacker } else { Kind::Tx };
-        let (lane, committed) = (lanes.of(one.issuer), one.ended.map(ms));
+        let lane = lanes.of(one.issuer);
+        let committed = one.ended.map(ms);
         let vertex =
             Vertex { at: ms(one.made), lane, parents: Vec::new(), kind, status, committed };
         let approves = attachment.transactions().collect();

@@ -89,7 +89,8 @@ pub(crate) fn parse(key: &str, text: &str, engine: Engine) -> Result<Expected, S
 fn bound(text: &str) -> Option<Bound> {
     let number = |text: &str| text.trim().parse::<f64>().ok().filter(|value| value.is_finite());
     if let Some((low, high)) = text.split_once("..") {
-        let (low, high) = (number(low)?, number(high)?);
+        let low = number(low)?;
+        let high = number(high)?;
         return (low <= high).then_some(Bound::Within(low, high));
     }
     match text.split_at_checked(1)? {

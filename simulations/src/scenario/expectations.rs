@@ -56,10 +56,12 @@ impl PlanSamples<'_> {
 
     fn outcome(&self, expected: Outcome) -> ExpectationResult {
         let text = format!("{OUTCOME} = {}", expected.name());
-        let (runs, planned) = (self.samples.len(), self.plan.jobs.len());
+        let runs = self.samples.len();
+        let planned = self.plan.jobs.len();
         match self.samples.iter().find(|sample| sample.outcome != expected) {
             Some(other) => {
-                let (seed, outcome) = (other.seed, other.outcome.name());
+                let seed = other.seed;
+                let outcome = other.outcome.name();
                 missed(text, format!("seed {seed}: {outcome}, {}", other.detail))
             }
             None if runs < planned => missed(text, format!("only {runs} of {planned} runs")),

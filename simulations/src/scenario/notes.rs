@@ -26,14 +26,16 @@ impl PlanSamples<'_> {
     /// A warning if the issuers of a point offered less than the stated load.
     fn shortfall(&self, point: usize) -> Option<String> {
         let scenario = &self.plan.points.get(point)?.scenario;
-        let (time, load) = (scenario.time.as_ref()?, scenario.load.as_ref()?);
+        let time = scenario.time.as_ref()?;
+        let load = scenario.load.as_ref()?;
         let (cause, next) = match load.waits {
             true => {
                 ("each body waited for its node", "raise load.posters, or set load.waits = false")
             }
             false => ("their registrations waited", "raise time.warmup, or use fewer issuers"),
         };
-        let (stated, offered) = (self.mean(point, "stated_tps")?, self.mean(point, "offered_tps")?);
+        let stated = self.mean(point, "stated_tps")?;
+        let offered = self.mean(point, "offered_tps")?;
         let seconds = (time.duration.seconds() - time.warmup.seconds()) * offered.runs as f64;
         let chance = 4.0 / (stated.mean * seconds).sqrt();
         (offered.mean < stated.mean * (1.0 - SHORTFALL_MAX - chance)).then(|| {

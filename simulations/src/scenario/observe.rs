@@ -97,7 +97,8 @@ impl Observer {
         self.tips.push([now, tips.iter().sum::<f64>() / tips.len().max(1) as f64]);
         let last = |node: &Node| node.events().commits.last().map_or(0, |last| last.record.index.0);
         let chains = world.nodes().map(last);
-        let (first, last) = (chains.clone().max(), chains.min());
+        let first = chains.clone().max();
+        let last = chains.min();
         self.lag.push([now, (first.unwrap_or(0) - last.unwrap_or(0)) as f64]);
     }
 
@@ -223,7 +224,9 @@ impl Observer {
             let next = times.iter().copied().chain([until]);
             ends.zip(next).map(|(one, next)| next.since(one).as_millis()).max().unwrap_or(0)
         };
-        let (mut gap, mut most, mut anywhere) = (0, 0, BTreeSet::new());
+        let mut gap = 0;
+        let mut most = 0;
+        let mut anywhere = BTreeSet::new();
         for node in world.live() {
             let reported = node.events().commits.iter().map(|commit| commit.at);
             let times = reported.filter(|at| self.within(*at));
@@ -290,7 +293,9 @@ fn honest_nodes(world: &World) -> impl Iterator<Item = (usize, &Node)> {
 fn traffic(sample: &mut Sample, world: &World, records: &[&BodyRecord]) {
     let done = records.iter().filter(|one| one.ended.is_some()).count() as f64;
     let nodes = world.honest_numbers();
-    let (mut bytes, mut frames, mut copies) = (0.0, 0.0, 0.0);
+    let mut bytes = 0.0;
+    let mut frames = 0.0;
+    let mut copies = 0.0;
     let mut kinds: BTreeMap<&str, f64> = BTreeMap::new();
     for node in &nodes {
         let traffic = world.traffic(*node);

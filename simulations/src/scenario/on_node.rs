@@ -64,7 +64,8 @@ pub(super) fn run(
         return failed("the scenario lacks default tables".into());
     };
     let (link_bytes_per_ms, transport) = transport::of(scenario);
-    let (fleet, protocol) = (scenario.fleet(), protocol::of(scenario, nodes));
+    let fleet = scenario.fleet();
+    let protocol = protocol::of(scenario, nodes);
     let faults = &scenario.faults;
     let parts = Parts {
         time,
@@ -225,8 +226,10 @@ fn populate(
 
 /// Adds the issuers: honest ones at all homes round robin, spammers at the first home.
 fn groups(world: &mut World, parts: &Parts<'_>, homes: &[usize]) -> IssuerGroups {
-    let (load, span) = (parts.load, parts.time.duration.span());
-    let (interval, bytes) = (Interval::at_rate(load.tps / load.posters as f64), count(load.bytes));
+    let load = parts.load;
+    let span = parts.time.duration.span();
+    let interval = Interval::at_rate(load.tps / load.posters as f64);
+    let bytes = count(load.bytes);
     let add_honest = |home: &usize| match load.waits {
         true => world.add_scheduled_poster(*home, interval, bytes, span),
         false => world.add_stream(Some(*home), interval, bytes, span),
@@ -305,7 +308,8 @@ fn proceed(
 /// Schedules a fault and its end.
 fn plan(world: &mut World, parts: &Parts<'_>, fault: &FaultPlan) -> Result<(), String> {
     let hit = setting::numbers(parts.nodes, &fault.nodes)?;
-    let (at, until) = (fault.at.span(), fault.end(parts.time.duration));
+    let at = fault.at.span();
+    let until = fault.end(parts.time.duration);
     let honest = usize::try_from(parts.nodes.validators + parts.nodes.followers).unwrap_or(0);
     let byzantine = usize::try_from(parts.nodes.byzantine).unwrap_or(0);
     for node in hit.iter().copied() {

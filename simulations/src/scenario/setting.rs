@@ -267,7 +267,8 @@ impl FaultPlan {
         node: usize,
         duration: Duration,
     ) -> impl Iterator<Item = [Span; 2]> {
-        let (every, end) = (self.every.span().as_millis().max(2), self.end(duration));
+        let every = self.every.span().as_millis().max(2);
+        let end = self.end(duration);
         let shift = (node as u64).saturating_mul(every) / 7 % every;
         let first = self.at.span().as_millis().saturating_add(shift);
         let begins = std::iter::successors(Some(first), move |off| off.checked_add(every));

@@ -121,7 +121,8 @@ impl ByzantinePeer {
         let scheme = world.settings.scheme;
         let mut device = Device::of(scheme.key(&key), world.genesis.network());
         let body = device.body(vec![0; 8], Time::ZERO);
-        let (anchor, rules) = (world.genesis.commit(), world.rules.clone());
+        let anchor = world.genesis.commit();
+        let rules = world.rules.clone();
         let unknown = [TxId(seed.bytes("nowhere", number)), TxId::ZERO];
         let unsolid = bytes_of(&attach_to(&body, unknown, anchor, &rules, number));
         Self {

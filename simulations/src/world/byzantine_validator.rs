@@ -116,14 +116,16 @@ fn equivocate(
     if place % 2 == 1 {
         tips.clear();
     }
-    let (slot, time) = ((core.round, core.author), core.time + Span::from_millis(place));
+    let slot = (core.round, core.author);
+    let time = core.time + Span::from_millis(place);
     let content = Content { refs, tips, votes };
     let made = Checkpoint::sign(core.network, slot, time, content, validator.key).ok()?;
     Some(Message::Checkpoint(made.to_bytes().into()))
 }
 
 fn is_chosen(core: &CheckpointCore, epochs: &KnownEpochs, to: &NodeId) -> bool {
-    let (own, round) = (core.author, core.round);
+    let own = core.author;
+    let round = core.round;
     let Some(committee) = epochs.committee(round.epoch()) else { return false };
     let Some(to) = committee.author_of(to) else { return false };
     let others = committee.len() as u64 - 1;

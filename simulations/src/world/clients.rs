@@ -161,7 +161,8 @@ impl Client {
             }
             6 if self.rotation.is_none() => {
                 let key = self.scheme.key(&seed.bytes("rotated", self.dice.draw()));
-                let (network, to) = (self.device.network(), self.device.address());
+                let network = self.device.network();
+                let to = self.device.address();
                 let rotate = KeyRotate::new(network, &to, first, &key).expect("a whole key signs");
                 self.create(first, Payload::KeyRotate(rotate), now);
                 let body = self.open.last().map(|open| open.sealed.body.id());
@@ -327,7 +328,8 @@ impl World {
 
     /// Runs one step of a client.
     pub(crate) fn client(&mut self, number: usize) {
-        let (now, seed) = (self.now, self.seed);
+        let now = self.now;
+        let seed = self.seed;
         let live: Vec<usize> = (0..self.parties.len()).filter(|node| self.serves(*node)).collect();
         let Some(client) = self.clients.get_mut(number) else { return };
         client.notice(&self.finals);

@@ -49,7 +49,8 @@ impl Clock {
             let drawn = dice.below(2 * limit.unsigned_abs() + 1);
             i64::try_from(drawn).unwrap_or(0) - limit
         };
-        let (ahead_ms, ppm) = (offset(clocks.skew.as_millis()), offset(clocks.drift_ppm));
+        let ahead_ms = offset(clocks.skew.as_millis());
+        let ppm = offset(clocks.drift_ppm);
         let ppm = ppm.clamp(-WHOLE / 2, WHOLE);
         Self { ahead_ms, ppm, since: (Time::ZERO, Time::ZERO), frozen: false }
     }

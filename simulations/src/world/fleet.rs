@@ -68,7 +68,8 @@ impl World {
     }
 
     fn claim(&mut self, device: &Device) {
-        let (genesis, address) = (self.genesis.id(), device.address());
+        let genesis = self.genesis.id();
+        let address = device.address();
         let Some(owner) = self.clients.get_mut(OWNER) else { return };
         let id = owner.create_next(self.now, |issuer, sequence| {
             let claim = DeviceClaim::new(&genesis, &issuer, sequence, address, device.key());

@@ -109,7 +109,8 @@ impl Node {
         let dice = self.seed.dice("checks", self.life());
         let queues = IngestQueues::new(self.queues.clone(), self.costs, dice);
         let status = machine.status();
-        let (thread, writer) = (Worker::default(), Writer::default());
+        let thread = Worker::default();
+        let writer = Writer::default();
         self.live = Some(Live { machine, ingest, queues, thread, writer, status });
         self.planned = None;
         self.resume(now);
@@ -124,7 +125,9 @@ impl Node {
         let seed = self.seed.bytes("machine", self.life());
         let limits = self.limits.clone();
         let key: Arc<dyn Sign> = Arc::new(self.key.clone());
-        let (genesis, own, verify) = (&self.genesis, self.id, Arc::new(self.verifier()));
+        let genesis = &self.genesis;
+        let own = self.id;
+        let verify = Arc::new(self.verifier());
         let setup = Setup { genesis, limits, own, key: Some(key), verify, seed };
         Machine::restore(setup, self.clock.at(now), reads)
     }
@@ -143,14 +146,16 @@ impl Node {
     /// Resumes reporting from the last reported commit, because power may have failed between the
     /// write of a commit and its event. A node that syncs from a snapshot may have gaps.
     fn resume(&mut self, now: Time) {
-        let (store, archive) = (self.disk.store(), Archive::new(self.disk.store()));
+        let store = self.disk.store();
+        let archive = Archive::new(self.disk.store());
         let last = self.events.commits.last().map_or(0, |last| last.record.index.0);
         let untold = store.records(Table::Commit, &(last + 1).to_be_bytes(), usize::MAX);
         for (key, _) in untold {
             let index = key.try_into().map_or(0, u64::from_be_bytes);
             let Some(record) = archive.record(CommitIndex(index)) else { return };
             let Some(leaves) = archive.leaves(record.index) else { return };
-            let (record, leaves) = (Arc::new(record), leaves.into());
+            let record = Arc::new(record);
+            let leaves = leaves.into();
             self.events.commits.push(Commit { at: now, record, leaves });
         }
     }
@@ -328,7 +333,9 @@ impl Node {
                 self.events.dropped.push((*peer, reason.clone()));
             }
         }
-        let (own, epochs, key) = (self.id, &self.epochs, &self.key);
+        let own = self.id;
+        let epochs = &self.epochs;
+        let key = &self.key;
         self.signed.record(own, epochs, &messages);
         match self.behaviour {
             Some(behaviour) => byzantine_validator::distort(

@@ -100,7 +100,8 @@ impl World {
         bytes: usize,
         span: Span,
     ) -> Issuer {
-        let (number, now) = (self.streams.len(), self.now);
+        let number = self.streams.len();
+        let now = self.now;
         let key = key(self.settings.scheme, self.seed, number as u64);
         let mut dice = self.seed.dice("stream", number as u64);
         let schedule = Schedule::new(Arrivals::Poisson, interval, [now, now + span], &mut dice);
@@ -155,7 +156,8 @@ impl World {
 
     /// Submits the next body of an issuer.
     pub(crate) fn issue(&mut self, number: usize) {
-        let (now, live) = (self.now, self.running());
+        let now = self.now;
+        let live = self.running();
         let Some(stream) = self.streams.get_mut(number).filter(|one| one.planned == Some(now))
         else {
             return;

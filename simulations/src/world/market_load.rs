@@ -114,7 +114,8 @@ impl MarketLoad {
                 updated.for_each(|one| one.updates.push(id));
             }
             Payload::ChannelOpen(open) => {
-                let (payer, payee) = (by, open.payee);
+                let payer = by;
+                let payee = open.payee;
                 let opened =
                     self.drawn.take().map(|chain| KnownChannel { id, payer, payee, chain });
                 self.channels.extend(opened);

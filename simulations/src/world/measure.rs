@@ -140,7 +140,8 @@ impl Summary {
 impl World {
     /// Submits a transaction to a node after its proof of work.
     pub(crate) fn submit_as(&mut self, issuer: Issuer, at: usize, tx: &Transaction) {
-        let (id, bytes) = (tx.id(), bytes_of(tx));
+        let id = tx.id();
+        let bytes = bytes_of(tx);
         self.finals.submitted.insert(id, (self.now, at));
         let submission = Submission {
             issuer,

@@ -32,7 +32,8 @@ pub struct SimulationSpeed {
 impl SimulationSpeed {
     pub(crate) fn new(meter: &Meter, inside: Duration, virtual_ms: u64) -> Self {
         let us = |time: Duration| u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
-        let (wall_us, machine_us) = (us(meter.wall), us(inside));
+        let wall_us = us(meter.wall);
+        let machine_us = us(inside);
         Self { events: meter.events, wall_us, machine_us, virtual_ms }
     }
 

@@ -295,7 +295,8 @@ impl World {
 
     /// The violation with the seed and the time.
     pub(crate) fn located(&self, broken: &Violation) -> Violation {
-        let (seed, ms) = (self.seed.number(), self.now.since(START).as_millis());
+        let seed = self.seed.number();
+        let ms = self.now.since(START).as_millis();
         Violation::new(broken.rule, format!("seed {seed}, at {ms} ms: {}", broken.what))
     }
 

@@ -121,7 +121,8 @@ impl Node {
     ) -> Self {
         let seed = Seed::new(settings.seed);
         let key = key_of(settings.scheme, seed, number);
-        let (costs, disks) = (settings.costs, settings.disks.clone());
+        let costs = settings.costs;
+        let disks = settings.disks.clone();
         Self {
             id: key.public_key().id().into(),
             address: address_of(number),

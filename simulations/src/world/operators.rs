@@ -74,7 +74,8 @@ impl World {
 
     /// Tells a running node that the reports of a recovery by these peers are false.
     pub fn dismiss_reports(&mut self, node: usize, reporters: &[usize]) {
-        let (now, ids) = (self.now, Vec::from_iter(reporters.iter().map(|one| self.id(*one))));
+        let now = self.now;
+        let ids = Vec::from_iter(reporters.iter().map(|one| self.id(*one)));
         if let Some(node) = self.node_mut(node) {
             node.live.iter_mut().for_each(|live| live.machine.dismiss_recovery_reports(&ids));
             node.input(now, Input::Tick);
@@ -146,10 +147,12 @@ impl World {
     /// Posts the missing approvals of the open proposal, or else the next proposal.
     fn govern(&mut self) {
         let Some((node, status)) = self.newest_state() else { return };
-        let (epoch, time) = (status.epoch.clone(), status.committed.1);
+        let epoch = status.epoch.clone();
+        let time = status.committed.1;
         let mut open = Archive::new(node.store()).proposals(&epoch.current.config, time);
         open.retain(|one| Some(one.id) == self.operators.open);
-        let (config, pending) = (&epoch.current.config, epoch.pending.as_ref());
+        let config = &epoch.current.config;
+        let pending = epoch.pending.as_ref();
         let pending = pending.map(|pending| &pending.config);
         // A recovery drops the pending config, which can invalidate an open proposal.
         open.retain(|one| config.changed(pending, &one.proposal.changes).is_ok());

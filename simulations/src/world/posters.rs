@@ -150,7 +150,8 @@ impl World {
 
     /// Submits the waiting body, unless its last submission can still be acknowledged.
     pub(super) fn submit_if_due(&mut self, number: usize, at: Option<usize>) {
-        let (now, live) = (self.now, self.running());
+        let now = self.now;
+        let live = self.running();
         let Some(poster) = self.posters.get_mut(number) else { return };
         let Some(waiting) = poster.waiting.as_mut().filter(|one| one.again <= now) else { return };
         waiting.again = now + ACK_TIMEOUT;

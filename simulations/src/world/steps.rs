@@ -21,7 +21,8 @@ impl World {
     /// Starts pending checks and schedules the next step of a party.
     pub(crate) fn plan(&mut self, number: usize) {
         self.check(number);
-        let (now, busy) = (self.now, self.settings.busy);
+        let now = self.now;
+        let busy = self.settings.busy;
         let ms = Span::from_millis;
         let wait = self.steps.span(ms(1), ms(1 + busy.as_millis()));
         let [late, early] = self.timer_error();
@@ -48,7 +49,8 @@ impl World {
 
     /// Lateness and earliness of the next timer.
     fn timer_error(&mut self) -> [Span; 2] {
-        let (late, early) = (self.settings.clocks.late, self.settings.clocks.early);
+        let late = self.settings.clocks.late;
+        let early = self.settings.clocks.early;
         let none = Span::default();
         let late = if late == none { none } else { self.timers.span(none, late) };
         let is_early = early != none && self.timers.chance(10);
@@ -58,7 +60,8 @@ impl World {
     fn check(&mut self, number: usize) {
         let now = self.now;
         let Some(node) = self.node_mut(number) else { return };
-        let (life, (through, outcomes)) = (node.lives(), node.check(now));
+        let life = node.lives();
+        let (through, outcomes) = node.check(now);
         if let Some(at) = through {
             self.put(at, WorldEvent::Checked { party: number, life });
         }

@@ -161,7 +161,8 @@ impl World {
     }
 
     fn heard(&mut self, to: usize, from: usize, conn: ConnId, stream: Stream, message: Message) {
-        let (now, id) = (self.now, self.party(from).id());
+        let now = self.now;
+        let id = self.party(from).id();
         match stream {
             Stream::Control | Stream::Gossip => self.deliver(to, id, Source::Gossip(id), message),
             Stream::Request(_) if self.network.serving(conn, to) >= REQUESTS_MAX => {

@@ -76,7 +76,8 @@ impl Writer {
     /// Begins the next write if the writer is idle. Returns the end of that write.
     pub(super) fn begin(&mut self, disk: &Disk) -> Option<Time> {
         let first = self.outputs.front().filter(|_| self.writing == 0)?;
-        let (start, syncs) = (self.end.max(first.ready), first.outbox.durable);
+        let start = self.end.max(first.ready);
+        let syncs = first.outbox.durable;
         let joins = |output: &Output| syncs && output.outbox.durable && output.ready <= start;
         self.writing = 1 + self.outputs.iter().rposition(joins).unwrap_or(0);
         self.end = start.plus(disk.latency_us(self.current_batches(), syncs));

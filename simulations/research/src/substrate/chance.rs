@@ -71,7 +71,8 @@ impl Chance {
 
     /// Poisson distributed, with this mean. Run time grows with the mean.
     pub fn poisson(&mut self, mean: f64) -> u32 {
-        let (mut count, mut at) = (0, self.exponential(1.0));
+        let mut count = 0;
+        let mut at = self.exponential(1.0);
         while at < mean {
             count += 1;
             at += self.exponential(1.0);

@@ -39,10 +39,14 @@ pub fn run(
     chance: &mut Chance,
 ) -> Metrics {
     let warm_up = customers / 10;
-    let (mut now, mut free_at) = (0.0_f64, 0.0_f64);
-    let (mut sojourns, mut waits) = (0.0, 0.0);
+    let mut now = 0.0_f64;
+    let mut free_at = 0.0_f64;
+    let mut sojourns = 0.0;
+    let mut waits = 0.0;
     let mut leaving: VecDeque<f64> = VecDeque::new();
-    let (mut area, mut since, mut start) = (0.0, 0.0, 0.0);
+    let mut area = 0.0;
+    let mut since = 0.0;
+    let mut start = 0.0;
     for customer in 0..customers {
         now += chance.exponential(1.0 / rate);
         while let Some(left) = leaving.pop_front_if(|left| *left <= now) {
@@ -66,7 +70,8 @@ pub fn run(
             waits += served - now;
         }
     }
-    let (counted, time) = (f64::from(customers - warm_up), now - start);
+    let counted = f64::from(customers - warm_up);
+    let time = now - start;
     Metrics {
         sojourn: sojourns / counted,
         wait: waits / counted,

@@ -79,7 +79,8 @@ fn delay(delay: &Delay) -> Result<(), InvalidModel> {
             invalid("delay.points", format!("{points:?}"), bound, "set delay.law to empirical")
         });
     }
-    let (mut at, mut share) = (0.0, 0.0);
+    let mut at = 0.0;
+    let mut share = 0.0;
     for [to, up_to] in points {
         within("delay.points", *to, at, 1e4, "sort the points; delays are in h, from 0 on")?;
         within("delay.points", *up_to, share, 1.0, "sort the points; shares rise to 1")?;
@@ -183,7 +184,8 @@ fn record(model: &Model) -> Result<(), InvalidModel> {
         return Err(invalid("record.sampled", 0, bound, "240 give a good estimate"));
     }
     if model.attack.kind == AttackKind::PrivateDoubleSpend {
-        let (field, release) = ("attack.release", model.attack.release);
+        let field = "attack.release";
+        let release = model.attack.release;
         within(field, release, 0.0, record.horizon, "raise record.horizon, or release earlier")?;
     }
     Ok(())

@@ -87,7 +87,8 @@ impl Committee {
         match self.set.slice {
             Slice::All => {
                 let linked = self.parents.len();
-                let (links, tips) = (&self.parents, dag.tips.all());
+                let links = &self.parents;
+                let tips = dag.tips.all();
                 let more: Vec<u32> =
                     tips.iter().copied().filter(|tip| !links.contains(tip)).collect();
                 assert!(linked + more.len() > 0, "there is always a tip");

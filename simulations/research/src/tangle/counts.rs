@@ -40,7 +40,8 @@ pub(super) struct Counts {
 
 impl Counts {
     pub(super) fn new(model: &Model, coverage: Option<Coverage>) -> Self {
-        let (record, hours) = (&model.record, model.hours());
+        let record = &model.record;
+        let hours = model.hours();
         Self {
             span: [record.warm_up * hours, hours - record.cool_down],
             first_approval: Histogram::new(DELAY_BIN, bins(DELAY_BIN)),
@@ -145,7 +146,8 @@ fn bins(width: f64) -> usize {
 pub(crate) fn slope<'a>(points: impl Iterator<Item = &'a [f64; 2]> + Clone) -> f64 {
     let count = points.clone().count() as f64;
     let mean = |of: fn(&[f64; 2]) -> f64| points.clone().map(of).sum::<f64>() / count;
-    let (x, y) = (mean(|[x, _]| *x), mean(|[_, y]| *y));
+    let x = mean(|[x, _]| *x);
+    let y = mean(|[_, y]| *y);
     let both: f64 = points.clone().map(|[px, py]| (px - x) * (py - y)).sum();
     let squares: f64 = points.map(|[px, _]| (px - x) * (px - x)).sum();
     both / squares

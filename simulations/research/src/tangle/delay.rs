@@ -36,7 +36,8 @@ impl Delays {
 /// Inverse distribution function: the delay that a share `p` does not exceed, linear between the
 /// points.
 fn inverse(points: &[[f64; 2]], p: f64) -> f64 {
-    let (mut from, mut share) = (None, 0.0);
+    let mut from = None;
+    let mut share = 0.0;
     for [to, up_to] in points.iter().copied() {
         if p < up_to {
             let start = from.unwrap_or(to);

@@ -92,7 +92,8 @@ impl Run<'_> {
             view.insert(0);
         }
         let warm_up = self.network.transactions / 5;
-        let (mut now, mut sum) = (0.0, 0_u64);
+        let mut now = 0.0;
+        let mut sum = 0_u64;
         for number in 1..=self.network.transactions {
             now += arrivals.exponential(1.0 / self.network.rate);
             self.deliver(now);

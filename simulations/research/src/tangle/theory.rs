@@ -39,7 +39,8 @@ pub fn approval(model: &Model) -> Option<f64> {
 /// Share of orphans for a maximum tip age D of at least 2: with x = L / λh and h = 1, x = 1 +
 /// (x/k)(1 - exp(-(k/x)(D - 2))) and P = exp(-(k/x)(D - 1)).
 pub fn orphans(model: &Model) -> Option<f64> {
-    let (k, age) = (f64::from(model.parents), model.selection.tip_age_max / model.delay.mean);
+    let k = f64::from(model.parents);
+    let age = model.selection.tip_age_max / model.delay.mean;
     let alone = model.lazy + model.spam == 0.0;
     if !is_plain(model) || !alone || age.is_infinite() || age < 2.0 || model.parents < 2 {
         return None;

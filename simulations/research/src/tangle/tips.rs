@@ -65,7 +65,8 @@ impl Tips {
 
     /// Swaps two tips in the list.
     pub(crate) fn swap(&mut self, a: u32, b: u32) {
-        let (x, y) = (self.at(a), self.at(b));
+        let x = self.at(a);
+        let y = self.at(b);
         self.list.swap(a as usize, b as usize);
         self.places.set(x, b);
         self.places.set(y, a);

@@ -72,7 +72,8 @@ impl WeightSampler {
         let sampled = model.record.sampled;
         let mut planned: Vec<f64> = (0..sampled)
             .map(|number| {
-                let (batch, place) = (number / BATCH, number % BATCH);
+                let batch = number / BATCH;
+                let place = number % BATCH;
                 let members = BATCH.min(sampled - batch * BATCH);
                 let share = (f64::from(place) + chance.unit()) / f64::from(members);
                 from + f64::from(batch) * length + share * spread
@@ -120,8 +121,10 @@ impl WeightSampler {
     pub(super) fn finish(mut self) -> Weights {
         self.done.append(&mut self.active);
         let count = self.done.len() as f64;
-        let (mut mean, mut share) = (vec![0.0; self.steps + 1], vec![0.0; self.steps]);
-        let (mut curves, mut adapted) = (Vec::new(), Vec::new());
+        let mut mean = vec![0.0; self.steps + 1];
+        let mut share = vec![0.0; self.steps];
+        let mut curves = Vec::new();
+        let mut adapted = Vec::new();
         for curve in &self.done {
             let weights = curve.weights();
             for (mean, weight) in mean.iter_mut().zip(&weights) {

@@ -133,7 +133,8 @@ impl Window {
         self.visible.set(id, false);
         self.covered_by.set(id, 0);
         self.covered_at.set(id, NEVER);
-        let (mut marks, mut sides) = (0, 0);
+        let mut marks = 0;
+        let mut sides = 0;
         for parent in parents.iter().filter(|parent| self.oldest <= **parent) {
             marks |= self.marks.of(*parent);
             sides |= self.sides.of(*parent);
@@ -179,7 +180,8 @@ impl Window {
         let mut parents = vec![0; self.parents.len() * 2];
         let wider = 2 * self.capacity - 1;
         for id in ids.clone() {
-            let (from, to) = (self.start(id), (id as usize & wider) * self.stride);
+            let from = self.start(id);
+            let to = (id as usize & wider) * self.stride;
             if let (Some(from), Some(to)) =
                 (self.parents.get(from..from + self.stride), parents.get_mut(to..to + self.stride))
             {

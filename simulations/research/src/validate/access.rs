@@ -91,7 +91,9 @@ pub(super) fn access_control(bench: &Bench) -> Vec<Row> {
         // With the same seed, the graph is the same, and so is the demand of nodes with the same
         // mode.
         let run = |setting| access::run(setting, Seed::new(seed));
-        let (calm, attack, polite) = (run(&honest)?, run(&attacked)?, run(&greedy)?);
+        let calm = run(&honest)?;
+        let attack = run(&attacked)?;
+        let polite = run(&greedy)?;
         let effort = of_mode(&honest, Mode::BestEffort, &calm.rates);
         let highest = effort.iter().copied().fold(0.0, f64::max);
         let lowest = effort.iter().copied().fold(f64::INFINITY, f64::min);

@@ -25,7 +25,8 @@ pub(super) fn chi_square(counts: &[f64], expected: &[f64]) -> f64 {
 /// incomplete gamma function at half of both, by its series (Abramowitz, Stegun: Handbook of
 /// Mathematical Functions, 6.5.29).
 pub(super) fn chi_square_p(statistic: f64, freedom: u32) -> f64 {
-    let (a, x) = (f64::from(freedom) / 2.0, statistic / 2.0);
+    let a = f64::from(freedom) / 2.0;
+    let x = statistic / 2.0;
     if x <= 0.0 {
         return 1.0;
     }
@@ -34,7 +35,8 @@ pub(super) fn chi_square_p(statistic: f64, freedom: u32) -> f64 {
         // Underflow: the statistic is too far from the mean.
         return if x > a { 0.0 } else { 1.0 };
     }
-    let (mut sum, mut n) = (0.0, a);
+    let mut sum = 0.0;
+    let mut n = a;
     // All terms are positive; they decrease once n exceeds x.
     while n < x || term > sum * 1e-16 {
         sum += term;

@@ -45,8 +45,10 @@ pub(super) fn tips_rounds(k: f64) -> f64 {
 pub(super) fn tips_over_time(k: f64, hours: f64) -> Vec<[f64; 2]> {
     const STEPS: usize = 400;
     let step = 1.0 / STEPS as f64;
-    let (mut unchosen, mut tips) = (0.0, 0.0);
-    let (mut chosen, mut points) = (vec![0.0; STEPS], Vec::new());
+    let mut unchosen = 0.0;
+    let mut tips = 0.0;
+    let mut chosen = vec![0.0; STEPS];
+    let mut points = Vec::new();
     while (chosen.len() as f64) * step < hours {
         let at = chosen.len();
         let shows = chosen.get(at - STEPS).copied().unwrap_or(0.0);
@@ -80,8 +82,11 @@ pub(super) fn growth(k: f64) -> f64 {
 pub(super) fn weight(k: f64, hours: &[f64]) -> Vec<f64> {
     let step = 1.0 / STEPS_PER_H as f64;
     let last = hours.iter().copied().fold(0.0, f64::max);
-    let (mut unchosen, mut chosen, mut weight) = (vec![0.0], 0.0_f64, 1.0);
-    let (mut joining, mut curve) = (vec![0.0], vec![1.0]);
+    let mut unchosen = vec![0.0];
+    let mut chosen = 0.0_f64;
+    let mut weight = 1.0;
+    let mut joining = vec![0.0];
+    let mut curve = vec![1.0];
     while (curve.len() as f64) <= last / step + 1.0 {
         let at = curve.len();
         let before = |list: &[f64]| {

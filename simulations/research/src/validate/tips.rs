@@ -81,7 +81,8 @@ pub(super) fn rounds(bench: &Bench) -> Vec<Row> {
         );
         let heads = vec![(head, Target::about(reference, 0.003))];
         rows.extend(bench.rows(bench.either(3, 12), heads, |seed| {
-            let (rate, arrivals) = (1e4, Arrivals::Rounds);
+            let rate = 1e4;
+            let arrivals = Arrivals::Rounds;
             let mut model =
                 Model { parents, rate, arrivals, transactions: 600_000, ..Model::default() };
             model.record.cool_down = 10.0;

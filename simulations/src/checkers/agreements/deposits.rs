@@ -312,7 +312,8 @@ impl OpenAgreement {
 
     /// Counts a vote. Returns whether the vote completes a settlement.
     fn vote(&mut self, member: Member, step: &Step, devices: &Devices) -> bool {
-        let (effects, expiry) = (ordered_effects(&step.action), step.action.vote_expiry());
+        let effects = ordered_effects(&step.action);
+        let expiry = step.action.vote_expiry();
         self.votes.retain(|voter, vote| {
             let mut sales =
                 self.spec.account(*voter).into_iter().flat_map(|one| devices.sales(one));

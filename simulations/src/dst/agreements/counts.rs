@@ -25,7 +25,8 @@ use crate::{
 
 /// Counts the events in the history of node `archive`.
 pub(in crate::dst) fn counts(world: &World, archive: usize) -> BTreeMap<&'static str, u64> {
-    let (node, mut events) = (world.node(archive), Vec::new());
+    let node = world.node(archive);
+    let mut events = Vec::new();
     let template = ModuleId::of(&template_code());
     for (agreement, _) in histories(node) {
         events.extend(result_name(agreement.status, agreement.spec.module == template));

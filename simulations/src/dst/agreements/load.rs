@@ -86,7 +86,8 @@ pub(super) struct Load {
 impl Load {
     /// Registers the accounts, claims three devices, and publishes both modules.
     pub(super) fn new(world: &mut World, archive: usize, span: Span) -> Self {
-        let (scheme, seed) = (world.settings().scheme, Seed::new(world.settings().seed));
+        let scheme = world.settings().scheme;
+        let seed = Seed::new(world.settings().seed);
         let account = |number| {
             let key = clients::key(scheme, seed, number as u64);
             let address = Address::of(key.public_key().id());
@@ -111,8 +112,8 @@ impl Load {
             dice: seed.dice("agreement load", 0),
         };
         for owner in 0..PARTIES {
-            let (key, genesis) =
-                (scheme.key(&seed.bytes("goods", owner as u64)), world.genesis.id());
+            let key = scheme.key(&seed.bytes("goods", owner as u64));
+            let genesis = world.genesis.id();
             let device = Address::of(key.public_key().id());
             // The last party owns nothing, so that it can become a device.
             world.post_with(load.account(owner % (PARTIES - 1)).0, |issuer, sequence| {
@@ -171,7 +172,8 @@ impl Load {
     }
 
     fn publish(&mut self, world: &mut World, code: Bytes, lifetime: Span) {
-        let (by, expiry) = (self.dice.index(ACCOUNTS), self.now + lifetime);
+        let by = self.dice.index(ACCOUNTS);
+        let expiry = self.now + lifetime;
         self.post(world, by, Payload::ModulePublication(ModulePublication { expiry, code }.into()));
     }
 
@@ -265,8 +267,8 @@ impl Load {
         } else {
             ("arrived".into(), if self.dice.chance(10) { "8.3" } else { "4.1" }.into())
         };
-        let (by, data) =
-            (self.dice.index(ACCOUNTS), Data { stream, content_type: ContentType::TEXT, bytes });
+        let by = self.dice.index(ACCOUNTS);
+        let data = Data { stream, content_type: ContentType::TEXT, bytes };
         match self.dice.below(25) {
             0 => {
                 let input = CallInput::Reading(data);
@@ -294,7 +296,8 @@ impl Load {
         let node = world.node(self.archive);
         let (_, body) = self.dice.pick(&self.readings).filter(|(name, _)| name == stream)?;
         let leaf = world.finals().bodies.get(body)?.iter().find(|leaf| !leaf.outcome.is_void())?;
-        let (ledger, newest) = (Archive::new(node.store()), node.status()?.anchor.index);
+        let ledger = Archive::new(node.store());
+        let newest = node.status()?.anchor.index;
         let posted = Some(ledger.place(&leaf.tx)?.index).filter(|posted| *posted < newest)?;
         let recent = CommitIndex(self.dice.between(posted.0 + 1, newest.0));
         let mut evidence = ledger.reading_evidence(&leaf.tx, recent)?;

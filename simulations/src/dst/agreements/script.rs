@@ -68,7 +68,8 @@ impl Scripts<'_> {
     }
 
     fn effect(&mut self, kinds: u64) -> Effect {
-        let (to, has_device) = (self.party(), !self.spec.devices.is_empty());
+        let to = self.party();
+        let has_device = !self.spec.devices.is_empty();
         match self.dice.below(kinds) {
             1 if has_device => Effect::Transfer { device: 0, to },
             2 if has_device => {

@@ -78,7 +78,8 @@ pub(in crate::dst) fn counts(world: &World) -> [(&'static str, u64); 9] {
 
 /// Bodies that were ordered between a disable and an enable, as far as a node still has them.
 fn bodies_of_disabled_devices(world: &World) -> u64 {
-    let (mut disabled, mut count) = (BTreeSet::new(), 0);
+    let mut disabled = BTreeSet::new();
+    let mut count = 0;
     for leaf in agreement::longest(world.nodes()).iter().flat_map(|commit| commit.leaves.iter()) {
         let bytes = world.live().find_map(|node| node.store().sealed_body(&leaf.body));
         let Some(Ok(sealed)) = bytes.map(|bytes| SealedBody::from_bytes(&bytes)) else { continue };

@@ -61,7 +61,8 @@ impl Draft {
             changes.push((self.time(), Change::RoundMs(millis)));
         }
         for (after, change) in changes {
-            let (changes, faulty) = (vec![change], self.faulty.clone());
+            let changes = vec![change];
+            let faulty = self.faulty.clone();
             self.add(after, Fault::Propose(Proposal { changes, faulty, ..Proposal::default() }));
         }
     }

@@ -56,7 +56,8 @@ fn changed_paths(scenario: &Scenario) -> Result<Vec<String>, String> {
     let mut default = Scenario { scenario: scenario.scenario.clone(), ..Scenario::default() };
     default.fill(Path::new(""))?;
     let table = |of: &Scenario| Table::try_from(of).map_err(|error| error.to_string());
-    let (mut own, mut default) = (table(scenario)?, table(&default)?);
+    let mut own = table(scenario)?;
+    let mut default = table(&default)?;
     let mut paths = overrides::paths(&own);
     paths.retain(|path| overrides::slot(&mut own, path) != overrides::slot(&mut default, path));
     paths.extend(transport::stated(scenario).map(str::to_owned));

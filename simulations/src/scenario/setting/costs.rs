@@ -81,7 +81,8 @@ impl Costs {
         if let Some(cost) = self.fields().into_iter().find(|cost| **cost < -1) {
             return Err(format!("a value of [costs] is {cost}; write 0 or more, or leave it out"));
         }
-        let (mut known, mut fleet) = (Self::default(), None);
+        let mut known = Self::default();
+        let mut fleet = None;
         if !self.source.is_empty() {
             let text = shipped::file(folder, &self.source)?;
             let read: Result<Measured, _> = toml::from_str(&text);

@@ -65,7 +65,8 @@ fn second_version(first: Checkpoint, committee: &Committee, key: &dyn Sign) -> O
     if committee.weigh(kept.map(|to| to.author)) >= committee.quorum() {
         refs.retain(|to| to.author != dropped);
     }
-    let (slot, time) = ((core.round, core.author), core.time + Span::from_millis(1));
+    let slot = (core.round, core.author);
+    let time = core.time + Span::from_millis(1);
     Checkpoint::sign(core.network, slot, time, Content { refs, tips, votes }, key).ok()
 }
 
@@ -73,7 +74,8 @@ fn second_version(first: Checkpoint, committee: &Committee, key: &dyn Sign) -> O
 pub(super) fn forge_configs(epochs: &KnownEpochs, message: &mut Message) {
     let Message::Part(part) = message else { return };
     for epoch in epochs.all().skip(1) {
-        let (real, mut forged) = (epoch.config.to_bytes(), NetworkConfig::clone(&epoch.config));
+        let real = epoch.config.to_bytes();
+        let mut forged = NetworkConfig::clone(&epoch.config);
         forged.params.dust.0 += 1;
         if let Some(at) = part.windows(real.len()).position(|window| window == real) {
             let mut bytes = part.to_vec();
@@ -88,7 +90,8 @@ pub(super) fn invent_recovery(validator: &ByzantineValidator<'_>, parts: &mut Ve
     let invent = |report: &[u8]| {
         // Only a report begins with an epoch and the id of a stored commit.
         let mut reader = Reader::new(report);
-        let (_epoch, commit) = (reader.u32().ok()?, Vote::decode(&mut reader).ok()?);
+        let _epoch = reader.u32().ok()?;
+        let commit = Vote::decode(&mut reader).ok()?;
         let last = Archive::new(validator.store).record(commit.index)?;
         let newest = &validator.epochs.all().last()?.config;
         let config = newest.successor(newest.number + 1);

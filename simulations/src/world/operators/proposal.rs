@@ -101,7 +101,8 @@ impl Change {
                 ConfigChange::Replace { node: key(old).id().into(), key: key(new) }
             }
             Self::Params { work_bits, dust, snapshot_every } => {
-                let (dust, schemes) = (Amount(dust), world.genesis.params.schemes.clone());
+                let dust = Amount(dust);
+                let schemes = world.genesis.params.schemes.clone();
                 ConfigChange::Params(Params { work_bits, schemes, dust, snapshot_every })
             }
             Self::Protocol(protocol) => ConfigChange::Protocol(protocol),

@@ -79,7 +79,8 @@ impl Controller {
         in_flight: u64,
         is_bulk: bool,
     ) -> Result<(), Blocked> {
-        let (window, round_trip_us) = (self.window(), self.growth.smoothed);
+        let window = self.window();
+        let round_trip_us = self.growth.smoothed;
         let is_paced = self.is_paced(now);
         let gate = if is_paced { window + window / 4 } else { window };
         let outer = window + window / 2 + HEADROOM_BYTES;

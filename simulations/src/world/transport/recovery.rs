@@ -171,7 +171,8 @@ impl Recovery {
                 self.delivered.extend(piece);
             }
             None => {
-                let (number, sent) = (self.number, self.last_sent);
+                let number = self.number;
+                let sent = self.last_sent;
                 self.losses.push_back(Loss { number, sent, bytes, piece });
             }
         }

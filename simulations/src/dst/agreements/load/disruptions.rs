@@ -82,9 +82,11 @@ impl Load {
 
     /// Takes the next step in the life of the account `subject` as a device. It keeps its key.
     fn trade(&mut self, world: &mut World, by: usize, subject: usize, may_retire: bool) {
-        let (device, settings) = (self.account(subject).1, world.settings());
+        let device = self.account(subject).1;
+        let settings = world.settings();
         let key = clients::key(settings.scheme, Seed::new(settings.seed), subject as u64);
-        let (genesis, network) = (world.genesis.id(), world.genesis.network());
+        let genesis = world.genesis.id();
+        let network = world.genesis.network();
         match Archive::new(world.node(self.archive).store()).device(&device) {
             None => world.post_with(self.account(by).0, |issuer, sequence| {
                 let claim = DeviceClaim::new(&genesis, &issuer, sequence, device, &key);
