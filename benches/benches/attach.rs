@@ -57,8 +57,11 @@ fn attach(criterion: &mut Criterion) {
 
 fn machine(load: &Load) -> Machine {
     let store = MemoryStore::default();
-    let (own, seed, now) = (NodeId::ZERO, [0; 32], Time::from_millis(1));
-    let (genesis, limits) = (&load.genesis, Limits::default());
+    let own = NodeId::ZERO;
+    let seed = [0; 32];
+    let now = Time::from_millis(1);
+    let genesis = &load.genesis;
+    let limits = Limits::default();
     let verify = Arc::new(HostVerifier);
     let setup = Setup { genesis, limits, own, key: None, verify, seed };
     Machine::restore(setup, now, &store)

@@ -146,7 +146,8 @@ impl World {
         };
         let machine = Machine::restore(setup, now, &store);
         let devices = (0..DEVICES).map(|n| Device::new(&[n; 32], genesis.network())).collect();
-        let (rules, dice) = (Rules::new(&genesis), Seed::new(1).dice("growth", 0));
+        let rules = Rules::new(&genesis);
+        let dice = Seed::new(1).dice("growth", 0);
         Self { machine, store, bare, database, rules, devices, dice, now, count: 0, _dirs: dirs }
     }
 
@@ -167,7 +168,8 @@ impl World {
                 let which = at % self.devices.len();
                 let device = self.devices.get_mut(which).expect("a place among them");
                 let sealed = device.body(vec![7; 64], self.now);
-                let (tips, anchor) = (&status.tips, status.anchor);
+                let tips = &status.tips;
+                let anchor = status.anchor;
                 let tx = device::attach(&sealed, tips, anchor, &self.rules, &mut self.dice);
                 let known = |id: KeyId| self.store.0.store.key(&id);
                 let admitted = admit(device::bytes_of(&tx), &self.rules, known, &ToyVerifier);
@@ -194,7 +196,8 @@ impl World {
         for input in inputs {
             self.machine.handle(self.now, input, &self.store, &mut out);
         }
-        let (all, reads) = (began.elapsed(), self.store.0.spent.get());
+        let all = began.elapsed();
+        let reads = self.store.0.spent.get();
         cost.machine += all.saturating_sub(reads);
         cost.reads += reads;
         let began = ThreadTime::now();
@@ -209,7 +212,8 @@ impl World {
     fn write_bare(&self, batch: &Batch, durable: bool) -> fjall::Result<()> {
         let mut records = self.database.batch();
         for attached in &batch.attached {
-            let (position, id) = (attached.position.0.to_be_bytes(), attached.tx.id());
+            let position = attached.position.0.to_be_bytes();
+            let id = attached.tx.id();
             let body = attached.tx.body_id();
             let key = |tag: u8, parts: &[&[u8]]| [&[tag], parts.concat().as_slice()].concat();
             records.insert(

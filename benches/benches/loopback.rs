@@ -68,7 +68,8 @@ fn main() {
     let is_bench = std::env::args().any(|arg| arg == "--bench");
     let (ticks, runs) = if is_bench { (2_000, RUNS) } else { (40, 1) };
     let runtime = Runtime::new().expect("a runtime");
-    let (mut session, mut bare) = (Vec::new(), Vec::new());
+    let mut session = Vec::new();
+    let mut bare = Vec::new();
     for _ in 0..runs {
         let taken = runtime.block_on(trade(ticks));
         bare.push(runtime.block_on(transfer_frames(ticks, &taken)));
@@ -322,7 +323,8 @@ async fn transfer_frames(ticks: u32, taken: &TradeResult) -> Duration {
     let key = ToBuyer::Key(Key { index: 1, key: [2; 32] }).to_bytes();
     let chunk = vec![3; taken.chunk];
     let mut endpoint = seller_endpoint().await;
-    let (id, address) = (endpoint.endpoint, endpoint.addresses.first().copied().expect("one"));
+    let id = endpoint.endpoint;
+    let address = endpoint.addresses.first().copied().expect("one");
     let caller = BuyerEndpoint::open().await.expect("a free port");
     let begun = Instant::now();
     let serve = async {
@@ -351,7 +353,8 @@ async fn transfer_frames(ticks: u32, taken: &TradeResult) -> Duration {
     let buy = async {
         let quic = caller.dial(id, address).await.expect("a seller");
         let (mut to, mut from) = quic.open_bi().await.expect("a stream");
-        let (mut ahead, mut key) = (vec![0; chunk.len()], vec![0; key.len()]);
+        let mut ahead = vec![0; chunk.len()];
+        let mut key = vec![0; key.len()];
         // A QUIC stream becomes visible to the peer with its first byte.
         to.write_all(b"?").await.expect("a reader");
         for _ in 0..AHEAD.min(ticks as usize) {

@@ -39,7 +39,8 @@ fn market(criterion: &mut Criterion) {
     let mut chain = make();
     let mut group = criterion.benchmark_group("market");
     group.sample_size(20).throughput(Throughput::Elements(TICKS.into()));
-    let (salt, top) = (*chain.salt(), chain.word(TICKS).expect("inside"));
+    let salt = *chain.salt();
+    let top = chain.word(TICKS).expect("inside");
     let words: Vec<PayWord> = (0..=TICKS).filter_map(|index| chain.word(index)).collect();
     // Verifies ticks as a session does: each one down to its predecessor.
     let check_all = || {
@@ -64,13 +65,17 @@ fn market(criterion: &mut Criterion) {
     group.throughput(Throughput::Elements(1));
     // The last tick of the longest chain has the longest path: no stored leaf is near it.
     let index = CHAIN_MAX;
-    let (word, path, root) = (chain.word(index), chain.path(index), chain.root());
-    let (word, path) = (word.expect("inside"), path.expect("inside"));
+    let word = chain.word(index);
+    let path = chain.path(index);
+    let root = chain.root();
+    let word = word.expect("inside");
+    let path = path.expect("inside");
     assert!(claim_holds(&root, &salt, CHAIN_MAX, index, &word, &path));
     group.bench_function("the worst claim", |bench| {
         bench.iter(|| claim_holds(&root, &salt, CHAIN_MAX, index, black_box(&word), &path));
     });
-    let (key, message) = (issuer(0), [3; 32]);
+    let key = issuer(0);
+    let message = [3; 32];
     let signature = key.sign(&message).expect("a whole key signs");
     let claim = cpu_of(2_000, || {
         assert!(claim_holds(&root, &salt, CHAIN_MAX, index, black_box(&word), &path));
@@ -117,7 +122,8 @@ fn bytes_per_reading(_: &mut Criterion) {
         };
         let chunk = Chunk::new((0..readings).map(reading).collect()).expect("a length of a chunk");
         let sealed = seal(&secret, 0, SealLevel::Gateway, &chunk);
-        let (batch, end) = (BodyId([2; 32]), readings.into());
+        let batch = BodyId([2; 32]);
+        let end = readings.into();
         let chunk =
             SealedChunk { sequence: 0, ticks: end, end, batch, ciphertext: sealed.ciphertext };
         let tick = ToSeller::Tick(Tick { index: end, word: PayWord([3; 32]) }).to_bytes().len();

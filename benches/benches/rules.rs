@@ -46,7 +46,8 @@ const CYCLE: &str = "(loop
 
 fn cold_chain(criterion: &mut Criterion) {
     let code = Template::from_name("cold-chain").expect("the template exists").code;
-    let (module, mut group) = (load(code), criterion.benchmark_group("cold-chain"));
+    let module = load(code);
+    let mut group = criterion.benchmark_group("cold-chain");
     let agreement = started(&module, ModuleId::of(code));
     for count in [10, 1_000] {
         let time = |number| START + Span::from_secs(number * INTERVAL_S);
@@ -56,7 +57,9 @@ fn cold_chain(criterion: &mut Criterion) {
             bytes: format!("4.{}", number % 10).into(),
         };
         let chunk = Chunk::new((1..=count).map(reading).collect()).expect("a small chunk");
-        let (origin, by, posted) = (Origin::Live, Member::Other, time(count));
+        let origin = Origin::Live;
+        let by = Member::Other;
+        let posted = time(count);
         let event = Event::Readings { source: 0, origin, by, posted, chunk };
         let input = agreement.input(posted, &event);
         let (answer, fuel) = answer(&module, &input);
@@ -167,7 +170,8 @@ fn started(module: &Module, id: ModuleId) -> Agreement {
         deadline: START,
         end: Time::from_millis(terms.needs().end),
     };
-    let (commit, body) = (CommitIndex(1), Some(BodyId([1; 32])));
+    let commit = CommitIndex(1);
+    let body = Some(BodyId([1; 32]));
     let step = |action| Step { commit, time: START, body, action };
     let proposal = step(Action::Propose { spec: spec.into(), bond: Amount::ZERO });
     let mut agreement = Agreement::proposed(&proposal).expect("the step is a proposal");

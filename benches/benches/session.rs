@@ -70,7 +70,8 @@ fn seller(chunks: u32, ticks: u32) -> Seller {
         secret: StreamSecret::new([4; 32]),
         limits: Limits::default(),
     };
-    let (opened, counters) = (Vec::new(), Vec::new());
+    let opened = Vec::new();
+    let counters = Vec::new();
     let verify = Arc::new(HostVerifier);
     let mut seller = Seller::new(settings, verify, opened, counters, listed.collect());
     seller.handle(NOW, Input::Committed { time: NOW }, &mut Out::default());
@@ -79,7 +80,9 @@ fn seller(chunks: u32, ticks: u32) -> Seller {
 
 /// Opens a session with a channel of this payment chain.
 fn open(seller: &mut Seller, number: u64, chain: &PayChain, leaves: Vec<[u8; 32]>) {
-    let (key, connection, exporter) = (issuer(0), Connection(number), [5; 32]);
+    let key = issuer(0);
+    let connection = Connection(number);
+    let exporter = [5; 32];
     let mut id = BodyId([6; 32]);
     id.0[..8].copy_from_slice(&number.to_le_bytes());
     let signature = key.sign(&hello_digest(NETWORK, &id, &exporter)).expect("a whole key signs");
@@ -119,7 +122,8 @@ fn sync(seller: &mut Seller, out: &mut Out) {
 }
 
 fn pay(seller: &mut Seller, number: u64, tick: Tick, out: &mut Out) {
-    let (connection, frame) = (Connection(number), ToSeller::Tick(tick));
+    let connection = Connection(number);
+    let frame = ToSeller::Tick(tick);
     seller.handle(NOW, Input::Frame { connection, frame }, out);
 }
 
@@ -159,7 +163,8 @@ fn one_session(criterion: &mut Criterion) {
 
 fn many_sessions(criterion: &mut Criterion) {
     let mut chain = PayChain::new(Salt([7; 28]), [8; 32], 65_536).expect("a whole length");
-    let (leaves, rounds) = (chain.leaves(), 2_000);
+    let leaves = chain.leaves();
+    let rounds = 2_000;
     let ticks = ticks(&mut chain, 1, rounds);
     let mut seller = seller(rounds + 1, 1);
     let before = resident_kib();

@@ -51,7 +51,8 @@ const TSC: &str = "node target/tools/javascript/node_modules/typescript/bin/tsc 
 
 /// Checks every file that is not exempt.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
-    let (mut notes, mut unchecked) = (Vec::new(), Vec::new());
+    let mut notes = Vec::new();
+    let mut unchecked = Vec::new();
     let python = files(shell, &["*.py", "*.pyi"])?;
     if shell.has("python3") {
         check_python(shell, &python)?;

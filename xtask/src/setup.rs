@@ -77,7 +77,8 @@ impl Tool {
     fn is_suitable(&self, output: &str) -> bool {
         let found = output.split_whitespace().nth(1).and_then(split_patch);
         found.zip(split_patch(self.version)).is_some_and(|(found, wanted)| {
-            let ((series, patch), (wanted_series, wanted_patch)) = (found, wanted);
+            let (series, patch) = found;
+            let (wanted_series, wanted_patch) = wanted;
             series == wanted_series && patch >= wanted_patch
         })
     }

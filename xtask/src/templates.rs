@@ -28,7 +28,8 @@ pub(crate) fn compare(shell: &Shell) -> Result<usize> {
     let flags = format!("{FLAGS} {}", remaps(shell.root()));
     shell.run(&Command::new(&format!("{build} --target {TARGET}")).env("RUSTFLAGS", &flags))?;
     fs::create_dir_all(shell.root().join(LOWERED)).context("cannot create target/modules")?;
-    let (mut count, mut changed) = (0, Vec::new());
+    let mut count = 0;
+    let mut changed = Vec::new();
     for entry in fs::read_dir(shell.root().join(ENTRIES)).context("cannot list the templates")? {
         let path = entry?.path();
         let example = path.file_stem().unwrap_or_default().display().to_string();

@@ -116,7 +116,8 @@ fn code_bytes(shell: &Shell, library: &str, calls: &[&str]) -> Result<u64> {
     let linker = format!("{}/lib/rustlib/{}/bin/rust-lld", sysroot.trim(), host.trim());
     // What a platform brings with its C library, such as memcpy, is not ours to count.
     let options = "-flavor gnu --gc-sections --unresolved-symbols=ignore-all -e weft_version";
-    let (calls, linked) = (calls.join(" "), "target/tiny/linked");
+    let calls = calls.join(" ");
+    let linked = "target/tiny/linked";
     shell.run(&Command::new(&format!("{linker} {options} {calls} {library} -o {linked}")))?;
     let (_, sizes) = shell.output(&Command::new(&format!("size {linked}")))?;
     let text = sizes.lines().nth(1).and_then(|line| line.split_whitespace().next());

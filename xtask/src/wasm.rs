@@ -68,7 +68,9 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
 /// Fails unless the committed files equal a new build. Returns their number and sizes.
 fn compare(shell: &Shell) -> Result<String> {
     let templates = templates::compare(shell)?;
-    let (mut files, mut sizes, mut copies) = (build_client(shell)?, Vec::new(), String::new());
+    let mut files = build_client(shell)?;
+    let mut sizes = Vec::new();
+    let mut copies = String::new();
     for (feature, served, bytes_max) in MODULES {
         let built = build(shell, feature, bytes_max)?;
         sizes.push(format!("{} KiB", built.len() / 1024));

@@ -29,7 +29,8 @@ pub(super) struct Attacher {
 impl Attacher {
     /// Starts at the genesis.
     pub(super) fn new(genesis: &Genesis) -> Self {
-        let (anchor, work_bits) = (genesis.commit(), genesis.params.work_bits);
+        let anchor = genesis.commit();
+        let work_bits = genesis.params.work_bits;
         Self { tips_in_turn: [TxId::ZERO; WIDTH], next: 0, anchor, work_bits }
     }
 
@@ -44,7 +45,8 @@ impl Attacher {
     /// Attaches a body.
     pub(super) fn attach_body(&mut self, sealed: SealedBody) -> Transaction {
         let body = &sealed.body;
-        let (content, registers) = (body.payload.content_bytes(), body.may_open_account());
+        let content = body.payload.content_bytes();
+        let registers = body.may_open_account();
         let attachment = self.next_attachment(&body.id(), content, registers);
         sealed.attach(attachment)
     }
@@ -57,7 +59,8 @@ impl Attacher {
         registers: bool,
     ) -> Attachment {
         let end = |at: usize| self.tips_in_turn.get(at % WIDTH).copied().unwrap_or_default();
-        let (first, second) = (end(self.next), end(self.next + 1));
+        let first = end(self.next);
+        let second = end(self.next + 1);
         let second = if first == second { TxId::ZERO } else { second };
         let mut attachment = Attachment::new([first, second], self.anchor);
         let bits = required_bits(self.work_bits, content_bytes, registers);

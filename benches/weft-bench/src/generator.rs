@@ -158,7 +158,8 @@ pub(super) async fn send_load(
     let watched = cluster.nodes.last().ok_or_else(|| Failure::failed("no node"))?;
     let after = watched.client.status().await?.position;
     let start = Instant::now() + POLL_INTERVAL;
-    let (sent, turns) = (bodies.len(), injectors.len().max(1));
+    let sent = bodies.len();
+    let turns = injectors.len().max(1);
     let due = |turn: usize| match mode {
         LoadMode::Window(_) => start,
         LoadMode::PerSecond(rate) => start + Duration::from_secs_f64(turn as f64 / rate),
@@ -169,7 +170,8 @@ pub(super) async fn send_load(
     });
     let watch = Arc::new(Mutex::new(CommitWatcher::new(open.collect(), start)));
     let mut watching = tokio::spawn(follow(watched.client.clone(), after, watch.clone()));
-    let (mut bytes, mut window) = (0, Window::new(cluster).await?);
+    let mut bytes = 0;
+    let mut window = Window::new(cluster).await?;
     for (turn, sealed) in bodies.into_iter().enumerate() {
         match mode {
             LoadMode::PerSecond(_) => sleep_until(due(turn)).await,
@@ -187,7 +189,8 @@ pub(super) async fn send_load(
     }
     let mut watch = lock(&watch);
     watch.give_up();
-    let (latencies, finals) = (mem::take(&mut watch.latencies), mem::take(&mut watch.finals));
+    let latencies = mem::take(&mut watch.latencies);
+    let finals = mem::take(&mut watch.finals);
     let time = match (mode, finals.last()) {
         (LoadMode::PerSecond(_), _) => sending,
         (LoadMode::Window(_), Some(last)) => *last,

@@ -89,7 +89,8 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
 
 /// Two devices of one owner. The first has a Grant for one command.
 fn sides(network: &ModelNetwork) -> [Side; 2] {
-    let (owner, time) = (model::address(&model::key(0)), Time::ZERO);
+    let owner = model::address(&model::key(0));
+    let time = Time::ZERO;
     let [mut robot, door] = [1, 2].map(model::key).map(|key| {
         let mut credentials = Credentials::default();
         credentials.device = Some(network.prove(&[model::device(&key, owner).into()], time));
@@ -102,7 +103,9 @@ fn sides(network: &ModelNetwork) -> [Side; 2] {
     let device = model::device(&robot.key, owner);
     let rights =
         Rights::new(Receiver::Account(device.reference()), Actions::COMMAND, Scope::default());
-    let (id, state, bond) = (BodyId([1; 32]), GrantState::Given, Amount::ZERO);
+    let id = BodyId([1; 32]);
+    let state = GrantState::Given;
+    let bond = Amount::ZERO;
     let grant = Grant { id, giver: owner, rights, state, bond, created: time, expiry: None };
     robot.credentials.grants.push(network.prove(&[grant.into(), device.into()], time));
     [robot, door]
@@ -122,7 +125,8 @@ impl Round {
         door: &mut Side,
         seed: [u8; 32],
     ) -> Result<(), Failure> {
-        let ((robot, of_robot), (door, of_door)) = (robot.parts(), door.parts());
+        let (robot, of_robot) = robot.parts();
+        let (door, of_door) = door.parts();
         let request = Some(Request { action: Actions::COMMAND, name: Scope::default() });
         let (mut initiator, hello) = timed(&mut self.initiator, || {
             Initiator::new(Target::Device(door.address), request, of_robot, &[], &seed)

@@ -112,8 +112,10 @@ impl Issuers {
     }
 
     fn seal(&self, place: usize, content: (String, Reading)) -> Result<SealedBody, DraftError> {
-        let (turns, (stream, Reading { time, content_type, bytes })) = (self.keys.len(), content);
-        let (sequence, turn) = (Sequence((place / turns) as u64), place % turns);
+        let turns = self.keys.len();
+        let (stream, Reading { time, content_type, bytes }) = content;
+        let sequence = Sequence((place / turns) as u64);
+        let turn = place % turns;
         let key = self.keys.get(turn).expect("a remainder is below its divisor");
         let builder = Builder::new(self.network, Address::of(key.public_key().id()));
         builder.reading(sequence, &stream, content_type, bytes)?.time(time).seal(key)

@@ -62,8 +62,8 @@ impl Node {
         dir: &Path,
         more: &[&str],
     ) -> Result<Self, Failure> {
-        let (store, rate) =
-            (dir.display().to_string(), format!("machine.take_bytes_per_s={UNLIMITED}"));
+        let store = dir.display().to_string();
+        let rate = format!("machine.take_bytes_per_s={UNLIMITED}");
         let args = ["--data-dir", store.as_str(), "--set", rate.as_str()];
         let args = args.iter().chain(more).map(|arg| (*arg).to_owned());
         let log = network.dir().join(if index == 0 { "node.log" } else { "follower.log" });
@@ -84,8 +84,11 @@ impl Node {
     /// of transactions in flight is limited, so neither side drops any.
     pub(super) async fn ingest(&self, load: &[Bytes], peer: &GossipPeer) -> Result<(), Failure> {
         let began = self.member.client.status().await?.position.0;
-        let (total, mut sent, mut rest) = (load.len() as u64, 0, load.iter());
-        let (mut seen, mut still) = (0, Duration::ZERO);
+        let total = load.len() as u64;
+        let mut sent = 0;
+        let mut rest = load.iter();
+        let mut seen = 0;
+        let mut still = Duration::ZERO;
         loop {
             let status = self.member.client.status().await?;
             let attached = status.position.0.saturating_sub(began);
@@ -111,7 +114,8 @@ impl Node {
     /// Waits until the node is ready and has executed `commit`. Returns the sync method that the
     /// node reports, if it had to sync.
     pub(super) async fn wait_for_commit(&self, commit: u64) -> Result<Option<String>, Failure> {
-        let (began, mut by) = (Instant::now(), None);
+        let began = Instant::now();
+        let mut by = None;
         loop {
             let status = self.member.client.status().await?;
             let seen = status.more.get("sync").and_then(|sync| sync.get("by"));
@@ -126,7 +130,8 @@ impl Node {
 
     /// Waits until indexing and compaction of a load have ended. Returns the usage at that time.
     pub(super) async fn wait_until_idle(&self) -> Result<Usage, Failure> {
-        let (began, mut before) = (Instant::now(), self.usage()?);
+        let began = Instant::now();
+        let mut before = self.usage()?;
         loop {
             sleep(IDLE_INTERVAL).await;
             let usage = self.usage()?;

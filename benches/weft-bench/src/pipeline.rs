@@ -92,7 +92,8 @@ pub(super) async fn measure(
     let mut workload = Workload::new(&network.genesis, bytes)?;
     let load =
         Load { registrations: workload.registrations()?, readings: workload.readings(count)? };
-    let (keys, work_bits) = (workload.keys(), network.genesis.params.work_bits);
+    let keys = workload.keys();
+    let work_bits = network.genesis.params.work_bits;
     let mut rounds = Vec::new();
     for round in 0..round_count {
         let dir = dir.join(format!("{bytes}-{round}"));
@@ -150,7 +151,8 @@ async fn take(network: &Network, dir: &Path, load: &Load) -> Result<Taken, Failu
     let node = Node::start(network, 0, dir, &[]).await?;
     let peer = node.connect_peer(network).await?;
     node.ingest(&load.registrations, &peer).await?;
-    let (before, began) = (node.usage()?, Instant::now());
+    let before = node.usage()?;
+    let began = Instant::now();
     node.ingest(&load.readings, &peer).await?;
     Ok(Taken { wall: began.elapsed(), before, after: node.usage()? })
 }

@@ -125,7 +125,8 @@ impl Round {
 
 /// Applies `operation` to the items in turn, and returns its CPU time in microseconds.
 fn time<T>(items: &[T], operation: impl Fn(&T) -> bool) -> Result<f64, Failure> {
-    let (count, began) = (items.len().max(CHECKS_MIN), ThreadTime::now());
+    let count = items.len().max(CHECKS_MIN);
+    let began = ThreadTime::now();
     if !items.iter().cycle().take(count).all(operation) {
         return Err(Failure::failed("a valid signature was rejected").next("report this error"));
     }

@@ -68,7 +68,8 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let folder = args.folder.create("sync")?;
     let network = node::network(&folder.path().join("net"), 1)?;
-    let (count, bytes) = (args.count as usize, args.size.bytes());
+    let count = args.count as usize;
+    let bytes = args.size.bytes();
     let node = Node::start(&network, 0, &folder.path().join("node"), &[]).await?;
     output.note(&format!("filling a node with {count} readings of {bytes} bytes"));
     let mut workload = Workload::new(&network.genesis, bytes)?;
@@ -133,7 +134,8 @@ async fn join(
     let began = Instant::now();
     let joiner = Node::start(network, 1, dir, args).await?;
     let by = joiner.wait_for_commit(target).await?;
-    let (wall, usage) = (began.elapsed(), joiner.usage()?);
+    let wall = began.elapsed();
+    let usage = joiner.usage()?;
     let transactions = joiner.client().status().await?.position.0;
     joiner.stop().await?;
     Ok(SyncResult { wall, usage, transactions, by })

@@ -265,8 +265,8 @@ impl Testnet {
     pub(super) async fn read(&self) -> Result<Vec<NodeSample>, Failure> {
         let mut readings = Vec::new();
         for node in &self.nodes {
-            let (usage, metrics) =
-                (Usage::of(node.process.id())?, Metrics(node.client.metrics().await?));
+            let usage = Usage::of(node.process.id())?;
+            let metrics = Metrics(node.client.metrics().await?);
             readings.push(NodeSample { usage, wire_bytes: self.wire_bytes(node).await?, metrics });
         }
         Ok(readings)

@@ -149,7 +149,8 @@ fn compare(baseline: &Counts, counted: &Counts) -> Result<String> {
             continue;
         };
         let percent = (*now as f64 / *before as f64 - 1.0) * 100.0;
-        let (is, allowed) = (now.saturating_mul(100), |percent| before.saturating_mul(percent));
+        let is = now.saturating_mul(100);
+        let allowed = |percent| before.saturating_mul(percent);
         if is > allowed(100 + MORE_MAX_PERCENT) {
             faults.push(format!(
                 "`{path}` takes {now} instructions, {percent:.1} % more than {before}"

@@ -32,7 +32,8 @@ pub(super) fn interface(header: &str) -> Result<Interface> {
 /// Removes preprocessor lines from a header. Constants are kept; parts for C++ are dropped.
 fn directives(header: &str, found: &mut Interface) -> Result<String> {
     let mut kept = String::new();
-    let (mut is_for_cpp, mut goes_on) = (false, false);
+    let mut is_for_cpp = false;
+    let mut goes_on = false;
     for line in header.lines() {
         let was_going_on = goes_on;
         goes_on = line.ends_with('\\');

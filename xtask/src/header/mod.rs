@@ -111,10 +111,8 @@ fn compare(shell: &Shell, file: &str, folder: &str) -> Result<usize> {
         }
     }
     let header = fs::read_to_string(shell.root().join(file)).context(file.to_owned())?;
-    let (library, header) = (
-        rust::interface(&sources).with_context(|| format!("in {folder}"))?,
-        c::interface(&header).with_context(|| format!("in {file}"))?,
-    );
+    let library = rust::interface(&sources).with_context(|| format!("in {folder}"))?;
+    let header = c::interface(&header).with_context(|| format!("in {file}"))?;
     let found = differences(&library, &header);
     found.iter().try_for_each(|line| shell.say(line))?;
     if !found.is_empty() {

@@ -76,7 +76,8 @@ fn statement(tokens: &[Token<'_>], at: usize) -> Option<Range<usize>> {
         parentheses += nesting(token.text, ")", "(");
         parentheses <= 0 && matches!(token.text, ";" | "{" | "}")
     });
-    let (mut parentheses, mut braces) = (0, 0);
+    let mut parentheses = 0;
+    let mut braces = 0;
     let after = tokens.get(at..)?.iter().find(|token| {
         parentheses += nesting(token.text, "(", ")");
         braces += nesting(token.text, "{", "}");

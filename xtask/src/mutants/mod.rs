@@ -70,7 +70,8 @@ impl Mutant {
     /// Several functions may have the name if the change fits one of them only.
     fn apply(&self, root: &Path) -> Result<Mutated> {
         let Self { name, package, function, change, .. } = self;
-        let (mut made, mut failed) = (Vec::new(), Vec::new());
+        let mut made = Vec::new();
+        let mut failed = Vec::new();
         for path in rust_files(&root.join(package).join("src"))? {
             let good =
                 fs::read_to_string(&path).with_context(|| format!("cannot read {path:?}"))?;
@@ -140,7 +141,8 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
 /// Runs the mutants whose name contains a part of `only` (separated by commas). Returns their
 /// number.
 pub(crate) fn run(shell: &Shell, only: &str) -> Result<usize> {
-    let (mut count, mut survivors) = (0, Vec::new());
+    let mut count = 0;
+    let mut survivors = Vec::new();
     each(shell, only, |mutant, grounds| {
         let Mutant { name, invariant, .. } = mutant;
         let killed = grounds.fails_tests(mutant);

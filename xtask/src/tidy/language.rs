@@ -74,7 +74,8 @@ struct Word {
 
 /// The words of a text. The parts of an identifier are words too.
 fn words(text: &str) -> Vec<Word> {
-    let (mut words, mut follows) = (Vec::new(), true);
+    let mut words = Vec::new();
+    let mut follows = true;
     for (line, text) in numbered(text) {
         for part in text.split_inclusive(|c: char| !c.is_alphabetic()) {
             let word = part.trim_end_matches(|c: char| !c.is_alphabetic());

@@ -42,7 +42,8 @@ pub(super) fn functions(repo: &Repo) -> Vec<Finding> {
 
 /// Name, first line and number of lines of the function that begins `tokens`, if it has a body.
 fn measure<'a>(tokens: &[Token<'a>]) -> Option<(&'a str, usize, usize)> {
-    let (first, name) = (tokens.first()?, tokens.get(1)?);
+    let first = tokens.first()?;
+    let name = tokens.get(1)?;
     let last = tokens.get(body(tokens)?.1)?;
     Some((name.text, first.line, last.line - first.line + 1))
 }

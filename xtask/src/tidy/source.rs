@@ -24,7 +24,8 @@ impl Source {
         };
         lexer.run();
         let lines_before_tests = lines_before_tests(&lexer.code);
-        let (code, comments) = (lexer.code, lexer.comments);
+        let code = lexer.code;
+        let comments = lexer.comments;
         Self { raw: raw.to_owned(), code, comments, lines_before_tests }
     }
 }

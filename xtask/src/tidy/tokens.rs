@@ -20,7 +20,8 @@ pub(super) struct Path<'a> {
 /// Splits code, in which texts and comments are blank.
 pub(crate) fn tokens(code: &str) -> Vec<Token<'_>> {
     let mut tokens = Vec::new();
-    let (mut rest, mut line) = (code, 1);
+    let mut rest = code;
+    let mut line = 1;
     while let Some(first) = rest.chars().next() {
         let length = match first {
             c if is_word(c) => rest.find(|c| !is_word(c)).unwrap_or(rest.len()),
@@ -41,7 +42,9 @@ pub(crate) fn tokens(code: &str) -> Vec<Token<'_>> {
 /// function without a body, or the type of one.
 pub(crate) fn body(tokens: &[Token<'_>]) -> Option<(usize, usize)> {
     tokens.get(1).filter(|token| token.text != "(")?;
-    let (mut nested, mut braces, mut start) = (0_i32, 0_i32, 0);
+    let mut nested = 0_i32;
+    let mut braces = 0_i32;
+    let mut start = 0;
     for (index, token) in tokens.iter().enumerate() {
         match token.text {
             "(" | "[" if braces == 0 => nested += 1,

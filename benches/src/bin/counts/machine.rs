@@ -63,7 +63,8 @@ impl Node {
         let key = FreeKey::new(u8::MAX);
         let committee = Committee::of([key.0.clone()]).expect("one is a committee");
         let genesis = Genesis { committee, created: Time::from_millis(1), ..crate::genesis() };
-        let (store, now) = (MemoryStore::default(), Time::from_millis(1_000_000));
+        let store = MemoryStore::default();
+        let now = Time::from_millis(1_000_000);
         let setup = Setup {
             genesis: &genesis,
             limits: Limits::default(),

@@ -101,7 +101,8 @@ fn decode_readings() {
 /// All stateless checks, with the signature verification of nodes.
 fn admit_readings() {
     let genesis = genesis();
-    let (readings, rules) = (readings(&genesis), Rules::new(&genesis));
+    let readings = readings(&genesis);
+    let rules = Rules::new(&genesis);
     let key = issuer(0).public_key().clone();
     counted(&mut || {
         for bytes in &readings {
@@ -114,7 +115,8 @@ fn admit_readings() {
 /// Signs a reading as a device does, with an ML-DSA-44 key that is stored as a seed.
 fn seal_readings() {
     let key = SeedKey::new(Scheme::MlDsa44, &[1; Scheme::SEED_BYTES]).expect("a seed makes a key");
-    let (stream, bytes) = ("temp", [b'7'; READING_BYTES]);
+    let stream = "temp";
+    let bytes = [b'7'; READING_BYTES];
     let reading = Reading { stream, content_type: ContentType::TEXT, bytes: &bytes };
     let mut out = vec![0; sealed_bytes(key.scheme(), reading.content_bytes(), false)];
     let network = genesis().network();
@@ -174,7 +176,8 @@ fn read_chunk() {
         bytes: vec![number; READING_BYTES],
     };
     let chunk = Chunk::new((0..=u8::MAX).map(reading).collect()).expect("a length of a chunk");
-    let (bytes, root) = (chunk.to_bytes(), chunk.root());
+    let bytes = chunk.to_bytes();
+    let root = chunk.root();
     counted(&mut || {
         assert_eq!(Chunk::from_bytes(&bytes).map(|chunk| chunk.root()), Ok(root));
     });

@@ -60,7 +60,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 
     let duration = Duration::from_secs(args.seconds.into());
     let period = Duration::from_secs(args.kill_every.into());
-    let (end, mut kills) = (Instant::now() + duration, 0);
+    let end = Instant::now() + duration;
+    let mut kills = 0;
     let readers = Readers::start(&fixture, fixture.endpoint, args.readers).await?;
     while !period.is_zero() && Instant::now() + period < end {
         sleep(period).await;
@@ -69,7 +70,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     }
     sleep_until(end).await;
     let received = readers.stop().await?;
-    let (keys, audit) = (received.total(), received.audit(&fixture).await?);
+    let keys = received.total();
+    let audit = received.audit(&fixture).await?;
     drop(gateway);
 
     let [with, without] = compare(&fixture, args.readers, args.seconds).await?;

@@ -50,13 +50,16 @@ impl Readers {
         gateway: PeerAddress,
         count: u8,
     ) -> Result<Self, Failure> {
-        let (stop, mut tasks) = (watch::channel(()).0, JoinSet::new());
+        let stop = watch::channel(()).0;
+        let mut tasks = JoinSet::new();
         for number in 0..count {
             let key =
                 HostKey::from_seed(Scheme::MlDsa44, &[number; 32]).map_err(Failure::failed)?;
-            let (account, query) = (Address::of(key.public_key().id()), fixture.reader_query()?);
+            let account = Address::of(key.public_key().id());
+            let query = fixture.reader_query()?;
             let request = Request { account, device: fixture.device, query };
-            let (socket, mut stop) = (BuyerEndpoint::open().await?, stop.subscribe());
+            let socket = BuyerEndpoint::open().await?;
+            let mut stop = stop.subscribe();
             let mut reader = Reader { socket, gateway, request, key, keys: Vec::new() };
             tasks.spawn(async move {
                 tokio::select! {

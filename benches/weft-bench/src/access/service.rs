@@ -32,7 +32,8 @@ struct NodeHost(NodeClient);
 impl LocalService {
     pub(super) async fn start(store: Arc<dyn Store>, fixture: &Fixture) -> Result<Self, Failure> {
         let host = Arc::new(NodeHost(fixture.net.client(0).clone()));
-        let (store, verify) = (PrivateStore::open(store), Arc::new(HostVerifier));
+        let store = PrivateStore::open(store);
+        let verify = Arc::new(HostVerifier);
         let service = Arc::new(AccessService::new(store, host, fixture.owner, verify));
         let mut socket = SellerEndpoint::open(loopback(0), Vec::new(), [1; 32]).await?;
         let address = *socket.addresses.first().expect("an endpoint has its own address");

@@ -59,8 +59,10 @@ struct State {
 impl Delivery {
     /// Starts a delivery through `entry`, with the outcomes of `observed`.
     pub(crate) async fn start(entry: &NodeClient, observed: &NodeClient) -> Result<Self, Failure> {
-        let (genesis, after) = (entry.genesis().await?, observed.status().await?.position);
-        let (state, mut tasks) = (Arc::<Mutex<State>>::default(), JoinSet::new());
+        let genesis = entry.genesis().await?;
+        let after = observed.status().await?.position;
+        let state = Arc::<Mutex<State>>::default();
+        let mut tasks = JoinSet::new();
         tasks.spawn(post(entry.clone(), genesis, state.clone()));
         tasks.spawn(follow(observed.clone(), after, state.clone()));
         Ok(Self { state, _tasks: tasks })
@@ -68,7 +70,8 @@ impl Delivery {
 
     /// Queues a body that was due at `due`.
     pub(crate) fn push(&self, sealed: SealedBody, due: Instant) -> BodyId {
-        let (id, mut state) = (sealed.body.id(), lock(&self.state));
+        let id = sealed.body.id();
+        let mut state = lock(&self.state);
         state.open.insert(id, (sealed, due));
         state.queue.push_back(id);
         id
@@ -87,7 +90,8 @@ impl Delivery {
     /// Waits for all outcomes. Fails unless each is `applied`.
     pub(crate) async fn finish(&self) -> Result<Delivered, Failure> {
         let count = || lock(&self.state).open.len();
-        let (mut open, mut progressed) = (count(), Instant::now());
+        let mut open = count();
+        let mut progressed = Instant::now();
         while open > 0 && progressed.elapsed() < STALL_MAX {
             sleep(PAUSE).await;
             if mem::replace(&mut open, count()) > open {
@@ -95,7 +99,8 @@ impl Delivery {
             }
         }
         let mut state = lock(&self.state);
-        let (delivered, error) = (mem::take(&mut state.delivered), state.last_error.take());
+        let delivered = mem::take(&mut state.delivered);
+        let error = state.last_error.take();
         if open == 0 && delivered.refused.is_empty() {
             return Ok(delivered);
         }

@@ -88,7 +88,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 
     let steps = (START_STEPS + 1) * count as u64 + readings as u64;
     webhooks.wait_for(steps).await?;
-    let (received, after) = (webhooks.finish(&due), balances(&net, &shipments).await?);
+    let received = webhooks.finish(&due);
+    let after = balances(&net, &shipments).await?;
     let warm = count.div_ceil(WARM_EVERY) as u64;
     let is_paid = after == [buyer + warm * PRICE, seller + (count as u64 - warm) * PRICE];
     let refunded = after[0].saturating_sub(buyer) / PRICE;
@@ -117,7 +118,8 @@ async fn post(
     count: usize,
     rate: u16,
 ) -> Result<HashMap<BodyId, Instant>, Failure> {
-    let (start, mut posted) = (Instant::now(), HashMap::new());
+    let start = Instant::now();
+    let mut posted = HashMap::new();
     for turn in 0..count {
         let due = start + Duration::from_secs_f64(turn as f64 / f64::from(rate));
         sleep_until(due).await;
@@ -133,9 +135,11 @@ async fn kill(
     every_s: u16,
     time: Duration,
 ) -> Result<usize, Failure> {
-    let (start, every) = (Instant::now(), Duration::from_secs(every_s.into()));
+    let start = Instant::now();
+    let every = Duration::from_secs(every_s.into());
     let mut victims = (WATCHED + 1..net.nodes.len()).cycle().flat_map(|node| [Some(node), None]);
-    let (mut kills, mut next) = (0, every);
+    let mut kills = 0;
+    let mut next = every;
     while every_s > 0 && next < time {
         sleep_until(start + next).await;
         match victims.next().flatten() {

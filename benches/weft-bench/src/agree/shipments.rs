@@ -50,11 +50,15 @@ impl Shipments {
     ) -> Result<Self, Failure> {
         let [buyer, seller, sensor] =
             ["demo0.key", "demo1.key", "demo2.key"].map(|name| Account::load(network, name));
-        let (mut buyer, mut seller, mut sensor) = (buyer?, seller?, sensor?);
+        let mut buyer = buyer?;
+        let mut seller = seller?;
+        let mut sensor = sensor?;
         let template = Template::from_name("cold-chain").expect("the template exists");
-        let (code, arrival) = (Bytes::from_static(template.code), machine_time() + TRIP);
+        let code = Bytes::from_static(template.code);
+        let arrival = machine_time() + TRIP;
         let terms = Terms::new(Profile::Gdp2To8, PRICE, arrival.as_millis());
-        let (module, needs) = (ModuleId::of(&code), terms.needs());
+        let module = ModuleId::of(&code);
+        let needs = terms.needs();
         let publication =
             Payload::ModulePublication(ModulePublication { expiry: arrival, code }.into());
         delivery.apply([buyer.sign(publication), seller.reading(""), sensor.reading("")]).await?;

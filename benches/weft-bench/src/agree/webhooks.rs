@@ -78,7 +78,8 @@ impl Webhooks {
     ) -> Result<Self, Failure> {
         let listener = TcpListener::bind(loopback(0)).await.map_err(Failure::failed)?;
         let address = listener.local_addr().map_err(Failure::failed)?;
-        let (inbox, mut server) = (Arc::<Mutex<Inbox>>::default(), JoinSet::new());
+        let inbox = Arc::<Mutex<Inbox>>::default();
+        let mut server = JoinSet::new();
         let routes = Router::new().route("/", post(receive)).with_state(inbox.clone());
         server.spawn(axum::serve(listener, routes).into_future());
         let args = vec![
@@ -102,7 +103,8 @@ impl Webhooks {
 
     /// Waits until `steps` steps have arrived, or no further one arrives. Fails if the sender ends.
     pub(super) async fn wait_for(&mut self, steps: u64) -> Result<(), Failure> {
-        let (mut count, mut progressed) = (0, Instant::now());
+        let mut count = 0;
+        let mut progressed = Instant::now();
         while count < steps && progressed.elapsed() < STALL_MAX {
             sleep(POLL_INTERVAL).await;
             if mem::replace(&mut count, lock(&self.inbox).received.steps) < count {

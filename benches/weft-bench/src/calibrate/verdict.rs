@@ -26,7 +26,8 @@ const SIMULATED_RATE_DEVIATION_MAX: f64 = 0.15;
 /// The reason for which a real run allows no verdict.
 pub(super) fn invalidity(shape: &Shape, real: &Measurement) -> Option<String> {
     let busy = real.machine_busy_percent.max(100.0 * real.busy_cores / real.cores.max(1) as f64);
-    let (late_p50, late_p99) = (real.relay_late_p50_ms, real.relay_late_p99_ms);
+    let late_p50 = real.relay_late_p50_ms;
+    let late_p99 = real.relay_late_p99_ms;
     if busy > BUSY_PERCENT_MAX {
         Some(format!("the cores were {busy:.0} % busy"))
     } else if late_p50 > RELAY_LATE_P50_MS_MAX || late_p99 > RELAY_LATE_P99_MS_MAX {
@@ -121,7 +122,8 @@ impl Row {
     }
 
     fn line(&self) -> String {
-        let (shape, absent) = (&self.shape, || "-".to_owned());
+        let shape = &self.shape;
+        let absent = || "-".to_owned();
         let simulated = self.simulated_p50_ms.as_ref().ok();
         format!(
             "{:<10}{:<6}{:>8.0}{:>14}{:>7}  {:<9}{}\n",
@@ -150,11 +152,13 @@ impl Comparison {
 
     /// The verdict as a sentence without its full stop.
     pub(super) fn caption(&self) -> String {
-        let (verdict, total) = (self.verdict(), self.rows.len());
+        let verdict = self.verdict();
+        let total = self.rows.len();
         let rows = self.rows.iter().filter(|row| row.verdict() == verdict);
         let names = Vec::from_iter(rows.map(|row| row.shape.name.as_str()));
         let shapes = format!("{} of {total} shapes", names.len());
-        let (names, limit) = (names.join(", "), TOLERANCE_PERCENT);
+        let names = names.join(", ");
+        let limit = TOLERANCE_PERCENT;
         match verdict {
             Verdict::Agree => {
                 format!("the simulated median is within {limit} % of the real one in {shapes}")

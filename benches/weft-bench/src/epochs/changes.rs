@@ -28,10 +28,12 @@ pub(super) async fn run(
     sleep(SETTLE_TIME).await;
     load.take_finality();
     sleep(STEADY_PER_CHANGE.mul_f64(count as f64)).await;
-    let (steady, mut switches) = (load.take_finality(), Latencies::default());
+    let steady = load.take_finality();
+    let mut switches = Latencies::default();
     let mut first_commits = Vec::new();
     for (number, delay) in (0..count).zip(KILL_DELAYS_MS.into_iter().cycle()) {
-        let (epoch, (command, validators)) = (net.epoch().await?, plan(net, number));
+        let epoch = net.epoch().await?;
+        let (command, validators) = plan(net, number);
         let command: Vec<&str> = command.iter().map(String::as_str).collect();
         output.note(&format!("change {}: weft {}", number + 1, command.join(" ")));
         let approved = net.approve(&command).await?;
@@ -58,7 +60,8 @@ pub(super) async fn run(
 
 /// `parts` are the run without changes and the run with them.
 fn report(switches: &Latencies, first_commits: &[u64], parts: [Finality; 2]) -> Measured {
-    let ([steady, changing], mut pauses) = (&parts, Latencies::default());
+    let [steady, changing] = &parts;
+    let mut pauses = Latencies::default();
     let at_switches = first_commits.iter().filter_map(|commit| changing.pause_before(*commit));
     at_switches.for_each(|pause| pauses.record(pause));
     let [steady_p99, p99] = parts.each_ref().map(|part| part.latencies.ms(0.99));

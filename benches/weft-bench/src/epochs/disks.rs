@@ -29,7 +29,8 @@ pub(super) async fn replace(
         times.record(began.elapsed());
         output.note(&format!("node {node} signs again after {} ms", began.elapsed().as_millis()));
     }
-    let (p50, max) = (times.ms(0.5), times.ms(1.0));
+    let p50 = times.ms(0.5);
+    let max = times.ms(1.0);
     Ok(Measured {
         value: json!({ "event": "replace_disks", "signs_again": times.value() }),
         text: format!("disks      {count}; start to signing p50 {p50} ms, max {max} ms\n"),
@@ -39,7 +40,9 @@ pub(super) async fn replace(
 /// Empties f + 1 disks at once under load, and recovers with the signatures of a quorum.
 pub(super) async fn recover(net: &mut Testnet, load: &Load) -> Result<Measured, Failure> {
     sleep(SIGNING_TIME).await;
-    let (count, quorum, epoch) = (net.nodes.len(), net.quorum(), net.epoch().await?);
+    let count = net.nodes.len();
+    let quorum = net.quorum();
+    let epoch = net.epoch().await?;
     let lost = quorum - 1..count;
     let certified = net.client(lost.start).status().await?.finality.certified;
     let certified = net.client(lost.start).commit(Some(certified)).await?;
@@ -62,7 +65,9 @@ pub(super) async fn recover(net: &mut Testnet, load: &Load) -> Result<Measured, 
         net.command(&["committee", "recover", "--config", &config]).await?;
     }
     net.wait_for_end_of(epoch).await?;
-    let (ms, lost, index) = (began.elapsed().as_millis(), lost.len(), certified.index);
+    let ms = began.elapsed().as_millis();
+    let lost = lost.len();
+    let index = certified.index;
     if net.client(0).commit(Some(index)).await?.id != certified.id {
         return Err(net.failure(&format!("the recovery replaced the certified commit {index}")));
     }

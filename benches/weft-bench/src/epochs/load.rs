@@ -98,7 +98,8 @@ impl Load {
             Ok::<_, Failure>(Entry { sender, sequence: 1, node, client })
         };
         let entries = try_join_all((0..entries).cycle().take(SENDERS).map(entry)).await?;
-        let (genesis, tally) = (net.client(0).genesis().await?, Arc::<Mutex<Tally>>::default());
+        let genesis = net.client(0).genesis().await?;
+        let tally = Arc::<Mutex<Tally>>::default();
         let following = tokio::spawn(follow(net.client(0).clone(), tally.clone()));
         let posting = tokio::spawn(post(entries.into(), genesis, rate.into(), tally.clone()));
         Ok(Self { tally, posting, following })
@@ -126,7 +127,8 @@ impl Load {
         self.following.abort();
         let Tally { acknowledged, readings, .. } = mem::take(&mut *lock(&self.tally));
         let mut applied: HashMap<BodyId, u32> = acknowledged.iter().map(|id| (*id, 0)).collect();
-        let (mut next, until) = (1, Instant::now() + DRAIN_TIME);
+        let mut next = 1;
+        let until = Instant::now() + DRAIN_TIME;
         net.wait_for("the last commits", async || {
             let last = net.client(0).status().await?.finality.committed;
             for index in mem::replace(&mut next, last + 1)..=last {
@@ -160,10 +162,12 @@ async fn post(
     rate: u64,
     tally: Arc<Mutex<Tally>>,
 ) -> Result<(), Failure> {
-    let (mut ticks, mut requests) = (interval(Duration::from_millis(BATCH_MS)), JoinSet::new());
+    let mut ticks = interval(Duration::from_millis(BATCH_MS));
+    let mut requests = JoinSet::new();
     let due_until = |turn: u64| turn * rate * BATCH_MS / 1_000;
     for turn in (0..).take_while(|_| !lock(&tally).is_ending) {
-        let (due, count) = (ticks.tick().await, due_until(turn + 1) - due_until(turn));
+        let due = ticks.tick().await;
+        let count = due_until(turn + 1) - due_until(turn);
         let Some(entry) = entries.front_mut().filter(|_| count > 0) else { continue };
         while requests.try_join_next().is_some() {}
         if requests.len() >= IN_FLIGHT_MAX {
@@ -221,7 +225,8 @@ async fn follow(node: NodeClient, tally: Arc<Mutex<Tally>>) {
     let mut events = pin!(node.events(EventFilter { kinds, ..EventFilter::default() }));
     while let Some(Ok(event)) = events.next().await {
         let NodeEvent::Committed(committed) = event else { continue };
-        let (now, mut tally) = (Instant::now(), lock(&tally));
+        let now = Instant::now();
+        let mut tally = lock(&tally);
         let Some(due) = tally.open.remove(&committed.body) else { continue };
         let pause = now - tally.last_final.replace(now).unwrap_or(now);
         tally.finality.pauses.entry(committed.commit).or_insert(pause);

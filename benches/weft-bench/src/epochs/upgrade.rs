@@ -34,8 +34,8 @@ pub(super) async fn run(
     let epoch = net.epoch().await?;
     let approved = net.approve(&["network", "upgrade"]).await?;
     net.wait_for_end_of(epoch).await?;
-    let (ms, protocol) =
-        (approved.elapsed().as_millis(), net.client(0).network().await?.config.protocol);
+    let ms = approved.elapsed().as_millis();
+    let protocol = net.client(0).network().await?.config.protocol;
     // The follower comes after the validators, and was not upgraded.
     wait_for_exit(net, count, 2).await?;
     net.restart(count).await?;
@@ -51,7 +51,8 @@ pub(super) async fn run(
 
 /// Waits until a node has ended with the `expected` code.
 async fn wait_for_exit(net: &mut Testnet, index: usize, expected: i32) -> Result<(), Failure> {
-    let (mut node, mut status) = (net.nodes.remove(index), None);
+    let mut node = net.nodes.remove(index);
+    let mut status = None;
     net.wait_for(&format!("the end of node {index}"), async || {
         status = node.process.ended().map_err(Failure::failed)?;
         Ok(status.is_some())

@@ -53,7 +53,8 @@ impl Sensors {
     }
 
     fn content(&self, transaction: usize) -> (String, Reading) {
-        let (sensor, first) = (transaction % STREAMS, transaction / STREAMS * self.batch);
+        let sensor = transaction % STREAMS;
+        let first = transaction / STREAMS * self.batch;
         let reading = |number| {
             let (time, value) = self.reading(sensor, number);
             Reading { time, content_type: ContentType::TEXT, bytes: value.into_bytes() }
@@ -76,7 +77,8 @@ pub(super) struct Sender<'a> {
 impl<'a> Sender<'a> {
     /// Connects to the node, and registers the accounts.
     pub(super) async fn open(node: &'a Node, network: &Network) -> Result<Self, Failure> {
-        let (peer, attacher) = (node.connect_peer(network).await?, Attacher::new(&network.genesis));
+        let peer = node.connect_peer(network).await?;
+        let attacher = Attacher::new(&network.genesis);
         let issuers = Issuers::generate(&network.genesis, ISSUERS)?;
         let mut sender = Self { node, peer, issuers, attacher };
         let bodies = sender.issuers.register()?;

@@ -63,11 +63,13 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let folder = args.folder.create("export")?;
-    let (dir, sensors) = (folder.path(), Sensors::new(args.readings as usize, args.batch.into()));
+    let dir = folder.path();
+    let sensors = Sensors::new(args.readings as usize, args.batch.into());
     let network = node::network(&dir.join("net"), 0)?;
     let node = Node::start(&network, 0, &dir.join("node"), &[]).await?;
     let history = args.to.clone().unwrap_or_else(|| dir.join("history").display().to_string());
-    let (rows, log) = (sensors.per_stream() * STREAMS, dir.join("export.log"));
+    let rows = sensors.per_stream() * STREAMS;
+    let log = dir.join("export.log");
     let export = ["export", "--to", &history, "--node", node.client().url()].map(str::to_owned);
     let mut sender = Sender::open(&node, &network).await?;
     output.note(&format!("sending {rows} readings; files in {}", dir.display()));
@@ -112,7 +114,8 @@ async fn send_all(
     sensors: &Sensors,
     duration: Duration,
 ) -> Result<(), Failure> {
-    let (start, total) = (Instant::now(), sensors.transactions);
+    let start = Instant::now();
+    let total = sensors.transactions;
     let portion = if duration.is_zero() { PORTION } else { total.div_ceil(FILES).min(PORTION) };
     for sent in (0..total).step_by(portion) {
         sleep_until(start + duration.mul_f64(sent as f64 / total as f64)).await;
@@ -139,7 +142,9 @@ async fn kill_exporters(command: &[String], log: &Path, every: Duration) -> Resu
 
 /// Runs an exporter to its end. Returns its CPU time and the peak of its memory in bytes.
 async fn export_once(command: &[String], log: &Path) -> Result<(Duration, u64), Failure> {
-    let (mut exporter, mut cpu, mut peak) = (start_weft(command, log)?, SAMPLE_INTERVAL, 0);
+    let mut exporter = start_weft(command, log)?;
+    let mut cpu = SAMPLE_INTERVAL;
+    let mut peak = 0;
     loop {
         if let Ok(usage) = Usage::of(exporter.id()) {
             (cpu, peak) = (cpu.max(usage.cpu), peak.max(usage.memory_bytes));
@@ -161,7 +166,8 @@ fn export_failure(log: &Path) -> Failure {
 
 /// Compares times and values of a stream in the tables with those of its sensor.
 fn check_stream(history: &str, sensors: &Sensors, sensor: usize) -> Result<(), Failure> {
-    let (stream, mut command) = (Sensors::stream(sensor), Command::new(program::find("weft")));
+    let stream = Sensors::stream(sensor);
+    let mut command = Command::new(program::find("weft"));
     command.args(["export", &stream, "--history", history, "--all-issuers", "--columns=time,temp"]);
     let mut child = command.stdout(Stdio::piped()).spawn().map_err(Failure::failed)?;
     let lines = child.stdout.take().into_iter().flat_map(|out| BufReader::new(out).lines());

@@ -147,12 +147,14 @@ impl Args {
         output: Output,
     ) -> Result<Overload, Failure> {
         let mut issuers = Issuers::generate(&cluster.network().genesis, ISSUERS)?;
-        let (mut injectors, mode) = (open_injectors(cluster, 0).await?, LoadMode::Window(WINDOW));
+        let mut injectors = open_injectors(cluster, 0).await?;
+        let mode = LoadMode::Window(WINDOW);
         send_load(cluster, &mut injectors, issuers.register()?, mode).await?;
         let bytes = self.cluster.size.bytes();
         let bodies = issuers.sign(self.cluster.count as usize, bytes)?;
         let knee = send_load(cluster, &mut injectors, bodies, mode).await?.per_second();
-        let (rate, time) = (knee * f64::from(factor), self.time());
+        let rate = knee * f64::from(factor);
+        let time = self.time();
         let count = scheduled_within(time, rate);
         output.note(&format!("saturation at {knee:.0} per second; signing {count} readings"));
         let flood = Flood::sign(dir.join("flood.bin"), &mut issuers, count, bytes)?;
@@ -189,7 +191,8 @@ impl Args {
         samples: &[Sample],
         overload: Option<Overload>,
     ) -> Result<Value, Failure> {
-        let (mut session, mut bad_key) = (Latencies::default(), Latencies::default());
+        let mut session = Latencies::default();
+        let mut bad_key = Latencies::default();
         for Sample { sessions, nodes } in samples {
             sessions.iter().for_each(|took| session.record(*took));
             nodes.iter().for_each(|took| bad_key.record(*took));

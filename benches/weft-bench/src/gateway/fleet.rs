@@ -66,15 +66,20 @@ pub(super) async fn run(args: &super::Args, output: Output) -> Result<(), Failur
     let files = Files::make(args.dir.as_deref(), now_ms())?;
     let cluster = Testnet::start(&files.dir().join("net"), 4, 0, &[]).await?;
     let node = &cluster.nodes.first().expect("the network has four nodes").client;
-    let (tokens, endpoint) = (register(&files, args.devices, true)?, write_endpoint(&files)?);
+    let tokens = register(&files, args.devices, true)?;
+    let endpoint = write_endpoint(&files)?;
     let settings = [&["queue.seal=fleet".to_owned()], &args.set[..]].concat();
     let mut gateway = Process::start(&files, node.url(), &settings).await?;
-    let (every, start) = (args.fleet.every, Instant::now() + Duration::from_secs(1));
-    let (messages, interval) = ((args.seconds / every).max(3), Duration::from_secs(every.into()));
+    let every = args.fleet.every;
+    let start = Instant::now() + Duration::from_secs(1);
+    let messages = (args.seconds / every).max(3);
+    let interval = Duration::from_secs(every.into());
     let plan = Plan { port: gateway.mqtt_port(), messages, is_paced: true, interval, start };
-    let (duration, patience) = (interval * messages, Duration::from_secs(args.patience.into()));
+    let duration = interval * messages;
+    let patience = Duration::from_secs(args.patience.into());
     output.note(&format!("{} devices send for {} s", args.devices, duration.as_secs()));
-    let (mut fleet, mut kills) = (Fleet::start(tokens, plan), 0);
+    let mut fleet = Fleet::start(tokens, plan);
+    let mut kills = 0;
     let acknowledgements = loop {
         tokio::select! {
             ended = fleet.ended(start + duration + patience) => break ended,
@@ -92,7 +97,8 @@ pub(super) async fn run(args: &super::Args, output: Output) -> Result<(), Failur
     let (chunks, chunk_bytes) = chunks.map_err(late)??;
     let (transactions, bytes) = check_ledger(node, &chunks).await?;
     drop(gateway);
-    let (rate, readings) = (transactions as f64 / seconds, args.devices * (messages + 1));
+    let rate = transactions as f64 / seconds;
+    let readings = args.devices * (messages + 1);
     let per_day = |bytes: f64| hundredths(bytes * 86_400.0 / 1e9);
     let cpu = validator_cpu(&cluster, rate * GATEWAYS as f64, duration / 6).await?;
     let chunk_rate = chunk_bytes as f64 / f64::from(messages + 1) / f64::from(every);
@@ -127,14 +133,16 @@ async fn read_chunks(
     devices: u32,
     plan: Plan,
 ) -> Result<(Vec<BodyId>, usize), Failure> {
-    let (key, socket) = (Seed::load(&files.key())?.key()?, BuyerEndpoint::open().await?);
+    let key = Seed::load(&files.key())?.key()?;
+    let socket = BuyerEndpoint::open().await?;
     let stream = PrivateStream::fleet().name;
     let query = Query::Chunks(ChunkQuery { grant: None, stream, next: 0, follow: true });
     let account = Address::of(key.public_key().id());
     let request = Request { account, device: FLEET_DEVICE, query };
     let mut client = AccessClient::connect(&*socket, endpoint, request, &key).await?;
     let mut expected: HashMap<_, _> = (0..devices).map(|one| (devices::stream(one), 0)).collect();
-    let (mut bodies, mut bytes) = (Vec::new(), 0);
+    let mut bodies = Vec::new();
+    let mut bytes = 0;
     while !expected.is_empty() {
         let Some((chunk, readings)) = client.next_chunk().await? else { continue };
         bodies.push(chunk.body);
@@ -158,7 +166,10 @@ async fn read_chunks(
 /// transactions, and their size.
 async fn check_ledger(node: &NodeClient, chunks: &[BodyId]) -> Result<(usize, usize), Failure> {
     let last = node.status().await?.finality.committed;
-    let (mut after, mut batches, mut count, mut bytes) = (None, Vec::new(), 0, 0);
+    let mut after = None;
+    let mut batches = Vec::new();
+    let mut count = 0;
+    let mut bytes = 0;
     while after.is_none_or(|after: HistoryPosition| after.commit().0 < last) {
         for commit in node.history_page(after, true).await?.commits {
             after = Some(commit.last());
@@ -182,16 +193,19 @@ async fn check_ledger(node: &NodeClient, chunks: &[BodyId]) -> Result<(usize, us
 /// Sends transactions of the size of sealed batches at `rate`. Returns the CPU time of all
 /// validators, in percent of one core.
 async fn validator_cpu(cluster: &Testnet, rate: f64, time: Duration) -> Result<f64, Failure> {
-    let (genesis, mut injectors) = (&cluster.network().genesis, Vec::new());
+    let genesis = &cluster.network().genesis;
+    let mut injectors = Vec::new();
     for (name, node) in (0..).zip(&cluster.nodes) {
         injectors.push(Injector::open(genesis, node, [0, name]).await?);
     }
     let mut issuers = Issuers::generate(genesis, GATEWAYS)?;
     send_load(cluster, &mut injectors, issuers.register()?, LoadMode::Window(64)).await?;
     let bodies = issuers.sign(scheduled_within(time, rate).max(1), SealedBatch::BYTES)?;
-    let (before, began) = (cluster.read().await?, Instant::now());
+    let before = cluster.read().await?;
+    let began = Instant::now();
     send_load(cluster, &mut injectors, bodies, LoadMode::PerSecond(rate)).await?;
-    let (elapsed, after) = (began.elapsed(), cluster.read().await?);
+    let elapsed = began.elapsed();
+    let after = cluster.read().await?;
     let used = after.iter().zip(&before).map(|(now, then)| now.usage.cpu - then.usage.cpu);
     Ok(100.0 * used.sum::<Duration>().div_duration_f64(elapsed))
 }

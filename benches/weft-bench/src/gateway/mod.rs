@@ -110,7 +110,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let ledger = Ledger::new(args.devices, plan);
     let mut watching = pin!(ledger.watch(node, account, from));
     let mut fleet = Fleet::start(tokens, plan);
-    let (mut killed, mut next) = (Vec::new(), kill_time(&args, start));
+    let mut killed = Vec::new();
+    let mut next = kill_time(&args, start);
     let acknowledgements = loop {
         tokio::select! {
             acknowledgements = fleet.ended(start + args.until()) => break acknowledgements,

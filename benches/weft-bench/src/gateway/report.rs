@@ -92,7 +92,8 @@ impl Report<'_> {
 
     /// Fails if messages were lost, duplicated or acknowledged in the wrong order.
     pub(super) fn verdict(&self, files: &Files) -> Result<(), Failure> {
-        let (lost, doubled) = (self.lost(), self.ledger.doubled());
+        let lost = self.lost();
+        let doubled = self.ledger.doubled();
         let acks = self.devices.disordered.load(Ordering::Relaxed);
         let cause = if lost + doubled > 0 {
             format!("{lost} acknowledged messages were lost, {doubled} are duplicates")

@@ -58,7 +58,8 @@ pub(super) async fn run(
     let mut first = None;
     for size in [reference, devices] {
         output.note(&format!("claiming up to {size} devices"));
-        let (before, claims) = (fleet.node.usage()?, size - fleet.devices);
+        let before = fleet.node.usage()?;
+        let claims = size - fleet.devices;
         fleet.claim_up_to(size).await?;
         let claim_us = fleet.node.usage()?.cpu_us(&before, claims);
         // The state root and the merges that the claims have caused distort the first readings.
@@ -66,8 +67,8 @@ pub(super) async fn run(
         let reading_us = fleet.reading_us(READINGS_FACTOR * reference).await?;
         let (first_claim_us, first_reading_us) = *first.get_or_insert((claim_us, reading_us));
         let ratios = [claim_us / first_claim_us, reading_us / first_reading_us];
-        let ([claim_ratio, ratio], [claim_us, reading_us]) =
-            (ratios.map(hundredths), [claim_us, reading_us].map(tenths));
+        let [claim_ratio, ratio] = ratios.map(hundredths);
+        let [claim_us, reading_us] = [claim_us, reading_us].map(tenths);
         let value = json!({
             "event": "device_growth", "devices": size, "reading_us": reading_us, "ratio": ratio,
             "claim_us": claim_us, "claim_ratio": claim_ratio,
@@ -121,7 +122,8 @@ impl Fleet {
     }
 
     fn claim(&self, sequence: Sequence) -> Result<SealedBody, Failure> {
-        let (genesis, key) = (&self.network.genesis, Seed::generate(Scheme::MlDsa44)?.key()?);
+        let genesis = &self.network.genesis;
+        let key = Seed::generate(Scheme::MlDsa44)?.key()?;
         let [owner, device] = [&self.owner, &key].map(|key| Address::of(key.public_key().id()));
         let claim = DeviceClaim::new(&genesis.id(), &owner, sequence, device, &key);
         let payload = Payload::DeviceClaim(Box::new(claim.map_err(Failure::failed)?));

@@ -113,7 +113,8 @@ async fn start(network: &Network, dir: &Path) -> Result<(Node, Duration), Failur
 /// Measures reads of stored transactions of all ages, alternating with requests that do not read
 /// the store.
 async fn reads(node: &Node, sample: &[TxId]) -> Result<(Latencies, Latencies), Failure> {
-    let (mut reads, mut answers) = (Latencies::default(), Latencies::default());
+    let mut reads = Latencies::default();
+    let mut answers = Latencies::default();
     for number in 0..READS {
         let Some(id) = sample.get(number * STRIDE % sample.len()) else { break };
         let began = Instant::now();
@@ -128,7 +129,8 @@ async fn reads(node: &Node, sample: &[TxId]) -> Result<(Latencies, Latencies), F
 
 /// CPU load of an idle node, as a part of one core.
 async fn idle_share(node: &Node, time: Duration) -> Result<f64, Failure> {
-    let (before, began) = (node.usage()?, Instant::now());
+    let before = node.usage()?;
+    let began = Instant::now();
     sleep(time).await;
     let used = node.usage()?.cpu.saturating_sub(before.cpu);
     Ok(used.as_secs_f64() / began.elapsed().as_secs_f64())

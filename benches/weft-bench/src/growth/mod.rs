@@ -128,7 +128,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         let cost = filler.fill_to(size, &node, &network, &bare).await?;
         output.note(&format!("measuring the node with {size} transactions"));
         let measured = Measurement::take(&mut filler, node, cost, idle, &network, &dir).await?;
-        let (readings, file) = (size * timeline.batch, folder.path().join("export.csv"));
+        let readings = size * timeline.batch;
+        let file = folder.path().join("export.csv");
         let read_at = queries::read_at(&measured.node, timeline, readings)?;
         let export = if args.export {
             Some(queries::export(&measured.node, timeline, readings, &file).await?)
@@ -213,7 +214,8 @@ impl Filler {
             bare.store(&self.send_portion(size - last, &peer, node).await?)?;
         }
         // Indexes and merges lag behind a load. That work is part of its cost.
-        let (before, mut measured) = (node.wait_until_idle().await?, Vec::with_capacity(last));
+        let before = node.wait_until_idle().await?;
+        let mut measured = Vec::with_capacity(last);
         while self.count < size {
             measured.extend(self.send_portion(size, &peer, node).await?);
         }

@@ -40,7 +40,8 @@ pub(super) fn read_at(node: &Node, timeline: Timeline, readings: usize) -> Resul
     };
     // Waits until the index is complete.
     run(&["read", STREAM, "--all-issuers"])?;
-    let (mut lookups, mut bare) = (Latencies::default(), Latencies::default());
+    let mut lookups = Latencies::default();
+    let mut bare = Latencies::default();
     for number in 0..LOOKUPS {
         let expected = timeline.time(readings * number / LOOKUPS).as_millis();
         let at = (expected + 500).to_string();
@@ -67,7 +68,8 @@ pub(super) async fn export(
 ) -> Result<Value, Failure> {
     let mut command = weft(node, &["export", STREAM, "--all-issuers"]);
     command.arg("--out").arg(file).stdout(Stdio::null());
-    let (began, mut peak) = (Instant::now(), 0);
+    let began = Instant::now();
+    let mut peak = 0;
     let mut child = command.spawn().map_err(Failure::failed)?;
     while child.try_wait().map_err(Failure::failed)?.is_none() {
         peak = peak.max(memory_bytes(child.id()).unwrap_or_default());

@@ -28,7 +28,8 @@ pub(super) fn growth(
     let node_us = after.cpu_us(before, *count);
     let group = |at: usize| after.group_us(before, at, *count);
     let stage = |at: usize| bound.0.get(at).copied().unwrap_or_default();
-    let (read, answer) = (measured.reads.us(0.5), measured.answers.us(0.5));
+    let read = measured.reads.us(0.5);
+    let answer = measured.answers.us(0.5);
     let of = |bytes: u64| bytes as f64 / stored as f64;
     let ms = |time: std::time::Duration| tenths(time.as_secs_f64() * 1e3);
     let ratio = |figure: f64, bound: f64| hundredths(figure / bound.max(f64::MIN_POSITIVE));
@@ -121,7 +122,8 @@ fn growth_text(value: &Value) -> String {
 }
 
 fn queries_text(value: &Value) -> String {
-    let (read, export) = (&value["read_at"], &value["export"]);
+    let read = &value["read_at"];
+    let export = &value["export"];
     let mut text = format!(
         "read at  p50 {} ms, max {} ms among {} readings; `weft status` p50 {} ms: {}\n",
         read["p50_ms"], read["max_ms"], read["readings"], read["bare_p50_ms"], read["ratio"],

@@ -193,7 +193,8 @@ struct Progress {
 impl Progress {
     fn new(due: impl Iterator<Item = (BodyId, Instant)>) -> Self {
         let due: HashMap<_, _> = due.collect();
-        let (open, report) = (due.len(), Report::default());
+        let open = due.len();
+        let report = Report::default();
         let uncertified = BTreeMap::new();
         Self { due, uncertified, report, open, last_accepted: None, last_committed: None }
     }

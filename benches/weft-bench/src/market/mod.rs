@@ -168,7 +168,8 @@ impl Purchase {
         let offers = self.offers.iter().cloned().cycle();
         for (number, (channel, (wanted, is_net))) in channels.into_iter().zip(offers).enumerate() {
             let key = self.account.signer();
-            let (ledger, endpoint) = (self.ledger.clone(), self.endpoint.clone());
+            let ledger = self.ledger.clone();
+            let endpoint = self.endpoint.clone();
             let mut session =
                 BuyerSession::new(wanted, channel, key, ledger, endpoint, writer.clone());
             if is_net {

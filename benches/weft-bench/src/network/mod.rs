@@ -77,7 +77,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let bound = {
         let mut workload = Workload::new(genesis, bytes)?;
         workload.registrations()?;
-        let (readings, work_bits) = (workload.readings(BOUND_READINGS)?, genesis.params.work_bits);
+        let readings = workload.readings(BOUND_READINGS)?;
+        let work_bits = genesis.params.work_bits;
         bound::measure(&readings, &workload.keys(), work_bits, &folder.path().join("bare"))?
     };
 
@@ -157,11 +158,13 @@ impl Bench {
         mode: LoadMode,
     ) -> Result<Step, Failure> {
         let bodies = self.issuers.sign(count, self.bytes)?;
-        let (before, own) = (self.cluster.read().await?, process_time());
+        let before = self.cluster.read().await?;
+        let own = process_time();
         let start = Instant::now();
         let result = send_load(&self.cluster, &mut self.injectors, bodies, mode).await?;
         let time = start.elapsed();
-        let (after, own) = (self.cluster.read().await?, process_time().saturating_sub(own));
+        let after = self.cluster.read().await?;
+        let own = process_time().saturating_sub(own);
         Ok(Step { part, mode, result, before, after, generator: own, time })
     }
 }

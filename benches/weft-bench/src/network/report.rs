@@ -82,7 +82,8 @@ impl Step {
 
     /// Number of times that a node received each transaction.
     fn deliveries(&self) -> f64 {
-        let (name, kind) = ("weft_received_messages_total", "{kind=\"transaction\"}");
+        let name = "weft_received_messages_total";
+        let kind = "{kind=\"transaction\"}";
         self.each(self.grown(|sample| sample.metrics.with_labels(name, kind)))
     }
 

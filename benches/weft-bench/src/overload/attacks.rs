@@ -99,7 +99,8 @@ async fn attach(
     bodies: &Mutex<VecDeque<(BodyId, usize)>>,
     sent: &AtomicU64,
 ) {
-    let (start, mut count) = (Instant::now(), 0);
+    let start = Instant::now();
+    let mut count = 0;
     loop {
         sleep_until(start + Duration::from_secs_f64(count as f64 / per_second) + SEND_INTERVAL)
             .await;
@@ -133,7 +134,8 @@ pub(super) async fn forge(
     sealed: &SealedBody,
 ) -> Result<ForgeryResult, Failure> {
     let forged = forged(sealed)?;
-    let (began, mut sent) = (Instant::now(), 0);
+    let began = Instant::now();
+    let mut sent = 0;
     let flood = async {
         while injector.peer.is_connected() {
             for _ in 0..FORGED_AT_ONCE {

@@ -69,13 +69,15 @@ pub(super) async fn run(
     let ends = cluster.nodes.first().zip(cluster.nodes.last());
     let (entry, observed) = ends.ok_or_else(|| Failure::failed("no node"))?;
     let start = async || Delivery::start(&entry.client, &observed.client).await;
-    let (network, setup) = (cluster.network(), start().await?);
+    let network = cluster.network();
+    let setup = start().await?;
     let shipments = Shipments::start(network, SHIPMENTS, &setup).await?;
     let [.., (sensor, _)] = ACCOUNTS;
     let mut plain = Account::load(network, sensor)?;
     setup.apply([plain.reading("")]).await?;
     let (mut attacker, agreement) = start_burner(network, &setup).await?;
-    let (text, deliveries) = ("7".repeat(args.cluster.size.bytes()), [setup, start().await?]);
+    let text = "7".repeat(args.cluster.size.bytes());
+    let deliveries = [setup, start().await?];
     let mut honest = Honest { shipments, plain, text, deliveries };
 
     let count = readings(ATTACK_RATE, args.seconds);
@@ -110,7 +112,8 @@ async fn start_burner(
     let mut account = Account::load(network, "faucet.key")?;
     let text = parser::ParseBuffer::new(BURNER);
     let code = text.and_then(|text| parser::parse::<Wat<'_>>(&text)?.encode());
-    let (code, end) = (code.map_err(Failure::failed)?, machine_time() + Span::from_secs(3_600));
+    let code = code.map_err(Failure::failed)?;
+    let end = machine_time() + Span::from_secs(3_600);
     let spec = Spec {
         module: ModuleId::of(&code),
         parties: vec![Party { address: account.address(), must_accept: true, deposit: Amount(0) }],
@@ -135,7 +138,8 @@ async fn start_burner(
 impl Honest {
     /// Posts both kinds of readings for `seconds`, and waits for their outcomes.
     async fn post(&mut self, seconds: u32) -> Result<[Delivered; 2], Failure> {
-        let (start, [for_agreements, plain]) = (Instant::now(), &self.deliveries);
+        let start = Instant::now();
+        let [for_agreements, plain] = &self.deliveries;
         for turn in 0..readings(HONEST_RATE, seconds) {
             let due = start + Duration::from_secs_f64(turn as f64 / HONEST_RATE);
             sleep_until(due).await;

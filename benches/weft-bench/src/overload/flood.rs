@@ -93,7 +93,8 @@ impl Flood {
         let mut file = BufReader::new(File::open(&self.0).map_err(failed)?);
         let planned = scheduled_within(time, per_second) as u64;
         let mut replayed = ReplayResult { planned, ..ReplayResult::default() };
-        let (start, turns) = (Instant::now(), injectors.len());
+        let start = Instant::now();
+        let turns = injectors.len();
         let mut turn = 0_usize;
         while let Some(bytes) = next(&mut file).map_err(failed)? {
             let due = start + Duration::from_secs_f64(turn as f64 / per_second);

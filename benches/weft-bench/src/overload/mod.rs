@@ -268,13 +268,15 @@ impl Bench {
     /// took; `None` after a timeout.
     async fn settle(&self) -> Result<Option<Duration>, Failure> {
         let began = Instant::now();
-        let (mut seen, mut still) = (Vec::new(), Duration::ZERO);
+        let mut seen = Vec::new();
+        let mut still = Duration::ZERO;
         while still < STILL {
             if began.elapsed() > SETTLE_TIME {
                 return Ok(None);
             }
             sleep(POLL_INTERVAL).await;
-            let (mut now, mut open) = (Vec::new(), 0);
+            let mut now = Vec::new();
+            let mut open = 0;
             for node in &self.cluster.nodes {
                 let status = node.client.status().await?;
                 now.push(status.position);

@@ -168,7 +168,9 @@ pub(crate) fn text(value: &Value) -> String {
             load["memory_peak_mib"],
         ));
     }
-    let (flood, reattached, forged) = (&value["flood"], &value["reattached"], &value["forged"]);
+    let flood = &value["flood"];
+    let reattached = &value["reattached"];
+    let forged = &value["forged"];
     let closed = match &forged["closed_after_ms"] {
         Value::Null => "NOT closed after".to_owned(),
         ms => format!("closed after {ms} ms and"),

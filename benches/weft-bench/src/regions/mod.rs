@@ -46,7 +46,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let memory = args.memory.map_or_else(default_memory, |mib| Ok(mib << 20))?;
     let folder = args.folder.create("regions")?;
     let costs = costs::measure(folder.path(), COST_READINGS, COST_ROUNDS, output).await?;
-    let (mut committees, mut omitted) = (Vec::new(), Vec::new());
+    let mut committees = Vec::new();
+    let mut omitted = Vec::new();
     for validators in args.validators {
         let run = |load: Load| {
             let Load { per_second, seconds } = load;

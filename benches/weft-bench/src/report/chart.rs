@@ -68,7 +68,8 @@ impl Row {
 pub(super) fn rows(values: &[&Value]) -> Vec<Row> {
     let mut rows = Vec::new();
     for value in values {
-        let (bytes, bound) = (&value["bytes"], &value["bound_split_us"]);
+        let bytes = &value["bytes"];
+        let bound = &value["bound_split_us"];
         match value["event"].as_str() {
             Some("pipeline") => {
                 rows.extend(Row::of(format!("lower bound, {bytes} B"), &STAGES, bound));
@@ -99,8 +100,8 @@ pub(super) fn svg(rows: &[Row]) -> Result<String, DrawingAreaErrorKind<std::io::
         let root = SVGBackend::with_string(&mut text, size).into_drawing_area();
         root.fill(&PAPER)?;
         let font = |x| ("sans-serif", TEXT_PX).into_font().color(&INK).pos(x);
-        let (left, right) =
-            (Pos::new(HPos::Left, VPos::Center), Pos::new(HPos::Right, VPos::Center));
+        let left = Pos::new(HPos::Left, VPos::Center);
+        let right = Pos::new(HPos::Right, VPos::Center);
         let title = "CPU time per transaction and node in microseconds, by stage".to_owned();
         root.draw(&Text::new(title, (NAMES, ROW / 2), font(left)))?;
         let most = rows.iter().map(Row::sum).fold(f64::MIN_POSITIVE, f64::max);
@@ -108,10 +109,12 @@ pub(super) fn svg(rows: &[Row]) -> Result<String, DrawingAreaErrorKind<std::io::
         for (row, top) in rows.iter().zip((1..).map(|line| line * ROW)) {
             let middle = top + ROW / 2;
             root.draw(&Text::new(row.name.clone(), (NAMES - 10, middle), font(right)))?;
-            let (mut from, ends) = (0.0, [middle - BAR / 2, middle + BAR / 2]);
+            let mut from = 0.0;
+            let ends = [middle - BAR / 2, middle + BAR / 2];
             for (stage, us) in &row.parts {
                 let corners = [from, from + us].map(|at| NAMES + whole(at * pixels));
-                let ([start, end], [above, below]) = (corners, ends);
+                let [start, end] = corners;
+                let [above, below] = ends;
                 let colour = colour(&stages, stage).filled();
                 root.draw(&Rectangle::new([(start, above), (end, below)], colour))?;
                 from += us;
@@ -119,7 +122,8 @@ pub(super) fn svg(rows: &[Row]) -> Result<String, DrawingAreaErrorKind<std::io::
             let end = NAMES + whole(from * pixels);
             root.draw(&Text::new(format!("{from:.1}"), (end + 8, middle), font(left)))?;
         }
-        let (mut x, y) = (NAMES - 180, height - ROW);
+        let mut x = NAMES - 180;
+        let y = height - ROW;
         for stage in &stages {
             let colour = colour(&stages, stage).filled();
             root.draw(&Rectangle::new([(x, y - 6), (x + 12, y + 6)], colour))?;

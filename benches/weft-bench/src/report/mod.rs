@@ -62,8 +62,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut result = Ok(());
     for bench in BENCHES.iter().filter(|bench| is_named(bench) || is_default(bench)) {
         output.note(&format!("# weft bench {}", bench.name));
-        let (arguments, start) =
-            (if args.short { bench.short } else { bench.full }, Instant::now());
+        let arguments = if args.short { bench.short } else { bench.full };
+        let start = Instant::now();
         let measured = match bench.needs.map(require) {
             Some(Err(missing)) if !is_named(bench) => Err(missing.cause().to_owned()),
             _ => block_in_place(|| measure(bench.name, arguments)).map_err(|failure| {
@@ -119,7 +119,8 @@ impl Report {
         let values: Vec<&Value> =
             self.parts.iter().flat_map(|part| &part.measured).flatten().collect();
         let runs = self.parts.iter().map(|Part { bench, arguments, seconds, measured }| {
-            let (name, error) = (bench.name, measured.as_ref().err());
+            let name = bench.name;
+            let error = measured.as_ref().err();
             json!({ "name": name, "arguments": arguments, "seconds": seconds, "error": error })
         });
         let picture = chart::svg(&chart::rows(&values)).map_err(Failure::failed)?;

@@ -46,7 +46,8 @@ pub(crate) fn settings(costs: &Value) -> [String; NAMES.len()] {
 /// charged for duplicates too, so that cost includes the network.
 fn assign(pipeline: &Value, sync_us: f64) -> Value {
     let us = |path| pipeline.pointer(path).and_then(Value::as_f64).unwrap_or_default();
-    let (check, machine) = (us("/node_split_us/check"), us("/node_split_us/machine"));
+    let check = us("/node_split_us/check");
+    let machine = us("/node_split_us/machine");
     let verify = us("/bound_split_us/verify").min(check);
     let receive = check - verify + us("/node_split_us/net_api");
     let store = (us("/node_us") - verify - receive - machine).max(0.0);
@@ -56,7 +57,8 @@ fn assign(pipeline: &Value, sync_us: f64) -> Value {
 
 /// Median time of a small write with its sync, in microseconds.
 fn measure_sync(path: &Path) -> io::Result<f64> {
-    let (mut file, bytes) = (File::create(path)?, vec![1; SYNC_BYTES]);
+    let mut file = File::create(path)?;
+    let bytes = vec![1; SYNC_BYTES];
     let times = (0..SYNCS).map(|_| {
         let start = Instant::now();
         file.write_all(&bytes)?;

@@ -20,7 +20,8 @@ pub(super) async fn start(
     net: &Testnet,
     dir: &Path,
 ) -> Result<([EpcisClient; 2], [Process; 2]), Failure> {
-    let ([(owner, _), ..], node) = (ACCOUNTS, net.client(0).url());
+    let [(owner, _), ..] = ACCOUNTS;
+    let node = net.client(0).url();
     let run = async |name: &str, line: String, field| {
         command(&dir.join(name), &format!("{line} --node {node}"), field).await
     };
@@ -38,7 +39,8 @@ pub(super) async fn start(
             EpcisClient::new(&url, &run(name, new, "token").await?, Authorities::default())?;
         Ok::<_, Failure>((client, gateway))
     };
-    let ((packer, first), (shop, second)) = (company(PACKER).await?, company(SHOP).await?);
+    let (packer, first) = company(PACKER).await?;
+    let (shop, second) = company(SHOP).await?;
     command(dir, "key new reader.key", "").await?;
     let reader = command(dir, "address --key reader.key", "address").await?;
     let share = format!("trace share {PACKER} {SHOP} --to {reader} --key ../{owner}");

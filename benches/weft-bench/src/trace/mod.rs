@@ -77,13 +77,16 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     net.change(&["network", "upgrade"]).await?;
     let ([packer, shop], mut gateways) = companies::start(&net, folder.path()).await?;
     output.note("capturing");
-    let (began, (filling, filled)) = (Instant::now(), oneshot::channel());
+    let began = Instant::now();
+    let (filling, filled) = oneshot::channel();
     let (captures, kills) =
         tokio::try_join!(args.fill(&net, &packer, filling), args.kill(&mut gateways, filled))?;
-    let (seconds, events) = (began.elapsed().as_secs_f64(), args.events);
+    let seconds = began.elapsed().as_secs_f64();
+    let events = args.events;
     let partner = audit(&shop, &captures, |capture| capture.is_shared).await?;
     output.note("restarting and tracing");
-    let (restart, [own, _]) = (Instant::now(), &mut gateways);
+    let restart = Instant::now();
+    let [own, _] = &mut gateways;
     own.kill_and_start().await?;
     retry(async || packer.events(&[("perPage", "1".to_owned())]).await).await?;
     let restart = restart.elapsed().as_secs_f64();
@@ -117,14 +120,16 @@ impl Args {
             let is_final = async || Ok(!retry(async || client.job(&id).await).await?.running);
             net.wait_for("the end of a capture", is_final).await
         };
-        let (mut captures, mut open, began) = (Vec::new(), VecDeque::new(), Instant::now());
+        let mut captures = Vec::new();
+        let mut open = VecDeque::new();
+        let began = Instant::now();
         let duration = Duration::from_secs(self.kill_every.unwrap_or(0).into()) * 5;
         for first in (0..self.events).step_by(REQUEST_EVENTS as usize) {
             tokio::time::sleep_until(began + duration * first / self.events).await;
             let numbers = first..self.events.min(first + REQUEST_EVENTS);
             let is_shared = self.kill_every.is_some() || captures.len().is_multiple_of(10);
-            let (document, partner) =
-                (goods::document(numbers.clone()), is_shared.then_some(companies::SHOP));
+            let document = goods::document(numbers.clone());
+            let partner = is_shared.then_some(companies::SHOP);
             open.push_back(retry(async || client.capture(&document, partner).await).await?.id);
             captures.push(Capture { numbers, is_shared });
             if open.len() > OPEN_JOBS_MAX
@@ -146,7 +151,8 @@ impl Args {
         mut filled: oneshot::Receiver<()>,
     ) -> Result<u32, Failure> {
         let Some(seconds) = self.kill_every else { return Ok(0) };
-        let (mut turn, mut kills) = ((next, other), 0);
+        let mut turn = (next, other);
+        let mut kills = 0;
         while timeout(Duration::from_secs(seconds.into()), &mut filled).await.is_err() {
             turn.0.kill_and_start().await?;
             (turn, kills) = ((turn.1, turn.0), kills + 1);
@@ -164,10 +170,12 @@ impl Args {
         let mut latencies = Latencies::default();
         for turn in 0..self.traces {
             let first = self.events / self.traces * turn / size * size;
-            let (item, began) = (item(first), Instant::now());
+            let item = item(first);
+            let began = Instant::now();
             let trace: Trace = client.trace(&item, &[]).await?;
             latencies.record(began.elapsed());
-            let (found, expected) = (trace.events.len(), first..self.events.min(first + size));
+            let found = trace.events.len();
+            let expected = first..self.events.min(first + size);
             if trace.events.into_iter().map(|event| event.id).ne(expected.clone().map(goods::id)) {
                 return Err(Failure::failed(format!(
                     "the {found} events of {item} are not the events {expected:?}"
@@ -184,7 +192,8 @@ async fn audit(
     captures: &[Capture],
     is_expected: fn(&Capture) -> bool,
 ) -> Result<Audit, Failure> {
-    let (mut audit, mut progress) = (Audit::default(), Instant::now());
+    let mut audit = Audit::default();
+    let mut progress = Instant::now();
     for capture in captures {
         let Range { start, end } = capture.numbers;
         let range = [

@@ -185,7 +185,9 @@ impl LinkModel {
         now: Duration,
         bytes: usize,
     ) -> Option<Duration> {
-        let (conditions, [from, to], size) = (self.conditions, route, bytes as u64);
+        let conditions = self.conditions;
+        let [from, to] = route;
+        let size = bytes as u64;
         if bytes > MTU_BYTES {
             self.traffic.oversized_bytes += size;
             return None;

@@ -142,7 +142,8 @@ impl NodeLoad {
         let kinds = EventKinds { attached: false, committed: true, certified: false };
         let filter = EventFilter { after: Some(after), kinds, ..EventFilter::default() };
         let mut events = pin!(node.events(filter));
-        let (mut readings, mut posts) = (readings.into_iter().peekable(), JoinSet::new());
+        let mut readings = readings.into_iter().peekable();
+        let mut posts = JoinSet::new();
         let mut tally = Tally::new(load.window());
         while readings.peek().is_some() || !tally.open.is_empty() {
             let wake = readings.peek().map_or_else(|| load.deadline(), |next| next.due);

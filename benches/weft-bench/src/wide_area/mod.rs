@@ -141,7 +141,8 @@ pub(crate) async fn measure(
     relay.impair(plan.conditions, plan.seed);
     let start = Instant::now();
     let tallies = try_join_all(loads.into_iter().map(|load| load.post(start))).await?;
-    let (time, counts) = (start.elapsed(), relay.counts());
+    let time = start.elapsed();
+    let counts = relay.counts();
     system.refresh_cpu_usage();
     let after = Counters::read(&net).await?;
 

@@ -98,7 +98,8 @@ impl Relay {
         for (a, node_a) in nodes.iter().enumerate() {
             for (b, node_b) in nodes.iter().enumerate().take(a) {
                 let delay = spread(relay.links.len() / 2, range);
-                let (for_a, for_b) = (socket_for(*node_a)?, socket_for(*node_b)?);
+                let for_a = socket_for(*node_a)?;
+                let for_b = socket_for(*node_b)?;
                 relay.links.insert([a, b], Link { address: for_a.local_addr()?, delay });
                 relay.links.insert([b, a], Link { address: for_b.local_addr()?, delay });
                 relay.forward([a, b], [for_a.clone(), for_b.clone()], delay);

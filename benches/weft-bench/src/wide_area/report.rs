@@ -73,7 +73,8 @@ pub(crate) fn text(value: &Value) -> String {
         None => format!("{} readings not final", of("unfinished")),
     };
     let bottleneck = of("link_use_percent").as_f64().map_or_else(String::new, |percent| {
-        let (bytes, share) = (mb("dropped_bytes"), of("dropped_percent"));
+        let bytes = mb("dropped_bytes");
+        let share = of("dropped_percent");
         format!("bottleneck     used to {percent} %; {bytes} dropped, {share} % of its bytes\n")
     });
     format!(

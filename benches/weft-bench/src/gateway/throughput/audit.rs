@@ -45,7 +45,8 @@ impl<'a> Audit<'a> {
         patience: Duration,
     ) -> Result<Self, Failure> {
         let devices: HashMap<String, usize> = (0..).map(stream).zip(0..logs.len()).collect();
-        let (mut audit, mut seen) = (Self::new(logs), 0);
+        let mut audit = Self::new(logs);
+        let mut seen = 0;
         let deadline = Instant::now() + patience;
         loop {
             for provable in finality.bodies(seen) {

@@ -75,9 +75,11 @@ async fn stored(
             .next("start nats-server with JetStream and an empty store")
     };
     let opened = Connection::open(address, Protocol::Nats(streams), 0, None).await;
-    let (mut connection, mut sum) = (opened.map_err(failed)?, 0);
+    let mut connection = opened.map_err(failed)?;
+    let mut sum = 0;
     for stream in 0..streams {
-        let (subject, body) = (format!("$JS.API.STREAM.{verb}.bench-{stream}"), body(stream));
+        let subject = format!("$JS.API.STREAM.{verb}.bench-{stream}");
+        let body = body(stream);
         let request = format!("PUB {subject} ack.bench-0 {}\r\n{body}\r\n", body.len());
         let messages = |response: Response<'_>| match response {
             Response::Reply(json) => {

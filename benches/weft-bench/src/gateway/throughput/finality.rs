@@ -52,7 +52,8 @@ impl<'a> Finality<'a> {
         let kinds = EventKinds { attached: false, ..EventKinds::ALL };
         let filter = EventFilter { kinds, ..EventFilter::default() };
         let mut events = pin!(self.node.events_after_commit(filter, commit));
-        let (mut uncertified, mut samples) = (VecDeque::new(), FuturesUnordered::new());
+        let mut uncertified = VecDeque::new();
+        let mut samples = FuturesUnordered::new();
         let mut last = None;
         loop {
             let event = tokio::select! {
@@ -71,7 +72,8 @@ impl<'a> Finality<'a> {
                     }
                 }
                 Some(Ok(NodeEvent::Certified(index))) => {
-                    let (mut bodies, certified) = (lock(&self.bodies), Instant::now());
+                    let mut bodies = lock(&self.bodies);
+                    let certified = Instant::now();
                     while let Some((_, tx)) = uncertified.pop_front_if(|(of, _)| *of <= index) {
                         // The first body is the registration of the gateway.
                         if bodies.len() % SAMPLE_PERIOD == 1 {

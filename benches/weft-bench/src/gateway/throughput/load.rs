@@ -149,9 +149,11 @@ impl Load {
         let end = start + Duration::from_secs(self.seconds.into());
         connection.wire_bytes = 0;
         let head = connection.protocol.message_head(device);
-        let (mut log, mut out) = (DeviceLog::default(), Vec::new());
+        let mut log = DeviceLog::default();
+        let mut out = Vec::new();
         loop {
-            let (now, limit) = (Instant::now(), log.acknowledged.count() + self.window);
+            let now = Instant::now();
+            let limit = log.acknowledged.count() + self.window;
             let due = |number| self.due(start, device, number).unwrap_or(now);
             let mut next = log.published.count();
             let first = next;
@@ -278,7 +280,8 @@ impl Connection {
 
     /// Consumes the received responses. Returns `count` plus the number of acknowledgements.
     async fn acknowledged(&mut self, mut count: u32) -> Result<u32, String> {
-        let (mut rest, mut is_pinged) = (self.received.as_slice(), false);
+        let mut rest = self.received.as_slice();
+        let mut is_pinged = false;
         while let Some((response, length)) = self.protocol.parse(rest)? {
             match response {
                 Response::PubAck(id) if id != packet_id(count) => {

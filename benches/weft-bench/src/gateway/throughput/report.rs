@@ -22,7 +22,8 @@ const STAGES: [(&str, &str); 4] = [
 /// Figures that the devices measure, with any server. The rate counts from the first publication
 /// to the last acknowledgement.
 pub(super) fn load_value(server: &str, load: Load, logs: &[DeviceLog]) -> Value {
-    let (mut latencies, mut span) = (Latencies::default(), None);
+    let mut latencies = Latencies::default();
+    let mut span = None;
     for log in logs {
         for number in 0..log.acknowledged.count() {
             let times = log.published.time(number).zip(log.acknowledged.time(number));
