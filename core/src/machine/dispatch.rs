@@ -37,7 +37,7 @@ impl Components {
                 self.handle_request(from, ticket, &message, cx);
             }
             Input::Answered { from, ticket, end } => self.end_request(from, ticket, end, cx),
-            Input::PeerUp { peer, address, fixed } => self.add_peer(peer, (address, fixed), cx),
+            Input::PeerUp { peer, address, fixed } => self.add_peer(peer, address, fixed, cx),
             Input::PeerDown { peer } => self.remove_peer(&peer, cx),
             Input::DialFailed { peer } => {
                 self.network.peers.dial_failed(cx.now, &peer);

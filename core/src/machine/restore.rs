@@ -235,9 +235,10 @@ fn read_engine(shared: &Shared, tables: &Tables<'_>) -> Engine {
         state.leaders = leaders;
     }
     let checkpoints = checkpoints(gc_round, tables.store);
-    let limits = (shared.limits.rounds.under(&shared.epoch.config), horizon);
+    let rounds = shared.limits.rounds.under(&shared.epoch.config);
     let committee = shared.committee.clone();
-    Engine::restore(committee, own_place(shared), shared.network, limits, state, checkpoints)
+    let own = own_place(shared);
+    Engine::restore(committee, own, shared.network, rounds, horizon, state, checkpoints)
 }
 
 /// Execution as the store has it, or as the genesis defines it.
@@ -272,10 +273,11 @@ fn citing_place(shared: &Shared) -> (Author, u16) {
 
 fn empty_dag(shared: &Shared, hasher: IdHasher) -> Dag {
     let limits = &shared.limits;
-    let place = citing_place(shared);
+    let (own, validators) = citing_place(shared);
+    let horizon = shared.horizon();
     Dag {
         tangle: Tangle::new(limits, hasher, Position::ZERO),
-        citations: CitationTracker::new(place, shared.horizon(), limits.unordered_max, hasher),
+        citations: CitationTracker::new(own, validators, horizon, limits.unordered_max, hasher),
         tips: Tips::new(limits),
     }
 }

@@ -118,7 +118,10 @@ pub(super) const MUTANTS: &[Mutant] = &[
         invariant: "E9 acknowledged transactions become final in the next epoch",
         package: "core",
         function: "Components::switch",
-        change: Swap("self.dag.citations.enter_epoch(place, horizon, self.consensus.round())", ""),
+        change: Swap(
+            "self.dag.citations.enter_epoch(own, validators, horizon, self.consensus.round())",
+            "",
+        ),
         tests: "--test worlds epochs::each_kind",
     },
     Mutant {

@@ -132,7 +132,7 @@ impl Consensus {
     /// that is not open.
     pub(crate) fn end_newest(&mut self, id: RequestId, is_whole: bool, now: Time) -> bool {
         let Self { validator, reached, .. } = self;
-        validator.as_mut().is_some_and(|one| one.handle_answer(now, (id, is_whole), reached))
+        validator.as_mut().is_some_and(|one| one.handle_answer(now, id, is_whole, reached))
     }
 
     /// Requests missing checkpoints if that is due, from `any` peer if none is known to have them.

@@ -159,7 +159,8 @@ impl Validator {
     pub(crate) fn handle_answer(
         &mut self,
         now: Time,
-        (ticket, is_whole): (RequestId, bool),
+        ticket: RequestId,
+        is_whole: bool,
         reached: &ReachedRounds,
     ) -> bool {
         let Some(other) = self.asked.remove(&ticket) else { return false };

@@ -101,7 +101,8 @@ pub(crate) struct CitationTracker {
 impl CitationTracker {
     /// An empty tracker for the place `own` among `validators`.
     pub(crate) const fn new(
-        (own, validators): (Author, u16),
+        own: Author,
+        validators: u16,
         horizon: Horizon,
         count_max: usize,
         hasher: IdHasher,

@@ -25,6 +25,17 @@ use crate::{
     units::{Position, Round},
 };
 
+/// The circumstances under which a transaction is attached.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct AttachFlags {
+    /// Whether the transaction was submitted at this node.
+    pub(crate) is_own: bool,
+    /// Whether new transactions may approve this one.
+    pub(crate) is_offered: bool,
+    /// Whether another transaction or a checkpoint depends on this very attachment.
+    pub(crate) is_needed: bool,
+}
+
 /// The live DAG with its indexes.
 #[derive(Debug)]
 pub(crate) struct Dag {
@@ -54,13 +65,12 @@ impl Dag {
         self.tangle.position(id).or_else(|| reads.entry(id).map(|entry| entry.position))
     }
 
-    /// Attaches a transaction whose parents are attached. `is_needed`: another transaction or a
-    /// checkpoint depends on this very attachment.
+    /// Attaches a transaction whose parents are attached.
     pub(crate) fn attach(
         &mut self,
         tx: &Arc<Verified>,
         flow: Address,
-        (is_own, is_offered, is_needed): (bool, bool, bool),
+        AttachFlags { is_own, is_offered, is_needed }: AttachFlags,
         absent_below: Position,
         cx: &mut Context<'_>,
     ) -> Result<Attached, SubmitRefusal> {

@@ -307,7 +307,7 @@ impl Execution {
         let horizon = cx.shared.horizon();
         let lowest = self.floor.commit;
         let mut tables = cx.tables();
-        let snapshot = snapshot::state_at(record, state, (lowest, horizon), &self.chain, &tables);
+        let snapshot = snapshot::state_at(record, state, lowest, horizon, &self.chain, &tables);
         self.snapshots.keep(record.index, snapshot, &mut tables);
         self.ledger.snapshot(record.index);
     }

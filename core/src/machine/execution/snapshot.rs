@@ -143,19 +143,21 @@ impl Snapshots {
 pub(crate) fn state_at(
     record: &CommitRecord,
     consensus: &ConsensusState,
-    (lowest, horizon): (CommitIndex, Horizon),
+    lowest: CommitIndex,
+    horizon: Horizon,
     chain: &Chain,
     tables: &Tables<'_>,
 ) -> SnapshotState {
     let parts = Ledger::parts(tables).into_iter().map(PartRoot).collect();
-    let window = window(record, (lowest, horizon), chain, tables);
+    let window = window(record, lowest, horizon, chain, tables);
     SnapshotState { consensus: consensus.shared(), parts, window }
 }
 
 /// The last commit before the keep window of `record`, or the lowest commit.
 fn window(
     record: &CommitRecord,
-    (lowest, horizon): (CommitIndex, Horizon),
+    lowest: CommitIndex,
+    horizon: Horizon,
     chain: &Chain,
     tables: &Tables<'_>,
 ) -> CommitIndex {

@@ -97,7 +97,8 @@ impl UnusedKeys {
     /// Runs one step. `floor` is that of the log, and `needed` are the signers of open bodies.
     pub(crate) fn sweep(
         &mut self,
-        (now, floor): (Time, Position),
+        now: Time,
+        floor: Position,
         needed: impl Iterator<Item = KeyId>,
         tables: &mut Tables<'_>,
     ) {

@@ -109,7 +109,8 @@ impl Listings {
     pub(crate) fn end_request(
         &mut self,
         now: Time,
-        (from, id): (NodeId, RequestId),
+        from: NodeId,
+        id: RequestId,
         request: impl FnMut(&KeyId) -> bool,
     ) -> bool {
         let Some(listing) = self.peers.get_mut(&from) else { return false };
@@ -156,7 +157,7 @@ mod tests {
         listings.add_bytes(&PEER, id, bytes);
         listings.add_bytes(&NodeId([2; 32]), id, &[7; 32]);
         let mut offered = 0;
-        listings.end_request(now, (PEER, id), |_| {
+        listings.end_request(now, PEER, id, |_| {
             offered += 1;
             true
         });

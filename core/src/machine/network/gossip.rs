@@ -70,6 +70,15 @@ struct Outage {
     last_missed: Time,
 }
 
+/// The arrival of a transaction at this node.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TxArrival {
+    /// The sending peer. `None` for a local submission.
+    pub(crate) from: Option<NodeId>,
+    /// Whether the transaction is so recent that other peers probably lack it.
+    pub(crate) is_new: bool,
+}
+
 /// The broadcast tree, as this node sees it.
 #[derive(Debug)]
 pub(crate) struct Gossip {
@@ -143,7 +152,7 @@ impl Gossip {
     pub(crate) fn broadcast(
         &mut self,
         now: Time,
-        (from, is_new): (Option<NodeId>, bool),
+        TxArrival { from, is_new }: TxArrival,
         tx: &Verified,
         first_of_body: bool,
         mesh: Mesh<'_>,
@@ -209,7 +218,8 @@ impl Gossip {
     pub(crate) fn handle_repeated(
         &mut self,
         now: Time,
-        (from, id): (NodeId, TxId),
+        from: NodeId,
+        id: TxId,
         mesh: Mesh<'_>,
         random: u64,
         out: &mut Outbox,

@@ -12,7 +12,7 @@ use core::net::SocketAddr;
 use rand_chacha::rand_core::Rng as _;
 
 pub(crate) use self::{
-    gossip::{Gossip, Mesh},
+    gossip::{Gossip, Mesh, TxArrival},
     links::Links,
     peers::Peers,
     requests::{Item, RequestContext, RequestManager},
@@ -54,7 +54,7 @@ impl Network {
     /// Reports a fault of a peer, and disconnects it after too many.
     pub(crate) fn report_fault(&mut self, peer: NodeId, fault: Fault, cx: &mut Context<'_>) {
         let is_validator = cx.shared.committee.author_of(&peer).is_some();
-        self.peers.report_fault(cx.now, (peer, is_validator), fault, cx.out);
+        self.peers.report_fault(cx.now, peer, is_validator, fault, cx.out);
     }
 
     /// Requests an item from `source`, unless it arrives by gossip before.
@@ -112,7 +112,8 @@ impl Network {
     /// to the frontier that follows their end.
     pub(crate) fn broadcast(
         &mut self,
-        (source, since): (Source, Time),
+        source: Source,
+        since: Time,
         tx: &Verified,
         first_of_body: bool,
         cx: &mut Context<'_>,
@@ -123,9 +124,9 @@ impl Network {
             Source::Gossip(_) => cx.now <= since + cx.shared.limits.graft_delay + cx.shared.transit,
             Source::Local => true,
         };
-        let origin = (source.peer(), is_new);
+        let arrival = TxArrival { from: source.peer(), is_new };
         let mesh = Mesh::of(cx.shared);
-        let flush = self.gossip.broadcast(cx.now, origin, tx, first_of_body, mesh, cx.out);
+        let flush = self.gossip.broadcast(cx.now, arrival, tx, first_of_body, mesh, cx.out);
         cx.timers.set(Timer::Announce, flush);
     }
 
@@ -161,7 +162,8 @@ impl Network {
     pub(crate) fn connect(
         &mut self,
         peer: NodeId,
-        (address, fixed): (Option<SocketAddr>, bool),
+        address: Option<SocketAddr>,
+        fixed: bool,
         cx: &mut Context<'_>,
     ) -> bool {
         if let Err(reason) = self.peers.add_connection(cx.now, peer, address, fixed) {

@@ -222,7 +222,8 @@ impl Peers {
     pub(crate) fn report_fault(
         &mut self,
         now: Time,
-        (id, is_validator): (NodeId, bool),
+        id: NodeId,
+        is_validator: bool,
         fault: Fault,
         out: &mut Outbox,
     ) {
@@ -479,12 +480,25 @@ mod tests {
     #[test]
     fn a_configured_peer_is_disconnected_for_a_fault_but_never_banned() {
         let mut peers = peers(Limits::default());
+        let is_validator = true;
         for (peer, fixed) in [(id(1), true), (id(2), false)] {
             peers.add_connection(at(0), peer, None, fixed).unwrap();
             let mut out = Outbox::default();
-            peers.report_fault(at(0), (peer, true), Fault::Misplaced { name: "hello" }, &mut out);
+            peers.report_fault(
+                at(0),
+                peer,
+                is_validator,
+                Fault::Misplaced { name: "hello" },
+                &mut out,
+            );
             assert!(matches!(out.messages[..], [ToNet::Drop { .. }]));
-            peers.report_fault(at(0), (peer, true), Fault::Misplaced { name: "hello" }, &mut out);
+            peers.report_fault(
+                at(0),
+                peer,
+                is_validator,
+                Fault::Misplaced { name: "hello" },
+                &mut out,
+            );
             assert_eq!(
                 (out.events.len(), out.messages.len()),
                 (1, 1),
@@ -502,7 +516,7 @@ mod tests {
             let (peer, mut out) = (NodeId([1; 32]), Outbox::default());
             peers.add_connection(at(0), peer, None, false).unwrap();
             for _ in 0..100 {
-                peers.report_fault(at(0), (peer, is_validator), Fault::EmptyAnswer, &mut out);
+                peers.report_fault(at(0), peer, is_validator, Fault::EmptyAnswer, &mut out);
             }
             peers.remove_connection(at(0), &peer);
             assert_eq!(peers.add_connection(at(1), peer, None, false).is_ok(), is_validator);

@@ -66,16 +66,22 @@ impl Issuer {
 impl OpenBodies {
     /// Reviews the bodies after the commit with this round and ledger time. `next` is the next
     /// position of the log.
-    pub(crate) fn review(&mut self, commit: (Round, Time), next: Position, cx: &mut Context<'_>) {
+    pub(crate) fn review(
+        &mut self,
+        round: Round,
+        time: Time,
+        next: Position,
+        cx: &mut Context<'_>,
+    ) {
         if cx.now < self.next_review {
             return;
         }
         self.next_review = cx.now + REVIEW_EVERY;
-        self.select_due(commit, cx);
+        self.select_due(round, time, cx);
         self.copy_old(next, cx);
     }
 
-    fn select_due(&mut self, (round, time): (Round, Time), cx: &mut Context<'_>) {
+    fn select_due(&mut self, round: Round, time: Time, cx: &mut Context<'_>) {
         let now = cx.now;
         let horizon = cx.shared.horizon();
         let recheck = Span::from_millis(self.unregistered as u64 * RECHECK_PER_BODY_MS);

@@ -41,9 +41,9 @@ impl Components {
         cx.out.durable = true;
         self.restart_consensus(cx);
         self.consensus.reached.start_at(handover.start());
-        let place = citing_place(cx.shared);
+        let (own, validators) = citing_place(cx.shared);
         let horizon = cx.shared.horizon();
-        self.dag.citations.enter_epoch(place, horizon, self.consensus.round());
+        self.dag.citations.enter_epoch(own, validators, horizon, self.consensus.round());
         self.resume(Vec::new(), cx);
     }
 

@@ -4,6 +4,7 @@ use alloc::{sync::Arc, vec::Vec};
 
 use super::super::{
     components::Components,
+    dag::AttachFlags,
     execution::{Execution, UnusedKeys},
     interface::{Context, Event, Shared, Source, SubmitRefusal, Timer},
     mempool::ReadyTx,
@@ -30,7 +31,11 @@ impl Components {
             return true;
         }
         let id = tx.id();
-        let flags = (source == Source::Local, is_offered, self.is_awaited(&id));
+        let flags = AttachFlags {
+            is_own: source == Source::Local,
+            is_offered,
+            is_needed: self.is_awaited(&id),
+        };
         let attached =
             match allowed.and_then(|()| self.dag.attach(&tx, flow, flags, absent_below, cx)) {
                 Ok(attached) => attached,
@@ -49,7 +54,7 @@ impl Components {
         self.network.end_requests(id);
         // Other nodes did not queue it, so it is new to them.
         let since = if was_queued { cx.now } else { since };
-        self.network.broadcast((source, since), &tx, attached.first_of_body, cx);
+        self.network.broadcast(source, since, &tx, attached.first_of_body, cx);
         if attached.is_own {
             self.open_bodies.add(&tx, Some(attached.position), self.execution.anchor.round, cx);
         }

@@ -69,16 +69,16 @@ impl Components {
         }
         self.consensus.known.forget(self.consensus.engine.gc_round());
         self.dag.tangle.prune_frontier(self.consensus.engine.lowest_useful_round(), cx.reads);
-        let reached = (leader_ref.round, self.execution.chain.time());
-        self.open_bodies.review(reached, self.dag.tangle.next(), cx);
+        let committed = self.execution.chain.time();
+        self.open_bodies.review(leader_ref.round, committed, self.dag.tangle.next(), cx);
         let unordered_from = self.dag.tangle.unordered_from();
         let bounds = self.log_bounds(cx);
         if let Some(pruned) = self.execution.finish_commit(&state, unordered_from, bounds, cx) {
             self.forget_pruned(&pruned);
         }
-        let at = (cx.now, self.execution.floor.position);
+        let floor = self.execution.floor.position;
         let signers = self.open_bodies.signers();
-        self.execution.unused_keys.sweep(at, signers, &mut cx.tables());
+        self.execution.unused_keys.sweep(cx.now, floor, signers, &mut cx.tables());
         self.enforce_node_policy(cx);
         accepted
     }

@@ -57,7 +57,7 @@ impl Components {
     /// Requests the missing keys in a page of ids.
     pub(super) fn end_key_listing(&mut self, from: NodeId, id: RequestId, cx: &mut Context<'_>) {
         let Self { keys, network, .. } = self;
-        let has_ended = keys.listings.end_request(cx.now, (from, id), |key| {
+        let has_ended = keys.listings.end_request(cx.now, from, id, |key| {
             keys.missing.contains(key, &cx.tables())
                 && network.request_unclaimed(Item::Key(*key), from, cx)
         });

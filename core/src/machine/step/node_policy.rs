@@ -49,7 +49,8 @@ impl Components {
     /// Answers the request of a replaced validator, if that is its first request for a report.
     pub(super) fn answer_visitor(
         &mut self,
-        (peer, ticket): (NodeId, Ticket),
+        peer: NodeId,
+        ticket: Ticket,
         request: &Message,
         cx: &mut Context<'_>,
     ) {

@@ -37,7 +37,7 @@ impl Components {
         {
             let mesh = Mesh::of(cx.shared);
             let random = cx.random.next_u64();
-            self.network.gossip.handle_repeated(cx.now, (from, id), mesh, random, cx.out);
+            self.network.gossip.handle_repeated(cx.now, from, id, mesh, random, cx.out);
         } else if !self.dag.tangle.is_redundant(&id) && !self.mempool.scheduler.has_rejected(&id) {
             // The mempool dropped it: request it again, with what it lacked.
             self.network.request(Item::Ancestors(id), from, cx);
@@ -156,7 +156,7 @@ impl Components {
         cx: &mut Context<'_>,
     ) {
         if self.replaced.is_visiting(&from) {
-            return self.answer_visitor((from, ticket), message, cx);
+            return self.answer_visitor(from, ticket, message, cx);
         }
         let report = self.report(cx.shared);
         let Self { network, dag, execution, epochs, .. } = self;
@@ -216,7 +216,7 @@ impl Components {
         match id {
             RequestId::Keys(_) => self.end_key_listing(from, id, cx),
             RequestId::Sync(_) if self.sync.is_open(id) => self.end_sync_request(id, end, cx),
-            RequestId::Report(_) => self.end_report(from, (id, end.is_some()), cx),
+            RequestId::Report(_) => self.end_report(from, id, end.is_some(), cx),
             RequestId::Checkpoints(_) => {
                 let has_advanced = self.consensus.end_request(id, cx);
                 if !has_advanced {
@@ -248,7 +248,8 @@ impl Components {
     pub(in crate::machine) fn add_peer(
         &mut self,
         peer: NodeId,
-        (address, is_configured): (Option<SocketAddr>, bool),
+        address: Option<SocketAddr>,
+        is_configured: bool,
         cx: &mut Context<'_>,
     ) {
         if !is_configured && !self.admits_node(&peer, cx) {
@@ -258,7 +259,7 @@ impl Components {
             return;
         }
         self.replaced.end_visit(&peer);
-        if !self.network.connect(peer, (address, is_configured), cx) {
+        if !self.network.connect(peer, address, is_configured, cx) {
             return;
         }
         self.send_frontier(&[peer], cx);

@@ -131,7 +131,8 @@ impl Components {
     pub(super) fn end_report(
         &mut self,
         peer: NodeId,
-        (id, is_whole): (RequestId, bool),
+        id: RequestId,
+        is_whole: bool,
         cx: &mut Context<'_>,
     ) {
         let bytes = self.epochs.reports.close(&peer, id);

@@ -125,8 +125,7 @@ impl Components {
         // Commits bring parents without notice, so transactions that wait for one would stay.
         self.mempool.solidifier = Solidifier::new(&cx.shared.limits);
         let horizon = cx.horizon_at(target.consensus.start);
-        let mut fetch =
-            Fetch::new(by, (target, horizon), self.execution.chain.last().index, cx.now);
+        let mut fetch = Fetch::new(by, target, horizon, self.execution.chain.last().index, cx.now);
         if let Stage::Fetching(before) = core::mem::take(&mut self.sync.stage) {
             fetch.inherit(before.checkpoints);
         }

@@ -89,7 +89,8 @@ pub(crate) struct PendingCommit {
 impl Fetch {
     pub(crate) fn new(
         by: By,
-        (target, horizon): (Target, Horizon),
+        target: Target,
+        horizon: Horizon,
         at: CommitIndex,
         since: Time,
     ) -> Self {
@@ -313,7 +314,7 @@ mod tests {
     fn next_commit_is_requested_without_room() {
         let (_, offer, _) = offer();
         let mut fetch =
-            Fetch::new(By::Commits, (offer.into(), Horizon::default()), CommitIndex(0), Time::ZERO);
+            Fetch::new(By::Commits, offer.into(), Horizon::default(), CommitIndex(0), Time::ZERO);
         let asked = fetch.next(&SERVER, CommitIndex(0));
         let Some(SyncRequest::Commits(request)) = asked else { panic!("{asked:?}") };
         assert_eq!((request.from, request.to), (CommitIndex(1), CommitIndex(4)));
@@ -336,12 +337,8 @@ mod tests {
     #[test]
     fn unanswered_requests_are_repeated() {
         let (_, offer, _) = offer();
-        let mut fetch = Fetch::new(
-            By::Snapshot,
-            (offer.into(), Horizon::default()),
-            CommitIndex(0),
-            Time::ZERO,
-        );
+        let mut fetch =
+            Fetch::new(By::Snapshot, offer.into(), Horizon::default(), CommitIndex(0), Time::ZERO);
         let mut asked = Vec::new();
         while let Some(ask) = fetch.next(&SERVER, CommitIndex(0)) {
             asked.push(ask);

@@ -292,7 +292,7 @@ mod tests {
             paused_until: Time::ZERO,
         };
         let mut fetch =
-            Fetch::new(By::Commits, (offer.into(), Horizon::default()), CommitIndex(0), Time::ZERO);
+            Fetch::new(By::Commits, offer.into(), Horizon::default(), CommitIndex(0), Time::ZERO);
         let ask = fetch.next(&server, CommitIndex(0)).unwrap();
         let mut sync =
             StateSync { stage: Stage::Fetching(Box::new(fetch)), ..StateSync::default() };

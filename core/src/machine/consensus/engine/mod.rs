@@ -97,7 +97,8 @@ impl Engine {
         committee: Arc<Committee>,
         own: Option<Author>,
         network: NetworkId,
-        (rounds, horizon): (RoundLimits, Horizon),
+        rounds: RoundLimits,
+        horizon: Horizon,
         state: ConsensusState,
         mut checkpoints: Vec<Arc<VerifiedCheckpoint>>,
     ) -> Self {

@@ -66,9 +66,10 @@ impl TestNode {
     }
 
     fn answer(&mut self, others: core::ops::Range<u16>) {
+        let is_whole = true;
         for other in others {
             for ticket in self.validator.ask(Author(other)) {
-                assert!(self.validator.handle_answer(self.now, (ticket, true), &self.reached));
+                assert!(self.validator.handle_answer(self.now, ticket, is_whole, &self.reached));
             }
         }
         self.wait(0);
@@ -122,9 +123,11 @@ fn request_without_an_answer_is_repeated() {
     let mut node = TestNode::new(4);
     let [first, second] = node.validator.ask(Author(1));
     assert_eq!(node.validator.to_ask(&node.committee), [Author(2), Author(3)]);
-    assert!(node.validator.handle_answer(node.now, (first, false), &node.reached));
+    let is_whole = false;
+    assert!(node.validator.handle_answer(node.now, first, is_whole, &node.reached));
+    let is_whole = true;
     assert!(
-        !node.validator.handle_answer(node.now, (second, true), &node.reached),
+        !node.validator.handle_answer(node.now, second, is_whole, &node.reached),
         "half an answer"
     );
     assert_eq!(node.validator.to_ask(&node.committee), [1, 2, 3].map(Author));

@@ -5,8 +5,14 @@ use crate::{committee::Author, epoch::Horizon, units::Round};
 
 impl CitationTracker {
     /// Continues in the first `round` of an epoch, with nothing cited.
-    pub(crate) fn enter_epoch(&mut self, place: (Author, u16), horizon: Horizon, round: Round) {
-        let empty = Self::new(place, horizon, self.count_max, self.entries.hasher());
+    pub(crate) fn enter_epoch(
+        &mut self,
+        own: Author,
+        validators: u16,
+        horizon: Horizon,
+        round: Round,
+    ) {
+        let empty = Self::new(own, validators, horizon, self.count_max, self.entries.hasher());
         let Self { mut entries, by_anchor, .. } = core::mem::replace(self, Self { round, ..empty });
         for (_, id) in &by_anchor {
             let Some(entry) = entries.remove(id) else { continue };

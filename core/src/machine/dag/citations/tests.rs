@@ -32,7 +32,8 @@ fn equal_weight(_: &Address) -> u64 {
 
 fn new_tracker(own: u16, validators: u16) -> CitationTracker {
     let mut tracker = CitationTracker::new(
-        (Author(own), validators),
+        Author(own),
+        validators,
         Horizon::default(),
         usize::MAX,
         IdHasher::from_seed([0; 32]),
@@ -317,7 +318,7 @@ fn apply(tracker: &mut CitationTracker, naive: &mut Naive, attached: &mut Vec<Tx
 #[test]
 fn transactions_with_future_anchors_are_limited() {
     let mut tracker =
-        CitationTracker::new((Author(0), 1), Horizon::default(), 4, IdHasher::from_seed([0; 32]));
+        CitationTracker::new(Author(0), 1, Horizon::default(), 4, IdHasher::from_seed([0; 32]));
     tracker.enter_round(Round(10));
     for (byte, anchor) in [(1, 10), (2, 1 << 40), (3, 9), (4, 50), (5, 60), (6, 10), (7, 10)] {
         tracker.add(citable(TxId([byte; 32]), [TxId::ZERO; 2], Round(anchor)));
@@ -343,8 +344,8 @@ proptest! {
         (own, n) in (1_u16..6).prop_flat_map(|n| (0..n, Just(n))),
     ) {
         let hasher = IdHasher::from_seed([0; 32]);
-        let (place, horizon) = ((Author(own), n), Horizon::default());
-        let mut tracker = CitationTracker::new(place, horizon, usize::MAX, hasher);
+        let horizon = Horizon::default();
+        let mut tracker = CitationTracker::new(Author(own), n, horizon, usize::MAX, hasher);
         let mut naive = Naive::default();
         let mut attached = vec![];
         for step in steps {

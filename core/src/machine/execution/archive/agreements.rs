@@ -55,7 +55,7 @@ impl Archive<'_> {
         number: u64,
         index: CommitIndex,
     ) -> Option<[u8; DIGEST_BYTES]> {
-        steps::history_before((id, number), index, self.reads())
+        steps::history_before(id, number, index, self.reads())
     }
 
     /// Agreement and number of each step of a commit, ascending.

@@ -118,7 +118,7 @@ impl Archive<'_> {
         let leaves =
             StoredLeaves { archive: *self, id: count.id, base, count: count.tally.count() };
         // Pruning can remove records during the reads. The next request then learns the new base.
-        leaves.part(state, (since, until), request.bytes_max).ok_or(NoRange::NotCertified)
+        leaves.part(state, since, until, request.bytes_max).ok_or(NoRange::NotCertified)
     }
 
     /// The state proof of a count and the halts, and the count as of that state.
@@ -149,7 +149,8 @@ impl StoredLeaves<'_> {
     fn part(
         &self,
         state: StateProof,
-        (since, mut until): (Time, Time),
+        since: Time,
+        mut until: Time,
         bytes_max: usize,
     ) -> Option<RangePart> {
         let first = self.first_from(since)?;

@@ -58,7 +58,8 @@ impl<'a> Changeset<'a> {
     /// Begins changes that no body causes. The account `by` takes the place of the issuer.
     pub(super) fn without_body(
         by: &Address,
-        (at, config): (Moment, &NetworkConfig),
+        at: Moment,
+        config: &NetworkConfig,
         tables: &'a Tables<'a>,
     ) -> Self {
         let issuer = account(by, tables).expect("the holder of a bond has an account");

@@ -35,7 +35,7 @@ impl Ledger {
         if self.config.protocol >= PROTOCOL_AGREEMENTS {
             self.run_timers(at, tables);
         }
-        let due = due_between(Table::Due, (self.due_from, at.time), DUE_AT_ONCE, tables);
+        let due = due_between(Table::Due, self.due_from, at.time, DUE_AT_ONCE, tables);
         if due.len() < DUE_AT_ONCE {
             // All that is open now is due now at the earliest.
             self.due_from = at.time;
@@ -43,11 +43,11 @@ impl Ledger {
         for key in due {
             let effect = match object(&key, tables).expect("a due object is in the ledger") {
                 Object::Agreement(agreement) if !agreement.has_ended() => {
-                    agreements::expire(*agreement, (at, &self.config), tables)
+                    agreements::expire(*agreement, at, &self.config, tables)
                 }
                 Object::Agreement(ended)
                     if let Some(kept) =
-                        agreements::keep_for_grants(&ended, (at, &self.config), tables) =>
+                        agreements::keep_for_grants(&ended, at, &self.config, tables) =>
                 {
                     kept
                 }
@@ -66,12 +66,12 @@ impl Ledger {
 
     /// Runs due timers while the compute budget lasts. The others wait for later records.
     fn run_timers(&mut self, at: Moment, tables: &mut Tables<'_>) {
-        let due = due_between(Table::Timers, (self.timers_from, at.time), TIMERS_AT_ONCE, tables);
+        let due = due_between(Table::Timers, self.timers_from, at.time, TIMERS_AT_ONCE, tables);
         for key in &due {
             let Some(Object::Agreement(agreement)) = object(key, tables) else {
                 panic!("a timer belongs to an agreement");
             };
-            match self.modules.run_timer(*agreement, (at, &self.config), tables) {
+            match self.modules.run_timer(*agreement, at, &self.config, tables) {
                 Some(effect) => self.write(effect, at, tables),
                 None => return,
             }

@@ -42,13 +42,13 @@ impl Ledger {
         // A timer can be overdue, and its agreement still be open.
         let keys =
             [(Table::Due, halt.from), (Table::Timers, self.timers_from)].map(|(table, from)| {
-                due_between(table, (from, Time::from_millis(u64::MAX)), usize::MAX, tables)
+                due_between(table, from, Time::from_millis(u64::MAX), usize::MAX, tables)
             });
         let mut recoveries = BTreeSet::new();
         for key in keys.into_iter().flatten() {
             let effect = match object(&key, tables).expect("a due object is in the ledger") {
                 Object::Agreement(agreement) => {
-                    agreements::extend(*agreement, halt, (at, &self.config), tables)
+                    agreements::extend(*agreement, halt, at, &self.config, tables)
                 }
                 Object::RecoveryDelay { account, .. } => {
                     recoveries.insert(account);
@@ -65,7 +65,7 @@ impl Ledger {
             effect.into_iter().for_each(|effect| self.write(effect, at, tables));
         }
         for account in recoveries {
-            let effect = recovery::extend(&account, halt, (at, &self.config), tables);
+            let effect = recovery::extend(&account, halt, at, &self.config, tables);
             effect.into_iter().for_each(|effect| self.write(effect, at, tables));
         }
     }

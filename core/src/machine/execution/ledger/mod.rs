@@ -168,7 +168,7 @@ impl Ledger {
         tx: Executed<'_>,
         tables: &mut Tables<'_>,
     ) -> Outcome {
-        match plan::plan(at, &self.config, (&mut self.members, &mut self.modules), tx, tables) {
+        match plan::plan(at, &self.config, &mut self.members, &mut self.modules, tx, tables) {
             Ok(plan) => self.apply(at, tx, plan, tables),
             Err(Outcome::NotMember) => {
                 self.write(replay::remember_refusal(tx, at.time, &self.config, tables), at, tables);

@@ -104,7 +104,8 @@ fn entries(object: &Object) -> Vec<(Table, Vec<u8>, Bytes)> {
 /// ordered by (instant, id).
 pub(super) fn due_between(
     table: Table,
-    (from, to): (Time, Time),
+    from: Time,
+    to: Time,
     limit: usize,
     tables: &Tables<'_>,
 ) -> Vec<ObjectKey> {

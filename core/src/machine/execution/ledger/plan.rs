@@ -86,7 +86,8 @@ impl Change {
 pub(super) fn plan(
     at: Moment,
     config: &NetworkConfig,
-    (members, modules): (&mut MemberCache, &mut Modules),
+    members: &mut MemberCache,
+    modules: &mut Modules,
     tx: Executed<'_>,
     tables: &Tables<'_>,
 ) -> Result<Plan, Outcome> {

@@ -32,13 +32,13 @@ fn a_redundant_link_is_pruned_after_a_backoff_and_the_last_link_stays() {
     let mut gossip = between_alice_and_bob();
     let mut out = Outbox::default();
     // Half of the longest backoff of 2 s.
-    gossip.handle_repeated(at(0), (ALICE, TxId::ZERO), Mesh::default(), 512, &mut out);
-    gossip.handle_repeated(at(999), (ALICE, TxId::ZERO), Mesh::default(), 0, &mut out);
+    gossip.handle_repeated(at(0), ALICE, TxId::ZERO, Mesh::default(), 512, &mut out);
+    gossip.handle_repeated(at(999), ALICE, TxId::ZERO, Mesh::default(), 0, &mut out);
     assert!(out.is_empty() && gossip.is_eager(&ALICE));
-    gossip.handle_repeated(at(1_000), (ALICE, TxId::ZERO), Mesh::default(), 0, &mut out);
+    gossip.handle_repeated(at(1_000), ALICE, TxId::ZERO, Mesh::default(), 0, &mut out);
     assert!(!gossip.is_eager(&ALICE));
     for ms in 2_000..9_000 {
-        gossip.handle_repeated(at(ms), (BOB, TxId::ZERO), Mesh::default(), 0, &mut out);
+        gossip.handle_repeated(at(ms), BOB, TxId::ZERO, Mesh::default(), 0, &mut out);
     }
     assert_eq!(sent(out), [(ALICE, "prune")]);
     assert!(gossip.is_eager(&BOB));
@@ -49,11 +49,11 @@ fn a_cycle_that_another_node_cut_is_not_cut_again() {
     let mut gossip = between_alice_and_bob();
     gossip.handle_connect(NodeId([3; 32]));
     let mut out = Outbox::default();
-    gossip.handle_repeated(at(0), (ALICE, TxId::ZERO), Mesh::default(), 512, &mut out);
+    gossip.handle_repeated(at(0), ALICE, TxId::ZERO, Mesh::default(), 512, &mut out);
     gossip.handle_prune(at(900), &BOB);
     // In flight since before the cut, and then a new backoff.
-    gossip.handle_repeated(at(1_000), (ALICE, TxId::ZERO), Mesh::default(), 512, &mut out);
-    gossip.handle_repeated(at(1_200), (ALICE, TxId::ZERO), Mesh::default(), 512, &mut out);
+    gossip.handle_repeated(at(1_000), ALICE, TxId::ZERO, Mesh::default(), 512, &mut out);
+    gossip.handle_repeated(at(1_200), ALICE, TxId::ZERO, Mesh::default(), 512, &mut out);
     assert!(out.is_empty() && gossip.is_eager(&ALICE));
 }
 

@@ -64,8 +64,9 @@ pub(crate) fn make(
 
 pub(crate) fn fresh(committee: &Arc<Committee>, own: Option<Author>) -> Engine {
     let state = ConsensusState::genesis(Time::from_millis(1));
-    let limits = (RoundLimits::default(), Horizon::default());
-    Engine::restore(committee.clone(), own, NETWORK, limits, state, Vec::new())
+    let limits = RoundLimits::default();
+    let horizon = Horizon::default();
+    Engine::restore(committee.clone(), own, NETWORK, limits, horizon, state, Vec::new())
 }
 
 /// Drawn checkpoints, by name.

@@ -158,8 +158,9 @@ fn validator_far_behind_jumps() {
         assert!(node.gc_round() > Round(1), "{}", log.leaders.len());
         let state = ConsensusState { own_last: late.own_last(), ..node.state() };
         let all = node.accepted().cloned().collect();
-        let limits = (RoundLimits::default(), Horizon::default());
-        late = Engine::restore(committee(4), Some(Author(0)), NETWORK, limits, state, all);
+        let limits = RoundLimits::default();
+        let horizon = Horizon::default();
+        late = Engine::restore(committee(4), Some(Author(0)), NETWORK, limits, horizon, state, all);
     }
     log.drain(&mut late);
     let now = Time::from_millis(20_000);
@@ -190,9 +191,11 @@ fn equivocation_and_a_jump_do_not_stop_the_others() {
         assert!(add(node, &second).evidence.is_some());
     }
     let state = ConsensusState { own_last: None, ..equivocator.state() };
-    let (own, limits) = (Some(Author(3)), (RoundLimits::default(), Horizon::default()));
+    let own = Some(Author(3));
+    let limits = RoundLimits::default();
+    let horizon = Horizon::default();
     let all = equivocator.accepted().cloned().collect();
-    let late = Engine::restore(committee(4), own, NETWORK, limits, state, all);
+    let late = Engine::restore(committee(4), own, NETWORK, limits, horizon, state, all);
     network.nodes.insert(3, (late, Log::default()));
     network.run(Time::from_millis(12_000), true);
     for (node, _) in network.nodes.values() {

@@ -9,8 +9,9 @@ fn restarted(node: &Engine) -> Engine {
     let state = ConsensusState::from_bytes(&node.state().to_bytes()).unwrap();
     let mut all: Vec<_> = node.accepted().cloned().collect();
     all.reverse();
-    let (own, limits) = (node.dag.own(), (RoundLimits::default(), Horizon::default()));
-    Engine::restore(committee(4), own, NETWORK, limits, state, all)
+    let own = node.dag.own();
+    let limits = RoundLimits::default();
+    Engine::restore(committee(4), own, NETWORK, limits, Horizon::default(), state, all)
 }
 
 /// Runs four validators over two changes of the schedule. One validator is offline for a while, and

@@ -85,7 +85,7 @@ impl Course {
                 }
                 Effect::Grant { device, to, actions, expiry } => {
                     let expiry = expiry.min(self.agreement.spec.end);
-                    self.pledged(device).grant(self.party(to), (actions, expiry), set);
+                    self.pledged(device).grant(self.party(to), actions, expiry, set);
                 }
                 Effect::Notify { .. } => {}
             }

@@ -65,13 +65,13 @@ impl Modules {
             }
             Payload::AgreementProposal(proposal) => {
                 meter.admit(&body.payload, Some(&proposal.spec.module))?;
-                rules::propose(proposal, (at, context.dust), &mut meter, &mut set)
+                rules::propose(proposal, at, context.dust, &mut meter, &mut set)
             }
             Payload::AgreementCall(call) => {
                 let open = agreement(&call.agreement, tables).filter(|one| one.is_open(at.time));
                 meter.admit(&body.payload, open.as_ref().map(|one| &one.spec.module))?;
                 let course = open.map(|open| Course::new(open, at, Some(context.id)));
-                rules::call(course, (call, body.time), config, &mut meter, &mut set)
+                rules::call(course, call, body.time, config, &mut meter, &mut set)
             }
             Payload::AgreementSettlement(settlement) => {
                 meter.admit(&body.payload, None)?;
@@ -111,14 +111,15 @@ impl Modules {
     pub(super) fn run_timer(
         &mut self,
         due: Agreement,
-        (at, config): (Moment, &NetworkConfig),
+        at: Moment,
+        config: &NetworkConfig,
         tables: &Tables<'_>,
     ) -> Option<Effect> {
         let mut meter = Meter::new(self, at.time, tables);
         meter.admit_timer()?;
-        let (mut course, mut set) = without_body(due.clone(), (at, config), tables);
+        let (mut course, mut set) = without_body(due.clone(), at, config, tables);
         if course.run(Event::Timer, TIMER_FUEL, &mut meter, &mut set).is_err() {
-            (course, set) = without_body(due, (at, config), tables);
+            (course, set) = without_body(due, at, config, tables);
             course.take(Action::TimerFailed, &mut set).expect("the agreement has a timer");
         }
         if !course.agreement().has_ended() && !course.agreement().is_open(at.time) {
@@ -131,8 +132,13 @@ impl Modules {
 }
 
 /// Ends an agreement whose deadline or end has passed.
-pub(super) fn expire(over: Agreement, at: (Moment, &NetworkConfig), tables: &Tables<'_>) -> Effect {
-    let (mut course, mut set) = without_body(over, at, tables);
+pub(super) fn expire(
+    over: Agreement,
+    at: Moment,
+    config: &NetworkConfig,
+    tables: &Tables<'_>,
+) -> Effect {
+    let (mut course, mut set) = without_body(over, at, config, tables);
     course.take(Action::Expire, &mut set).expect("the expiry has no condition");
     set.into_effect()
 }
@@ -141,7 +147,8 @@ pub(super) fn expire(over: Agreement, at: (Moment, &NetworkConfig), tables: &Tab
 pub(super) fn extend(
     agreement: Agreement,
     halt: Halt,
-    at: (Moment, &NetworkConfig),
+    at: Moment,
+    config: &NetworkConfig,
     tables: &Tables<'_>,
 ) -> Option<Effect> {
     if agreement.status != Status::Active || !agreement.is_open(halt.from) {
@@ -152,7 +159,7 @@ pub(super) fn extend(
     if !is_read && agreement.due().before(REACTION_PERIOD) >= halt.to {
         return None;
     }
-    let (mut course, mut set) = without_body(agreement, at, tables);
+    let (mut course, mut set) = without_body(agreement, at, config, tables);
     course.take(Action::Halt { halt, is_read }, &mut set).expect("the agreement is active");
     Some(set.into_effect())
 }
@@ -160,10 +167,11 @@ pub(super) fn extend(
 /// Keeps an ended agreement, and so its bond, until its last Grant expires. `None` without Grants.
 pub(super) fn keep_for_grants(
     ended: &Agreement,
-    at: (Moment, &NetworkConfig),
+    at: Moment,
+    config: &NetworkConfig,
     tables: &Tables<'_>,
 ) -> Option<Effect> {
-    let (course, mut set) = without_body(ended.clone(), at, tables);
+    let (course, mut set) = without_body(ended.clone(), at, config, tables);
     let expiries =
         course.possible_grants().filter_map(|(device, to)| device.unpaid_until(&to, &set));
     let last = expiries.max().filter(|_| set.is_corrected)?;
@@ -175,10 +183,11 @@ pub(super) fn keep_for_grants(
 /// Begins the steps that no body causes. Party 0 takes the place of the issuer.
 fn without_body<'a>(
     agreement: Agreement,
-    (at, config): (Moment, &NetworkConfig),
+    at: Moment,
+    config: &NetworkConfig,
     tables: &'a Tables<'a>,
 ) -> (Course, Changeset<'a>) {
-    let set = Changeset::without_body(&proposer(&agreement), (at, config), tables);
+    let set = Changeset::without_body(&proposer(&agreement), at, config, tables);
     (Course::new(agreement, at, None), set)
 }
 

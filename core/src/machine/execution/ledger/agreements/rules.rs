@@ -33,7 +33,8 @@ const CLOCK_AHEAD_MAX: Span = Span::from_secs(120);
 
 pub(super) fn propose(
     proposal: &AgreementProposal,
-    (at, dust): (Moment, Amount),
+    at: Moment,
+    dust: Amount,
     meter: &mut Meter<'_>,
     set: &mut Changeset<'_>,
 ) -> Result<(), Outcome> {
@@ -70,7 +71,8 @@ fn module_expiry(end: Time) -> Time {
 /// Executes a call in a body with the device time `time`. `course` is that of an open agreement.
 pub(super) fn call(
     course: Option<Course>,
-    (call, time): (&AgreementCall, Time),
+    call: &AgreementCall,
+    time: Time,
     config: &NetworkConfig,
     meter: &mut Meter<'_>,
     set: &mut Changeset<'_>,

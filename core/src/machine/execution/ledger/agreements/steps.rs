@@ -37,7 +37,8 @@ pub(in super::super) fn write(step: &NumberedStep, tables: &mut Tables<'_>) {
 
 /// The digest over the steps before a stored step of commit `index`.
 pub(crate) fn history_before(
-    (id, number): (&BodyId, u64),
+    id: &BodyId,
+    number: u64,
     index: CommitIndex,
     reads: &dyn Reads,
 ) -> Option<[u8; DIGEST_BYTES]> {

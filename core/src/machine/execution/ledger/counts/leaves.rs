@@ -45,7 +45,8 @@ impl Appended {
         &mut self,
         count: &mut CountedStream,
         leaf: CountedLeaf,
-        (tx, member): (TxId, Option<u16>),
+        tx: TxId,
+        member: Option<u16>,
         tables: &mut Tables<'_>,
     ) {
         let index = count.tally.count();

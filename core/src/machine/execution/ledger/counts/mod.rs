@@ -119,7 +119,7 @@ impl Ledger {
             };
             let Some(count) = count else { continue };
             let counted = CountedReading::new(at.time, attachment, (&tx.body_id, tx.body), reading);
-            appended.push(count, counted.leaf(), (tx.id, reading.member), tables);
+            appended.push(count, counted.leaf(), tx.id, reading.member, tables);
         }
         appended.write(at.index, tx.id, tables);
         for count in counts.into_values().flatten() {

@@ -60,7 +60,8 @@ impl Pledged {
     pub(in super::super) fn grant(
         self,
         to: Address,
-        (actions, expiry): (Actions, Time),
+        actions: Actions,
+        expiry: Time,
         set: &mut Changeset<'_>,
     ) {
         let id = self.grant_id(&to);

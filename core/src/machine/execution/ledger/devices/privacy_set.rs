@@ -23,7 +23,7 @@ pub(super) fn join(
 ) -> Result<(), Outcome> {
     let address = set.issuer;
     let created = set.now;
-    let published = checked_set(proof, (&address, sequence), created, set.tables)?;
+    let published = checked_set(proof, &address, sequence, created, set.tables)?;
     let generation = generation(&address, set.tables).ok_or(Outcome::NoDevice)?;
     let receiver = Receiver::Account(AccountRef { address, generation });
     let rights = Rights { receiver, ..published.rights };
@@ -35,14 +35,15 @@ pub(super) fn join(
 pub(super) fn admits(body: &Body, config: &NetworkConfig, now: Time, tables: &Tables<'_>) -> bool {
     let Payload::GrantIssuance(issuance) = &body.payload else { return false };
     let GrantIssuance::Join(proof) = &**issuance else { return false };
-    let published = checked_set(proof, (&body.issuer, body.sequence), now, tables);
+    let published = checked_set(proof, &body.issuer, body.sequence, now, tables);
     published.is_ok_and(|published| Some(published.giver) == config.members)
 }
 
 /// The Grant of the set, if the issuer may join the set with this sequence.
 fn checked_set(
     proof: &BatchProof,
-    (issuer, sequence): (&Address, Sequence),
+    issuer: &Address,
+    sequence: Sequence,
     now: Time,
     tables: &Tables<'_>,
 ) -> Result<Grant, Outcome> {

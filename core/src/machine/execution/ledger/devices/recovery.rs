@@ -107,7 +107,8 @@ fn store(mut policy: RecoveryPolicy, set: &mut Changeset<'_>) {
 pub(in super::super) fn extend(
     account: &Address,
     halt: Halt,
-    at: (Moment, &NetworkConfig),
+    at: Moment,
+    config: &NetworkConfig,
     tables: &Tables<'_>,
 ) -> Option<Effect> {
     let mut policy = policy(account, halt.from, tables)?;
@@ -115,7 +116,7 @@ pub(in super::super) fn extend(
     for pending in policy.pending.iter_mut().filter(|pending| pending.from > halt.from) {
         pending.from = pending.from + halt.span();
     }
-    let mut set = Changeset::without_body(account, at, tables);
+    let mut set = Changeset::without_body(account, at, config, tables);
     store(policy, &mut set);
     Some(set.into_effect())
 }
