@@ -136,7 +136,7 @@ pub(super) fn direct<L: Lookup>(
     let events = reader.all(changes, Window { from, ..window })?;
     let mut found = Vec::new();
     for ((child, parent), events) in towards.pairs(reader, id, &events)? {
-        for whole in replay(reader, (child, parent), relation, &events, window.until)? {
+        for whole in replay(reader, child, parent, relation, &events, window.until)? {
             found
                 .extend(whole.window.overlap(window).map(|window| Containment { window, ..whole }));
         }
@@ -189,7 +189,8 @@ pub(super) fn nested<L: Lookup>(
 /// The intervals of one child in one parent. An interval that outlasts `horizon` stays open.
 fn replay<L: Lookup>(
     reader: &mut Reader<'_, L>,
-    (child, parent): (&Id, &Id),
+    child: &Id,
+    parent: &Id,
     relation: Relation,
     events: &[&Rc<LiveEvent>],
     horizon: Order,

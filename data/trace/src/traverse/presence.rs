@@ -70,7 +70,8 @@ impl Presence {
     /// The intervals of one child in one parent. An interval that outlasts `horizon` stays open.
     pub(super) fn replay<L: Lookup>(
         reader: &mut Reader<'_, L>,
-        (child, parent): (&Id, &Id),
+        child: &Id,
+        parent: &Id,
         relation: Relation,
         mut events: Vec<&Rc<LiveEvent>>,
         horizon: i64,
@@ -233,8 +234,7 @@ impl Presence {
         if let Some(removal) = removal.cloned() {
             for (packer, _) in &packers.0 {
                 let is_own = |event: &LiveEvent| event.company.id == *packer;
-                until =
-                    until.max(self.end_for_packer(reader, relation, (added, after), &is_own)?);
+                until = until.max(self.end_for_packer(reader, relation, added, after, &is_own)?);
             }
             let name = &removal.company.name;
             let parent = self.parent.label();
@@ -259,7 +259,8 @@ impl Presence {
         &self,
         reader: &mut Reader<'_, L>,
         relation: Relation,
-        (added, removed): (i64, i64),
+        added: i64,
+        removed: i64,
         is_own: &dyn Fn(&LiveEvent) -> bool,
     ) -> Outcome<i64, L> {
         let left = self.departure(reader, relation, added, is_own)?;

@@ -192,8 +192,9 @@ fn direct<L: Lookup>(
         let events = reader.during(changes, Window { from, ..window })?;
         let known = found.len();
         reader.evidence.add(&events);
-        for (pair, events) in towards.pairs(reader, id, &events)? {
-            for mut presence in Presence::replay(reader, pair, relation, events, window.until.time)?
+        let horizon = window.until.time;
+        for ((child, parent), events) in towards.pairs(reader, id, &events)? {
+            for mut presence in Presence::replay(reader, child, parent, relation, events, horizon)?
             {
                 let Some(shared) = presence.window.overlap(window) else { continue };
                 presence.window = shared;
