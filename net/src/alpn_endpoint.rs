@@ -65,23 +65,24 @@ impl AlpnEndpoint {
 
     /// Opens a connection to the holder of the key of `target`. Any other node is rejected.
     pub async fn dial(&self, target: PeerAddress) -> Result<Connection, HandshakeError> {
-        self.connect((Some(target.id), target.address)).await
+        self.connect(Some(target.id), target.address).await
     }
 
     /// Opens a connection to any program at `address`. The caller must authenticate the other end,
     /// with a proof that covers a TLS exporter value of this connection.
     pub async fn dial_any_key(&self, address: SocketAddr) -> Result<Connection, HandshakeError> {
-        self.connect((None, address)).await
+        self.connect(None, address).await
     }
 
     async fn connect(
         &self,
-        target: (Option<NodeId>, SocketAddr),
+        expected: Option<NodeId>,
+        address: SocketAddr,
     ) -> Result<Connection, HandshakeError> {
         let limit = self.config.handshake_time;
         let protocols = [self.alpn];
         let transport = endpoint::transport(&self.config, None);
-        let dialled = connect(&self.endpoint, &self.tls, transport, &protocols, target);
+        let dialled = connect(&self.endpoint, &self.tls, transport, &protocols, expected, address);
         timeout(limit, dialled).await.map_err(|_| HandshakeError::Late { limit })?
     }
 

@@ -161,10 +161,11 @@ async fn open(shared: &Arc<Shared>, target: PeerAddress) -> Result<(), Handshake
     let limit = shared.config.handshake_time;
     let deadline = Instant::now() + limit;
     let late = |_| HandshakeError::Late { limit };
-    let remote = (Some(target.id), target.address);
+    let expected = Some(target.id);
     let gauge = Arc::<Gauge>::default();
     let transport = endpoint::transport(&shared.config, Some(gauge.clone()));
-    let dialled = connect(&shared.endpoint, &shared.tls, transport, PEER_ALPNS, remote);
+    let dialled =
+        connect(&shared.endpoint, &shared.tls, transport, PEER_ALPNS, expected, target.address);
     let connection = timeout_at(deadline, dialled).await.map_err(late)??;
     let registered = async {
         let exchanged = timeout_at(deadline, handshake::dial(&connection, &shared.hello)).await;
@@ -179,7 +180,8 @@ pub(crate) async fn connect(
     tls: &Tls,
     transport: TransportConfig,
     protocols: &[&[u8]],
-    (expected, address): (Option<NodeId>, SocketAddr),
+    expected: Option<NodeId>,
+    address: SocketAddr,
 ) -> Result<Connection, HandshakeError> {
     let (crypto, presented) = tls.client_offering(expected, protocols)?;
     let mut config = quinn::ClientConfig::new(Arc::new(crypto));
