@@ -100,7 +100,7 @@ impl SeriesWriter {
                 let is_short = key.len() <= stream.groups().start.len() + TAGS_BYTES_MAX;
                 let stored = if is_short { index.read(&key)? } else { None };
                 if stored.is_some() || (is_short && self.has_room(&mut change, &stream)?) {
-                    self.append(&mut change, &mut head, (&stream, key, stored), rows)?;
+                    self.append(&mut change, &mut head, &stream, key, stored, rows)?;
                 } else {
                     overflow.extend(rows);
                 }
@@ -108,7 +108,7 @@ impl SeriesWriter {
             if !overflow.is_empty() {
                 let key = stream.group(&overflow_tags());
                 let stored = index.read(&key)?;
-                self.append(&mut change, &mut head, (&stream, key, stored), overflow)?;
+                self.append(&mut change, &mut head, &stream, key, stored, overflow)?;
             }
         }
         change.writes.insert(&index.records, record::HEAD, head.to_bytes());
@@ -125,7 +125,9 @@ impl SeriesWriter {
         &mut self,
         change: &mut Change<'_>,
         head: &mut Head,
-        (stream, key, stored): (&Stream, Vec<u8>, Option<Group>),
+        stream: &Stream,
+        key: Vec<u8>,
+        stored: Option<Group>,
         rows: Vec<Row>,
     ) -> Result<(), IndexError> {
         let mut is_changed = stored.is_none();
