@@ -175,7 +175,7 @@ impl Permit {
     }
 
     /// Creates the receipt for the chunks from `first` to `last`. The store sets its number.
-    pub(super) fn receipt(&self, (first, last): (u64, u64)) -> Receipt {
+    pub(super) fn receipt(&self, first: u64, last: u64) -> Receipt {
         Receipt {
             number: 0,
             time: self.time,

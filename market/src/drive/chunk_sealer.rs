@@ -165,7 +165,7 @@ impl ChunkSealer {
         let bytes = sealed.batch.to_bytes().into();
         let data = Data { stream, content_type: ContentType::SEALED_BATCH, bytes };
         let readings = sealed.batch.count - u16::from(self.blinds);
-        self.retention.add((self.next, sealed.ciphertext.len() as u64), readings);
+        self.retention.add(self.next, sealed.ciphertext.len() as u64, readings);
         let mut writes = WriteBatch::default();
         // The bundler needs the ciphertext of a chunk until that chunk is final.
         let unfinished = if self.bundler.is_some() { IN_FLIGHT_MAX as u64 } else { 0 };

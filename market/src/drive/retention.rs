@@ -37,7 +37,7 @@ impl Retention {
     }
 
     /// Adds the sequence and the length of the next chunk.
-    pub(super) fn add(&mut self, (sequence, bytes): (u64, u64), readings: u16) {
+    pub(super) fn add(&mut self, sequence: u64, bytes: u64, readings: u16) {
         if !self.sample.admit(readings) {
             self.stored.push_back((sequence, bytes));
             self.bytes += bytes;

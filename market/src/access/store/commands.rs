@@ -50,7 +50,7 @@ pub(super) struct NewCommand {
 
 impl NewCommand {
     pub(super) fn put(&self, log: &[u8], number: u64, writes: &mut WriteBatch) {
-        put_command(log, number, (&self.command, &[]), writes);
+        put_command(log, number, &self.command, &[], writes);
         let key = [single(REPEAT_KEY, log), self.repeat_key.to_vec()].concat();
         writes.put(Table::Single, &key, number.to_le_bytes().to_vec());
     }
@@ -76,7 +76,7 @@ impl PrivateStore {
         result: &[u8],
     ) -> Result<(), StoreError> {
         let mut writes = WriteBatch::default();
-        put_command(&log.id(), number, (command, result), &mut writes);
+        put_command(&log.id(), number, command, result, &mut writes);
         self.writer.write(writes).await
     }
 
@@ -139,12 +139,7 @@ impl Records {
     }
 }
 
-fn put_command(
-    log: &[u8],
-    number: u64,
-    (command, result): (&[u8], &[u8]),
-    writes: &mut WriteBatch,
-) {
+fn put_command(log: &[u8], number: u64, command: &[u8], result: &[u8], writes: &mut WriteBatch) {
     let mut value = Vec::new();
     encode_blob(command, &mut value);
     value.extend_from_slice(result);

@@ -63,7 +63,7 @@ impl PrivateStore {
         let mut recent = self.recent_receipts.lock().await;
         releases.retain(|(permit, first)| !recent.covers(permit, *first));
         let append = |(permit, first): &(Permit, u64)| {
-            self.append_receipt(permit.clone(), (*first, Receipt::OPEN_END))
+            self.append_receipt(permit.clone(), *first, Receipt::OPEN_END)
         };
         let appends = Vec::from_iter(releases.iter().map(append));
         try_join_all(appends).await?;

@@ -67,9 +67,11 @@ impl PrivateStore {
     pub(super) async fn append_receipt(
         &self,
         permit: Permit,
-        chunks: (u64, u64),
+        first: u64,
+        last: u64,
     ) -> Result<(), StoreError> {
-        let new = NewReceipt { log: permit.log(), receipt: permit.receipt(chunks), command: None };
+        let new =
+            NewReceipt { log: permit.log(), receipt: permit.receipt(first, last), command: None };
         self.append(new).await.map(drop)
     }
 

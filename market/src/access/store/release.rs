@@ -64,7 +64,7 @@ impl PrivateStore {
         drop(rewriting);
         let released = release.frames.iter().filter_map(chunk_with_readings);
         if let Some((first, last)) = released.clone().min().zip(released.max()) {
-            self.append_receipt(permit, (first, last)).await?;
+            self.append_receipt(permit, first, last).await?;
             if is_whole_fleet {
                 self.mark_read(last).await?;
             }

@@ -187,7 +187,8 @@ impl StoredState {
         let sample = settings.listing.offer.sample;
         let mut retention = Retention::new(settings.retention_bytes, limits.listed, sample);
         for chunk in &self.chunks {
-            retention.add(chunk.extent(), pricing.listed(chunk).readings);
+            let (sequence, bytes) = chunk.extent();
+            retention.add(sequence, bytes, pricing.listed(chunk).readings);
         }
         retention
     }
