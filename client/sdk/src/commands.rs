@@ -75,7 +75,7 @@ impl CommandGateway {
         question.expires_ms = Some(0);
         let timeout = ANSWER_TIME + Duration::from_millis(command.expiry().as_millis());
         let query = CommandQuery::Send(command.clone());
-        let lost = match self.exchange(signer, (challenge, query), timeout).await? {
+        let lost = match self.exchange(signer, challenge, query, timeout).await? {
             Ok(report) => return Ok(report),
             Err(error) if error.problem().is_some_and(|problem| problem.status < 500) => {
                 return Err(self.failure(error));
@@ -85,10 +85,10 @@ impl CommandGateway {
         for pause in PAUSES_MS {
             sleep(Duration::from_millis(pause)).await;
             let Ok(challenge) = self.challenge().await else { continue };
-            let asked = (challenge, CommandQuery::Send(question.clone()));
+            let query = CommandQuery::Send(question.clone());
             // A refusal of the question says nothing about the command.
             if let Ok(Ok::<CommandReport, _>(mut report)) =
-                self.exchange(signer, asked, timeout).await
+                self.exchange(signer, challenge, query, timeout).await
                 && report.repeat
             {
                 report.repeat = false;
@@ -107,8 +107,10 @@ impl CommandGateway {
         signer: Signer<'_>,
         query: CommandQuery,
     ) -> Result<T, Error> {
-        let asked = (self.challenge().await?, query);
-        self.exchange(signer, asked, ANSWER_TIME).await?.map_err(|error| self.failure(error))
+        let challenge = self.challenge().await?;
+        self.exchange(signer, challenge, query, ANSWER_TIME)
+            .await?
+            .map_err(|error| self.failure(error))
     }
 
     async fn challenge(&self) -> Result<Challenge, Error> {
@@ -119,7 +121,8 @@ impl CommandGateway {
     async fn exchange<T: DeserializeOwned>(
         &self,
         (account, key): Signer<'_>,
-        (challenge, query): (Challenge, CommandQuery),
+        challenge: Challenge,
+        query: CommandQuery,
         timeout: Duration,
     ) -> Result<Result<T, ClientError>, Error> {
         let request = CommandRequest::new(challenge.challenge, account.first_key(), query);

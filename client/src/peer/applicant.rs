@@ -105,7 +105,7 @@ impl Applicant {
                 if verifier.policy.plain_accounts && self.request().is_some() =>
             {
                 let validity =
-                    verifier.authenticate_account(proof, (&address, self.key()), uptime)?;
+                    verifier.authenticate_account(proof, &address, self.key(), uptime)?;
                 evidence.plain_account = Some(address);
                 (None, validity)
             }
@@ -117,7 +117,7 @@ impl Applicant {
         let tokens: Vec<_> =
             tokens.filter(|token| token.is_signed(genesis, verifier.signatures)).collect();
         let allowed =
-            evidence.authorize((&own.address, &address), request, &tokens, &verifier.policy)?;
+            evidence.authorize(&own.address, &address, request, &tokens, &verifier.policy)?;
         Ok((device, validity.min(allowed)))
     }
 }

@@ -69,7 +69,8 @@ impl Evidence {
     /// has verified the signatures of `tokens`.
     pub(super) fn authorize(
         &self,
-        (own, requester): (&Address, &Address),
+        own: &Address,
+        requester: &Address,
         request: &Request,
         tokens: &[&DelegationToken],
         policy: &Policy,

@@ -152,7 +152,8 @@ impl Verifier {
     pub(super) fn authenticate_account(
         &mut self,
         proof: Option<&StateProof>,
-        (address, key): (&Address, KeyId),
+        address: &Address,
+        key: KeyId,
         uptime: Span,
     ) -> Result<Span, Refusal> {
         let state = proof.and_then(|proof| self.verify(proof, uptime).ok());

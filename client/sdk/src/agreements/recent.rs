@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use weft_client::host::{TimeQuery, content::Decoded, series::Tags};
 use weft_core::time::{Span, Time};
 
-use super::source::DefinedSource;
+use super::source::{DefinedSource, LastOf};
 use crate::{Error, devices::Ledger};
 
 /// Number of tested readings. A sensor can send its fields in separate messages.
@@ -23,12 +23,13 @@ pub(super) async fn newest_readings(
     let stream = source.origin(ledger).await?;
     let newest = TimeQuery { last: Some(TESTED_MAX), ..TimeQuery::default() };
     let count = TESTED_MAX as usize;
-    let mut readings = source.sent_readings(&stream, (newest, false), count, ledger).await?;
+    let mut readings =
+        source.sent_readings(&stream, newest, LastOf::AllSeries, count, ledger).await?;
     if readings.len() >= count {
         let since = Some(ledger.time.before(TESTED_TIME));
         let each = TimeQuery { since, last: Some(1), ..TimeQuery::default() };
         // An earlier node has no series.
-        let others = source.sent_readings(&stream, (each, true), count, ledger).await;
+        let others = source.sent_readings(&stream, each, LastOf::EachSeries, count, ledger).await;
         let first = readings.first().map(|first| first.time);
         let older = others.into_iter().flatten().filter(|other| Some(other.time) < first);
         readings.splice(..0, older);
@@ -49,9 +50,9 @@ pub(super) async fn successor(
     };
     let all = source.of_all_sensors(origin);
     let field = agreed.clone().with_tags(Tags::default());
-    let each =
-        |since, until| (TimeQuery { since, until, last: Some(1), ..TimeQuery::default() }, true);
-    let later = all.sent_readings(origin, each(Some(last), None), SENSORS_MAX, ledger).await?;
+    let each = |since, until| TimeQuery { since, until, last: Some(1), ..TimeQuery::default() };
+    let later = each(Some(last), None);
+    let later = all.sent_readings(origin, later, LastOf::EachSeries, SENSORS_MAX, ledger).await?;
     let others = Vec::from_iter(later.iter().filter_map(|reading| {
         let tags = Some(reading.series().tags).filter(|tags| !agreed.selects(tags))?;
         Some((tags, field.number(origin, reading).ok()?))
@@ -60,7 +61,7 @@ pub(super) async fn successor(
         return Ok(None);
     }
     let before = each(Some(last.before(TESTED_TIME)), Some(last));
-    let before = all.sent_readings(origin, before, SENSORS_MAX, ledger).await?;
+    let before = all.sent_readings(origin, before, LastOf::EachSeries, SENSORS_MAX, ledger).await?;
     let known = BTreeSet::from_iter(before.iter().map(|reading| reading.series().tags));
     Ok(others.into_iter().rfind(|(tags, _)| !known.contains(tags)))
 }

@@ -24,12 +24,12 @@ use crate::{
     Error, ErrorKind,
     account::address_of,
     clock::{CorrectedClock, clock_correction},
-    devices::{Ledger, Session},
+    devices::{Feature, Ledger, Session},
     ids::{IdKind, ShortId, prefix},
 };
 
 /// The name of agreements in errors, and their first protocol.
-pub const AGREEMENTS: (&str, u16) = ("agreements", PROTOCOL_AGREEMENTS);
+pub const AGREEMENTS: Feature = Feature { name: "agreements", protocol: PROTOCOL_AGREEMENTS };
 
 /// Longest wait for the certificate of a committed step.
 pub const STEP_PATIENCE: Duration = Duration::from_secs(20);

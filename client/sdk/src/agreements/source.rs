@@ -34,6 +34,14 @@ pub struct DefinedSource {
     pub definition: String,
 }
 
+/// The scope of `last` in a query.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum LastOf {
+    AllSeries,
+    /// Each set of tags has its own newest readings.
+    EachSeries,
+}
+
 /// A device whose readings a gateway signs.
 pub struct GatewaySensor {
     pub name: DeviceName,
@@ -91,15 +99,17 @@ impl DefinedSource {
     }
 
     /// The readings of the sensor in its stream `origin` that `query` selects, until `count` are
-    /// reached. With `per_series`, `last` applies to each set of tags.
+    /// reached.
     pub(super) async fn sent_readings(
         &self,
         origin: &str,
-        (query, per_series): (TimeQuery, bool),
+        query: TimeQuery,
+        last_of: LastOf,
         count: usize,
         ledger: &Ledger,
     ) -> Result<Vec<Decoded>, Error> {
         let tags = self.derived().map(|derived| derived.field.tags).unwrap_or_default();
+        let per_series = last_of == LastOf::EachSeries;
         let filter = SeriesFilter::new(Selector::new(tags, Vec::new()), per_series);
         let mut query = TimeQuery { issuer: Some(self.account.text(ledger.kind)), ..query };
         let scope = NameScope::default();

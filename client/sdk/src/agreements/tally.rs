@@ -20,6 +20,7 @@ use super::{
     recent::successor,
     rules::{Rules, clean},
     session::{STEP_PATIENCE, missing_step},
+    source::LastOf,
     step_text::measured,
     view::{Overview, table},
 };
@@ -148,8 +149,13 @@ impl Tally {
         let query = TimeQuery { since, until, limit, descending: true, ..TimeQuery::default() };
         for (index, (one, source)) in tally.sources.iter_mut().zip(sources).enumerate() {
             let stream = source.origin(ledger).await?;
-            let sent =
-                source.sent_readings(&stream, (query.clone(), false), count as usize, ledger);
+            let sent = source.sent_readings(
+                &stream,
+                query.clone(),
+                LastOf::AllSeries,
+                count as usize,
+                ledger,
+            );
             let selection = Selection::of(rules, spec, sources, index);
             one.add_sent(&selection, &stream, &sent.await?, tally.period);
             if let Some(last) =

@@ -138,7 +138,7 @@ impl Client {
             let price = buyer.quote(times.clone()).await?;
             buyer.share_key().await?;
             drop(turn);
-            kept = buyer.buy_period((times, price), options.budget).await?;
+            kept = buyer.buy_period(times, price, options.budget).await?;
             Some(listing)
         } else {
             purchase = end_at_limit(buyer.buy(options.budget, None).await, self.notes)?;

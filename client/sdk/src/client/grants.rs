@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 use weft_client::host::devices::GrantInfo;
-use weft_core::{device::Purpose, epoch::PROTOCOL_DEVICES};
+use weft_core::device::Purpose;
 
 use super::Client;
 use crate::{
@@ -10,7 +10,7 @@ use crate::{
     account::address_of,
     advertise::Advertiser,
     argument::{parse_optional, parse_required},
-    devices::{Ledger, Session, parse_expiry, parse_pattern, parse_start},
+    devices::{Feature, Ledger, Session, parse_expiry, parse_pattern, parse_start},
     grants::{self, GrantDraft, parse_digest, select_actions},
     session::once::tracked,
 };
@@ -122,8 +122,8 @@ impl Client {
     }
 
     async fn grant_ledger(&self) -> Result<Ledger, Error> {
-        let features = ("devices and grants", PROTOCOL_DEVICES);
+        let node = self.node.clone();
         let registry = self.registry_path();
-        Ledger::connect(self.node.clone(), features, Some(&registry), self.key(), self.notes).await
+        Ledger::connect(node, Feature::DEVICES, Some(&registry), self.key(), self.notes).await
     }
 }

@@ -10,6 +10,7 @@ use crate::{
     market::{
         context::MarketContext,
         offers::{claim_payments, end_offers},
+        source_choice::SaleSource,
     },
 };
 
@@ -21,7 +22,9 @@ impl Client {
         let market = self.market(&options.directory);
         let host = self.settings.advertise.as_deref();
         let _turn = self.posts.lock().await;
-        Sale::open(stream, options, (&self.registry_path(), true), &market, host, self.notes).await
+        let registry = self.registry_path();
+        let source = SaleSource { registry: &registry, has_input: true };
+        Sale::open(stream, options, source, &market, host, self.notes).await
     }
 
     /// Opens a seller for many streams, which share one port, one store and their transactions.

@@ -26,8 +26,8 @@ use crate::{
     account::{address_for, address_of, open_unlocked},
     argument::{ISSUER, ISSUER_KEY, KEY},
     devices::{
-        Ledger, PAGE, Session, for_each, names::gateway_key_files, registry::RegistryAccess,
-        resolver,
+        Feature, Ledger, PAGE, Session, for_each, names::gateway_key_files,
+        registry::RegistryAccess, resolver,
     },
     key_source,
     query::{Selector, wildcard_filter},
@@ -70,9 +70,9 @@ impl<'a> CountManager<'a> {
         key: Option<&'a Path>,
         options: &'a CountOptions,
     ) -> Result<Self, Error> {
-        let features = ("counted streams", PROTOCOL_BUNDLES);
+        let feature = Feature { name: "counted streams", protocol: PROTOCOL_BUNDLES };
         let names = Some(registry.location());
-        let ledger = Ledger::connect(node.clone(), features, names, key, registry.notes).await?;
+        let ledger = Ledger::connect(node.clone(), feature, names, key, registry.notes).await?;
         Ok(Self { ledger, registry, key, options })
     }
 

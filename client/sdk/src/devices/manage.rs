@@ -11,7 +11,7 @@ pub mod update;
 use std::path::PathBuf;
 
 use weft_client::host::NodeClient;
-use weft_core::{device::Device, epoch::PROTOCOL_DEVICES};
+use weft_core::device::Device;
 use weft_registry::{DeviceName, DeviceNameError};
 
 pub use self::{
@@ -21,7 +21,7 @@ pub use self::{
     replace::Replacement,
     retire::{Holdings, Retirement},
 };
-use super::{Ledger, Session, registry::RegistryAccess};
+use super::{Feature, Ledger, Session, registry::RegistryAccess};
 use crate::{Error, session::Applied};
 
 /// The devices of one gateway, with a node and the key of their owner.
@@ -43,11 +43,10 @@ pub struct ChangedDevice {
 impl Manager {
     /// Connects to the node, with the names of the gateway.
     pub async fn ledger(&self) -> Result<Ledger, Error> {
-        let features = ("devices and grants", PROTOCOL_DEVICES);
         let registry = Some(self.registry.location());
         let node = self.node.clone();
-        let connect =
-            Ledger::connect(node, features, registry, self.key.as_deref(), self.registry.notes);
+        let key = self.key.as_deref();
+        let connect = Ledger::connect(node, Feature::DEVICES, registry, key, self.registry.notes);
         let mut ledger = connect.await?;
         if self.registry.is_remote() {
             ledger.names = self.registry.names().await?;

@@ -12,7 +12,7 @@ pub(crate) use self::proofs::await_certified;
 pub use self::{
     proofs::await_proof,
     resolver::Resolver,
-    session::{Ledger, Session},
+    session::{Feature, Ledger, Session},
 };
 
 use weft_client::host::{

@@ -9,6 +9,7 @@ use weft_client::host::{Attach, NodeClient, Poster, codes, machine_time};
 use weft_core::{
     address::{Address, NetworkKind},
     device::{AccountRef, Device},
+    epoch::PROTOCOL_DEVICES,
     keys::KeyError,
     time::Time,
     tx::{Payload, SealedBody, Transfer},
@@ -28,6 +29,20 @@ use crate::{
     network::{UPGRADE_STEP, fetch_started},
     session::{Applied, LIFETIME, change, funds::Funds, once},
 };
+
+/// A feature of the ledger that a command needs.
+#[derive(Clone, Copy, Debug)]
+pub struct Feature {
+    /// The name in errors: a noun in the plural.
+    pub name: &'static str,
+    /// The first protocol version with the feature.
+    pub protocol: u16,
+}
+
+impl Feature {
+    /// Devices and Grants.
+    pub const DEVICES: Self = Self { name: "devices and grants", protocol: PROTOCOL_DEVICES };
+}
 
 /// Read access to the devices of a network.
 #[derive(Clone)]
@@ -52,11 +67,11 @@ pub struct Session {
 }
 
 impl Ledger {
-    /// Connects to the node of a network with `features`, which exist from protocol `needed` on.
-    /// `registry` selects the names of devices, and `key` the user.
+    /// Connects to the node of a network with `feature`. `registry` selects the names of devices,
+    /// and `key` the user.
     pub async fn connect(
         node: NodeClient,
-        (features, needed): (&str, u16),
+        feature: Feature,
         registry: Option<&Path>,
         key: Option<&Path>,
         notes: Notes,
@@ -64,7 +79,7 @@ impl Ledger {
         let names = registry.map(DeviceNames::load).transpose()?.unwrap_or_default();
         let network = fetch_started(&node).await?;
         let protocol = network.config.protocol;
-        require_protocol(features, needed, protocol)?;
+        require_protocol(feature.name, feature.protocol, protocol)?;
         let kind = node.tips().await?.kind;
         let time = Time::from_millis(network.last_commit.time);
         let resolver = Resolver::new(&node, kind, registry, key);

@@ -17,7 +17,7 @@ pub mod sale;
 mod sale_notes;
 pub mod sell_options;
 pub mod seller;
-mod source_choice;
+pub mod source_choice;
 pub mod trust;
 
 use std::ops::Range;

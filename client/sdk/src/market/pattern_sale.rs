@@ -56,7 +56,8 @@ impl Selection {
 impl<'a> PatternSource<'a> {
     pub fn new(
         pattern: StreamFilter,
-        (market, registry): (&'a MarketContext, &'a Path),
+        market: &'a MarketContext,
+        registry: &'a Path,
         options: &'a SellOptions,
         notes: Notes,
     ) -> Self {

@@ -104,7 +104,8 @@ impl OfferBuyer {
     /// Returns all bought readings at `times`, sorted by time.
     pub async fn buy_period(
         &self,
-        (times, price): (Range<Time>, PeriodPrice),
+        times: Range<Time>,
+        price: PeriodPrice,
         budget: Budget,
     ) -> Result<Vec<KeptReading>, Error> {
         let needed = price.spent.0.saturating_add(price.price.0);
@@ -241,7 +242,7 @@ pub async fn withdraw(market: &MarketContext, channel: BodyId, notes: Notes) -> 
         if !market.buyer_dir(offer).exists() {
             return Err(Error::usage("this directory has not opened the channel"));
         }
-        OfferBuyer::with_account(offer, market, (context, None), notes)
+        OfferBuyer::with_account(offer, market, context, None, notes)
             .await?
             .refund(Some(channel))
             .await

@@ -176,7 +176,8 @@ impl PrivateSource {
     /// Moves the cursor over a chunk that is for sale. `records` have those of missed reports.
     pub(super) fn handle_published(
         &self,
-        (chunk, readings): (u64, u16),
+        chunk: u64,
+        readings: u16,
         records: &SellerRecords,
     ) -> Result<(), Error> {
         let Progress { cursor, pending } = &mut *self.progress();

@@ -78,13 +78,14 @@ impl OfferBuyer {
         let context = args.open(notes).await?;
         context.ledger.require_key().await.map_err(MarketError::from)?;
         let trust = trust.load(&context.node, &args.genesis_file(offer)).await?;
-        Self::with_account(offer, args, (context, trust), notes).await
+        Self::with_account(offer, args, context, trust, notes).await
     }
 
     pub(super) async fn with_account(
         offer: BodyId,
         args: &MarketContext,
-        (context, trust): (AccountContext, Option<Trust>),
+        context: AccountContext,
+        trust: Option<Trust>,
         notes: Notes,
     ) -> Result<Self, Error> {
         let ledger = match trust {

@@ -5,7 +5,6 @@
 
 use std::{
     future::pending,
-    path::Path,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -34,7 +33,7 @@ use super::{
     sale_notes::{describe_expiry, report_unclaimed},
     sell_options::SellOptions,
     seller::{Seller, SellerParts},
-    source_choice::select_source,
+    source_choice::{SaleSource, select_source},
 };
 use crate::{
     Error, Measurement, Notes, advertise::Advertiser, argument::parse_optional, content::guess,
@@ -100,13 +99,13 @@ pub struct SaleSummary {
 }
 
 impl Sale {
-    /// Lists the offer, or continues that of the directory of `market`. `source` is the registry of
-    /// devices, and whether the caller has readings of its own. `host` is the advertised host.
+    /// Lists the offer, or continues that of the directory of `market`. `host` is the advertised
+    /// host.
     #[doc(hidden)]
     pub async fn open(
         name: &str,
         options: &SellOptions,
-        source: (&Path, bool),
+        source: SaleSource<'_>,
         market: &MarketContext,
         host: Option<&str>,
         notes: Notes,
@@ -267,7 +266,7 @@ impl Sale {
                 let records = self.stream.records();
                 self.private
                     .iter()
-                    .try_for_each(|it| it.handle_published((chunk, readings), records))?;
+                    .try_for_each(|it| it.handle_published(chunk, readings, records))?;
                 return Ok(Some(SaleEvent::Published { chunk, readings, batch }));
             }
             Ok(SellerServiceEvent::Paid { channel, index: ticks }) => {

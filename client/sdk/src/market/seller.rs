@@ -107,7 +107,7 @@ impl Seller {
             site.close().await;
         };
         let dir = only.map_or_else(|| market.shared_seller_dir(), |name| market.seller_dir(name));
-        let url = listen_http(&mut site, options, (first, &advertiser), notes).await?;
+        let url = listen_http(&mut site, options, first, &advertiser, notes).await?;
         let listed_url = url.clone().filter(|_| options.url.is_some() || options.tls.is_some());
         let mut tasks = JoinSet::new();
         let payments = Arc::new(PaymentsFile::new(&dir));
@@ -208,7 +208,8 @@ fn needs_other_port(site: &SellerSite, options: &SellOptions) -> bool {
 async fn listen_http(
     site: &mut SellerSite,
     options: &SellOptions,
-    (advertised, advertiser): (Option<SocketAddr>, &Advertiser),
+    advertised: Option<SocketAddr>,
+    advertiser: &Advertiser,
     notes: Notes,
 ) -> Result<Option<String>, Error> {
     let Some((listen, advertised)) = site.local_addr().zip(advertised).filter(|_| options.http)

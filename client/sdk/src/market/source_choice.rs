@@ -19,11 +19,20 @@ use crate::{
     private::access::AccessSearch,
 };
 
-/// The private source of the offer of `stream`. `has_input`: the caller has readings of its own.
+/// The places from which a sale can take its readings.
+#[derive(Clone, Copy, Debug)]
+pub struct SaleSource<'a> {
+    /// The registry of devices, for private streams.
+    pub registry: &'a Path,
+    /// Whether the caller has readings of its own.
+    pub has_input: bool,
+}
+
+/// The private source of the offer of `stream`.
 pub(super) async fn select_source(
     stream: &StreamName,
     options: &SellOptions,
-    (registry, has_input): (&Path, bool),
+    SaleSource { registry, has_input }: SaleSource<'_>,
     context: &MarketContext,
     notes: Notes,
 ) -> Result<Option<PrivateSource>, Error> {

@@ -101,7 +101,7 @@ impl AccessSearch<'_> {
         let mut grant = None;
         if reader != device.owner {
             let kind = self.node.tips().await?.kind;
-            grant = self.find_grant((reader, kind), &device, stream, &share).await?;
+            grant = self.find_grant(reader, kind, &device, stream, &share).await?;
             if grant.is_none() {
                 let cause = format!("no grant in force lets {} read {stream}", reader.text(kind));
                 let refusal = Error::new(ErrorKind::Refused, cause)
@@ -110,9 +110,10 @@ impl AccessSearch<'_> {
                 return if is_shared { Err(refusal) } else { Ok(None) };
             }
         }
-        let reader = open_unlocked(self.key, self.notes)?;
+        let (account, key) = open_unlocked(self.key, self.notes)?;
         let notes = self.notes;
-        let gateway = RemoteGateway::open(self.node, &share.gateway, reader, None).await?.into();
+        let gateway =
+            RemoteGateway::open(self.node, &share.gateway, account, key, None).await?.into();
         if self.share.is_some()
             && let Err(failure) = share.save(first)
         {
@@ -172,7 +173,8 @@ impl AccessSearch<'_> {
     /// Among several, the one that opens the most history.
     async fn find_grant(
         &self,
-        (reader, kind): (Address, NetworkKind),
+        reader: Address,
+        kind: NetworkKind,
         device: &Device,
         stream: &StreamName,
         share: &SavedShare,

@@ -76,7 +76,8 @@ impl RemoteGateway {
     pub async fn open(
         node: &NodeClient,
         peer: &FixedPeer,
-        (account, key): (Address, Arc<Key>),
+        account: Address,
+        key: Arc<Key>,
         committee: Option<&Path>,
     ) -> Result<Self, Error> {
         let prover = BodyProver::open(node, committee).await?;

@@ -111,7 +111,8 @@ impl PrivateAccess {
         &self,
         node: &NodeClient,
         stream: &StreamName,
-        (query, filter): (&TimeQuery, &SeriesFilter),
+        query: &TimeQuery,
+        filter: &SeriesFilter,
     ) -> Result<Option<TimePage>, Error> {
         let Some(bought) = self.bought(node, stream, query).await? else { return Ok(None) };
         let mut selection = Selection::new(query.clone());
@@ -120,8 +121,8 @@ impl PrivateAccess {
             None => Ok(()),
         })?;
         let mut readings = Vec::new();
-        for row in selection.rows.into_rows() {
-            append(node, (stream, &bought.issuer), row, &mut readings).await?;
+        for (body, row) in selection.rows.into_rows() {
+            append(node, stream, &bought.issuer, body, row, &mut readings).await?;
         }
         Ok(Some(TimePage::complete(bought.issuer, readings)))
     }
@@ -138,7 +139,7 @@ impl PrivateAccess {
             return Ok(None);
         };
         let kind = node.tips().await?.kind;
-        let first = first_chunk((node, kind), &access, query.since.unwrap_or_default()).await;
+        let first = first_chunk(node, kind, &access, query.since.unwrap_or_default()).await;
         let mut reader = self.open(&access, first.unwrap_or(0), query, kind).await?;
         if let Some(reader) = &mut reader {
             reader.set_window(query);
@@ -185,7 +186,7 @@ impl PrivateAccess {
         notes: Notes,
     ) -> Result<Option<TimePage>, Error> {
         let Some(access) = self.find_for(node, stream, query, notes).await? else {
-            return self.bought_page(node, stream, (query, filter)).await;
+            return self.bought_page(node, stream, query, filter).await;
         };
         let kind = node.tips().await?.kind;
         let since = query.since.unwrap_or_default();
@@ -194,7 +195,7 @@ impl PrivateAccess {
             query.last.map(|_| Time::from_millis(end.as_millis().saturating_sub(RECENT_MS)));
         let mut start = recent.unwrap_or_default().max(since);
         loop {
-            let first = first_chunk((node, kind), &access, start).await.unwrap_or(0);
+            let first = first_chunk(node, kind, &access, start).await.unwrap_or(0);
             start = if first == 0 { since } else { start };
             let Some(mut reader) = self.open(&access, first, query, kind).await? else {
                 return Ok(None);
@@ -215,7 +216,8 @@ impl PrivateAccess {
 /// A chunk before which all readings are older than `since`: a gateway refuses a time that is far
 /// ahead of the arrival. `None` if the node shows no such batch.
 async fn first_chunk(
-    (node, kind): (&NodeClient, NetworkKind),
+    node: &NodeClient,
+    kind: NetworkKind,
     access: &StreamAccess,
     since: Time,
 ) -> Option<u64> {
@@ -290,7 +292,7 @@ impl Selection<(Arc<PostedBatch>, Decoded)> {
             if is_next_batch && !reader.prove(&posted).await? && requires_proofs {
                 return Err(unproved(&posted));
             }
-            append(node, (stream, &issuer), (posted.body, decoded), &mut readings).await?;
+            append(node, stream, &issuer, posted.body, decoded, &mut readings).await?;
         }
         Ok(TimePage::complete(issuer, readings))
     }
@@ -299,8 +301,10 @@ impl Selection<(Arc<PostedBatch>, Decoded)> {
 /// Adds a row of the batch in `body`, with the ledger position of that body.
 async fn append(
     node: &NodeClient,
-    (stream, issuer): (&StreamName, &str),
-    (body, decoded): (BodyId, Decoded),
+    stream: &StreamName,
+    issuer: &str,
+    body: BodyId,
+    decoded: Decoded,
     readings: &mut Vec<FinalReading>,
 ) -> Result<(), Error> {
     let reading = match readings.last().filter(|last| last.body == body) {

@@ -64,7 +64,8 @@ pub(super) struct BatchSearch {
 /// Searches the `sequences` of the account at `address` for the highest chunk of `stream`.
 pub(super) async fn newest_batch(
     node: &NodeClient,
-    (address, stream): (&str, &str),
+    address: &str,
+    stream: &str,
     mut sequences: Range<u64>,
 ) -> Result<BatchSearch, ClientError> {
     let mut search = BatchSearch::default();
@@ -99,7 +100,8 @@ pub(super) async fn newest_batch(
 /// Whether the node shows all `sequences` of the account, and none of them has a batch of `chunk`.
 pub(super) async fn lacks_chunk(
     node: &NodeClient,
-    (address, stream): (&str, &str),
+    address: &str,
+    stream: &str,
     chunk: u64,
     sequences: Range<u64>,
 ) -> Result<bool, ClientError> {

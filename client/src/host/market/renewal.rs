@@ -83,9 +83,11 @@ pub(super) struct SessionPlan {
 impl Renewal {
     pub(super) async fn new(
         offer: BodyId,
-        (budget, period): (Budget, Option<PeriodPrice>),
+        budget: Budget,
+        period: Option<PeriodPrice>,
         records: BuyerRecords,
-        (ledger, dial): (Arc<dyn Ledger>, Arc<dyn Dial>),
+        ledger: Arc<dyn Ledger>,
+        dial: Arc<dyn Dial>,
     ) -> Result<Self, MarketError> {
         Ok(Self {
             listing: ledger.listing(offer).await?.ok_or(MarketError::NoOffer)?,

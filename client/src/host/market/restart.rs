@@ -168,7 +168,7 @@ async fn search(
     }
     let consumed = account.ledger.consumed;
     let end = consumed.max(if is_current { sent } else { sent.max(signed) });
-    let batches = newest_batch(node, (&address, stream), from..consumed).await?;
+    let batches = newest_batch(node, &address, stream, from..consumed).await?;
     // A node prunes its oldest transactions first, so it shows all after the newest batch.
     let is_covered = batches.newest.is_some() || (is_complete && !batches.is_partial);
     let pruned =

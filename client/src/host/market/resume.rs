@@ -68,7 +68,7 @@ async fn may_sign_anew(ledger: &HttpLedger, void: &Body) -> Result<bool, ClientE
     let is_earlier_key = account.key != void.signing_key().to_string();
     let Some(batch) = data.sealed_batch().filter(|_| is_earlier_key) else { return Ok(false) };
     let later = void.sequence.0..account.consumed;
-    lacks_chunk(node, (&address, data.stream.as_str()), batch.chunk, later).await
+    lacks_chunk(node, &address, data.stream.as_str(), batch.chunk, later).await
 }
 
 pub(super) async fn post_anew(

@@ -85,7 +85,7 @@ impl SellerSite {
         })?;
         let (stop, stopping) = watch::channel(false);
         let offers = self.offers.clone();
-        let server = web::serve((listener, certificate), offers, random_secret()?, stopping);
+        let server = web::serve(listener, certificate, offers, random_secret()?, stopping);
         self.web = Some((stop, tokio::spawn(server)));
         Ok(address)
     }

@@ -181,7 +181,8 @@ impl Log {
         flash: Driver<'_>,
         start: u32,
         kind: Kind,
-        (head, rest): (&[u8], &[u8]),
+        head: &[u8],
+        rest: &[u8],
     ) -> Result<(), JournalError> {
         let mut bytes = head.iter().chain(rest).peekable();
         let mut kind = kind;

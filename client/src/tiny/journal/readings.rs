@@ -190,12 +190,12 @@ pub(super) fn append(
         None => {
             let stream_cells = log.cells(stream.bytes);
             let start = log.make_room(flash, stream_cells + cells, keep)?;
-            log.append(flash, start, Kind::Stream, (stream.as_bytes(), &[]))?;
+            log.append(flash, start, Kind::Stream, stream.as_bytes(), &[])?;
             (start + stream_cells, stream_cells.to_le_bytes()[0])
         }
     };
     let [a, b, c, d, e, f, ..] = time_ms.to_le_bytes();
-    log.append(flash, start, Kind::Reading, (&[distance, a, b, c, d, e, f], content))
+    log.append(flash, start, Kind::Reading, &[distance, a, b, c, d, e, f], content)
 }
 
 /// Returns the distance from `start` back to a record of `stream` in the same page.

@@ -184,12 +184,7 @@ impl StateLog {
             }
             start => start?,
         };
-        self.log.append(
-            flash,
-            start,
-            Kind::State,
-            (bytes.get(..length).unwrap_or_default(), &[]),
-        )?;
+        self.log.append(flash, start, Kind::State, bytes.get(..length).unwrap_or_default(), &[])?;
         self.newest = start;
         Ok(())
     }

@@ -116,7 +116,7 @@ impl StreamPurchase {
         period: Option<PeriodPrice>,
         MarketBuyer { records, writer, key, ledger, dial }: MarketBuyer,
     ) -> Result<Self, MarketError> {
-        let mut renewal = Renewal::new(offer, (budget, period), records, (ledger, dial)).await?;
+        let mut renewal = Renewal::new(offer, budget, period, records, ledger, dial).await?;
         let plan = renewal.plan_next().await?;
         if let Plan::Exhausted(spent) = plan {
             return Err(EndReason::SpendCap { spent, limit: Amount(budget.max) }.into());

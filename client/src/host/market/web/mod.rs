@@ -91,7 +91,8 @@ const MALFORMED: Problem =
 
 /// Serves the buyers of `offers` until `stop` is set or dropped. `secret` must be new and random.
 pub(super) async fn serve(
-    (listener, certificate): (TcpListener, Option<ServedCertificate>),
+    listener: TcpListener,
+    certificate: Option<ServedCertificate>,
     offers: Arc<Offers>,
     secret: [u8; 32],
     stop: watch::Receiver<bool>,
@@ -194,7 +195,8 @@ impl WebSeller {
     fn require_payment(&self, port: &SellerPort, cause: &str) -> Result<Response, Problem> {
         let (listing, unit) = self.offers.terms(&port.offer()).ok_or(NO_OFFER)?;
         let challenge = lock(&self.challenges).issue(Instant::now());
-        Ok(x402::required(self.offers.network, (&listing, unit), &challenge, cause))
+        let (network, kind) = self.offers.network;
+        Ok(x402::required(network, kind, &listing, unit, &challenge, cause))
     }
 
     /// Opens the session of a fresh challenge, or takes the one that has committed to the secret.

@@ -68,8 +68,10 @@ impl Payment {
 
 /// The answer 402, with the terms of `listing` and a new challenge.
 pub(super) fn required(
-    (network, kind): (NetworkId, NetworkKind),
-    (listing, unit): (&Listing, &str),
+    network: NetworkId,
+    kind: NetworkKind,
+    listing: &Listing,
+    unit: &str,
     challenge: &[u8; 32],
     cause: &str,
 ) -> Response {
