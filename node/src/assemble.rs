@@ -165,7 +165,8 @@ impl Components {
             patience: Duration::from_millis(self.config.api.submit_timeout_ms),
         };
         let (index, indexers_ended) = self.start_indexer(status.clone()).await?;
-        let api = self.api(&shared, index, status, (&submitter, &link.split), &stopping, &cause)?;
+        let links = ApiLinks { index, status, submitter: &submitter, split: &link.split };
+        let api = self.api(&shared, links, &stopping, &cause)?;
         let SharedState { net, checks, feed, metrics, queue, activity, clock, wall } = shared;
         let publisher = Publisher {
             store: self.store.clone(),
@@ -297,9 +298,7 @@ impl Components {
     fn api(
         &self,
         shared: &SharedState,
-        index: IndexHandle,
-        status: watch::Receiver<Arc<Status>>,
-        (submitter, split): (&Submitter, &SplitLink),
+        ApiLinks { index, status, submitter, split }: ApiLinks<'_>,
         stopping: &StopSignal,
         cause: &watch::Sender<Option<StopCause>>,
     ) -> Result<Arc<Api>, StartError> {
@@ -369,6 +368,14 @@ struct SharedState {
     activity: Arc<MachineActivity>,
     clock: Clock,
     wall: Arc<WallClock>,
+}
+
+/// The links of the API to the indexer and the pipeline.
+struct ApiLinks<'a> {
+    index: IndexHandle,
+    status: watch::Receiver<Arc<Status>>,
+    submitter: &'a Submitter,
+    split: &'a SplitLink,
 }
 
 fn secret<const N: usize>() -> Result<[u8; N], StartError> {

@@ -113,8 +113,9 @@ impl Node {
     /// Outside a tokio runtime.
     pub async fn open(config: Config) -> Result<Self, StartError> {
         let key = open_key(&config.node.key_file)?;
-        let genesis = genesis_file::load_with_protocol(&config.node.genesis_file)?;
-        Self::start_with(config, genesis, key, Clock::start()).await
+        let (genesis, start_protocol) =
+            genesis_file::load_with_protocol(&config.node.genesis_file)?;
+        Self::start_with(config, genesis, start_protocol, key, Clock::start()).await
     }
 
     /// Starts a node. Returns once the API and the network listen and the store is read. Port 0
@@ -136,23 +137,25 @@ impl Node {
         seed: &Seed,
         clock: Clock,
     ) -> Result<Self, StartError> {
-        Self::start_with(config, (genesis, PROTOCOL_GENESIS), derive_key(seed)?, clock).await
+        Self::start_with(config, genesis, PROTOCOL_GENESIS, derive_key(seed)?, clock).await
     }
 
     /// Boxed, so that this package compiles all tasks of a node, and no caller compiles them again.
     #[inline(never)]
     fn start_with(
         config: Config,
-        genesis: (Genesis, u16),
+        genesis: Genesis,
+        start_protocol: u16,
         key: Key,
         clock: Clock,
     ) -> BoxFuture<'static, Result<Self, StartError>> {
-        Box::pin(Self::start_tasks(config, genesis, key, clock))
+        Box::pin(Self::start_tasks(config, genesis, start_protocol, key, clock))
     }
 
     async fn start_tasks(
         config: Config,
-        (genesis, start_protocol): (Genesis, u16),
+        genesis: Genesis,
+        start_protocol: u16,
         key: Key,
         clock: Clock,
     ) -> Result<Self, StartError> {

@@ -96,7 +96,8 @@ impl OfferIndex {
     /// At most `limit` candidates after `after`, ascending, and the last examined position.
     pub(crate) fn candidates(
         &self,
-        (search, seller): (&OfferSearch, Option<Address>),
+        search: &OfferSearch,
+        seller: Option<Address>,
         after: Option<OfferKey>,
         limit: usize,
     ) -> (Vec<OfferKey>, Option<OfferKey>) {

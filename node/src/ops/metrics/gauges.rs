@@ -200,7 +200,8 @@ impl Group {
     fn register(
         registry: &mut Registry,
         definitions: &'static [Definition],
-        (name, help): (&'static str, &'static str),
+        name: &'static str,
+        help: &'static str,
     ) -> Self {
         let by_kind = Family::default();
         registry.register(name, help, by_kind.clone());
@@ -234,11 +235,11 @@ pub(super) struct GaugeMetrics {
 
 impl GaugeMetrics {
     pub(super) fn register(registry: &mut Registry) -> Self {
-        let counts = ("level_count", "Quantities by kind; each has a metric of its own");
-        let sizes = ("size_bytes", "Sizes by kind; each has a metric of its own");
+        let counts_help = "Quantities by kind; each has a metric of its own";
+        let sizes_help = "Sizes by kind; each has a metric of its own";
         Self {
-            counts: Group::register(registry, COUNTS, counts),
-            sizes: Group::register(registry, SIZES, sizes),
+            counts: Group::register(registry, COUNTS, "level_count", counts_help),
+            sizes: Group::register(registry, SIZES, "size_bytes", sizes_help),
             disk: DiskGauges::register(registry),
             links: LinkGauges::register(registry),
             open_files: OpenFileMetrics::register(registry),

@@ -127,7 +127,8 @@ enum EffectView {
 impl StepView {
     pub(crate) fn of(
         archive: Archive<'_>,
-        (agreement, number): (&BodyId, u64),
+        agreement: &BodyId,
+        number: u64,
         step: &Step,
         kind: NetworkKind,
         client: ClientProtocol,

@@ -150,7 +150,7 @@ fn read_page(
             if is_full || *number != next || step.commit > certified {
                 break 'page;
             }
-            let view = StepView::of(archive, (id, next), step, kind, client);
+            let view = StepView::of(archive, id, next, step, kind, client);
             (next, bytes) = (next + 1, bytes + view.encoded_bytes());
             steps.push(view);
         }

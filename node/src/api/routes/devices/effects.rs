@@ -28,7 +28,7 @@ impl DeviceEvent {
         let mut events = Vec::new();
         for (id, number) in archive.steps_in(index) {
             let Some((_, step)) = archive.steps(&id, number, 1).pop() else { continue };
-            let effects = device_effects(archive, (&id, number), &step);
+            let effects = device_effects(archive, &id, number, &step);
             let is_settled = matches!(step.action, Action::ExpiringVote { .. })
                 && is_last_step(archive, &id, number);
             let has_events = is_settled || !effects.is_empty();
@@ -62,7 +62,8 @@ impl DeviceEvent {
 /// The transfers and Grants that took place in a step.
 fn device_effects<'a>(
     archive: Archive<'_>,
-    (id, number): (&BodyId, u64),
+    id: &BodyId,
+    number: u64,
     step: &'a Step,
 ) -> Vec<&'a Effect> {
     let effects = match &step.action {

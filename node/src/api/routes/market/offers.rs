@@ -207,7 +207,7 @@ impl Wanted {
             Some(search) if self.stream.is_none() => {
                 let mut index = lock(&market.offers);
                 index.update(archive, now.commit);
-                index.candidates((search, self.seller), self.after, self.limit)
+                index.candidates(search, self.seller, self.after, self.limit)
             }
             _ => {
                 // Starts before the first offer of the stream, unless the cursor is among them.

@@ -30,8 +30,10 @@ impl Api {
     ) -> ApiResult<ReadingPage> {
         let device = self.named_device(Some(stream.as_str()), request).await?;
         loop {
-            let selected = (request.issuer(), device.clone());
-            if let Ok(page) = self.page_by_cursor(stream.clone(), selected, paging.read()?).await? {
+            let issuer = request.issuer();
+            let (after, limit) = paging.read()?;
+            let page = self.page_by_cursor(stream.clone(), issuer, device.clone(), after, limit);
+            if let Ok(page) = page.await? {
                 return Ok(page);
             }
             sleep(OUTCOME_POLL).await;
@@ -43,8 +45,10 @@ impl Api {
     async fn page_by_cursor(
         &self,
         name: StreamName,
-        (issuer, device): (Option<Address>, Option<NamedDevice>),
-        (after, limit): (Cursor, usize),
+        issuer: Option<Address>,
+        device: Option<NamedDevice>,
+        after: Cursor,
+        limit: usize,
     ) -> ApiResult<Result<ReadingPage, Undecided>> {
         let lists = self.lists.clone();
         let kind = self.genesis.kind;

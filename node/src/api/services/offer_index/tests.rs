@@ -48,7 +48,7 @@ fn pages_have_each_selected_offer_once() {
     {
         for search in areas.map(|near| search(words, unit, near)) {
             let (mut found, mut after) = (Vec::new(), None);
-            while let (page, next) = index.candidates((&search, None), after, 70)
+            while let (page, next) = index.candidates(&search, None, after, 70)
                 && next != after
             {
                 found.extend(page);
@@ -78,7 +78,7 @@ fn measure() {
         let (index, _) = offers(count);
         for search in &searches {
             let start = Instant::now();
-            let pages = (0..200).map(|_| index.candidates((search, None), None, 100).0.len());
+            let pages = (0..200).map(|_| index.candidates(search, None, None, 100).0.len());
             let found = pages.max().unwrap();
             println!("{count} offers, {found} candidates, {:?}: {search:?}", start.elapsed() / 200);
         }

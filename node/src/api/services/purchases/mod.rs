@@ -192,10 +192,10 @@ impl Purchases {
         if lock(&self.running).len() >= limit {
             return Err(PurchaseError::Busy { limit });
         }
-        let buying = self.begin(offer).await?;
+        let (buying, key) = self.begin(offer).await?;
         let (sender, receiver) = broadcast::channel(BEHIND_MAX);
         lock(&self.running).insert(offer, sender.clone());
-        tokio::spawn(self.clone().run(offer, buying, sender));
+        tokio::spawn(self.clone().run(offer, buying, key, sender));
         Ok(receiver)
     }
 
@@ -233,7 +233,8 @@ impl Purchases {
     async fn run(
         self: Arc<Self>,
         offer: BodyId,
-        (mut buying, key): (Buying, Arc<Key>),
+        mut buying: Buying,
+        key: Arc<Key>,
         sender: broadcast::Sender<PurchaseEvent>,
     ) {
         let mut stop = self.stop.clone();
