@@ -40,7 +40,8 @@ pub(crate) struct Management {
 impl Management {
     pub(crate) fn new(
         registry: &Path,
-        (account, node): (Address, NodeClient),
+        account: Address,
+        node: NodeClient,
         devices: Arc<DeviceDirectory>,
         reported: Arc<ReportedStreams>,
         chunks: ChunkStore,

@@ -93,7 +93,7 @@ impl Gateway {
         let account = key.signs_for();
         let reported = Arc::new(ReportedStreams::open(&config, account)?);
         let (stuck, is_stuck) = watch::channel(None);
-        let shared = Shared::open(&config, (&key, &node), &reported, clock, &stuck)?;
+        let shared = Shared::open(&config, &key, &node, &reported, clock, &stuck)?;
         let devices = shared.ingest.devices.clone();
         let claims = shared.ingest.devices.claims();
         let blocks = Blocks::restore(devices.clone(), shared.current.clone(), &claims);
@@ -133,9 +133,16 @@ impl Gateway {
         let Shared { ingest, metrics, logins, current, backlog, clock, incoming, .. } = shared;
         let keep = config.queue.fleet_keep.span();
         let chunks = engine.chunks.clone();
-        let issuer = (account, node.clone());
         let files = files.watch(metrics.clone(), stuck.clone());
-        let private = PrivateService::new(issuer, ingest, chunks, metrics, clock.clone(), keep);
+        let private = PrivateService::new(
+            account,
+            node.clone(),
+            ingest,
+            chunks,
+            metrics,
+            clock.clone(),
+            keep,
+        );
         listeners.spawn(private.run(epcis.clone(), current.clone(), stopping.clone()));
         listeners.spawn(epcis.run(stopping));
         let thread = thread::Builder::new().name("gateway-queue".to_owned());

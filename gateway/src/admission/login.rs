@@ -72,6 +72,17 @@ const UPTIME: Span = Span::from_millis(0);
 /// Random number of an open handshake.
 pub(crate) type HandshakeId = [u8; 16];
 
+/// The parts of the gateway that the login service uses.
+pub(crate) struct LoginContext {
+    pub(crate) key: Arc<GatewayAccount>,
+    pub(crate) node: NodeClient,
+    pub(crate) devices: Arc<DeviceDirectory>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) reported: Arc<ReportedStreams>,
+    pub(crate) current: Arc<CurrentStore>,
+    pub(crate) clock: Clock,
+}
+
 /// Responder of logins, and owner of their tokens.
 pub(crate) struct LoginService {
     owners: Vec<Address>,
@@ -114,14 +125,8 @@ pub(crate) enum LoginError {
 
 impl LoginService {
     /// Creates the service, and applies the stored logins of the admitted owners.
-    pub(crate) fn open(
-        config: &DevicesConfig,
-        (key, node): (Arc<GatewayAccount>, NodeClient),
-        (devices, metrics): (Arc<DeviceDirectory>, Arc<Metrics>),
-        reported: Arc<ReportedStreams>,
-        current: Arc<CurrentStore>,
-        clock: Clock,
-    ) -> Result<Self, StoreError> {
+    pub(crate) fn open(config: &DevicesConfig, context: LoginContext) -> Result<Self, StoreError> {
+        let LoginContext { key, node, devices, metrics, reported, current, clock } = context;
         let owners = Vec::from_iter(config.owners.iter().map(|owner| owner.address()));
         let store = current.store()?;
         let now = clock.now();

@@ -87,9 +87,11 @@ pub(crate) struct Commands {
 impl Commands {
     /// Creates the service with the stored state of the ledger.
     pub(crate) fn open(
-        (account, node): (Address, NodeClient),
+        account: Address,
+        node: NodeClient,
         devices: Arc<DeviceDirectory>,
-        (chunks, current): (Arc<ChunkStore>, Arc<CurrentStore>),
+        chunks: Arc<ChunkStore>,
+        current: Arc<CurrentStore>,
         metrics: Arc<Metrics>,
         clock: Clock,
     ) -> Result<Self, StoreError> {

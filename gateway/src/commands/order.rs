@@ -107,7 +107,7 @@ impl Commands {
         let found = command.name.parse().ok();
         let found = found.and_then(|name| target.set.commands.get_key_value(&name));
         // Only a sender with the right to a name learns whether that name is defined.
-        let permit = self.permit(sender, &target, (&command.name, found.map(|(_, it)| it)))?;
+        let permit = self.permit(sender, &target, &command.name, found.map(|(_, it)| it))?;
         let (name, definition) =
             found.ok_or_else(|| CommandRefusal::NoCommand(command.name.clone()))?;
         let value = definition.value(command.value.as_deref()).map_err(CommandRefusal::Invalid)?;
@@ -131,7 +131,7 @@ impl Commands {
         let mut allowed = Vec::new();
         let mut refused = None;
         for (name, definition) in &target.set.commands {
-            match self.permit(sender, &target, (name.as_str(), Some(definition))) {
+            match self.permit(sender, &target, name.as_str(), Some(definition)) {
                 Ok(_) => {
                     let mut summary = CommandSummary::default();
                     summary.name = name.to_string();
@@ -157,7 +157,8 @@ impl Commands {
         &self,
         sender: &Sender,
         target: &Target,
-        (name, definition): (&str, Option<&CommandDefinition>),
+        name: &str,
+        definition: Option<&CommandDefinition>,
     ) -> Result<Permit, CommandRefusal> {
         let asked = Asked {
             device: target.device,
@@ -166,7 +167,7 @@ impl Commands {
             max_age: Span::from_millis(target.set.max_age_ms),
         };
         let state = self.follower.state();
-        let permit = state.rights.permit(sender, &asked, (state.committed, self.follower.now()))?;
+        let permit = state.rights.permit(sender, &asked, state.committed, self.follower.now())?;
         // A device that logs in has no entry, and no token while it is away.
         let entry = self.devices.registry().devices.get(&target.name).map(|entry| entry.enabled);
         if entry == Some(false) { Err(CommandRefusal::Disabled) } else { Ok(permit) }

@@ -65,7 +65,8 @@ impl Rights {
         &self,
         sender: &Sender,
         asked: &Asked<'_>,
-        (committed, now): (Time, Time),
+        committed: Time,
+        now: Time,
     ) -> Result<Permit, CommandRefusal> {
         let device = self.devices.get(&asked.device.address).ok_or(CommandRefusal::Stale)?;
         let device = device.as_ref().filter(|it| it.generation <= asked.device.generation);

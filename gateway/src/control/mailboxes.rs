@@ -60,7 +60,8 @@ impl Mailboxes {
     /// Passes a message to each subscriber of its kind. Without a subscriber, the message waits.
     pub(super) fn deliver(
         &mut self,
-        (sender, receiver): (Option<&DeviceName>, &DeviceName),
+        sender: Option<&DeviceName>,
+        receiver: &DeviceName,
         kind: ControlKind,
         payload: Bytes,
         now: Time,

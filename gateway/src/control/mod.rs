@@ -140,8 +140,14 @@ impl Control {
         let receiver = self.devices.name_of(&address).filter(|name| self.devices.is_enabled(name));
         let receiver = receiver.ok_or_else(|| ControlError::NoDevice(to.to_owned()))?;
         let payload = [&from.to_bytes(), frame].concat().into();
-        let route = (Some(device), &receiver);
-        lock(&self.mailboxes).deliver(route, ControlKind::Peer, payload, self.clock.now())
+        let sender = Some(device);
+        lock(&self.mailboxes).deliver(
+            sender,
+            &receiver,
+            ControlKind::Peer,
+            payload,
+            self.clock.now(),
+        )
     }
 
     fn answer(&self, device: &DeviceName, kind: &str, payload: Bytes) -> Result<(), ControlError> {
@@ -167,7 +173,7 @@ impl Control {
             Entry::Vacant(place) => place.insert(Some(operator)),
         };
         let _open = OpenRequest { control: self, key };
-        lock(&self.mailboxes).deliver((None, &device), kind, request, self.clock.now())?;
+        lock(&self.mailboxes).deliver(None, &device, kind, request, self.clock.now())?;
         timeout(ANSWER_TIME, answer).await.ok().and_then(Result::ok).ok_or(ControlError::NoAnswer)
     }
 

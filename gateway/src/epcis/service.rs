@@ -173,7 +173,7 @@ impl Epcis {
         let Slot { device, kind, .. } = *slot;
         let open = async || {
             let dir = self.dir.join(slot.folder());
-            let store = blocking(move || TraceStore::open(&dir, (device.address, kind)));
+            let store = blocking(move || TraceStore::open(&dir, device.address, kind));
             Ok(Arc::new(Company::start(self.context.clone(), store.await?, device)))
         };
         slot.company.get_or_try_init(open).await.cloned()

@@ -237,11 +237,11 @@ async fn handle_request(
     let token = options::token(request).into_bytes();
     let authenticate = || server.ingest.authenticate(&name, &token);
     match root.as_str() {
-        "ctl" => return control::send(server, request, from, (authenticate()?, &stream)),
+        "ctl" => return control::send(server, request, from, authenticate()?, &stream),
         "dn" if stream == COMMAND => {
             return control::take_command(server, request, from, authenticate()?);
         }
-        "dn" => return control::receive(server, request, (authenticate()?, &stream)),
+        "dn" => return control::receive(server, request, authenticate()?, &stream),
         _ => {}
     }
     if request.header.code != MessageClass::Request(RequestType::Post) {
@@ -253,8 +253,9 @@ async fn handle_request(
     };
     let device = authenticate()?;
     let declared = options::declared(request);
-    let body = (&device, stream.as_str(), declared);
-    let Some(payload) = server.assemble(request, from, body, PAYLOAD_BYTES_MAX)? else {
+    let payload =
+        server.assemble(request, from, &device, stream.as_str(), declared, PAYLOAD_BYTES_MAX)?;
+    let Some(payload) = payload else {
         return Ok(reply_to_block(ResponseType::Continue, request));
     };
     let delivery = Delivery::Within(exchange_key(request, from, &payload), EXCHANGE_LIFETIME);
@@ -286,7 +287,9 @@ impl Server {
         &self,
         request: &Packet,
         from: SocketAddr,
-        (device, stream, declared): (&DeviceName, &str, Declared),
+        device: &DeviceName,
+        stream: &str,
+        declared: Declared,
         limit: usize,
     ) -> Result<Option<Vec<u8>>, RequestError> {
         let block = options::block(request).map_err(|()| {

@@ -16,7 +16,7 @@ struct Fields {
 }
 
 /// Returns the command `name` for `device` with the fields of `body`.
-pub(super) fn parse((device, name): (&str, &str), body: &[u8]) -> Result<Command, CommandRefusal> {
+pub(super) fn parse(device: &str, name: &str, body: &[u8]) -> Result<Command, CommandRefusal> {
     let invalid = |cause: &str| {
         let form = r#"send the value, or JSON such as {"value":21,"id":"a1","expires":"5s"}"#;
         CommandRefusal::Invalid(format!("invalid command: {cause}; {form}"))
@@ -52,7 +52,7 @@ mod tests {
 
     #[test]
     fn each_form_of_a_body_gives_the_same_command() {
-        let parse = |body: &str| parse(("valve", "heat"), body.as_bytes());
+        let parse = |body: &str| parse("valve", "heat", body.as_bytes());
         let plain = Command::new("valve", "heat");
         for body in ["21.5", " 21.5\n", r#""21.5""#, r#"{"value":21.5}"#, r#"{"value":"21.5"}"#] {
             assert_eq!(parse(body), Ok(plain.clone().with_value("21.5")), "{body}");

@@ -51,6 +51,12 @@ const BUSY_PAUSE: Duration = Duration::from_secs(1);
 /// Interval of checks for free space in a full queue, while senders wait.
 const ROOM_PERIOD: Duration = Duration::from_millis(100);
 
+/// The channel to the writer, and the backlog that limits new messages.
+pub(crate) struct WriterLink {
+    pub(crate) queue: mpsc::Sender<Incoming>,
+    pub(crate) backlog: Arc<Mutex<Backlog>>,
+}
+
 /// Entry point for messages of all protocols.
 pub(crate) struct Ingest {
     pub(crate) devices: Arc<DeviceDirectory>,
@@ -132,9 +138,9 @@ impl Ingest {
     pub(crate) fn new(
         devices: Arc<DeviceDirectory>,
         reported: Arc<ReportedStreams>,
-        (seal, lookup): (SealMode, Lookup),
-        queue: mpsc::Sender<Incoming>,
-        backlog: Arc<Mutex<Backlog>>,
+        seal: SealMode,
+        lookup: Lookup,
+        WriterLink { queue, backlog }: WriterLink,
         metrics: Arc<Metrics>,
         clock: Clock,
     ) -> Self {

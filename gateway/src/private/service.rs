@@ -61,7 +61,8 @@ pub(super) struct NodeHost {
 
 impl PrivateService {
     pub(crate) fn new(
-        (account, node): (Address, NodeClient),
+        account: Address,
+        node: NodeClient,
         ingest: Arc<Ingest>,
         chunks: Arc<ChunkStore>,
         metrics: Arc<Metrics>,

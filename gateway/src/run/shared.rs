@@ -18,7 +18,7 @@ use weft_tls::{ConnectionLimits, ConnectionSlots, listen, wait_until_set};
 use super::{Addresses, limits, not_opened};
 use crate::{
     account::GatewayAccount,
-    admission::login::LoginService,
+    admission::login::{LoginContext, LoginService},
     agreements::ReportedStreams,
     clock::Clock,
     commands::Commands,
@@ -31,7 +31,7 @@ use crate::{
         http::{Http, HttpHandler, PaymentProofs},
         mqtt::{Connections, Mqtt, OwnDevices, Readers},
     },
-    ingest::Ingest,
+    ingest::{Ingest, WriterLink},
     management::Management,
     metrics::Metrics,
     preflight::Tls,
@@ -67,7 +67,8 @@ pub(super) struct Shared {
 impl Shared {
     pub(super) fn open(
         config: &Config,
-        (key, node): (&Arc<GatewayAccount>, &NodeClient),
+        key: &Arc<GatewayAccount>,
+        node: &NodeClient,
         reported: &Arc<ReportedStreams>,
         clock: Clock,
         stuck: &watch::Sender<Option<String>>,
@@ -76,12 +77,15 @@ impl Shared {
         let (queue, incoming) = mpsc::channel(INGEST_QUEUE_MAX);
         let backlog = Arc::new(Mutex::new(Backlog::new(limits(&config.queue))));
         let devices = Arc::new(DeviceDirectory::open(&config.gateway.devices_file, clock.clone())?);
-        let waiting = backlog.clone();
-        let counted = metrics.clone();
-        let streams = reported.clone();
-        let seal = (config.queue.seal, Lookup::new(node.clone()));
-        let ingest =
-            Ingest::new(devices.clone(), streams, seal, queue, waiting, counted, clock.clone());
+        let ingest = Ingest::new(
+            devices.clone(),
+            reported.clone(),
+            config.queue.seal,
+            Lookup::new(node.clone()),
+            WriterLink { queue, backlog: backlog.clone() },
+            metrics.clone(),
+            clock.clone(),
+        );
         let ingest = Arc::new(ingest);
         let current = CurrentStore::open(config.gateway.data_dir.clone());
         let current = Arc::new(current.map_err(|error| not_opened(config, &error))?);
@@ -89,29 +93,41 @@ impl Shared {
         let connections = Arc::new(connections);
         let own = OwnDevices::new(key.signs_for(), devices.clone());
         let readers = Readers::new(node, own, config.mqtt.anonymous_readers, metrics.clone());
-        let issuer = (key.signs_for(), node.clone());
+        let issuer = key.signs_for();
         let registry = &config.gateway.devices_file;
         let chunks = ChunkStore::new(config, DeletionRules::open(registry)?, &metrics, stuck);
-        let management =
-            Management::new(registry, issuer.clone(), devices.clone(), reported.clone(), chunks);
-        let stores = (management.chunks.clone(), current.clone());
-        let commands =
-            Commands::open(issuer, devices.clone(), stores, metrics.clone(), clock.clone());
+        let management = Management::new(
+            registry,
+            issuer,
+            node.clone(),
+            devices.clone(),
+            reported.clone(),
+            chunks,
+        );
+        let commands = Commands::open(
+            issuer,
+            node.clone(),
+            devices.clone(),
+            management.chunks.clone(),
+            current.clone(),
+            metrics.clone(),
+            clock.clone(),
+        );
         let commands = Arc::new(commands.map_err(|error| not_opened(config, &error))?);
         let control =
             Arc::new(Control::new(commands, devices.clone(), metrics.clone(), clock.clone()));
         let mqtt =
             Arc::new(Mqtt::new(ingest.clone(), control.clone(), connections.clone(), readers));
-        let account = (key.clone(), node.clone());
-        let devices = (devices, metrics.clone());
-        let logins = LoginService::open(
-            &config.devices,
-            account,
+        let context = LoginContext {
+            key: key.clone(),
+            node: node.clone(),
             devices,
-            reported.clone(),
-            current.clone(),
-            clock.clone(),
-        );
+            metrics: metrics.clone(),
+            reported: reported.clone(),
+            current: current.clone(),
+            clock: clock.clone(),
+        };
+        let logins = LoginService::open(&config.devices, context);
         let logins = Arc::new(logins.map_err(|error| not_opened(config, &error))?);
         Ok(Self {
             account: key.clone(),

@@ -84,10 +84,7 @@ pub(crate) struct FinalChunk {
 
 impl TraceStore {
     /// Opens or creates the store in `dir`, and rebuilds a missing index.
-    pub(crate) fn open(
-        dir: &Path,
-        (device, kind): (Address, NetworkKind),
-    ) -> Result<Self, EpcisError> {
+    pub(crate) fn open(dir: &Path, device: Address, kind: NetworkKind) -> Result<Self, EpcisError> {
         let directory = lock_directory(dir).map_err(|cause| {
             EpcisError::Storage(format!("cannot open the trace store {}: {cause}", dir.display()))
         })?;

@@ -19,7 +19,7 @@ const FARM: &str = "farm/epcis/0000000b";
 const PACKER: Address = Address::of(KeyId([1; 32]));
 
 pub(crate) fn open(dir: &TempDir) -> TraceStore {
-    TraceStore::open(dir.path(), (PACKER, NetworkKind::Test)).unwrap()
+    TraceStore::open(dir.path(), PACKER, NetworkKind::Test).unwrap()
 }
 
 pub(crate) fn stream(name: &str) -> StreamName {

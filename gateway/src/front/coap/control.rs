@@ -39,13 +39,16 @@ pub(super) fn send(
     server: &Server,
     request: &Packet,
     from: SocketAddr,
-    (device, target): (DeviceName, &str),
+    device: DeviceName,
+    target: &str,
 ) -> Result<Reply, RequestError> {
     if request.header.code != MessageClass::Request(RequestType::Post) {
         return Err(RequestError::new(ResponseType::MethodNotAllowed, "send with POST"));
     }
-    let body = (&device, &*format!("ctl/{target}"), Declared::Nothing);
-    let Some(payload) = server.assemble(request, from, body, CONTROL_BYTES_MAX)? else {
+    let path = format!("ctl/{target}");
+    let payload =
+        server.assemble(request, from, &device, &path, Declared::Nothing, CONTROL_BYTES_MAX)?;
+    let Some(payload) = payload else {
         return Ok(reply_to_block(ResponseType::Continue, request));
     };
     let key = exchange_key(request, from, &payload);
@@ -61,7 +64,8 @@ pub(super) fn send(
 pub(super) fn receive(
     server: &Server,
     request: &Packet,
-    (device, kind): (DeviceName, &str),
+    device: DeviceName,
+    kind: &str,
 ) -> Result<Reply, RequestError> {
     let kind = ControlKind::parse(kind).map_err(Refusal::from)?;
     match request.header.code {

@@ -75,7 +75,8 @@ async fn for_tenants(
 async fn send(
     State(http): State<Arc<Http>>,
     Extension(accepted): Extension<Accepted>,
-    (Path((device, name)), RawQuery(query)): (Path<(String, String)>, RawQuery),
+    Path((device, name)): Path<(String, String)>,
+    RawQuery(query): RawQuery,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Response> {
@@ -92,7 +93,7 @@ async fn send(
         return Err(refused(CommandRefusal::Invalid(cause.to_owned())));
     }
     let body = read_body(&headers, body, REQUEST_BYTES_MAX, too_long).await?;
-    let mut command = command_text::parse((&device, &name), &body).map_err(refused)?;
+    let mut command = command_text::parse(&device, &name, &body).map_err(refused)?;
     let key = headers.get("idempotency-key").map(|key| String::from_utf8_lossy(key.as_bytes()));
     let key = key.map(|key| key.trim_matches('"').to_owned());
     if command.id.is_some() && key.is_some() && command.id != key {
@@ -106,7 +107,8 @@ async fn send(
 async fn take(
     State(http): State<Arc<Http>>,
     Extension(accepted): Extension<Accepted>,
-    (Path(name), RawQuery(query)): (Path<String>, RawQuery),
+    Path(name): Path<String>,
+    RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Result<Response, Response> {
     let mut changes = http.ingest.devices.changes();

@@ -181,12 +181,13 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> SenderSession<'_, Io> {
 fn parse(path: &str, message: &Publish) -> Result<Command, Box<CommandReport>> {
     let refuse = |refusal: CommandRefusal| Box::new(refusal.into());
     let invalid = |cause: &str| refuse(CommandRefusal::Invalid(cause.to_owned()));
-    let names = path.split_once('/').ok_or_else(|| invalid("publish to command/DEVICE/NAME"))?;
+    let (device, name) =
+        path.split_once('/').ok_or_else(|| invalid("publish to command/DEVICE/NAME"))?;
     if message.is_retained {
         return Err(invalid("a retained command would be repeated; publish it without retain"));
     }
     message.declared.as_ref().map_err(|error| invalid(&error.to_string()))?;
-    let mut command = command_text::parse(names, &message.payload).map_err(refuse)?;
+    let mut command = command_text::parse(device, name, &message.payload).map_err(refuse)?;
     if message.is_resent && command.id.is_none() {
         let detail = "the client has resent this message, so the command may have arrived, and \
                       may be late; check the device";

@@ -30,7 +30,8 @@ impl Writer {
         let derived = self.deriver.derive(entry, self.clock.date(entry.received));
         if !derived.is_empty() {
             let packing = if *packing == Packing::Bundle { Packing::Single } else { *packing };
-            self.add_derived(&(entry.clone(), packing), derived, group, writes);
+            let origin = entry.clone();
+            self.add_derived(&origin, packing, derived, group, writes);
         }
     }
 
@@ -58,7 +59,7 @@ impl Writer {
                     let Content::Reading { stream, .. } = content else { return false };
                     first_new.get(stream.as_str()).is_some_and(|first| entry.id >= *first)
                 });
-                self.add_derived(&(entry, packing), derived, &mut group, &mut writes);
+                self.add_derived(&entry, packing, derived, &mut group, &mut writes);
             }
             if !group.entries.is_empty() {
                 writes.commit(None)?;
@@ -71,7 +72,8 @@ impl Writer {
 
     fn add_derived(
         &mut self,
-        (origin, packing): &(Entry, Packing),
+        origin: &Entry,
+        packing: Packing,
         derived: Vec<Content>,
         group: &mut Group,
         writes: &mut WriteBatch<'_>,
@@ -88,7 +90,7 @@ impl Writer {
             writes.add_message(&entry);
             self.next_id += 1;
             group.bytes += entry.bytes();
-            group.entries.push((entry, *packing));
+            group.entries.push((entry, packing));
         }
         marks.into_iter().for_each(|(stream, mark)| writes.set_derived_mark(&stream, mark));
     }

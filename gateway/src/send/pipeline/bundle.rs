@@ -71,7 +71,8 @@ impl DeliveryPipeline {
         for (entry, member) in entries.iter().zip(&members) {
             *shares.entry(entry.device.clone()).or_default() += member.encoded_bytes() as u64;
         }
-        let body = self.sign_messages(payload(members)?, entries, Some(permit))?;
+        let (bundle, time) = payload(members)?;
+        let body = self.sign_messages(bundle, time, entries, Some(permit))?;
         let mut writes = store.write_batch();
         writes.mark_in_flight(body.id, &body.outgoing);
         let tries = self.tries(&body);

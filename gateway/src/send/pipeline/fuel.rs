@@ -32,7 +32,7 @@ impl DeliveryPipeline {
         let time = failed.sealed.body.time;
         let entries = failed.outgoing.entries.clone();
         let replace = move || {
-            let body = pipeline.sign_messages((payload, time), entries, None)?;
+            let body = pipeline.sign_messages(payload, time, entries, None)?;
             let mut writes = pipeline.sender.store.write_batch();
             writes.requeue(old);
             writes.mark_in_flight(body.id, &body.outgoing);

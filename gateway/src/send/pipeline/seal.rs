@@ -172,7 +172,7 @@ impl DeliveryPipeline {
                     Some(report) => report.payload(data, &entries),
                     None => Payload::Data(data),
                 };
-                self.sign_messages((payload, time), entries, Some(permit)).map(Some)
+                self.sign_messages(payload, time, entries, Some(permit)).map(Some)
             }
         }
     }
@@ -180,7 +180,8 @@ impl DeliveryPipeline {
     /// Signs the payload of `entries` with its time, under the next sequence. Blocks.
     pub(super) fn sign_messages(
         &self,
-        (payload, time): (Payload, Time),
+        payload: Payload,
+        time: Time,
         entries: Vec<Entry>,
         permit: Option<OwnedSemaphorePermit>,
     ) -> Result<InFlightBody, SealFailure> {

@@ -74,7 +74,7 @@ pub(in crate::front::mqtt) async fn run<Io: AsyncRead + AsyncWrite + Unpin>(
     let feed = &*handle.feed;
     let _turn = mqtt.readers.take_over(key, &subscriber).await;
     let (stored, follower) =
-        match StoredSession::open(mqtt, &feed.node, (key, &subscriber), &connect).await {
+        match StoredSession::open(mqtt, &feed.node, key, &subscriber, &connect).await {
             Ok(opened) => opened.unzip(),
             Err(refusal) => return refuse(mqtt, link, refusal).await,
         };

@@ -72,7 +72,8 @@ impl<'a> StoredSession<'a> {
     pub(super) async fn open(
         mqtt: &'a Mqtt,
         node: &NodeClient,
-        (key, subscriber): (ReaderKey, &'a Subscriber),
+        key: ReaderKey,
+        subscriber: &'a Subscriber,
         connect: &Connect,
     ) -> Result<Option<(Self, Follower)>, Refusal> {
         let connections = &*mqtt.connections;
