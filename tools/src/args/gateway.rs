@@ -33,7 +33,7 @@ impl GatewayArgs {
         ledger: &Ledger,
     ) -> Result<RemoteGateway, Failure> {
         let peer = self.gateway.clone().map_or_else(|| local_endpoint(registry), Ok)?;
-        let reader = open_unlocked(self.signer.key.as_deref(), ledger.notes)?;
-        Ok(RemoteGateway::open(&ledger.node, &peer, reader, self.committee.as_deref()).await?)
+        let (reader, key) = open_unlocked(self.signer.key.as_deref(), ledger.notes)?;
+        Ok(RemoteGateway::open(&ledger.node, &peer, reader, key, self.committee.as_deref()).await?)
     }
 }

@@ -64,7 +64,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut add = |entry: &StatementEntry| (count, change) = (count + 1, change + entry.change);
     let is_piped = args.csv.as_ref().is_some_and(|path| path.as_os_str() == "-");
     let statement = if let Some(path) = args.csv {
-        write_csv(&node, (&address, query), (path, &zone), add).await?
+        write_csv(&node, &address, query, path, &zone, add).await?
     } else {
         let show = |entry: StatementEntry| {
             add(&entry);
@@ -97,8 +97,10 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 
 async fn write_csv(
     node: &NodeClient,
-    (address, query): (&str, StatementQuery),
-    (path, zone): (PathBuf, &TimeZone),
+    address: &str,
+    query: StatementQuery,
+    path: PathBuf,
+    zone: &TimeZone,
     mut add: impl FnMut(&StatementEntry),
 ) -> Result<Statement, Failure> {
     let (destination, writer) = Destination::open(Some(path))?;

@@ -90,7 +90,8 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
         return range_file::verify(
             &bytes,
             &args.range_check(),
-            (args.summary, args.content.as_deref()),
+            args.summary,
+            args.content.as_deref(),
             output,
         );
     }
@@ -211,9 +212,10 @@ impl VerifiedProof<'_> {
     ) -> Result<(), Failure> {
         let mut value = self.value();
         let mut text = self.text(signers.committee.quorum()) + &self.trusted(signers);
-        let committed = (self.proven.outcome, self.proof.record.time);
+        let outcome = self.proven.outcome;
+        let committed = self.proof.record.time;
         let files = content
-            .map(|path| Comparison::of_body(path, &self.proof.body, committed))
+            .map(|path| Comparison::of_body(path, &self.proof.body, outcome, committed))
             .transpose()?;
         if let (Some(files), Some(fields)) = (&files, value.as_object_mut()) {
             fields.extend([

@@ -3,10 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use weft_client::host::Authorities;
-use weft_core::{address::Address, epoch::PROTOCOL_DEVICES};
+use weft_core::address::Address;
 use weft_sdk::{
     account::address_of,
-    devices::{Ledger, Session, manage::Manager, names::REGISTRY, registry::RegistryAccess},
+    devices::{
+        Feature, Ledger, Session, manage::Manager, names::REGISTRY, registry::RegistryAccess,
+    },
 };
 
 use crate::{failure::Failure, output::Output, target::Target};
@@ -63,18 +65,18 @@ impl SignerArgs {
         registry: Option<&Path>,
         output: Output,
     ) -> Result<Ledger, Failure> {
-        self.connect(("devices and grants", PROTOCOL_DEVICES), registry, output).await
+        self.connect(Feature::DEVICES, registry, output).await
     }
 
-    /// Connects to the node of a network with `features`: their name, and their first protocol.
+    /// Connects to the node of a network with `feature`.
     pub(crate) async fn connect(
         &self,
-        features: (&str, u16),
+        feature: Feature,
         registry: Option<&Path>,
         output: Output,
     ) -> Result<Ledger, Failure> {
         let node = self.target.client()?;
-        Ok(Ledger::connect(node, features, registry, self.key.as_deref(), output.notes()).await?)
+        Ok(Ledger::connect(node, feature, registry, self.key.as_deref(), output.notes()).await?)
     }
 
     /// Connects to the node, and opens the account.

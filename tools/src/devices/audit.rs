@@ -47,7 +47,8 @@ impl<'a> Audit<'a> {
     pub(crate) async fn open(
         ledger: &Ledger,
         prover: &'a BodyProver,
-        (gateway, log): (Address, ReceiptLog),
+        gateway: Address,
+        log: ReceiptLog,
         commit: u64,
     ) -> Result<Self, Failure> {
         let posted = posted_roots(ledger, gateway, commit).await?;
@@ -89,7 +90,8 @@ impl PostedRoot {
 /// Fails unless the account that the gateway claims is the expected or the known one.
 pub(crate) async fn check_gateway(
     ledger: &Ledger,
-    (device, claimed): (Address, Address),
+    device: Address,
+    claimed: Address,
     expected: Option<&str>,
     output: Output,
 ) -> Result<(), Failure> {

@@ -103,15 +103,15 @@ impl GovernorSession {
         if let Some(id) = self.find_equal(&changes, deadline).await? {
             return self.approve(&id.to_string()).await;
         }
-        let keys = self.keys()?;
+        let (first_key, other_keys) = self.keys()?;
         let default = if is_upgrade { machine_time() + UPGRADE_TIME } else { Time::ZERO };
         let proposal = GovernanceProposal { deadline: deadline.unwrap_or(default), changes };
         let next = self.changed(&proposal)?;
-        self.check_limit(&keys.0)?;
+        self.check_limit(&first_key)?;
         self.confirm(&proposal, &next, "Propose this change?").await?;
         let before = self.info.config.decoded().clone();
-        let id = self.post(&keys.0, Payload::GovernanceProposal(proposal)).await?;
-        self.complete(id, keys, &before).await
+        let id = self.post(&first_key, Payload::GovernanceProposal(proposal)).await?;
+        self.complete(id, first_key, other_keys, &before).await
     }
 
     /// Approves the open proposal whose id begins with `prefix`.
@@ -130,7 +130,7 @@ impl GovernorSession {
         if self.has_all(changes) && !matches!(changes[..], [ConfigChange::Protocol(_)]) {
             return self.finish_repeated(Some(open.id), changes).await;
         }
-        let keys = self.keys()?;
+        let (first_key, other_keys) = self.keys()?;
         let next = self.changed(open.decoded())?;
         if let Some(conflict) = Conflict::find(open, &self.node, &self.info, self.kind).await? {
             return Err(conflict.refusal(open));
@@ -138,7 +138,7 @@ impl GovernorSession {
         self.confirm(open.decoded(), &next, "Approve this change?").await?;
         let id = open.id;
         let before = self.info.config.decoded().clone();
-        self.complete(id, keys, &before).await
+        self.complete(id, first_key, other_keys, &before).await
     }
 
     /// Whether `changes` are approved or in force.
@@ -251,7 +251,8 @@ impl GovernorSession {
     async fn complete(
         mut self,
         id: BodyId,
-        (first, others): (GovernorKey, Vec<GovernorKey>),
+        first: GovernorKey,
+        others: Vec<GovernorKey>,
         before: &NetworkConfig,
     ) -> Result<ProposalResult, Failure> {
         for key in [first].into_iter().chain(others) {

@@ -66,7 +66,7 @@ impl Refresh<'_> {
             None => None,
         };
         let mut grants = Vec::new();
-        for id in self.find_grants(node, (&text, peer.as_ref()), known, output).await? {
+        for id in self.find_grants(node, &text, peer.as_ref(), known, output).await? {
             grants.push(await_proof(async || node.grant_proof(id).await).await?);
         }
         let mut file = CredentialsFile { address, trust, handovers: Vec::new(), device, grants };
@@ -90,7 +90,8 @@ impl Refresh<'_> {
     async fn find_grants(
         &self,
         node: &NodeClient,
-        (receiver, peer): (&str, Option<&Device>),
+        receiver: &str,
+        peer: Option<&Device>,
         known: Vec<BodyId>,
         output: Output,
     ) -> Result<Vec<BodyId>, Failure> {

@@ -56,7 +56,8 @@ impl Caller<'_> {
     pub(crate) async fn dial(
         &self,
         sockets: &[SocketAddr],
-        (address, request): (Address, Option<Request>),
+        address: Address,
+        request: Option<Request>,
     ) -> Result<PeerConnection, Failure> {
         let mut credentials = self.file.credentials();
         let grants = self.file.proved_grants()?;

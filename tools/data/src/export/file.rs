@@ -39,8 +39,10 @@ impl SpanFile {
     /// Creates the file `stem` for the records up to `last`, or finds an existing one.
     pub(super) async fn create(
         log: &DeltaLog,
-        (stem, committed): (&str, Time),
-        (last, mark): (u64, Option<CommitMark>),
+        stem: &str,
+        committed: Time,
+        last: u64,
+        mark: Option<CommitMark>,
         batches: impl Iterator<Item = RecordBatch>,
     ) -> Result<Self, Failure> {
         let day: String = format_time(committed.as_millis()).chars().take(10).collect();

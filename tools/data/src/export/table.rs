@@ -153,22 +153,23 @@ impl TableWriter {
             return Ok(Progress::InOrder);
         };
         let before = self.logged();
-        let end = (last, self.mark);
+        let mark = self.mark;
         self.log.refresh().await?;
         match (self.first.take(), self.rows.take()) {
             _ if self.logged() != before || before == Some(last) => {}
-            (None, _) => self.advance(end, Vec::new()).await.map(drop)?,
+            (None, _) => self.advance(last, mark, Vec::new()).await.map(drop)?,
             (Some((first, committed)), batches) => {
                 let stem = self.settings.feed.name(first);
-                let file = SpanFile::create(&self.log, (&stem, committed), end, batches).await?;
+                let file =
+                    SpanFile::create(&self.log, &stem, committed, last, mark, batches).await?;
                 let add = Action { add: Some(file.add.clone()), ..Action::default() };
-                if self.advance((file.last, file.mark), vec![add]).await? {
+                if self.advance(file.last, file.mark, vec![add]).await? {
                     show_file(&self.log, &file, self.output);
                 }
             }
         }
         self.rewind();
-        let is_own = (self.cursor, self.mark) == (Some(last), end.1);
+        let is_own = (self.cursor, self.mark) == (Some(last), mark);
         Ok(if is_own { Progress::InOrder } else { Progress::Moved })
     }
 
@@ -177,7 +178,7 @@ impl TableWriter {
         if self.cursor.is_none() {
             self.log.refresh().await?;
             if self.logged().is_none() {
-                self.advance((start.last(), None), start.actions(&self.settings.feed)).await?;
+                self.advance(start.last(), None, start.actions(&self.settings.feed)).await?;
             }
             self.rewind();
         }
@@ -244,7 +245,7 @@ impl TableWriter {
             }
             let since = self.mark.map_or(0, |mark| mark.time);
             let gap = Gap { positions: old + 1..=last, since, until: until.as_millis() };
-            if self.advance((last, None), gap.actions(&feed)).await? {
+            if self.advance(last, None, gap.actions(&feed)).await? {
                 let table = self.log.table.name();
                 self.output.note(&format!("note: gap in the table {table}: {}", failure.cause));
             }
@@ -257,7 +258,8 @@ impl TableWriter {
     /// history of that exporter must be compared with that of the source.
     async fn advance(
         &mut self,
-        (last, mark): (u64, Option<CommitMark>),
+        last: u64,
+        mark: Option<CommitMark>,
         mut actions: Vec<Action>,
     ) -> Result<bool, Failure> {
         actions.extend(Coverage::advance(&self.settings.feed, last, mark));

@@ -80,7 +80,8 @@ impl Cursor {
     /// Refuses the file of another job, whose position would skip messages, unless the user adopts
     /// it. A file of an earlier program gets the parts of the job that it lacks.
     pub(super) fn open(
-        (job, selector): (&Forward, &Selector),
+        job: &Forward,
+        selector: &Selector,
         source: &Source,
         target: &TargetAddress,
         adopt: bool,

@@ -66,7 +66,8 @@ impl Message {
     pub(super) fn selected(
         reading: &ExportedReading,
         selector: &Selector,
-        (feed, final_by): (&Feed, Option<Time>),
+        feed: &Feed,
+        final_by: Option<Time>,
     ) -> Vec<Self> {
         let decoded = &reading.decoded;
         let data = readings::binary(reading);
@@ -87,14 +88,15 @@ impl Message {
             is_selected.then(|| {
                 let own = record.map(|field| field.name.as_str()).filter(|own| *own != row.name);
                 let field = field.map(|field| field.name.as_str());
-                Self { final_by, ..Self::of((feed, &row), own, field, tags.clone()) }
+                Self { final_by, ..Self::of(feed, &row, own, field, tags.clone()) }
             })
         };
         readings::rows(reading, data.as_deref()).filter_map(message).collect()
     }
 
     fn of(
-        (feed, row): (&Feed, &ReadingRow<'_>),
+        feed: &Feed,
+        row: &ReadingRow<'_>,
         own_name: Option<&str>,
         field: Option<&str>,
         tags: Option<Rc<Tags>>,

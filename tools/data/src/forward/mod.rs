@@ -59,7 +59,7 @@ pub(crate) async fn run(
     let patterns = patterns.map_err(Failure::usage)?;
     let address = target::address(&job.target)?;
     let mut source = Source::open(&job.source, false, PAUSE, output).await?;
-    let mut cursor = Cursor::open((job, selector), &source, &address, options.adopt_cursor)?;
+    let mut cursor = Cursor::open(job, selector, &source, &address, options.adopt_cursor)?;
     let endpoint = Endpoint {
         remote: &job.target,
         address,
@@ -154,7 +154,8 @@ impl Sender<'_> {
                 messages.extend(Message::selected(
                     reading,
                     self.selector,
-                    (&source.feed, record.final_by()),
+                    &source.feed,
+                    record.final_by(),
                 ));
             }
         });

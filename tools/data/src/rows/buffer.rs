@@ -61,7 +61,7 @@ impl RowBuffer {
             }
             (Table::Chunks, Content::Chunk(it)) => {
                 let content = it.chunk.to_bytes();
-                self.add_chunk(record, (&it.stream, it.issuer), &it.batch, Some(&content));
+                self.add_chunk(record, &it.stream, it.issuer, &it.batch, Some(&content));
             }
             (Table::Chunks, Content::Transaction(it)) => self.add_sealed(record, it),
             (_, Content::Transaction(it)) if !it.is_first() => {}
@@ -101,7 +101,7 @@ impl RowBuffer {
         let Some(body) = part.whole.ordered.applied() else { return };
         for data in part.readings().map(|(_, reading)| reading.data) {
             if let Some(batch) = data.sealed_batch() {
-                self.add_chunk(record, (&data.stream, body.issuer), &batch, None);
+                self.add_chunk(record, &data.stream, body.issuer, &batch, None);
             }
         }
     }
@@ -109,7 +109,8 @@ impl RowBuffer {
     fn add_chunk(
         &mut self,
         record: &Record,
-        (stream, issuer): (&StreamName, Address),
+        stream: &StreamName,
+        issuer: Address,
         batch: &SealedBatch,
         content: Option<&[u8]>,
     ) {

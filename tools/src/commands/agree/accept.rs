@@ -29,7 +29,7 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
     let devices = open.agreement.spec.devices.iter();
     let devices = devices.map(|one| one.device.text(open.session.ledger.kind)).collect();
     args.lock
-        .check((open.rules.template.map(|template| template.name), devices), signer, output)
+        .check(open.rules.template.map(|template| template.name), devices, signer, output)
         .await;
     let payment = payment.map(|payment| format!("You are the {role}, and {payment}. "));
     let question = format!("{}Accept as {role}?", payment.unwrap_or_default());

@@ -19,7 +19,8 @@ impl LockArgs {
     /// Prints the commands for tenants of each device of a lease, or a warning.
     pub(super) async fn check(
         &self,
-        (template, devices): (Option<&str>, Vec<String>),
+        template: Option<&str>,
+        devices: Vec<String>,
         signer: &SignerArgs,
         output: Output,
     ) {

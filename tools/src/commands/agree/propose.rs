@@ -63,8 +63,8 @@ pub(super) async fn run(
 ) -> Result<Option<BodyId>, Failure> {
     let mut session = signer.sign_at(connect(signer, output).await?).await?;
     let now = next_commit_time(&session.ledger).await;
-    let context = (now, args.device.len(), session.ledger.kind);
-    let draft = args.terms.draft(context, signer, output).await?;
+    let draft =
+        args.terms.draft(now, args.device.len(), session.ledger.kind, signer, output).await?;
     if partner::is_second_role(args.role.as_deref(), &draft)? {
         let (theirs, agreement) = args.proposal().for_partner(draft, &session).await?;
         return partner::show(&args.terms, &theirs, &agreement, output).map(|()| None);
@@ -78,7 +78,7 @@ pub(super) async fn run(
     let ProposedAgreement { agreement, applied, .. } = prepared.post(&mut session).await?;
     let id = agreement.id;
     let devices = agreement.devices.iter().map(|device| device.address.clone()).collect();
-    args.lock.check((agreement.template, devices), signer, output).await;
+    args.lock.check(agreement.template, devices, signer, output).await;
     let mut text = format!("proposed   {id}\n{}", agreement.text);
     if agreement.status == AgreementStatus::Proposed {
         text += &format!("next       each other party runs `weft agree accept {id}`");

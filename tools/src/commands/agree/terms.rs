@@ -240,7 +240,9 @@ impl TermsArgs {
     /// The draft at `now`, with `goods` devices. Only a module id needs the node of `signer`.
     pub(super) async fn draft(
         &self,
-        (now, goods, kind): (Time, usize, NetworkKind),
+        now: Time,
+        goods: usize,
+        kind: NetworkKind,
         signer: &SignerArgs,
         output: Output,
     ) -> Result<Draft, Failure> {

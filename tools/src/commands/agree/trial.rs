@@ -113,7 +113,7 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
             let files = args.read(selection, is_haul, output)?;
             let now = first(&files).unwrap_or_else(machine_time);
             let devices = args.device.len();
-            let draft = terms.draft((now, devices, NetworkKind::Test), signer, output).await?;
+            let draft = terms.draft(now, devices, NetworkKind::Test, signer, output).await?;
             let (proposal, _) = draft.propose(placeholders(&draft, files.len(), devices))?;
             (draft.rules, proposal, now, files)
         }

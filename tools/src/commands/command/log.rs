@@ -67,9 +67,9 @@ pub(super) async fn run(
     };
     let mut page = read(0).await?;
     let gateway = page.gateway.parse().map(Address::of).map_err(|_| invalid_page())?;
-    check_gateway(&ledger, (device, gateway), args.gateway_account.as_deref(), output).await?;
+    check_gateway(&ledger, device, gateway, args.gateway_account.as_deref(), output).await?;
     let log = ReceiptLog { device, owner: sender.account };
-    let mut audit = Audit::open(&ledger, &prover, (gateway, log), commit).await?;
+    let mut audit = Audit::open(&ledger, &prover, gateway, log, commit).await?;
     let mut shown = 0;
     let mut unproved = 0;
     let mut altered = Vec::new();
@@ -85,7 +85,7 @@ pub(super) async fn run(
                 Some((_, entry, result)) => {
                     shown += 1;
                     unproved += usize::from(proved.is_none());
-                    show(&ledger, (entry, *result), (receipt, path), proved, output)?;
+                    show(&ledger, entry, *result, receipt, path, proved, output)?;
                 }
             }
         }
@@ -127,8 +127,10 @@ fn invalid_page() -> Failure {
 
 fn show(
     ledger: &Ledger,
-    (entry, result): (&CommandEntry, CommandResult),
-    (receipt, path): (&Receipt, &merkle::Path),
+    entry: &CommandEntry,
+    result: CommandResult,
+    receipt: &Receipt,
+    path: &merkle::Path,
     proved: Option<PostedRoot>,
     output: Output,
 ) -> Result<(), Failure> {

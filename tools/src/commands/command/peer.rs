@@ -69,7 +69,7 @@ pub(super) async fn send(
     let renew = async || timeout(RENEWAL_TIME, refresh.run(&node, output)).await.ok()?.ok();
     let dial = async |file: &CredentialsFile| {
         let local = LocalPeer::new(address, key.clone(), file.verifier()?);
-        connect(&local, file, &sockets, (peer, request.clone())).await
+        connect(&local, file, &sockets, peer, request.clone()).await
     };
     let (connected, is_old) = match stored {
         None => (dial(&refresh.run(&node, output).await?).await?, false),
@@ -80,7 +80,8 @@ pub(super) async fn send(
             Err(failure) => (dial(&renew().await.ok_or(failure)?).await?, false),
         },
     };
-    let report = exchange(connected, command).await?;
+    let (connection, start) = connected;
+    let report = exchange(connection, start, command).await?;
     if is_old && renew().await.is_none() {
         output.note("note: cannot renew your credentials; a device accepts them for a day");
     }
@@ -92,15 +93,17 @@ async fn connect(
     local: &LocalPeer,
     file: &CredentialsFile,
     sockets: &[SocketAddr],
-    (peer, request): (Address, Request),
+    peer: Address,
+    request: Request,
 ) -> Result<(PeerConnection, Instant), Failure> {
     let start = Instant::now();
     let caller = Caller { local, file, token: None };
-    Ok((caller.dial(sockets, (peer, Some(request))).await?, start))
+    Ok((caller.dial(sockets, peer, Some(request)).await?, start))
 }
 
 async fn exchange(
-    (mut connection, start): (PeerConnection, Instant),
+    mut connection: PeerConnection,
+    start: Instant,
     command: &Command,
 ) -> Result<CommandReport, Failure> {
     let mut random = [0; 10];

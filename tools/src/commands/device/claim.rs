@@ -124,9 +124,11 @@ impl Args {
         ledger.notes.note(&format!(
             "a plain MQTT sensor cannot pair: end this, and run `weft device claim {name} --plain`"
         ));
-        let asked = (PairingTopic::Claim, &request.to_bytes()[..]);
-        let claim: DeviceClaim =
-            self.pairing.ask((registry, &name), asked, &self.signer, output).await?;
+        let encoded = request.to_bytes();
+        let claim: DeviceClaim = self
+            .pairing
+            .ask(registry, &name, PairingTopic::Claim, &encoded, &self.signer, output)
+            .await?;
         let ClaimRequest { genesis, owner, sequence } = request;
         let message = DeviceClaim::message(&genesis, &owner, sequence, &claim.device);
         HostVerifier.verify(&claim.key, &message, &claim.signature).map_err(invalid_answer)?;

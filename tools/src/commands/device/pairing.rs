@@ -59,8 +59,10 @@ impl PairingArgs {
     /// Repeats a request until the device signs it. `registry` selects the operator token.
     pub(super) async fn ask<T: Decode>(
         &self,
-        (registry, name): (&RegistryAccess, &DeviceName),
-        (topic, request): (PairingTopic, &[u8]),
+        registry: &RegistryAccess,
+        name: &DeviceName,
+        topic: PairingTopic,
+        request: &[u8],
         signer: &SignerArgs,
         output: Output,
     ) -> Result<T, Failure> {

@@ -42,9 +42,9 @@ pub(super) async fn run(
     })?;
     let mut nonce = Nonce::default();
     getrandom::fill(&mut nonce).map_err(Failure::failed)?;
-    let request = (PairingTopic::Presence, &nonce[..]);
+    let topic = PairingTopic::Presence;
     let proof: PresenceProof =
-        args.pairing.ask((registry, name), request, &args.signer, output).await?;
+        args.pairing.ask(registry, name, topic, &nonce, &args.signer, output).await?;
     proof.verify(&nonce, &HostVerifier).map_err(invalid_answer)?;
     if proof.device != device || !is_current(&ledger, &device, proof.key.id()).await? {
         let cause = format!("{name} does not have the key of {address}; the label may be a copy");

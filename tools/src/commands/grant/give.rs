@@ -122,7 +122,8 @@ impl ActionArgs {
 fn show_shared(
     mut applied: Applied,
     verb: &str,
-    (grant, expiry): (BodyId, Option<Time>),
+    grant: BodyId,
+    expiry: Option<Time>,
     line: Option<String>,
     output: Output,
 ) -> Result<(), Failure> {
@@ -179,7 +180,7 @@ pub(super) async fn approve(
     note_history(&session.ledger, rights);
     let shared = shared_streams(&session.ledger, &settings, &advertiser, request, rights).await;
     let line = reader_line(&session.ledger.node, &advertiser, shared).await;
-    show_shared(applied, "approved", (request, expiry), line, output)
+    show_shared(applied, "approved", request, expiry, line, output)
 }
 
 pub(super) async fn create(
@@ -207,5 +208,5 @@ pub(super) async fn create(
     let advertiser = session.ledger.advertiser()?;
     let given = draft.give(&mut session, &settings, &advertiser).await?;
     let line = reader_line(&session.ledger.node, &advertiser, given.shared).await;
-    show_shared(given.applied, "granted", (given.id, given.expiry), line, output)
+    show_shared(given.applied, "granted", given.id, given.expiry, line, output)
 }

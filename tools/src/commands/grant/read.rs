@@ -71,7 +71,7 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
     let mut count = 0;
     while let Some((posted, readings)) = reader.next().await? {
         let proved = reader.prove(&posted).await?;
-        readings.iter().try_for_each(|one| show(&stream, one, (&posted, proved), output))?;
+        readings.iter().try_for_each(|one| show(&stream, one, &posted, proved, output))?;
         count += 1;
     }
     if count == 0 {
@@ -107,7 +107,8 @@ impl Args {
 fn show(
     requested: &StreamName,
     opened: &OpenedReading,
-    (posted, proved): (&PostedBatch, bool),
+    posted: &PostedBatch,
+    proved: bool,
     output: Output,
 ) -> Result<(), Failure> {
     let stream = opened.stream.as_str();

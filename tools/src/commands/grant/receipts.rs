@@ -48,7 +48,7 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
     let expected = args.gateway_account.as_deref();
     // Only the operator of a gateway reads its fleet log.
     if !is_fleet {
-        match check_gateway(&ledger, (device, client.gateway()), expected, output).await {
+        match check_gateway(&ledger, device, client.gateway(), expected, output).await {
             Err(failure) if expected.is_none() => {
                 let next = failure.next_step().unwrap_or_default();
                 output.note(&format!("warning: {}; {next}", failure.cause()));
@@ -57,7 +57,7 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
         }
     }
     let log = ReceiptLog { device, owner: gateway.account };
-    let mut audit = Audit::open(&ledger, &gateway.prover, (client.gateway(), log), commit).await?;
+    let mut audit = Audit::open(&ledger, &gateway.prover, client.gateway(), log, commit).await?;
     let mut unproved = 0;
     let end = loop {
         let (page, proved) = match client.next_receipts().await? {
@@ -66,7 +66,7 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
         };
         unproved += if proved.is_some() { 0 } else { page.receipts.len() };
         for (receipt, path) in &page.receipts {
-            show(&ledger, streams.get(&receipt.stream), (receipt, path), proved, output)?;
+            show(&ledger, streams.get(&receipt.stream), receipt, path, proved, output)?;
         }
     };
     audit.finish(end)?;
@@ -101,7 +101,8 @@ async fn stream_names(
 fn show(
     ledger: &Ledger,
     stream: Option<&String>,
-    (receipt, path): (&Receipt, &merkle::Path),
+    receipt: &Receipt,
+    path: &merkle::Path,
     proved: Option<PostedRoot>,
     output: Output,
 ) -> Result<(), Failure> {

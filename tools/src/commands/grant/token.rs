@@ -52,9 +52,9 @@ pub(super) async fn run(registry: &Path, args: Args, output: Output) -> Result<(
             let mut query = TokenQuery::new(grant, streams);
             query.all_devices = args.all_devices;
             query.replaces = args.replace;
-            ask_gateway(registry, &args.gateway, &ledger, (device, query), output).await
+            ask_gateway(registry, &args.gateway, &ledger, device, query, output).await
         }
-        (None, Some(grant)) => ask_node(&args.gateway, &ledger, (device, grant), output).await,
+        (None, Some(grant)) => ask_node(&args.gateway, &ledger, device, grant, output).await,
         (None, None) => unreachable!("the parser requires a grant or --private"),
     }
 }
@@ -88,7 +88,8 @@ impl Args {
 async fn ask_node(
     args: &GatewayArgs,
     ledger: &Ledger,
-    (device, grant): (Address, BodyId),
+    device: Address,
+    grant: BodyId,
     output: Output,
 ) -> Result<(), Failure> {
     let (account, key) = open_unlocked(args.signer.key.as_deref(), output.notes())?;
@@ -109,7 +110,8 @@ async fn ask_gateway(
     registry: &Path,
     args: &GatewayArgs,
     ledger: &Ledger,
-    (device, query): (Address, TokenQuery),
+    device: Address,
+    query: TokenQuery,
     output: Output,
 ) -> Result<(), Failure> {
     let gateway = args.open(registry, ledger).await?;

@@ -109,7 +109,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     }
     if let Some(times) = times {
         let kind = market.node.tips().await?.kind;
-        return period::buy(&buyer, (times, budget), (args.csv, zone, kind), output).await;
+        return period::buy(&buyer, times, budget, args.csv, zone, kind, output).await;
     }
     let bought = async { follow(buyer.buy(budget, None).await?, args.limit, table, output).await };
     let bought = bought.await;
@@ -160,7 +160,7 @@ fn print(
     output: Output,
 ) -> Result<(), Failure> {
     let PurchasedReading { chunk, place, batch, is_proved, ticks, reading } = bought;
-    let row = ReadingRow::new(stream, (*chunk, *place), reading, batch.to_string());
+    let row = ReadingRow::new(stream, *chunk, *place, reading, batch.to_string());
     let row = row.with_payment(*ticks, *is_proved).with_blinding(blinding);
     if let Some(table) = table {
         table.add(&row)?;

@@ -34,8 +34,11 @@ pub(super) async fn quote(
 
 pub(super) async fn buy(
     buyer: &OfferBuyer,
-    (times, budget): (Range<Time>, Budget),
-    (csv, zone, kind): (Option<PathBuf>, TimeZone, NetworkKind),
+    times: Range<Time>,
+    budget: Budget,
+    csv: Option<PathBuf>,
+    zone: TimeZone,
+    kind: NetworkKind,
     output: Output,
 ) -> Result<(), Failure> {
     // A file that cannot be written costs nothing.
@@ -44,10 +47,10 @@ pub(super) async fn buy(
     let price = buyer.quote(times.clone()).await?;
     output.note(&describe(&price));
     let stream = offer.stream.as_str();
-    let kept = buyer.buy_period((times, price), budget).await?;
+    let kept = buyer.buy_period(times, price, budget).await?;
     let Some((destination, writer)) = table else {
         return kept.iter().try_for_each(|KeptReading { chunk, place, batch, reading }| {
-            output.value(&ReadingRow::new(stream, (*chunk, *place), reading, batch.to_string()))
+            output.value(&ReadingRow::new(stream, *chunk, *place, reading, batch.to_string()))
         });
     };
     let issuer = offer.source.text(kind);
@@ -60,7 +63,7 @@ pub(super) async fn buy(
         let issuer = issuer.clone();
         ExportedReading { decoded, stream, issuer, commit: 0, leaf: 0, committed: 0 }
     });
-    let rows = write_table(readings, (&destination, writer), zone, output)?;
+    let rows = write_table(readings, &destination, writer, zone, output)?;
     let Some(file) = destination.complete()? else { return Ok(()) };
     let file = file.display().to_string();
     output.show(&json!({ "file": file, "rows": rows }), || format!("wrote {file}: {rows} rows"))

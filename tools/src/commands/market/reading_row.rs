@@ -47,7 +47,8 @@ impl ReadingRow {
     /// Creates the row of a sample reading at `place` in `chunk`.
     pub(super) fn new(
         stream: &str,
-        (chunk, place): (u64, usize),
+        chunk: u64,
+        place: usize,
         reading: &Reading,
         batch: String,
     ) -> Self {

@@ -24,8 +24,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     for sample in &terms.chunks {
         let blinding = sample.chunk.readings().get(sample.chunk.without_blinding().len());
         for (place, reading) in sample.chunk.without_blinding().iter().enumerate() {
-            let position = (sample.sequence, place);
-            let row = ReadingRow::new(&stream, position, reading, sample.batch.to_string());
+            let row =
+                ReadingRow::new(&stream, sample.sequence, place, reading, sample.batch.to_string());
             output.value(&row.with_blinding(blinding))?;
         }
     }

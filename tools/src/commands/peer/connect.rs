@@ -67,7 +67,7 @@ pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let token = args.delegation.as_deref().map(TokenFile::load).transpose()?;
     let caller = Caller { local: &local, file: &file, token };
 
-    let mut connection = caller.dial(&sockets, (address, request)).await?;
+    let mut connection = caller.dial(&sockets, address, request).await?;
     let validity = connection.session().validity().as_millis();
     let reply = match connection.session().request() {
         Some(_) => request::exchange(&mut connection, &input).await.map(Some),

@@ -34,7 +34,8 @@ impl RunningProgram {
     /// Starts `program ACTION NAME` with `data` as its input.
     pub(super) fn start(
         program: &Path,
-        (peer, request): (&str, &Request),
+        peer: &str,
+        request: &Request,
         data: &[u8],
     ) -> io::Result<Self> {
         // Files instead of pipes: a program that does not read its input blocks nothing.

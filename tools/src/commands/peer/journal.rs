@@ -44,7 +44,7 @@ pub(super) struct Journal {
 }
 
 impl Record {
-    pub(super) fn new(peer: &str, id: &str, (name, data): (&str, &[u8])) -> Self {
+    pub(super) fn new(peer: &str, id: &str, name: &str, data: &[u8]) -> Self {
         let hasher = Hasher::personal(b"weft.pid").chain(name.as_bytes()).chain(&[0]);
         let request = hex(&hasher.chain(data).finish());
         Self { peer: peer.to_owned(), id: id.to_owned(), request, reply: None }
@@ -128,7 +128,7 @@ mod tests {
         let path = dir.path().join("ids");
         let sample = include_str!("../../../../testing/compat/files/peer.ids");
         std::fs::write(&path, format!("{sample}\n{{\"peer\":")).unwrap();
-        let record = |id| Record::new("guest", id, ("open", b""));
+        let record = |id| Record::new("guest", id, "open", b"");
         Journal::open(path.clone()).unwrap().store(record("c")).unwrap();
         let journal = Journal::open(path).unwrap();
         let kinds = ["a", "b", "c", "d"].map(|id| journal.repeat(&record(id)).map(|it| it.kind));
@@ -136,8 +136,8 @@ mod tests {
             kinds,
             [Some(ReplyKind::Done), Some(ReplyKind::Open), Some(ReplyKind::Open), None]
         );
-        assert!(journal.repeat(&Record::new("other", "a", ("open", b""))).is_none());
-        let other_data = journal.repeat(&Record::new("guest", "a", ("open", b"x")));
+        assert!(journal.repeat(&Record::new("other", "a", "open", b"")).is_none());
+        let other_data = journal.repeat(&Record::new("guest", "a", "open", b"x"));
         assert_eq!(other_data.unwrap().kind, ReplyKind::Failed);
     }
 }

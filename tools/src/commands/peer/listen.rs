@@ -188,9 +188,9 @@ impl Server {
             Err(error) => return Ok(Err(error)),
         };
         let reply = if request.has_id() {
-            self.execute_once((&peer, &request), &data, start).await?
+            self.execute_once(&peer, &request, &data, start).await?
         } else if let Ok(_place) = self.programs.try_acquire() {
-            self.execute((&peer, &request), &data).await?
+            self.execute(&peer, &request, &data).await?
         } else {
             self.busy(&request)
         };
@@ -200,7 +200,8 @@ impl Server {
     /// Runs a command unless its id is known, or its expiry has passed since `start`.
     async fn execute_once(
         &self,
-        (peer, request): (&str, &Request),
+        peer: &str,
+        request: &Request,
         input: &[u8],
         start: Instant,
     ) -> Result<Reply, Failure> {
@@ -208,7 +209,7 @@ impl Server {
             Ok(parts) => parts,
             Err(error) => return Ok(self.failed(request, format!("invalid id: {error}"))),
         };
-        let record = Record::new(peer, &id, (request.plain_name(), data));
+        let record = Record::new(peer, &id, request.plain_name(), data);
         let mut journal = self.journal.lock().await;
         if let Some(reply) = journal.repeat(&record) {
             return Ok(reply);
@@ -224,7 +225,7 @@ impl Server {
             return Ok(self.failed(request, format!("cannot store the id: {error}")));
         }
         drop(journal);
-        let reply = self.execute((peer, request), data).await?;
+        let reply = self.execute(peer, request, data).await?;
         if let Err(error) = self.journal.lock().await.store(record.with_reply(&reply)) {
             self.output.note(&format!("cannot store the reply to {id:?}: {error}"));
         }
@@ -232,11 +233,7 @@ impl Server {
     }
 
     /// Prints the request and runs the program.
-    async fn execute(
-        &self,
-        (peer, request): (&str, &Request),
-        data: &[u8],
-    ) -> Result<Reply, Failure> {
+    async fn execute(&self, peer: &str, request: &Request, data: &[u8]) -> Result<Reply, Failure> {
         let action = request.action.to_string();
         let name = request.plain_name();
         let (text, hex) = text_or_hex(data);
@@ -248,7 +245,7 @@ impl Server {
             format!("{action:<10} {name}{shown} from {}", labelled(peer))
         })?;
         let Some(program) = &self.args.exec else { return Ok(Reply::new(ReplyKind::Done, "")) };
-        let running = match handler::RunningProgram::start(program, (peer, request), data) {
+        let running = match handler::RunningProgram::start(program, peer, request, data) {
             Ok(running) => running,
             Err(error) => return Ok(self.failed(request, error.to_string())),
         };

@@ -64,8 +64,8 @@ pub(super) async fn run(
             .next("ask the other company for the line that `weft trace share` prints")
     })?;
     let endpoint = args.gateway.clone().map_or_else(|| local_endpoint(file), Ok)?;
-    let reader = open_unlocked(Some(&args.key), output.notes())?;
-    let gateway = RemoteGateway::open(&node, &endpoint, reader, None).await?;
+    let (reader, key) = open_unlocked(Some(&args.key), output.notes())?;
+    let gateway = RemoteGateway::open(&node, &endpoint, reader, key, None).await?;
     // A query beyond the end tests the access, and releases nothing.
     let query = ChunkQuery { grant: Some(grant), stream, next: u64::MAX, follow: false };
     match gateway.connect(device.address, Query::Chunks(query)).await {

@@ -27,7 +27,8 @@ impl Comparison {
     pub(super) fn of_body(
         path: &Path,
         body: &Body,
-        (outcome, time): (Outcome, Time),
+        outcome: Outcome,
+        time: Time,
     ) -> Result<Self, Failure> {
         if outcome != Outcome::Applied {
             let cause = format!("the transaction took no effect: {outcome}");

@@ -33,7 +33,8 @@ struct Verdict<'a> {
 pub(super) fn verify(
     bytes: &[u8],
     check: &RangeCheck,
-    (is_summary, content): (bool, Option<&Path>),
+    is_summary: bool,
+    content: Option<&Path>,
     output: Output,
 ) -> Result<(), Failure> {
     let range = &weft_sdk::verify_range(bytes, check)?;

@@ -67,7 +67,8 @@ impl WideCsv {
 /// Writes `readings` with all their columns, and returns the number of rows.
 pub(crate) fn write_table(
     readings: impl Iterator<Item = ExportedReading>,
-    (destination, writer): (&Destination, Box<dyn Write + Send>),
+    destination: &Destination,
+    writer: Box<dyn Write + Send>,
     zone: TimeZone,
     output: Output,
 ) -> Result<u64, Failure> {

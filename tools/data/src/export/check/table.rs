@@ -286,10 +286,11 @@ impl TableCheck {
         let mut file = None;
         if !rows.is_empty() {
             let stem = format!("{}-{digest:016x}", self.coverage.feed.name(records.first()));
-            let place = (stem.as_str(), Time::from_millis(records.since));
-            let end = (records.last(), None);
+            let committed = Time::from_millis(records.since);
+            let last = records.last();
             let created =
-                file.insert(SpanFile::create(&self.log, place, end, rows.into_iter()).await?);
+                SpanFile::create(&self.log, &stem, committed, last, None, rows.into_iter()).await?;
+            let created = file.insert(created);
             actions.push(Action { add: Some(created.add.clone()), ..Action::default() });
         }
         while self.log.cursor(REPAIRS).unwrap_or(0) == expected {

@@ -22,7 +22,10 @@ use weft_sdk::{
     Measurement, Place, Sale, SaleEvent, SellOptions, Share,
     advertise::saved_host,
     content::{Item, parse_content_type},
-    market::sell_options::{DAYS_MAX, parse_unit},
+    market::{
+        sell_options::{DAYS_MAX, parse_unit},
+        source_choice::SaleSource,
+    },
     query::wildcard_filter,
 };
 
@@ -172,7 +175,8 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let market = args.context.check()?;
     let names_input = args.csv.is_some() || args.telemetry || args.stdin.is_some();
-    let source = (args.registry.devices.as_path(), names_input || has_input());
+    let source =
+        SaleSource { registry: &args.registry.devices, has_input: names_input || has_input() };
     let host = saved_host()?;
     let is_named = names_input || args.from_stream.is_some();
     if let Some(filter) = wildcard_filter(&args.stream).filter(|_| !is_named) {

@@ -79,7 +79,7 @@ pub(super) async fn run(
 ) -> Result<(), Failure> {
     let options = args.options();
     let notes = output.notes();
-    let source = PatternSource::new(pattern, (market, &args.registry.devices), &options, notes);
+    let source = PatternSource::new(pattern, market, &args.registry.devices, &options, notes);
     let names = source.names().await?;
     let cause = format!("no private stream of your devices matches {:?}", args.stream);
     let failure = Failure::new(Exit::NotFound, cause)
