@@ -44,7 +44,8 @@ impl Counts {
     /// Executes a permitted start in `body`. Returns the sum of the bonds.
     pub(super) fn start(
         &mut self,
-        (body, start): (&Body, &CountStart),
+        body: &Body,
+        start: &CountStart,
         time: Time,
         bond: u64,
         balance: u64,

@@ -225,7 +225,7 @@ impl ReferenceLedger {
             return Outcome::NotYours;
         }
         let balance = self.of(body.issuer).balance;
-        match self.counts.start((body, start), time, 10 * self.dust().0, balance) {
+        match self.counts.start(body, start, time, 10 * self.dust().0, balance) {
             Ok(bonds) => self.of(body.issuer).balance -= bonds,
             Err(outcome) => return outcome,
         }

@@ -166,7 +166,8 @@ impl Market {
     /// Lists the offer of `body`. Returns its bonds.
     fn list(
         &mut self,
-        (body, offer): (&Body, &Offer),
+        body: &Body,
+        offer: &Offer,
         time: Time,
         dust: Amount,
         balance: u64,
@@ -219,7 +220,7 @@ impl Market {
         let mut moves = Moves::default();
         match &body.payload {
             listed if let Some(offer) = listed.offer() => {
-                moves.take = self.list((body, offer), time, dust, balance)?;
+                moves.take = self.list(body, offer, time, dust, balance)?;
             }
             Payload::OfferUpdate(update) => {
                 let listing = self.listed(&update.offer, time)?;

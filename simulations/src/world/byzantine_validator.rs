@@ -88,7 +88,7 @@ pub(crate) fn distort(
                 left.push((Span::default(), ToNet::Send { to, message }));
             }
             (Behaviour::Ambush(after, delay), said, Some(_)) => {
-                left.extend(ambush(validator, (after, delay), ambush_round, said))
+                left.extend(ambush(validator, after, delay, ambush_round, said))
             }
             (Behaviour::Forging, ToNet::Answer { to, ticket, mut parts }, _) => {
                 parts.iter_mut().for_each(|part| forge_configs(epochs, part));

@@ -21,7 +21,8 @@ use crate::world::epochs::KnownEpochs;
 /// Distorts an action with own checkpoints. `first` is the first round of the last ambush.
 pub(super) fn ambush(
     validator: &ByzantineValidator<'_>,
-    (after, delay): (u64, Span),
+    after: u64,
+    delay: Span,
     first: &mut Option<Round>,
     mut said: ToNet,
 ) -> Option<(Span, ToNet)> {
