@@ -105,15 +105,23 @@ impl Issuers {
         content: impl Fn(usize) -> (String, Reading) + Sync,
     ) -> Result<Vec<SealedBody>, Failure> {
         let places = self.signed..self.signed + count;
-        let signed = places.into_par_iter().map(|place| self.seal(place, content(place)));
+        let signed = places.into_par_iter().map(|place| {
+            let (stream, reading) = content(place);
+            self.seal(place, stream, reading)
+        });
         let signed = signed.collect::<Result<_, DraftError>>().map_err(Failure::failed)?;
         self.signed += count;
         Ok(signed)
     }
 
-    fn seal(&self, place: usize, content: (String, Reading)) -> Result<SealedBody, DraftError> {
+    fn seal(
+        &self,
+        place: usize,
+        stream: String,
+        reading: Reading,
+    ) -> Result<SealedBody, DraftError> {
         let turns = self.keys.len();
-        let (stream, Reading { time, content_type, bytes }) = content;
+        let Reading { time, content_type, bytes } = reading;
         let sequence = Sequence((place / turns) as u64);
         let turn = place % turns;
         let key = self.keys.get(turn).expect("a remainder is below its divisor");
