@@ -60,7 +60,8 @@ impl Shake256 {
             self.block[self.filled..].copy_from_slice(head);
             self.add_block();
             self.backend.0.permute(&mut self.state);
-            (self.filled, input) = (0, rest);
+            self.filled = 0;
+            input = rest;
         }
         self.block[self.filled..][..input.len()].copy_from_slice(input);
         self.filled += input.len();

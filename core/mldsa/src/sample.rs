@@ -75,7 +75,8 @@ pub(crate) fn sample_challenge(
     let mut last = N - set.challenge_weight();
     while last < N {
         if offset == block.len() {
-            (block, offset) = (next_block(), 0);
+            block = next_block();
+            offset = 0;
         }
         let position = usize::from(block[offset]);
         offset += 1;

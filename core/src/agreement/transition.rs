@@ -161,7 +161,8 @@ impl Agreement {
             Event::Start if self.is_ready_to_start() => {
                 // A vote to cancel the proposal is no vote to end the agreement.
                 self.retain_votes(|_, _| false);
-                (self.status, self.start) = (Status::Active, Some(now));
+                self.status = Status::Active;
+                self.start = Some(now);
             }
             Event::Timer => self.use_timer()?,
             Event::Statement { .. } | Event::Readings { .. } if self.status == Status::Active => {}
@@ -263,9 +264,11 @@ impl Agreement {
                 effects.push(Effect::Pay { from: party, to: party, amount });
             }
         }
-        (self.status, self.timer) = (Status::Ended { result, at: now }, None);
+        self.status = Status::Ended { result, at: now };
+        self.timer = None;
         self.extension = None;
-        (self.spec.terms, self.state) = (Bytes::new(), Bytes::new());
+        self.spec.terms = Bytes::new();
+        self.state = Bytes::new();
         self.retain_votes(|_, _| false);
         Ok(effects)
     }

@@ -101,7 +101,8 @@ fn descends_from(owner: &Address, chain: &[GrantLink]) -> bool {
     chain.iter().all(|GrantLink { grant, .. }| {
         let follows = Some(grant.giver) == giver && grant.rights.parent == parent;
         let delegate = grant.rights.receiver.account().filter(|_| grant.rights.may_delegate);
-        (giver, parent) = (delegate.map(|account| account.address), Some(grant.id));
+        giver = delegate.map(|account| account.address);
+        parent = Some(grant.id);
         follows
     })
 }

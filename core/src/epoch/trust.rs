@@ -99,7 +99,8 @@ impl Trust {
 
     /// Trusts the config of `handover` without a check, as a recovery file requires.
     pub fn assume(&mut self, handover: &Handover) {
-        (self.config, self.since) = (handover.config.clone(), handover.last.time);
+        self.config = handover.config.clone();
+        self.since = handover.last.time;
     }
 
     /// Trusts the config of a recovery file. The committee that was trusted so far still proves

@@ -213,7 +213,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         invariant: "transactions gathered in a standstill do not widen the window",
         package: "core",
         function: "Throughput::record",
-        change: Swap("(0, now)", "(count, now)"),
+        change: Swap("self.count = 0", "self.count = count"),
         tests: SCHEDULER,
     },
     Mutant {

@@ -63,7 +63,8 @@ impl Reports {
         }
         let id = RequestId::Report(self.count);
         self.count += 1;
-        (polled.open, polled.asked) = (Some((id, Vec::new())), (epoch, cx.now + GRACE));
+        polled.open = Some((id, Vec::new()));
+        polled.asked = (epoch, cx.now + GRACE);
         let snapshot = CommitIndex(RESERVED + u64::from(epoch));
         cx.out.ask(peer, id, Message::GetObjects(GetObjects { snapshot, part: 0 }));
     }

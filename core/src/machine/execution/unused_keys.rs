@@ -168,7 +168,8 @@ impl Search {
         match page.get(OBJECTS_AT_ONCE - 1) {
             Some((last, _)) => self.from = [last.as_slice(), &[0]].concat(),
             None if self.table == Table::Object => {
-                (self.table, self.from) = (Table::Before, Vec::new())
+                self.table = Table::Before;
+                self.from = Vec::new();
             }
             None => return true,
         }

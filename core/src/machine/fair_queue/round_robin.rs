@@ -111,7 +111,8 @@ impl<K: Copy + Ord> RoundRobin<K> {
             self.active_count += 1;
         }
         self.active_weight += weight;
-        (entry.weight, entry.bytes) = (weight, entry.bytes + bytes);
+        entry.weight = weight;
+        entry.bytes += bytes;
         self.by_backlog.insert((entry.normalized_backlog(), key));
     }
 

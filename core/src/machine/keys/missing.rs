@@ -74,14 +74,16 @@ impl MissingKeys {
 
     /// Starts the audit of a ledger that came from a snapshot.
     pub(crate) fn begin_audit(&mut self, tables: &mut Tables<'_>) {
-        (self.phase, self.from) = (Phase::Mark, START);
+        self.phase = Phase::Mark;
+        self.from = START;
         tables.write_state(StateKey::KeyAudit, self);
     }
 
     /// Starts the search for marks that the ledger no longer needs.
     pub(crate) fn begin_review(&mut self) {
         if !self.is_auditing() {
-            (self.phase, self.from) = (Phase::Review, START);
+            self.phase = Phase::Review;
+            self.from = START;
         }
     }
 

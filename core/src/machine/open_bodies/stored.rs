@@ -90,7 +90,8 @@ impl OpenBodies {
                 && let Some(sealed) = cx.reads.sealed_body(&key.id)
             {
                 cx.out.writes.records.set_state(StateKey::OpenBody(key.id), Some(sealed));
-                (open.logged, room) = (None, room - 1);
+                open.logged = None;
+                room -= 1;
             } else {
                 open_from = open_from.min(position);
             }

@@ -22,7 +22,8 @@ impl Components {
         let needs_chain = is_quorum && !may_start_chain;
         let awaits_peer = needs_chain || (has_peers && !is_quorum);
         let target = if awaits_peer { CommitIndex(u64::MAX) } else { CommitIndex::ZERO };
-        (self.join.target, self.join.needs_chain) = (target, needs_chain);
+        self.join.target = target;
+        self.join.needs_chain = needs_chain;
     }
 
     /// Selects the configured peers whose reports this validator needs before it signs.

@@ -43,7 +43,9 @@ impl PeerCheck {
         awaited: BTreeSet<NodeId>,
         until: Option<Time>,
     ) {
-        (self.silent, self.awaited, self.until) = (configured, awaited, until);
+        self.silent = configured;
+        self.awaited = awaited;
+        self.until = until;
     }
 
     pub(crate) fn is_silent(&self, peer: &NodeId) -> bool {

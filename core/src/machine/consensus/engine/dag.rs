@@ -260,7 +260,8 @@ impl Dag {
             let vote = self.vote(&checkpoint, schedule);
             let cert = self.cert(&checkpoint, schedule);
             if let Some(node) = self.nodes.get_mut(&reference) {
-                (node.vote, node.cert) = (vote, cert);
+                node.vote = vote;
+                node.cert = cert;
             }
         }
     }

@@ -146,7 +146,8 @@ impl Pacemaker {
             self.round = self.round.max(Round(dag.quorum_round().0 + 1));
         }
         if self.entered.is_none() || self.round > before {
-            (self.entered, self.quiet_since) = (Some(now), Some(now));
+            self.entered = Some(now);
+            self.quiet_since = Some(now);
             let [current, _] = self.backlog_times;
             self.backlog_times = [Span::default(), current];
         }

@@ -149,7 +149,8 @@ impl Chain {
 
     /// Sets the intervals for the next records.
     pub(crate) fn set_config(&mut self, config: &NetworkConfig) {
-        (self.snapshot_every, self.round_time) = (config.snapshot_every(), config.round_time());
+        self.snapshot_every = config.snapshot_every();
+        self.round_time = config.round_time();
     }
 
     /// Whether `anchor` names a recent commit of this chain.

@@ -49,11 +49,13 @@ pub(super) fn derive(effect: &Effect, origin: BodyId) -> Vec<(Address, Entry)> {
     for (payer, position) in &mut positions {
         for (payee, gain) in &mut gains {
             let mut amount = (-position.wealth).clamp(0, *gain);
-            (position.wealth, *gain) = (position.wealth + amount, *gain - amount);
+            position.wealth += amount;
+            *gain -= amount;
             add(*payee, EntryKind::Credit, subject, Some(*payer), amount);
             for lock in &mut position.locks {
                 let part = (-lock.amount).clamp(0, amount);
-                (lock.amount, amount) = (lock.amount + part, amount - part);
+                lock.amount += part;
+                amount -= part;
                 add(*payer, EntryKind::DebitOfLock, lock.subject, Some(*payee), part);
             }
             add(*payer, EntryKind::Debit, subject, Some(*payee), amount);

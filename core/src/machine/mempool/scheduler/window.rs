@@ -193,7 +193,8 @@ impl Throughput {
         if time >= THROUGHPUT_INTERVAL {
             let [last, _] = self.measured;
             self.measured = [self.count.saturating_mul(1_000) / time.as_millis(), last];
-            (self.count, self.since) = (0, now);
+            self.count = 0;
+            self.since = now;
         }
     }
 
@@ -229,7 +230,8 @@ impl CommitLatency {
     fn end_sample(&mut self, now: Time, mut ids: impl Iterator<Item = TxId>) {
         let ended = self.sample.filter(|(sample, _)| ids.any(|id| id == *sample));
         let Some((_, since)) = ended else { return };
-        (self.sample, self.last) = (None, now.since(since));
+        self.sample = None;
+        self.last = now.since(since);
         let took = self.last.as_millis();
         let smoothed =
             self.smoothed.map_or(took, |before| (7 * before.as_millis() + took).div_ceil(8));
@@ -237,7 +239,8 @@ impl CommitLatency {
         self.smoothed = Some(smoothed);
         let [minimum, _] = self.minimum;
         if now.since(self.since) >= LATENCY_INTERVAL {
-            (self.minimum, self.since) = ([Some(smoothed), minimum], now);
+            self.minimum = [Some(smoothed), minimum];
+            self.since = now;
         } else {
             self.minimum[0] = Some(minimum.map_or(smoothed, |minimum| minimum.min(smoothed)));
         }
