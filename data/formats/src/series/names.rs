@@ -27,7 +27,8 @@ pub fn find_field<'a, T>(name: &str, fields: impl IntoIterator<Item = (&'a str, 
             return Some(item);
         }
         if is_name_of(name, field) {
-            (found, count) = (Some(item), count + 1);
+            found = Some(item);
+            count += 1;
         }
     }
     found.filter(|_| count == 1)

@@ -160,7 +160,8 @@ impl Account {
         let LiveEvent { facts, company, .. } = event;
         let kind = Some((facts.step.clone(), item.is_class()));
         if self.creation != kind {
-            (self.creation, self.holder) = (kind, company.id.clone());
+            self.creation = kind;
+            self.holder = company.id.clone();
             self.made.clear();
         }
         // A partner can state the same creation again.

@@ -213,7 +213,8 @@ fn replay<L: Lookup>(
             let mut gap = Window { from: event.order, until: next.unwrap_or(horizon) };
             for key in resets.into_iter().flatten() {
                 if let Some(reset) = reader.find(key, gap, Scan::Ascending, &is_other)? {
-                    (gap.until, current.window.until) = (reset.order, reset.order);
+                    gap.until = reset.order;
+                    current.window.until = reset.order;
                 }
             }
         } else {
