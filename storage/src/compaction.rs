@@ -103,7 +103,8 @@ impl CompactionSchedule {
         if has_freed {
             *self = Self::default();
         } else {
-            (self.start, self.pause) = (None, self.backoff.next_pause());
+            self.start = None;
+            self.pause = self.backoff.next_pause();
         }
     }
 }

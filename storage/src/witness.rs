@@ -81,7 +81,8 @@ impl Witness {
         let number = self.number + 1;
         self.try_write(number, totals)
             .map_err(|source| StoreError::File { path: self.path.clone(), source })?;
-        (self.number, self.last) = (number, totals);
+        self.number = number;
+        self.last = totals;
         Ok(())
     }
 

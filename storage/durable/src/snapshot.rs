@@ -136,7 +136,8 @@ fn settle(journals: &mut [&mut (File, u64)], window: &mut [u8]) -> io::Result<bo
         let mut has_grown = false;
         for (file, end) in journals.iter_mut().map(|journal| &mut **journal) {
             while let Some(further) = end_in_window(file, *end, window)? {
-                (*end, has_grown) = (further, true);
+                *end = further;
+                has_grown = true;
             }
         }
         if !has_grown {

@@ -191,7 +191,8 @@ impl Disk {
         if let Some(below) = drops {
             let pruned = self.prune(below, extent, batch, &mut records);
             let pruned = pruned.map_err(|error| self.stop_reading(&error))?;
-            (extent.left, adopted) = (pruned.left, pruned.adopted);
+            extent.left = pruned.left;
+            adopted = pruned.adopted;
         }
         let mut bodies = Vec::with_capacity(batch.attached.len());
         for attached in &batch.attached {

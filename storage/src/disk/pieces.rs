@@ -67,7 +67,8 @@ impl Disk {
             && let Some(piece) = at.get(&self.records, record::piece(key, number))?
         {
             value.extend_from_slice(&piece);
-            (last_bytes, number) = (piece.len(), number + 1);
+            last_bytes = piece.len();
+            number += 1;
         }
         Ok(value.into_boxed_slice().into())
     }

@@ -145,7 +145,8 @@ impl SeriesWriter {
         let mut counts = (runs + 1, unpacked + rows.len());
         if counts.0 >= RUNS_MAX || counts.1 >= BLOCK_ROWS_MAX {
             change.pack(&mut group, rows)?;
-            (counts, is_changed) = ((0, 0), true);
+            counts = (0, 0);
+            is_changed = true;
         } else if let Some(run) = Block::new(rows) {
             let key = record::run(group.id, run.lowest_position());
             change.writes.insert(&change.index.records, key, run.to_bytes());
