@@ -59,7 +59,8 @@ impl ReceiptAudit {
             if !follows || self.posted_after(&self.previous).any(|posted| *posted != root) {
                 self.report(Finding::Conflict(self.covered));
             }
-            (self.previous, self.covered) = (root.root, root.end());
+            self.previous = root.root;
+            self.covered = root.end();
         }
         page.receipts.retain(|(receipt, path)| {
             let has_position = match page.root {
@@ -82,7 +83,8 @@ impl ReceiptAudit {
         let mut previous = self.previous;
         let mut covered = self.covered;
         while let Some(root) = self.posted_after(&previous).find(|root| root.end() > covered) {
-            (previous, covered) = (root.root, root.end());
+            previous = root.root;
+            covered = root.end();
         }
         if covered > self.covered {
             self.report(Finding::Conflict(self.covered));

@@ -55,7 +55,8 @@ impl CounterWriter {
         if !self.is_required || is_busy {
             return;
         }
-        (self.is_required, self.has_new_key) = (false, false);
+        self.is_required = false;
+        self.has_new_key = false;
         let ticket = self.in_flight.map_or_else(
             || {
                 self.last += 1;

@@ -54,7 +54,8 @@ impl Buyer {
         let are_all_unkeyed =
             exposed > 0 && u64::from(keyed) + exposed == u64::from(self.counter.paid);
         if is_replacement && are_all_unkeyed {
-            (*sent, *key_due) = (keyed.min(*sent), None);
+            *sent = keyed.min(*sent);
+            *key_due = None;
             self.released = self.released.max(self.counter.paid);
             self.counter = Counter { paid: keyed, next: lacking, unkeyed: Vec::new() };
             self.writer.roll_back(keyed);
@@ -251,11 +252,13 @@ impl Buyer {
         self.window.record_success();
         let count = chunk.without_blinding().len() as u64;
         self.readings_received = self.readings_received.saturating_add(count);
-        (self.silent_connections, self.failed_connections) = (0, 0);
+        self.silent_connections = 0;
+        self.failed_connections = 0;
         if let Connection::Open { key_due, has_retried, has_key, .. } = &mut self.connection {
             let awaits_key = !self.counter.unkeyed.is_empty();
             *key_due = awaits_key.then(|| self.now + self.settings.wanted.limits.key_within);
-            (*has_retried, *has_key) = (false, true);
+            *has_retried = false;
+            *has_key = true;
         }
         let PaidChunk { index, sequence, batch, .. } = paid;
         out.events.push(Event::Readings { sequence, batch, index, chunk });

@@ -212,7 +212,8 @@ impl BuyerSession {
                 Ok(Some(event)) => return Some(Ok(event)),
                 Err(error) => {
                     self.has_ended = true;
-                    (self.next_write, self.current_write) = (None, None);
+                    self.next_write = None;
+                    self.current_write = None;
                     return Some(Err(error));
                 }
             }

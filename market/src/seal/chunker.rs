@@ -114,7 +114,8 @@ impl Chunker {
     /// Returns the current chunk, complete or not. For the end of the stream.
     pub fn take(&mut self) -> Option<Chunk> {
         let readings = core::mem::take(&mut self.readings);
-        (self.bytes, self.due) = (CHUNK_HEAD_BYTES, None);
+        self.bytes = CHUNK_HEAD_BYTES;
+        self.due = None;
         (!readings.is_empty()).then(|| Chunk::new(readings).expect("limits are kept by push"))
     }
 }

@@ -92,7 +92,8 @@ impl Catalogue {
         for (_, (chunk, first)) in self.chunks.range(chunks) {
             quote.readings += u64::from(chunk.readings);
             quote.ticks += u64::from(chunk.ticks);
-            (quote.first, quote.last) = (quote.first.min(*first), quote.last.max(chunk.last));
+            quote.first = quote.first.min(*first);
+            quote.last = quote.last.max(chunk.last);
         }
         quote
     }

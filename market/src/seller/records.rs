@@ -39,7 +39,8 @@ impl Counter {
 
     /// Adds a payment with the chunks that it paid.
     pub(super) fn add(&mut self, index: u32, word: PayWord, paid: impl Iterator<Item = PaidChunk>) {
-        (self.index, self.word) = (index, word);
+        self.index = index;
+        self.word = word;
         self.paid.extend(paid);
         let excess = self.paid.len().saturating_sub(WINDOW_MAX);
         self.paid.drain(..excess);
