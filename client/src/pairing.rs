@@ -114,7 +114,8 @@ impl PairingResponder {
     /// Starts the pairing mode for [`PAIRING_TIME`]. Only an action of a person at the device, such
     /// as the press of a button, may call this function.
     pub fn start_pairing(&mut self, now: Time) {
-        (self.until, self.signed) = (now + PAIRING_TIME, None);
+        self.until = now + PAIRING_TIME;
+        self.signed = None;
     }
 
     /// Returns the answer to a request. `key` is the current key of the device.

@@ -59,7 +59,8 @@ pub(crate) async fn buy(client: &Client, args: Args, caller: &Caller) -> Result<
     options.budget.readings = args.limit.map(NonZeroU64::get);
     options.directory = args.directory;
     options.committee = args.committee;
-    (options.since, options.until) = (args.since, args.until);
+    options.since = args.since;
+    options.until = args.until;
     let mut purchase = client.buy(&args.offer, &options).await?;
     while let Some(BoughtReading { decoded, ref stream, ref issuer, body, chunk, place, .. }) =
         purchase.next().await?
@@ -77,13 +78,17 @@ pub(crate) async fn buy(client: &Client, args: Args, caller: &Caller) -> Result<
 pub(crate) async fn offers(client: &Client, args: SearchArgs) -> Result<Vec<DetailedOffer>, Error> {
     let mut search = OfferSearch::default();
     search.near = parse_some("near", args.near.as_deref())?;
-    (search.stream, search.words, search.unit) = (args.stream, args.words, args.unit);
+    search.stream = args.stream;
+    search.words = args.words;
+    search.unit = args.unit;
     client.search_offers(&search).await
 }
 
 pub(crate) async fn quote(client: &Client, args: QuoteArgs) -> Result<Value, Error> {
     let mut options = BuyOptions::new(0);
-    (options.directory, options.since, options.until) = (args.directory, args.since, args.until);
+    options.directory = args.directory;
+    options.since = args.since;
+    options.until = args.until;
     let price = client.quote(&args.offer, &options).await?;
     Ok(json!({ "readings": price.readings, "new_readings": price.new_readings,
         "price": price.price.0, "spent": price.spent.0 }))

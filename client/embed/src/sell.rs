@@ -94,7 +94,8 @@ impl Args {
         options.tls = self.tls_cert.clone().zip(self.tls_key.clone());
         options.place = parse_some("place", self.place.as_deref())?;
         options.licence.clone_from(&self.licence);
-        (options.describe, options.http) = (self.describe, self.http);
+        options.describe = self.describe;
+        options.http = self.http;
         options.url.clone_from(&self.url);
         options.title.clone_from(&self.title);
         options.description.clone_from(&self.description);

@@ -59,7 +59,8 @@ impl Credentials {
         if with_grants {
             PeerError::check_limit("proofs of grants", self.grants.len(), Self::GRANTS_MAX)?;
             PeerError::check_limit("tokens", self.tokens.len(), Self::GRANTS_MAX)?;
-            (selected.grants, selected.tokens) = (self.grants.clone(), self.tokens.clone());
+            selected.grants = self.grants.clone();
+            selected.tokens = self.tokens.clone();
         }
         Ok(selected)
     }

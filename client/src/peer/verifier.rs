@@ -87,7 +87,8 @@ impl Verifier {
     /// The estimate of ledger time. A device without a clock stores it for its next start.
     pub fn now(&mut self, uptime: Span) -> Time {
         let elapsed = uptime.as_millis().saturating_sub(self.uptime.as_millis());
-        (self.time, self.uptime) = (self.time + Span::from_millis(elapsed), uptime);
+        self.time = self.time + Span::from_millis(elapsed);
+        self.uptime = uptime;
         self.time
     }
 

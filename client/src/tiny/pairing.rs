@@ -78,7 +78,8 @@ impl<'a> Pairing<'a> {
     /// Starts the pairing mode for [`PAIRING_TIME`]. Only an action of a person at the device, such
     /// as the press of a button, may call this function.
     pub fn start(&mut self, now: Time) {
-        (self.until, self.signed) = (now + PAIRING_TIME, None);
+        self.until = now + PAIRING_TIME;
+        self.signed = None;
     }
 
     /// Writes the answer to a request into `out`, and returns its length. `signer` is the current

@@ -109,7 +109,8 @@ impl Draft {
         if self.terms.len() > metered::Terms::BYTES {
             ledger.require(&format!("metered agreements with {MAX}"), PROTOCOL_BUNDLES)?;
         }
-        (self.rules, self.code) = (Rules::compile(code)?, Some(code.to_vec()));
+        self.rules = Rules::compile(code)?;
+        self.code = Some(code.to_vec());
         self.state_limit = None;
         ledger.notes.note(&format!(
             "note: the corrected module needs protocol {PROTOCOL_BUNDLES}, so this proposal has \

@@ -127,7 +127,8 @@ impl SellOptions {
     /// Sets the unit by its name: `reading`, `net-reading`, `24-bytes`, `chunk` or `minute`.
     pub fn set_unit(&mut self, name: &str) -> Result<(), Error> {
         let (per, is_net) = parse_required("per", name, parse_unit)?;
-        (self.per, self.net) = (per, Some(is_net));
+        self.per = per;
+        self.net = Some(is_net);
         Ok(())
     }
 

@@ -139,16 +139,19 @@ impl ChunkReader {
                 }
                 Ok(ChunkEvent::Pruned(first)) => {
                     self.note_gap(first);
-                    (self.query.next, self.gap_end) = (first, first);
+                    self.query.next = first;
+                    self.gap_end = first;
                     continue;
                 }
                 Ok(ChunkEvent::Cut(chunk)) => {
-                    (is_cut, readings) = (!chunk.readings.is_empty(), chunk.readings);
+                    is_cut = !chunk.readings.is_empty();
+                    readings = chunk.readings;
                     self.gap_end = chunk.batch.chunk + 1;
                     (chunk.body, chunk.batch, None)
                 }
                 Ok(ChunkEvent::Skipped(next)) => {
-                    (self.query.next, self.gap_end) = (next, next);
+                    self.query.next = next;
+                    self.gap_end = next;
                     continue;
                 }
                 Ok(ChunkEvent::Erased(spans)) => {

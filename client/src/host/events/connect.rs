@@ -39,7 +39,8 @@ impl Follower {
         if let (Some(handover), Some(commit)) = (&mut self.handover, commit) {
             handover.advance(commit);
         }
-        (self.node, self.last) = (node, last);
+        self.node = node;
+        self.last = last;
         self.state = FollowerState::Open(Box::new(response), Parser::default());
         Ok(())
     }
@@ -83,7 +84,9 @@ impl Follower {
         });
         let (response, node) = opened.await?;
         let reason = format!("{error}; continuing at {}, which has other cursors", node.url());
-        (self.node, self.floor, self.last) = (node, commit, None);
+        self.node = node;
+        self.floor = commit;
+        self.last = None;
         self.state = FollowerState::Open(Box::new(response), Parser::default());
         Ok(Some(NodeEvent::Cut { reason, resume: None, pause: Duration::ZERO }))
     }

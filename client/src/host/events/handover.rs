@@ -38,7 +38,8 @@ impl Handover {
     /// Records that no event up to `commit` is missing.
     pub(super) fn advance(&mut self, commit: u64) {
         if Some(commit) > self.complete {
-            (self.complete, self.uncertified) = (Some(commit), 0);
+            self.complete = Some(commit);
+            self.uncertified = 0;
         }
     }
 

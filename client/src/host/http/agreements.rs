@@ -193,7 +193,8 @@ impl NodeClient {
         while next < agreement.steps {
             let page = match self.final_steps(id, next, Some(WAIT_MAX)).await {
                 Err(error) if error.has_code(codes::PRUNED) => {
-                    (history, steps) = (None, Vec::new());
+                    history = None;
+                    steps = Vec::new();
                     next = self.next_stored_step(id, next + 1).await?;
                     continue;
                 }
@@ -219,7 +220,8 @@ impl NodeClient {
         let mut low = from;
         let mut high = from;
         while high < u64::MAX && self.is_step_pruned(id, high).await? {
-            (low, high) = (high + 1, high.saturating_add(high - from + 1));
+            low = high + 1;
+            high = high.saturating_add(high - from + 1);
         }
         while low < high {
             let middle = low.midpoint(high);

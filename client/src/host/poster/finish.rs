@@ -80,7 +80,8 @@ impl Poster {
             }
             let is_needed = known.fate.needs_attachment() && !again;
             if is_needed || attached.elapsed() >= ORDER_PATIENCE {
-                (attached, again) = (Instant::now(), true);
+                attached = Instant::now();
+                again = true;
                 self.attach_again(known.id, body).await?;
             } else if known.fate.needs_attachment() {
                 sleep(POLL_PAUSE.min(left)).await;

@@ -162,7 +162,8 @@ impl<F: JournalFlash> Journal<F> {
         }
         // Damage has emptied the open round, whose message may have used the sequence.
         if state.has_round() {
-            (state.sequence, state.failed_reports) = (state.following_sequence(), 0);
+            state.sequence = state.following_sequence();
+            state.failed_reports = 0;
             state.advance(state.round_end);
         }
         state.round_end = batch::plan_round(&mut self.flash, &self.readings, &state, room)?;
@@ -219,7 +220,8 @@ impl<F: JournalFlash> Journal<F> {
         match progress {
             Progress::Applied => {
                 state.is_confirmed = outcome == Outcome::Applied;
-                (state.delivered, state.failed_reports) = (Some(batch.first), 0);
+                state.delivered = Some(batch.first);
+                state.failed_reports = 0;
                 let next = Batch::find(&mut self.flash, &self.readings, &state)?;
                 if next.is_none() || batch.stream.is_unknown() {
                     state.advance(state.round_end);

@@ -88,7 +88,9 @@ impl StreamPurchase {
                 self.spent = Amount(listing.offer.price.0.saturating_mul(paid.into()));
             }
             Event::Paid { spent, .. } => {
-                (self.spent, self.has_paid, *may_give_up) = (spent, true, false);
+                self.spent = spent;
+                self.has_paid = true;
+                *may_give_up = false;
                 self.backoff.reset();
             }
             Event::Gap { from, to } => self.ready.push_back(PurchaseEvent::Gap { from, to }),
@@ -162,8 +164,10 @@ impl StreamPurchase {
             ..PurchaseOptions::new(listing.clone())
         };
         self.has_paid &= self.channel == channel.channel.id;
-        (self.channel, self.before) = (channel.channel.id, before);
-        (self.spent, self.capacity) = (channel.amount_spent(), channel.capacity());
+        self.channel = channel.channel.id;
+        self.before = before;
+        self.spent = channel.amount_spent();
+        self.capacity = channel.capacity();
         if !gaps.is_empty() {
             let gaps = gaps.iter().map(|gap| PurchaseEvent::Gap { from: gap.start, to: gap.end });
             self.ready.extend(gaps);
