@@ -83,7 +83,8 @@ impl StepRule {
         self.peak = self.peak.max(self.offset);
         // The ledger confirms a clock that was set back.
         if u128::from(ledger.abs_diff(self.offset)) <= CLOCK_DIFFERENCE_MAX.as_millis() {
-            (self.trusted, self.peak) = (self.trusted.min(self.offset), self.offset);
+            self.trusted = self.trusted.min(self.offset);
+            self.peak = self.offset;
         }
         self.offset.saturating_sub(before)
     }

@@ -144,7 +144,9 @@ impl Throughput {
         let at = usize::try_from(second % SLOTS as u64).unwrap_or(0);
         let Some(slot) = slots.get_mut(at) else { return };
         if slot.second != second {
-            (slot.second, slot.attached, slot.ordered) = (second, 0, 0);
+            slot.second = second;
+            slot.attached = 0;
+            slot.ordered = 0;
             slot.times.reset();
         }
         change(slot);

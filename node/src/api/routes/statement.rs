@@ -233,7 +233,9 @@ impl Wanted {
                     }
                 }
                 let after = u64::try_from(running).expect("a balance is an amount");
-                (from, count, balance) = (index.0 + 1, count + commit.entries.len(), after);
+                from = index.0 + 1;
+                count += commit.entries.len();
+                balance = after;
             }
         };
         page.opening = opening.unwrap_or(page.closing);

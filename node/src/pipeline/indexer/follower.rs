@@ -162,7 +162,8 @@ impl<I: Indexer> Thread<I> {
             if has_work(next)
                 && let Some(scanned) = self.indexer.extend(&*self.store, next, last)?
             {
-                (next, is_deferred) = (scanned.progress.next, scanned.is_deferred);
+                next = scanned.progress.next;
+                is_deferred = scanned.is_deferred;
             }
             let indexed = CommitIndex(next.commit().0.saturating_sub(1));
             let examined = if is_deferred { last } else { indexed };

@@ -151,7 +151,8 @@ fn read_page(
                 break 'page;
             }
             let view = StepView::of(archive, id, next, step, kind, client);
-            (next, bytes) = (next + 1, bytes + view.encoded_bytes());
+            next += 1;
+            bytes += view.encoded_bytes();
             steps.push(view);
         }
         if found.len() < STEPS_PER_READ {

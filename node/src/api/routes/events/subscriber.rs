@@ -240,7 +240,8 @@ impl Subscriber {
             && self.filter.matches(body, None);
         if is_selected && !(attachment.is_authentic && attachment.is_admitted) {
             // The replay waits for the outcome, and then sends or skips the reading.
-            (self.next, self.phase) = (attachment.position, Phase::Replay);
+            self.next = attachment.position;
+            self.phase = Phase::Replay;
             return;
         }
         self.next = Cursor::of(attachment.position).begin();

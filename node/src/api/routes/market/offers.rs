@@ -181,7 +181,8 @@ impl OfferParams {
         let invalid = |name, error: &dyn Display| Problem::parameter(format!("{name}: {error}"));
         let given = |text: &Option<String>| text.clone().filter(|text| !text.trim().is_empty());
         let mut search = OfferSearch::default();
-        (search.words, search.unit) = (given(&self.q).unwrap_or_default(), given(&self.unit));
+        search.words = given(&self.q).unwrap_or_default();
+        search.unit = given(&self.unit);
         let near = given(&self.near).map(|text| text.parse()).transpose();
         search.near = near.map_err(|error| invalid("near", &error))?;
         let pattern = given(&self.pattern).map(|text| text.parse()).transpose();

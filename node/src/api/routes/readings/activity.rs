@@ -78,7 +78,8 @@ fn activity(
         u64::try_from(price / (readings * span_ms)).unwrap_or(u64::MAX)
     });
     let mut activity = OfferActivity::default();
-    (activity.committed, activity.last_reading) = (committed.as_millis(), last.as_millis());
+    activity.committed = committed.as_millis();
+    activity.last_reading = last.as_millis();
     activity.price_per_day = per_day;
     Some(activity)
 }

@@ -155,7 +155,8 @@ impl Scan {
         if stream.ahead.is_empty() && stream.more {
             let limit = Limit { rows: usize::MAX, bytes: self.ahead_bytes * stream.rows.width() };
             let (entries, more) = stream.rows.read(store, limit)?;
-            (stream.ahead, stream.more) = (entries.into(), more);
+            stream.ahead = entries.into();
+            stream.more = more;
         }
         if let Some(next) = stream.ahead.front() {
             self.streams.insert(next.order(), stream);
