@@ -155,7 +155,8 @@ impl Sender {
         let batch = data.sealed_batch();
         if let Some(batch) = &batch {
             let (next, hidden) = bodies.chunks.entry(name.clone()).or_default();
-            (*next, *hidden) = (batch.chunk.saturating_add(1).max(*next), bodies.hidden);
+            *next = batch.chunk.saturating_add(1).max(*next);
+            *hidden = bodies.hidden;
         }
         if !is_applied {
             return Ok(());

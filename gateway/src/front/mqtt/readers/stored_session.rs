@@ -131,7 +131,8 @@ impl<'a> StoredSession<'a> {
 
     /// Stores the session, or removes one without a lifetime. `false` if there is no room.
     pub(super) async fn save(&mut self) -> Result<bool, Refusal> {
-        (self.saved, self.is_busy) = (Instant::now(), false);
+        self.saved = Instant::now();
+        self.is_busy = false;
         let started = self.connections.started;
         let now = self.connections.clock.now();
         let record = ReaderRecord {
