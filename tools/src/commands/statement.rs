@@ -55,13 +55,18 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let node = args.target.client()?;
     let zone = time_zone(args.local)?;
     let mut options = StatementOptions::default();
-    (options.since, options.until) = (args.since, args.until);
-    (options.partner, options.cause) = (args.partner, args.cause);
+    options.since = args.since;
+    options.until = args.until;
+    options.partner = args.partner;
+    options.cause = args.cause;
     let query = options.query(&node, &zone).await?;
     let address = args.account.address(&node).await?;
     let mut count = 0_u64;
     let mut change = 0_i128;
-    let mut add = |entry: &StatementEntry| (count, change) = (count + 1, change + entry.change);
+    let mut add = |entry: &StatementEntry| {
+        count += 1;
+        change += entry.change;
+    };
     let is_piped = args.csv.as_ref().is_some_and(|path| path.as_os_str() == "-");
     let statement = if let Some(path) = args.csv {
         write_csv(&node, &address, query, path, &zone, add).await?

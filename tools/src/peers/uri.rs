@@ -57,8 +57,8 @@ pub(crate) async fn resolve(endpoints: &str) -> Result<Vec<SocketAddr>, Failure>
 
 /// The sockets in the newest reading of `address` in the stream `contact`.
 pub(crate) async fn contact(node: &NodeClient, address: &str) -> Result<Vec<SocketAddr>, Failure> {
-    let mut query = TimeQuery::default();
-    (query.issuer, query.descending, query.limit) = (Some(address.to_owned()), true, Some(1));
+    let issuer = Some(address.to_owned());
+    let mut query = TimeQuery { issuer, descending: true, limit: Some(1), ..TimeQuery::default() };
     let text = loop {
         let page = node.readings_by_time(CONTACT_STREAM, &query).await.map_err(|error| {
             Failure::from(error)

@@ -146,7 +146,8 @@ impl Coverage {
                 let positions = filled.last() + 1..=gap.last();
                 later.push(Gap { positions, since: filled.until, until: gap.until });
             }
-            (gap.positions, gap.until) = (gap.first()..=filled.first() - 1, filled.since);
+            gap.positions = gap.first()..=filled.first() - 1;
+            gap.until = filled.since;
             actions.extend(gap.actions(&self.feed));
         }
         actions.extend(later.iter().flat_map(|gap| gap.actions(&self.feed)));

@@ -168,7 +168,8 @@ impl DeltaLog {
         }
         actions.into_iter().for_each(|action| self.apply(action));
         self.compact(self.next).await?;
-        (self.next, self.last_entry) = (self.next + 1, Some(entry));
+        self.next += 1;
+        self.last_entry = Some(entry);
         Ok(true)
     }
 

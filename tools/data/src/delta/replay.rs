@@ -64,7 +64,8 @@ impl DeltaLog {
         loop {
             let Some((entry, actions)) = self.read_entry(self.next).await? else { return Ok(()) };
             actions.into_iter().for_each(|action| self.apply(action));
-            (self.next, self.last_entry) = (self.next + 1, Some(entry));
+            self.next += 1;
+            self.last_entry = Some(entry);
         }
     }
 

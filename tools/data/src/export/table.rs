@@ -226,7 +226,8 @@ impl TableWriter {
             }
         }
         self.rows.add(record);
-        (self.cursor, self.span) = (Some(record.cursor), Some(span));
+        self.cursor = Some(record.cursor);
+        self.span = Some(span);
         self.mark = record.mark.or(self.mark);
         if self.rows.rows() > 0 {
             self.first.get_or_insert((record.position, record.committed));

@@ -119,8 +119,10 @@ impl Cursor {
             if let Some(other) = found.other_job(&state, target).filter(|_| !adopt) {
                 return Err(unusable(&other).next(JOB_CHOICES));
             }
-            (state.position, state.commit) = (*position, *commit);
-            (state.partitioner, state.rules) = (*partitioner, *rules);
+            state.position = *position;
+            state.commit = *commit;
+            state.partitioner = *partitioner;
+            state.rules = *rules;
         }
         let rules = state.rules.map_or(Some(Rules::V1), Rules::from_number);
         let rules =
@@ -153,7 +155,8 @@ impl Cursor {
         commit: Option<CommitMark>,
     ) -> Result<(), Failure> {
         self.state.commit = commit.or(self.state.commit);
-        (self.state.position, self.stored) = (Some(position), Some(Instant::now()));
+        self.state.position = Some(position);
+        self.stored = Some(Instant::now());
         self.file.store(&self.state).map_err(|error| {
             Failure::failed(error)
                 .next("free disk space and start again; some messages are then repeated")

@@ -172,7 +172,8 @@ impl Sender<'_> {
             self.bytes += length;
             self.messages.push(message);
         }
-        (self.queued, self.mark) = (Some(record.cursor), record.mark.or(self.mark));
+        self.queued = Some(record.cursor);
+        self.mark = record.mark.or(self.mark);
         Ok(())
     }
 

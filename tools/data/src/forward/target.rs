@@ -76,7 +76,10 @@ impl<'a> Target<'a> {
         let mut count = messages.len();
         while let Some((part @ [first, ..], later)) = rest.split_at_checked(count) {
             match self.send(part).await {
-                Ok(()) => (retry, rest) = (Retry::new(self.output), later),
+                Ok(()) => {
+                    retry = Retry::new(self.output);
+                    rest = later;
+                }
                 Err(SendError::RefusedUnnamed(_)) if count > 1 => count = 1,
                 Err(SendError::RefusedUnnamed(cause)) => {
                     return Err(self.failure(SendError::refused(first, cause)));

@@ -232,7 +232,8 @@ fn decode_chunk(
         let mut part = 0;
         // A reading can itself be a batch, whose rows need distinct keys too.
         for decoded in &mut all {
-            (decoded.item, decoded.part) = (item, part);
+            decoded.item = item;
+            decoded.part = part;
             part = part.saturating_add(decoded.values.len().max(1).try_into().unwrap_or(u16::MAX));
         }
         (data.stream.to_string(), all)

@@ -110,7 +110,9 @@ impl SortedReadings {
         ranks.sort_unstable();
         let rank = move |number: u32| ranks.get(number as usize).map_or(u32::MAX, |pair| pair.1);
         for row in &mut self.rows {
-            (row.stream, row.name, row.unit) = (rank(row.stream), rank(row.name), rank(row.unit));
+            row.stream = rank(row.stream);
+            row.name = rank(row.name);
+            row.unit = rank(row.unit);
         }
         self.origins.iter_mut().for_each(|origin| origin.issuer = rank(origin.issuer));
         let origins = &self.origins;

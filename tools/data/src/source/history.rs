@@ -47,7 +47,8 @@ impl HistoryGuard {
     pub(super) async fn resume(&mut self, mut resume: Resume) -> Result<(), Failure> {
         resume.marks.sort_by_key(|mark| mark.index);
         resume.marks.dedup();
-        (self.last, self.choices) = (resume.marks.first().copied(), resume.choices);
+        self.last = resume.marks.first().copied();
+        self.choices = resume.choices;
         for mark in resume.marks {
             self.await_commit(mark).await?;
         }

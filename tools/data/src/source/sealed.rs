@@ -128,7 +128,9 @@ impl SealedReader {
     }
 
     pub(super) fn seek(&mut self, cursor: Option<u64>) {
-        (self.session, self.next, self.has_begun) = (None, cursor.unwrap_or(0), cursor.is_some());
+        self.session = None;
+        self.next = cursor.unwrap_or(0);
+        self.has_begun = cursor.is_some();
     }
 
     pub(super) async fn next(
@@ -140,7 +142,8 @@ impl SealedReader {
             match self.receive().await {
                 Ok(Some(ChunkEvent::Chunk(chunk, _))) => {
                     let record = self.locate(*chunk, guard).await?;
-                    (self.next, self.has_begun) = (self.next + 1, true);
+                    self.next += 1;
+                    self.has_begun = true;
                     return Ok(Some(vec![record]));
                 }
                 Ok(Some(ChunkEvent::Pruned(first))) => {

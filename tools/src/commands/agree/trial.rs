@@ -331,7 +331,8 @@ impl Trial {
                 self.output.show(&line, || line.dated())?;
             }
         }
-        (self.fuel_max, self.rejection) = (self.fuel_max.max(local.fuel()), None);
+        self.fuel_max = self.fuel_max.max(local.fuel());
+        self.rejection = None;
         self.agreement = local.after;
         Ok(())
     }

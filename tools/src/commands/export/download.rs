@@ -91,7 +91,8 @@ impl NodeTable {
             let time = row.get(0)?;
             if time != last_time {
                 time_ms = parse_time(time)?;
-                (last_time, last_rows) = (time.to_vec(), 0);
+                last_time = time.to_vec();
+                last_rows = 0;
             }
             last_rows += 1;
             self.summary.add(time_ms, 1);

@@ -55,7 +55,8 @@ impl TableArgs {
         let proofs = !no_proofs;
         let job = Export { source, history, span_ms, file_rows, proofs, single_writer };
         let mut options = Options::default();
-        (options.check, options.repair) = (check, repair);
+        options.check = check;
+        options.repair = repair;
         data::run_with(Task::Export(job), Selector::default(), options, output)
     }
 }

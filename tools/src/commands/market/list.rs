@@ -49,8 +49,10 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     }
     wanted.words = args.words.join(" ");
     let is_search = !args.words.is_empty() || args.unit.is_some() || args.near.is_some();
-    (wanted.unit, wanted.near) = (args.unit, args.near);
-    (wanted.stream, wanted.pattern) = (args.stream, args.pattern);
+    wanted.unit = args.unit;
+    wanted.near = args.near;
+    wanted.stream = args.stream;
+    wanted.pattern = args.pattern;
     let offers = search(&node, &wanted).await?;
     for offer in &offers {
         output.show(offer, || describe(offer, args.near))?;

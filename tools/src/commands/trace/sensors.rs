@@ -98,13 +98,15 @@ async fn read(
     }
     let pruned_before = newest.pruned_before.filter(|before| *before > since);
     let mut statistics = Statistics { pruned_before, last_ms: since, ..Statistics::default() };
-    (query.since, query.until) = (Some(Time::from_millis(since)), Some(Time::from_millis(until)));
+    query.since = Some(Time::from_millis(since));
+    query.until = Some(Time::from_millis(until));
     query.limit = Some(PAGE_READINGS);
     let mut has_more = since < until;
     while has_more {
         let page = fetch(&query).await?;
         page.readings.iter().for_each(|reading| statistics.add(&reading.decoded));
-        (has_more, query.after) = (page.more, Some(page.next));
+        has_more = page.more;
+        query.after = Some(page.next);
     }
     statistics.advance(until);
     Ok(Some(statistics))
@@ -127,7 +129,8 @@ impl Statistics {
         for field in &reading.values {
             let (name, Some(value)) = (reading.label(field), field.value) else { continue };
             if let Some(Extremes { min, max }) = self.fields.get_mut(&name) {
-                (*min, *max) = (min.min(value), max.max(value));
+                *min = min.min(value);
+                *max = max.max(value);
             } else if self.fields.len() < FIELDS_MAX {
                 self.fields.insert(name, Extremes { min: value, max: value });
             }

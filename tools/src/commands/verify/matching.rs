@@ -149,7 +149,8 @@ impl<'a> Matcher<'a> {
             if let (Some(pair), Some(is_taken)) =
                 (self.of_anchor.get_mut(index), self.is_taken.get_mut(file))
             {
-                (*pair, *is_taken) = (Some((state, file)), true);
+                *pair = Some((state, file));
+                *is_taken = true;
             }
         }
     }

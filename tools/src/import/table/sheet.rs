@@ -118,7 +118,9 @@ fn locate_names(
         for record in Records::new(head.as_bytes(), separator, 0).map_while(Result::ok) {
             let count = record.fields.iter().filter(|name| is_known(name)).count();
             if count > most && options.header.is_none_or(|line| line == record.line) {
-                (found.separator, found.header, most) = (Some(separator), Some(record.line), count);
+                found.separator = Some(separator);
+                found.header = Some(record.line);
+                most = count;
             }
         }
     }

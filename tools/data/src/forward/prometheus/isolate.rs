@@ -20,7 +20,10 @@ pub(super) async fn write_all<T, E>(
     let mut reason = String::new();
     while let (part @ [_, ..], later) = samples.split_at(size.min(samples.len())) {
         match write(part).await? {
-            None => (samples, size) = (later, part.len() * 2),
+            None => {
+                samples = later;
+                size = part.len() * 2;
+            }
             Some(_) if part.len() > 1 => size = part.len() / 2,
             Some(cause) => {
                 let mut count = 1;
@@ -32,7 +35,8 @@ pub(super) async fn write_all<T, E>(
                 }
                 let (run, later) = samples.split_at(count);
                 refused.extend(run);
-                (samples, reason) = (later, cause);
+                samples = later;
+                reason = cause;
             }
         }
     }

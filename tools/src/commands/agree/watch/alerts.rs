@@ -83,7 +83,8 @@ impl AlertWatcher {
                     return failure;
                 }
             }
-            (self.announced, pause) = (found.iter().map(key).collect(), next_pause);
+            self.announced = found.iter().map(key).collect();
+            pause = next_pause;
         }
     }
 

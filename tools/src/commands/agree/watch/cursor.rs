@@ -122,7 +122,8 @@ impl Cursor {
     }
 
     pub(super) fn advance(&mut self, position: Position) -> Result<(), Failure> {
-        (self.state.position, self.is_changed) = (position, true);
+        self.state.position = position;
+        self.is_changed = true;
         if self.stored_at.elapsed() < STORE_EVERY { Ok(()) } else { self.store() }
     }
 
