@@ -80,7 +80,8 @@ impl Devices {
         if !self.refuses_owner(&to)
             && let Some(sold) = self.claimed.get_mut(&device).filter(|one| one.owner != to)
         {
-            (sold.owner, sold.is_disabled) = (to, true);
+            sold.owner = to;
+            sold.is_disabled = true;
         }
     }
 
@@ -99,7 +100,10 @@ impl Devices {
     }
 
     fn sell(&mut self, device: Address, to: Address, time: Time) -> Outcome {
-        self.claimed.entry(device).and_modify(|one| (one.owner, one.is_for_sale) = (to, false));
+        self.claimed.entry(device).and_modify(|one| {
+            one.owner = to;
+            one.is_for_sale = false;
+        });
         self.sales.push((device, time));
         Outcome::Applied
     }

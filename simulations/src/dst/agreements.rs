@@ -61,7 +61,8 @@ pub(super) const fn adjust(settings: &mut Settings) {
     settings.limits.protocol_max = PROTOCOL_NEWEST;
     settings.limits.history = History::For(Span::from_secs(5));
     // At the default rate, the queue keeps bodies within the compute budget.
-    (settings.limits.take_bytes_per_s, settings.limits.take_bytes_burst) = (1 << 40, 1 << 30);
+    settings.limits.take_bytes_per_s = 1 << 40;
+    settings.limits.take_bytes_burst = 1 << 30;
 }
 
 /// The plan of a seed.

@@ -307,7 +307,8 @@ fn legend(curves: &[Curve]) -> Vec<Entry<'_>> {
         }
         let wide = 44 + 7 * i32::try_from(label.chars().count()).unwrap_or(0);
         if x + wide > right && x > left {
-            (x, line) = (left, line + 1);
+            x = left;
+            line += 1;
         }
         let colour = colour_of(*style, index);
         entries.push(Entry { label, style: *style, colour, x, line });

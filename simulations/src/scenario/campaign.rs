@@ -88,7 +88,8 @@ pub fn one(plan: &Plan, job: Job, stop: &Stop, watch: &dyn Watch) -> Option<Samp
         Engine::Node => on_node::run(scenario, job.seed, extras, stop, &moved),
         Engine::Tangle => on_tangle::run(scenario, job.seed, pictured)?,
     };
-    (sample.point, sample.seed) = (job.point, job.seed);
+    sample.point = job.point;
+    sample.seed = job.seed;
     Some(sample)
 }
 

@@ -257,7 +257,8 @@ fn body_records(world: &World) -> BTreeMap<BodyId, BodyRecord> {
             bytes: submission.bytes,
         });
         if submission.submitted < one.made {
-            (one.made, one.node) = (submission.submitted, submission.node);
+            one.made = submission.submitted;
+            one.node = submission.node;
         }
         one.accepted |= submission.attached.is_some();
     }

@@ -104,9 +104,11 @@ pub(super) fn run(
     if extras.journal {
         sample.journal = journal::of(&world, begin);
     }
-    (sample.outcome, sample.detail) = (outcome, detail);
+    sample.outcome = outcome;
+    sample.detail = detail;
     let (digest, deliveries) = world.trace();
-    (sample.trace, sample.events) = (hex(&digest), deliveries);
+    sample.trace = hex(&digest);
+    sample.events = deliveries;
     sample
 }
 

@@ -36,7 +36,8 @@ pub(super) fn run(scenario: &Scenario, seed: u64, pictured: bool) -> Option<Samp
     let mut trace = Trace::new();
     let all = serde_json::to_vec(&outcome).unwrap_or_default();
     trace.add(weft_core::time::Time::ZERO, 0, &all);
-    (sample.trace, sample.events) = (hex(&trace.digest()), outcome.transactions);
+    sample.trace = hex(&trace.digest());
+    sample.events = outcome.transactions;
     Some(sample)
 }
 

@@ -172,7 +172,8 @@ impl World {
         let new = || stream.device.body(stream.dice.bytes(stream.bytes), now);
         let sealed = stream.registration.clone().unwrap_or_else(new);
         if stream.registered.is_none() {
-            (stream.registration, stream.is_unanswered) = (Some(sealed.clone()), true);
+            stream.registration = Some(sealed.clone());
+            stream.is_unanswered = true;
         }
         self.plan_stream(number);
         let Some(at) = at else { return };
@@ -188,7 +189,8 @@ impl World {
         match outcome {
             Outcome::Attached if stream.registered.is_some() => {}
             Outcome::Attached => {
-                (stream.registered, stream.registration) = (Some(self.now), None);
+                stream.registered = Some(self.now);
+                stream.registration = None;
                 if let Some(victim) = stream.victim {
                     stream.device = stream.device.naming(victim);
                 }

@@ -190,7 +190,8 @@ impl Network {
         if waits && direction.paused.is_none() {
             let is_relayed = |frame: &Frame| frame.stream == Stream::Gossip;
             let (kept, unread) = direction.unread.drain(..).partition(is_relayed);
-            (direction.paused, direction.unread) = (Some(kept), unread);
+            direction.paused = Some(kept);
+            direction.unread = unread;
         }
         if !waits && let Some(kept) = direction.paused.take() {
             if direction.unread.is_empty() && !kept.is_empty() {

@@ -56,7 +56,8 @@ pub fn run(
         area += leaving.len() as f64 * (now - since);
         since = now;
         if customer == warm_up {
-            (area, start) = (0.0, now);
+            area = 0.0;
+            start = now;
         }
         let served = free_at.max(now);
         free_at = served

@@ -84,7 +84,8 @@ fn delay(delay: &Delay) -> Result<(), InvalidModel> {
     for [to, up_to] in points {
         within("delay.points", *to, at, 1e4, "sort the points; delays are in h, from 0 on")?;
         within("delay.points", *up_to, share, 1.0, "sort the points; shares rise to 1")?;
-        (at, share) = (*to, *up_to);
+        at = *to;
+        share = *up_to;
     }
     if share < 1.0 {
         let bound = "must end with the share 1";

@@ -43,7 +43,8 @@ fn inverse(points: &[[f64; 2]], p: f64) -> f64 {
             let start = from.unwrap_or(to);
             return start + (to - start) * (p - share) / (up_to - share);
         }
-        (from, share) = (Some(to), up_to);
+        from = Some(to);
+        share = up_to;
     }
     from.unwrap_or_default()
 }

@@ -70,7 +70,9 @@ impl Walk {
         self.searches += 1;
         self.stack.extend(&parents);
         if let Some(node) = self.nodes.get_mut(id as usize) {
-            (node.visible, node.weight, node.search) = (now, 1, self.searches);
+            node.visible = now;
+            node.weight = 1;
+            node.search = self.searches;
             node.parents = parents;
         }
         self.add_weight(now - 2.0 * self.depth);

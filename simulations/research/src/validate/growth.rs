@@ -20,7 +20,8 @@ fn weights(bench: &Bench, parents: u32, rate: f64, batches: u32, seed: u64) -> O
     let mut model = Model { parents, rate, ..Model::default() };
     model.transactions = crate::tangle::bin(hours * rate, 1.0) as u64;
     model.record.warm_up = 20.0 / hours;
-    (model.record.sampled, model.record.horizon) = (64 * batches, HORIZON);
+    model.record.sampled = 64 * batches;
+    model.record.horizon = HORIZON;
     bench.tangle(model, seed)?.weights
 }
 

@@ -91,7 +91,8 @@ impl Costs {
             if read.origin.is_empty() || read.bytes == 0 {
                 return Err(format!("{} lacks `origin` or `bytes`", self.source));
             }
-            (known, fleet) = (read.costs, read.fleet);
+            known = read.costs;
+            fleet = read.fleet;
         }
         for (own, known) in self.fields().into_iter().zip(known.fields()) {
             *own = if *own < 0 { (*known).max(0) } else { *own };
