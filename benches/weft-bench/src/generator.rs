@@ -225,7 +225,8 @@ impl Window {
         while sent >= self.finals + width {
             let finals = cluster.finals().await?.saturating_sub(self.before);
             if finals > self.finals {
-                (self.finals, moved) = (finals, Instant::now());
+                self.finals = finals;
+                moved = Instant::now();
             } else if moved.elapsed() > DRAIN_TIME {
                 let cause = format!("the network stopped at {finals} of {sent} transactions");
                 return Err(Failure::failed(cause).next("check the logs of the nodes"));

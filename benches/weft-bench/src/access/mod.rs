@@ -66,7 +66,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     while !period.is_zero() && Instant::now() + period < end {
         sleep(period).await;
         gateway.end();
-        (gateway, kills) = (fixture.start_gateway().await?, kills + 1);
+        gateway = fixture.start_gateway().await?;
+        kills += 1;
     }
     sleep_until(end).await;
     let received = readers.stop().await?;

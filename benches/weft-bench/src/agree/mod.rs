@@ -149,7 +149,8 @@ async fn kill(
             }
             None => webhooks.kill_and_restart()?,
         }
-        (kills, next) = (kills + 1, next + every);
+        kills += 1;
+        next += every;
     }
     Ok(kills)
 }

@@ -137,6 +137,7 @@ async fn receive(State(inbox): State<Arc<Mutex<Inbox>>>, Json(Webhook { data }):
         return;
     }
     received.disordered += u64::from(data.number > *next);
-    (received.steps, *next) = (received.steps + 1, data.number + 1);
+    received.steps += 1;
+    *next = data.number + 1;
     arrivals.extend(data.body.map(|body| (body, Instant::now())));
 }

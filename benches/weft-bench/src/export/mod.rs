@@ -147,7 +147,8 @@ async fn export_once(command: &[String], log: &Path) -> Result<(Duration, u64), 
     let mut peak = 0;
     loop {
         if let Ok(usage) = Usage::of(exporter.id()) {
-            (cpu, peak) = (cpu.max(usage.cpu), peak.max(usage.memory_bytes));
+            cpu = cpu.max(usage.cpu);
+            peak = peak.max(usage.memory_bytes);
         }
         match exporter.ended().map_err(Failure::failed)? {
             Some(status) if status.success() => return Ok((cpu, peak)),

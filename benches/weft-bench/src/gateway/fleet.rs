@@ -174,7 +174,8 @@ async fn check_ledger(node: &NodeClient, chunks: &[BodyId]) -> Result<(usize, us
         for commit in node.history_page(after, true).await?.commits {
             after = Some(commit.last());
             for one in commit.transactions {
-                (count, bytes) = (count + 1, bytes + one.to_bytes().len());
+                count += 1;
+                bytes += one.to_bytes().len();
                 let data = one.body.as_ref().and_then(|body| body.payload.reading());
                 let is_batch = data.is_some_and(|data| data.stream.as_str() == FLEET_STREAM);
                 if is_batch && one.leaf.outcome == Outcome::Applied {

@@ -155,7 +155,8 @@ impl Args {
         let mut kills = 0;
         while timeout(Duration::from_secs(seconds.into()), &mut filled).await.is_err() {
             turn.0.kill_and_start().await?;
-            (turn, kills) = ((turn.1, turn.0), kills + 1);
+            turn = (turn.1, turn.0);
+            kills += 1;
         }
         Ok(kills)
     }
