@@ -1,38 +1,24 @@
-//! Node client: one method per route of a node's HTTP API.
+//! Node client: its settings, and the exchange of a request and its response.
 //!
-//! Invariant: a submission is acknowledged only once it is stored durably on the node. Submitting
-//! the same bytes again is idempotent, and is acknowledged too.
+//! The modules below have one method per route of a node's HTTP API, grouped by subject.
 //!
 //! Left out on purpose: retries, which depend on the caller. See [`Poster`](super::Poster) and
 //! [`NodeClient::events`].
 
-mod access;
-mod account_state;
+mod accounts;
 mod agreements;
-mod batch;
-mod counts;
 mod devices;
 mod epcis;
 mod event_source;
 mod failover;
 mod gateway;
-mod history;
-mod history_feed;
-mod keys;
-mod locks;
 mod market;
-mod names;
 mod network;
-mod obstacle;
-mod opened;
-mod outcome_timeout;
-mod probes;
-mod sequence_restart;
-mod series;
-mod streams;
-mod trust;
+mod readings;
+mod status;
+mod transactions;
 
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{fmt::Display, path::Path, sync::Arc, time::Duration};
 
 use bytes::{Bytes, BytesMut};
 use reqwest::{
@@ -40,32 +26,29 @@ use reqwest::{
     header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue, RETRY_AFTER},
 };
 use serde::de::DeserializeOwned;
-use weft_core::{
-    codec::{Decode as _, Encode as _},
-    digest::{BodyId, TxId},
-    genesis::Genesis,
-    tx::SealedBody,
-};
+use weft_core::time::Time;
 
 use self::failover::NodeList;
 use super::{
-    Account, Authorities, ClientError, Commit, Cursor, LogLine, Page, Peer, Problem, Reading,
-    Status, Submitted, Tips, TxDetails,
+    Authorities, ClientError, Cursor, Problem,
+    time_text::{self, TimeZone},
 };
 
-pub use access::{Access, Readers};
-pub use account_state::AccountState;
+pub use accounts::{AccountState, Obstacle};
 pub use epcis::{CaptureJob, EpcisClient, EpcisCompany, EventPreview, EventState};
 pub use failover::DEFAULT_NODES;
 pub use gateway::{GatewayClient, GatewayLogin, LoginError};
-pub use obstacle::Obstacle;
-pub use series::{CsvDownload, SeriesFilter, SeriesRequest};
+pub use readings::{CsvDownload, SeriesFilter, SeriesRequest};
+pub use status::{Access, Readers};
 
 /// Timeout of a request.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Timeout of a submission. Longer than the node's own timeout, so that the node's error arrives.
 const SUBMIT_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Longest outcome timeout, so that no deadline overflows. A longer one is cut.
+const OUTCOME_TIMEOUT_MAX: Duration = Duration::from_secs(365 * 24 * 3_600);
 
 /// Longest response, in bytes: a full page of the longest readings, with a margin.
 pub(super) const ANSWER_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -81,8 +64,8 @@ pub struct NodeClient {
     authorization: Option<HeaderValue>,
     outcome_timeout: Option<Duration>,
     committee_file: Option<Arc<Path>>,
-    warnings: Option<trust::Warnings>,
-    recovery: Option<trust::TrustedRecovery>,
+    warnings: Option<network::Warnings>,
+    recovery: Option<network::TrustedRecovery>,
 }
 
 impl NodeClient {
@@ -98,160 +81,42 @@ impl NodeClient {
 
     /// Creates a client that also trusts certificates of these authorities.
     pub fn with_authorities(url: &str, authorities: Authorities) -> Result<Self, ClientError> {
-        let nodes = Arc::new(NodeList::parse(url, &authorities)?);
-        let (pinned, authorization, outcome_timeout) = Default::default();
-        let (committee_file, warnings, recovery) = Default::default();
         Ok(Self {
-            nodes,
-            pinned,
-            authorization,
-            outcome_timeout,
-            committee_file,
-            warnings,
-            recovery,
+            nodes: Arc::new(NodeList::parse(url, &authorities)?),
+            pinned: None,
+            authorization: None,
+            outcome_timeout: None,
+            committee_file: None,
+            warnings: None,
+            recovery: None,
         })
+    }
+
+    /// Sends a reader token with each request, to the addresses of this client only.
+    #[must_use]
+    pub fn with_token(self, token: &str) -> Self {
+        // Text that no header can contain is sent as an empty token, which nodes refuse.
+        let header = HeaderValue::try_from(format!("Bearer {}", token.trim()));
+        let mut header = header.unwrap_or(HeaderValue::from_static("Bearer"));
+        header.set_sensitive(true);
+        Self { authorization: Some(header), ..self }
+    }
+
+    /// Sets the time after which `weft-sdk` reports a signed body as open. `None` selects the
+    /// default of each operation. Single requests keep their own timeouts.
+    #[must_use]
+    pub fn with_outcome_timeout(self, timeout: Option<Duration>) -> Self {
+        Self { outcome_timeout: timeout.map(|timeout| timeout.min(OUTCOME_TIMEOUT_MAX)), ..self }
+    }
+
+    /// Returns the time of [`Self::with_outcome_timeout`].
+    pub const fn outcome_timeout(&self) -> Option<Duration> {
+        self.outcome_timeout
     }
 
     /// URL of the current node.
     pub fn url(&self) -> &str {
         self.endpoint().base.as_str().trim_end_matches('/')
-    }
-
-    /// Returns tips, and the requirements of the network for new transactions.
-    pub async fn tips(&self) -> Result<Tips, ClientError> {
-        self.json(&["v1", "tips"], &[]).await
-    }
-
-    /// Submits a transaction that the caller attached.
-    pub async fn submit_transaction(&self, bytes: Vec<u8>) -> Result<Submitted, ClientError> {
-        self.submit(&["v1", "transactions"], bytes).await
-    }
-
-    /// Submits a sealed body, which the node attaches. The node limits this work per client and may
-    /// refuse with code `quota`.
-    pub async fn submit_body(&self, sealed: &SealedBody) -> Result<Submitted, ClientError> {
-        self.submit(&["v1", "bodies"], sealed.to_bytes()).await
-    }
-
-    /// Returns a transaction. Fails with status 404 if the node does not know it.
-    pub async fn transaction(&self, id: TxId) -> Result<TxDetails, ClientError> {
-        self.json(&["v1", "transactions", &id.to_string()], &[]).await
-    }
-
-    /// Returns the first attachment of a body, with the ids of all attachments.
-    pub async fn body(&self, id: BodyId) -> Result<TxDetails, ClientError> {
-        self.json(&["v1", "bodies", &id.to_string()], &[]).await
-    }
-
-    /// Returns the encoded transaction; for a member of a bundle, the whole bundle.
-    pub async fn transaction_bytes(&self, id: TxId) -> Result<Bytes, ClientError> {
-        let path = ["v1", "transactions", &id.to_string()];
-        self.fetch(|node| node.get(&path, &[]).header(ACCEPT, OCTETS)).await
-    }
-
-    /// Returns the state of the account at `address`.
-    pub async fn account(&self, address: &str) -> Result<Account, ClientError> {
-        self.json(&["v1", "accounts", address], &[]).await
-    }
-
-    /// Returns a body once it has an outcome or must be attached again, or after about 20 s.
-    pub async fn settled(&self, id: BodyId) -> Result<TxDetails, ClientError> {
-        let path = ["v1", "bodies", &id.to_string()];
-        let query = [("wait", "committed".to_owned())];
-        self.parsed(&self.fetch(|node| node.get(&path, &query).timeout(SUBMIT_TIMEOUT)).await?)
-    }
-
-    /// Returns a commit with its transactions; the last commit if `index` is `None`.
-    pub async fn commit(&self, index: Option<u64>) -> Result<Commit, ClientError> {
-        let index = index.map_or("latest".to_owned(), |index| index.to_string());
-        self.json(&["v1", "commits", &index], &[]).await
-    }
-
-    /// Returns the genesis of the network. A caller that knows the genesis id can verify it without
-    /// trusting the node.
-    pub async fn genesis(&self) -> Result<Genesis, ClientError> {
-        let bytes = self.fetch(|node| node.get(&["v1", "genesis"], &[])).await?;
-        Genesis::from_bytes(&bytes).map_err(|error| ClientError::NotANode {
-            url: self.url().to_owned(),
-            reason: format!("invalid genesis: {error}"),
-        })
-    }
-
-    /// Returns the encoded proof of a transaction or a body. Fails with status 404 until the commit
-    /// is certified. After committee changes the proof can have version 2: see
-    /// [`Self::epoch_proof`].
-    pub async fn proof(&self, id: TxId) -> Result<Bytes, ClientError> {
-        self.fetch(|node| node.get(&["v1", "proofs", &id.to_string()], &[])).await
-    }
-
-    /// Returns at most `limit` (1 to 1,000) readings of `stream` after the cursor `after`, of one
-    /// issuer or of all. Further members of the last bundle can exceed the limit.
-    pub async fn readings(
-        &self,
-        stream: &str,
-        after: Cursor,
-        limit: u16,
-        issuer: Option<&str>,
-    ) -> Result<Page<Reading>, ClientError> {
-        #[derive(serde::Deserialize)]
-        struct Answer {
-            readings: Vec<Reading>,
-            next: Cursor,
-        }
-        let mut query = paging(after, limit);
-        query.extend(issuer.map(|issuer| ("issuer", issuer.to_owned())));
-        let named = [&[("stream", stream.to_owned())], &*query].concat();
-        let node = self.pin_for_paging(after).await?;
-        let answer: Answer = match node.json(&["v1", "readings"], &named).await {
-            // Nodes of older versions take the stream name only in the path.
-            Err(ClientError::Refused(problem)) if problem.status == 404 => {
-                node.json(&["v1", "streams", stream, "readings"], &query).await?
-            }
-            answer => answer?,
-        };
-        Ok(Page { items: answer.readings, next: answer.next })
-    }
-
-    /// Returns at most `limit` (1 to 1,000) entries of the node's transaction log after the cursor
-    /// `after`.
-    pub async fn transactions(
-        &self,
-        after: Cursor,
-        limit: u16,
-    ) -> Result<Page<LogLine>, ClientError> {
-        #[derive(serde::Deserialize)]
-        struct Answer {
-            transactions: Vec<LogLine>,
-            next: Cursor,
-        }
-        let query = paging(after, limit);
-        let node = self.pin_for_paging(after).await?;
-        let answer: Answer = node.json(&["v1", "transactions"], &query).await?;
-        Ok(Page { items: answer.transactions, next: answer.next })
-    }
-
-    /// Returns the node status.
-    pub async fn status(&self) -> Result<Status, ClientError> {
-        self.json(&["v1", "status"], &[]).await
-    }
-
-    /// Returns the connected peers.
-    pub async fn peers(&self) -> Result<Vec<Peer>, ClientError> {
-        #[derive(serde::Deserialize)]
-        struct Answer {
-            peers: Vec<Peer>,
-        }
-        let answer: Answer = self.json(&["v1", "peers"], &[]).await?;
-        Ok(answer.peers)
-    }
-
-    /// Returns the metrics in OpenMetrics format.
-    pub async fn metrics(&self) -> Result<String, ClientError> {
-        let text = String::from_utf8(self.fetch(|node| node.get(&["metrics"], &[])).await?.into());
-        text.map_err(|error| ClientError::NotANode {
-            url: self.url().to_owned(),
-            reason: error.to_string(),
-        })
     }
 
     /// Opens an event stream at a pinned node. The stream does not end, so it has no timeout.
@@ -266,6 +131,10 @@ impl NodeClient {
             request = request.header("last-event-id", last);
         }
         self.accepted(self.answer(request).await?).await
+    }
+
+    pub(super) fn invalid(&self, what: impl Display) -> ClientError {
+        ClientError::NotANode { url: self.url().to_owned(), reason: format!("invalid {what}") }
     }
 
     async fn submit<T: DeserializeOwned>(
@@ -373,6 +242,22 @@ impl NodeClient {
 
 fn paging(after: Cursor, limit: u16) -> Vec<(&'static str, String)> {
     vec![("after", after.to_string()), ("limit", limit.to_string())]
+}
+
+/// The page of a list that is ordered by id. Such a list begins after the cursor `0`.
+fn id_paging(after: Option<&str>, limit: u16) -> Vec<(&'static str, String)> {
+    vec![("after", after.unwrap_or("0").to_owned()), ("limit", limit.to_string())]
+}
+
+fn time_parameter(time: Option<Time>) -> Option<String> {
+    time.map(|time| time_text::format(time, &TimeZone::UTC))
+}
+
+/// Omits the parameters without a value.
+fn present<const N: usize>(
+    parameters: [(&'static str, Option<String>); N],
+) -> Vec<(&'static str, String)> {
+    parameters.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
 }
 
 #[cfg(test)]

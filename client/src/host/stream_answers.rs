@@ -59,6 +59,21 @@ pub struct TimePage {
 }
 
 impl TimePage {
+    /// The only page of a query, with the sorted `readings` of one issuer.
+    pub const fn complete(issuer: String, readings: Vec<FinalReading>) -> Self {
+        Self {
+            readings,
+            next: String::new(),
+            more: false,
+            issuer: Some(issuer),
+            issuers: Vec::new(),
+            issuer_count: 1,
+            resolution: None,
+            pruned_before: None,
+            ignored: Vec::new(),
+        }
+    }
+
     /// Whether several accounts post to the stream, and the node has selected none.
     pub fn is_ambiguous(&self) -> bool {
         self.resolution.as_ref().is_some_and(Resolution::is_ambiguous)

@@ -19,7 +19,7 @@ use weft_core::{
     tx::{CallInput, StreamName},
 };
 
-use super::{ANSWER_TIMEOUT, NodeClient, market};
+use super::{ANSWER_TIMEOUT, NodeClient, id_paging};
 use crate::host::{
     ClientError,
     agreements::{Base64, FinalStep, StepCursor, StepEvent, member_body_id},
@@ -96,7 +96,7 @@ impl NodeClient {
         let mut all = Vec::new();
         let mut after = None::<String>;
         loop {
-            let page: Answer = self.json(&path, &market::paging(after.as_deref(), PAGE)).await?;
+            let page: Answer = self.json(&path, &id_paging(after.as_deref(), PAGE)).await?;
             if page.agreements.is_empty() || after.as_ref() == Some(&page.next) {
                 return Ok(all);
             }

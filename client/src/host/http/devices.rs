@@ -1,4 +1,6 @@
-//! Devices and Grants on the ledger, their state proofs and events, and grant tokens.
+//! Devices and Grants on the ledger: their names, state proofs and events, and grant tokens.
+
+use std::{cmp::Reverse, collections::BTreeSet};
 
 use futures_util::{Stream, stream};
 use serde::Deserialize;
@@ -13,15 +15,19 @@ use weft_core::{
     time::Time,
 };
 
-use super::{NodeClient, market, paging};
+use super::{NodeClient, id_paging, paging};
 use crate::{
     DraftError,
     host::{
         ClientError, Cursor, MarketPage, Page,
         devices::{DeviceEvent, GrantInfo, GrantToken, TokenRequest},
+        names::PublishedName,
         text::encoded::Encoded,
     },
 };
+
+/// Grants per request.
+const PAGE: u16 = 1_000;
 
 #[derive(Deserialize)]
 #[serde(bound = "T: Decode")]
@@ -49,7 +55,7 @@ impl NodeClient {
             devices: Vec<ObjectAnswer<Device>>,
             next: String,
         }
-        let query = [market::paging(after, limit), vec![("owner", owner.to_owned())]].concat();
+        let query = [id_paging(after, limit), vec![("owner", owner.to_owned())]].concat();
         let Answer { devices, next } = self.json(&["v1", "devices"], &query).await?;
         Ok(MarketPage { items: devices.into_iter().map(|one| one.bytes.0).collect(), next })
     }
@@ -99,7 +105,7 @@ impl NodeClient {
         after: Option<&str>,
         limit: u16,
     ) -> Result<MarketPage<GrantInfo>, ClientError> {
-        self.grants(("giver", giver.to_owned()), after, limit).await
+        self.grants("giver", giver, after, limit).await
     }
 
     /// Returns a page of the Grants to `receiver` and its requests, like [`Self::devices`].
@@ -109,7 +115,7 @@ impl NodeClient {
         after: Option<&str>,
         limit: u16,
     ) -> Result<MarketPage<GrantInfo>, ClientError> {
-        self.grants(("receiver", receiver.to_owned()), after, limit).await
+        self.grants("receiver", receiver, after, limit).await
     }
 
     /// Returns a state proof of the device at `address`, signed by the committee in force. Fails
@@ -161,20 +167,42 @@ impl NodeClient {
         self.submit(&["v1", "access", "tokens"], request).await
     }
 
-    pub(super) async fn grants(
+    /// Returns the published names of the devices that `owner` has now, with their present signers.
+    pub async fn names_by(&self, owner: &str) -> Result<Vec<PublishedName>, ClientError> {
+        let mut names = self.names("giver", owner).await?;
+        let mut seen = BTreeSet::new();
+        names.retain(|one| seen.insert((one.device.address, one.name.clone())));
+        Ok(names)
+    }
+
+    /// Returns the name that the current owner has published for the device at `address`.
+    pub async fn name_of(&self, address: &str) -> Result<Option<PublishedName>, ClientError> {
+        Ok(self.name_grants(address).await?.into_iter().next())
+    }
+
+    /// Returns each statement of the current owner about the device at `address`, the newest first.
+    pub async fn name_grants(&self, address: &str) -> Result<Vec<PublishedName>, ClientError> {
+        self.names("receiver", address).await
+    }
+
+    /// Returns the ledger time at which `signer` confirmed `name` for the device at `address`.
+    /// `None` also if the device has another name or signer now, and before protocol 8.
+    pub async fn signer_confirmed(
         &self,
-        party: (&'static str, String),
-        after: Option<&str>,
-        limit: u16,
-    ) -> Result<MarketPage<GrantInfo>, ClientError> {
+        address: &str,
+        name: &str,
+        signer: &str,
+    ) -> Result<Option<Time>, ClientError> {
         #[derive(Deserialize)]
         struct Answer {
-            grants: Vec<GrantInfo>,
-            next: String,
+            name: Option<String>,
+            signer: Option<String>,
+            signer_confirmed: Option<u64>,
         }
-        let query = [market::paging(after, limit), vec![party]].concat();
-        let Answer { grants, next } = self.json(&["v1", "grants"], &query).await?;
-        Ok(MarketPage { items: grants, next })
+        let found: Answer = self.json(&["v1", "devices", address], &[]).await?;
+        let is_same =
+            found.name.as_deref() == Some(name) && found.signer.as_deref() == Some(signer);
+        Ok(if is_same { found.signer_confirmed.map(Time::from_millis) } else { None })
     }
 
     pub(super) async fn state_proof(
@@ -186,5 +214,42 @@ impl NodeClient {
         let bytes =
             self.fetch(|node| node.get(&["v1", "proofs", "objects", kind, id], query)).await?;
         StateProof::from_bytes(&bytes).map_err(|error| self.invalid(format!("proof: {error}")))
+    }
+
+    async fn grants(
+        &self,
+        role: &'static str,
+        account: &str,
+        after: Option<&str>,
+        limit: u16,
+    ) -> Result<MarketPage<GrantInfo>, ClientError> {
+        #[derive(Deserialize)]
+        struct Answer {
+            grants: Vec<GrantInfo>,
+            next: String,
+        }
+        let query = [id_paging(after, limit), vec![(role, account.to_owned())]].concat();
+        let Answer { grants, next } = self.json(&["v1", "grants"], &query).await?;
+        Ok(MarketPage { items: grants, next })
+    }
+
+    async fn names(
+        &self,
+        role: &'static str,
+        account: &str,
+    ) -> Result<Vec<PublishedName>, ClientError> {
+        let mut names = Vec::<PublishedName>::new();
+        let mut after = None;
+        loop {
+            let MarketPage { items, next } =
+                self.grants(role, account, after.as_deref(), PAGE).await?;
+            let valid = items.iter().filter(|info| !info.void);
+            names.extend(valid.filter_map(|info| PublishedName::of(info.decoded())));
+            if next == after.as_deref().unwrap_or("0") {
+                names.sort_by_key(|name| Reverse(name.order()));
+                return Ok(names);
+            }
+            after = Some(next);
+        }
     }
 }

@@ -1,14 +1,14 @@
 //! Failover: sends a request to the next address if a node is unavailable.
 //!
 //! A client stays with the node that answered last. Repeating a request at another node is safe,
-//! because submissions are idempotent.
+//! because submissions are idempotent. A wait for a hanging node ends as soon as another node
+//! responds to a probe. A shorter timeout would also end long polls, and requests over a slow link.
 //!
 //! Invariants: all nodes that a client uses have the genesis of the first node that answered. A
 //! cursor is sent to one node only.
 
-mod watchdog;
-
 use std::{
+    future::pending,
     sync::{
         OnceLock,
         atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering},
@@ -16,8 +16,13 @@ use std::{
     time::Duration,
 };
 
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all, select_ok};
 use reqwest::Url;
+use serde::Deserialize;
+use tokio::{
+    sync::Mutex,
+    time::{Instant, sleep, timeout},
+};
 use weft_core::digest::GenesisId;
 
 use super::NodeClient;
@@ -26,6 +31,12 @@ use crate::host::{Authorities, ClientError, Cursor, Status, transport::Transport
 /// Addresses of a local node: that of `weft dev` and `weft init`, then the default of `api.listen`.
 pub const DEFAULT_NODES: &str = "http://127.0.0.1:14265,http://127.0.0.1:4811";
 
+/// Wait after which a node is probed, and the time for which the result holds.
+const PROBE_EVERY: Duration = Duration::from_secs(1);
+
+/// Time within which a working node answers a probe, and ends a step of its machine.
+const RESPONSE_MAX: Duration = Duration::from_millis(1_500);
+
 /// Address of one node, with its connections.
 #[derive(Debug)]
 pub(super) struct Endpoint {
@@ -33,7 +44,7 @@ pub(super) struct Endpoint {
     pub(super) http: Transport,
     /// Set once the node has reported the genesis of the list.
     is_verified: OnceLock<()>,
-    last_probe: watchdog::LastProbe,
+    last_probe: LastProbe,
     /// Whether the last response had a warning.
     pub(super) has_warned: AtomicBool,
     /// The epoch of the last trusted recovery that the node has shown.
@@ -102,6 +113,15 @@ fn address(text: &str) -> Result<Url, String> {
     url.set_query(None);
     url.set_fragment(None);
     Ok(url)
+}
+
+/// Time and result of the last probe of a node, which all waiting requests share.
+type LastProbe = Mutex<Option<(Instant, bool)>>;
+
+#[derive(Deserialize)]
+struct Health {
+    #[serde(default)]
+    busy_ms: u64,
 }
 
 impl NodeClient {
@@ -176,6 +196,18 @@ impl NodeClient {
         self.nodes.endpoints.get(self.index()).expect("indexes come from the list")
     }
 
+    /// Waits for `work` at the current node, unless that node hangs and another one does not.
+    pub(in crate::host) async fn unless_hanging<T>(
+        &self,
+        work: impl Future<Output = Result<T, ClientError>>,
+    ) -> Result<T, ClientError> {
+        tokio::select! {
+            biased;
+            done = work => done,
+            error = self.hanging() => Err(error),
+        }
+    }
+
     fn index(&self) -> usize {
         self.pinned.unwrap_or_else(|| self.nodes.current.load(Ordering::Relaxed))
     }
@@ -199,6 +231,51 @@ impl NodeClient {
         }
         is_verified.get_or_init(|| ());
         Ok(())
+    }
+
+    /// Boxed, so that the future of each request does not contain it.
+    fn hanging(&self) -> BoxFuture<'_, ClientError> {
+        Box::pin(async move {
+            let count = self.nodes.endpoints.len();
+            if count == 1 {
+                return pending().await;
+            }
+            let other = |index| {
+                Box::pin(async move { self.pin_to(index).responds().await.then_some(()).ok_or(()) })
+            };
+            // A node that has just failed a probe gets no second wait.
+            let has_failed = self
+                .endpoint()
+                .last_probe
+                .try_lock()
+                .is_ok_and(|last| matches!(*last, Some((_, false))));
+            if !has_failed {
+                sleep(PROBE_EVERY).await;
+            }
+            while self.responds().await || select_ok((0..count).map(other)).await.is_err() {
+                sleep(PROBE_EVERY).await;
+            }
+            let reason = "timeout: the node hangs".to_owned();
+            ClientError::Unreachable { url: self.url().to_owned(), reason }
+        })
+    }
+
+    async fn responds(&self) -> bool {
+        let mut last = self.endpoint().last_probe.lock().await;
+        if let Some((_, responds)) = last.filter(|(at, _)| at.elapsed() < PROBE_EVERY) {
+            return responds;
+        }
+        let probe = async {
+            self.verify_network().await?;
+            self.parsed::<Health>(&self.exchange(self.get(&["healthz"], &[])).await?)
+        };
+        let responds = match timeout(RESPONSE_MAX, probe).await {
+            Ok(Ok(health)) => Duration::from_millis(health.busy_ms) < RESPONSE_MAX,
+            Ok(Err(error)) => !is_unavailable(&error),
+            Err(_) => false,
+        };
+        *last = Some((Instant::now(), responds));
+        responds
     }
 }
 

@@ -2,14 +2,11 @@
 
 use weft_core::digest::BodyId;
 
-use super::NodeClient;
+use super::{NodeClient, id_paging, present};
 use crate::host::{
     ClientError, DetailedOffer, LedgerChannel, ListedOffer, MarketPage,
     offer_search::{OfferSearch, OfferTraits},
 };
-
-/// Cursor of the first page.
-const START: &str = "0";
 
 impl NodeClient {
     /// Returns at most `limit` (1 to 1,000) offers after the cursor `after`, which is the `next` of
@@ -33,7 +30,7 @@ impl NodeClient {
         stream: Option<&str>,
         seller: Option<&str>,
     ) -> Result<MarketPage<DetailedOffer>, ClientError> {
-        let mut query = paging(after, limit);
+        let mut query = id_paging(after, limit);
         query.extend(stream.map(|stream| ("stream", stream.to_owned())));
         query.extend(seller.map(|seller| ("seller", seller.to_owned())));
         self.offer_page(&query).await
@@ -55,8 +52,8 @@ impl NodeClient {
             ("seller", search.seller.clone()),
             ("activity", Some("true".to_owned())),
         ];
-        let mut query = paging(after, limit);
-        query.extend(given.into_iter().filter_map(|(name, value)| Some((name, value?))));
+        let mut query = id_paging(after, limit);
+        query.extend(present(given));
         let mut page = self.offer_page(&query).await?;
         // An earlier node ignores the search.
         page.items.retain(|shown| {
@@ -108,7 +105,7 @@ impl NodeClient {
             channels: Vec<LedgerChannel>,
             next: String,
         }
-        let query = paging(after, limit);
+        let query = id_paging(after, limit);
         let answer: Answer = self.json(&["v1", "accounts", address, "channels"], &query).await?;
         Ok(MarketPage { items: answer.channels, next: answer.next })
     }
@@ -119,8 +116,4 @@ impl NodeClient {
         let status: serde_json::Value = self.json(&["v1", "status"], &[]).await?;
         Ok(status.pointer("/finality/lowest").and_then(serde_json::Value::as_u64).unwrap_or(1))
     }
-}
-
-pub(super) fn paging(after: Option<&str>, limit: u16) -> Vec<(&'static str, String)> {
-    vec![("after", after.unwrap_or(START).to_owned()), ("limit", limit.to_string())]
 }
