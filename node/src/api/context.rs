@@ -1,8 +1,6 @@
 //! State of the node that all handlers share, and the reads that several of them need.
 
 pub(crate) mod expiries;
-mod grants;
-pub(super) mod index_scan;
 mod keys;
 pub(super) mod ledger_state;
 pub(super) mod retention;

@@ -1,4 +1,6 @@
-//! Ledger state: read access to the objects of the last commit, and their state proofs.
+//! Ledger state: read access to the last commit, for objects, lists, state proofs and grant tokens.
+//!
+//! Invariant: the cost of a page of an index depends on its limit alone.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -6,15 +8,24 @@ use axum::{
     http::{StatusCode, header},
     response::{IntoResponse as _, Response},
 };
+use data_encoding::HEXLOWER;
 use weft_client::host::codes;
 use weft_core::{
-    address::NetworkKind, codec::Encode, machine::Archive, object::ObjectKey, time::Time,
+    address::NetworkKind,
+    codec::Encode,
+    digest::DIGEST_BYTES,
+    machine::{Archive, SubmitRefusal, Table},
+    object::ObjectKey,
+    time::Time,
     units::CommitIndex,
 };
 use weft_storage::Store;
 
 use super::Api;
-use crate::api::http::problem::{ApiResult, Problem};
+use crate::api::{
+    http::problem::{ApiResult, Problem},
+    services::grant_token::{AGE_MAX, Claims, GrantAccess},
+};
 
 /// Pause before a retry: a quarter of the period of state roots.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
@@ -28,6 +39,42 @@ pub(crate) struct LedgerState<'a> {
     pub(crate) commit: CommitIndex,
     /// Ledger time of the commit.
     pub(crate) time: Time,
+}
+
+/// Key of an index that groups ids by an account or a stream.
+#[derive(Clone, Copy)]
+pub(crate) struct IndexKey {
+    pub(crate) group: [u8; DIGEST_BYTES],
+    pub(crate) id: [u8; DIGEST_BYTES],
+}
+
+impl IndexKey {
+    /// Length of a key, in bytes.
+    pub(crate) const BYTES: usize = 2 * DIGEST_BYTES;
+
+    pub(crate) fn from_bytes(bytes: impl AsRef<[u8]>) -> Option<Self> {
+        let (group, id) = bytes.as_ref().split_first_chunk()?;
+        Some(Self { group: *group, id: id.try_into().ok()? })
+    }
+
+    /// The cursor of the page after `last`.
+    pub(crate) fn cursor(last: Option<Self>) -> String {
+        last.map_or("0".to_owned(), |last| HEXLOWER.encode(&[last.group, last.id].concat()))
+    }
+}
+
+impl LedgerState<'_> {
+    /// At most `limit` keys of `index` after `after`, ascending.
+    pub(crate) fn scan(
+        &self,
+        index: Table,
+        after: Option<IndexKey>,
+        limit: usize,
+    ) -> Vec<IndexKey> {
+        let from = after.map_or_else(Vec::new, |key| [&key.group[..], &key.id, &[0]].concat());
+        let records = self.store.records(index, &from, limit);
+        records.into_iter().filter_map(|(key, _)| IndexKey::from_bytes(key)).collect()
+    }
 }
 
 impl Api {
@@ -58,6 +105,30 @@ impl Api {
         });
         let uncertified = || not_proven("the current state is not certified yet");
         Ok(octets(&proof.await??.ok_or_else(uncertified)?))
+    }
+
+    /// Returns the readings that a grant token opens now.
+    pub(crate) async fn verify_grant_token(&self, token: &str) -> ApiResult<GrantAccess> {
+        let refuse = |cause: &str| {
+            let detail = format!("{cause}; check the grant, then use `weft grant token` again");
+            Problem::new(StatusCode::UNAUTHORIZED, codes::UNAUTHORIZED, detail)
+        };
+        let claims = self.authenticator.grants.open(token);
+        let claims = claims.ok_or_else(|| refuse("grant token mistyped, or of another node"))?;
+        self.check_claims(claims).await?.map_err(|cause| refuse(&cause))
+    }
+
+    pub(crate) async fn check_claims(
+        &self,
+        claims: Claims,
+    ) -> ApiResult<Result<GrantAccess, String>> {
+        self.whole_ledger()?;
+        let (_, committed) = self.status.borrow().committed;
+        let now = self.wall.now();
+        if now.since(committed) > AGE_MAX {
+            return Err(SubmitRefusal::Behind.into());
+        }
+        self.read(move |store| claims.check(Archive::new(store), now.max(committed))).await
     }
 }
 

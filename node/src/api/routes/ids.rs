@@ -18,7 +18,7 @@ use weft_storage::Store;
 
 use super::table::{Routes, routes};
 use crate::api::{
-    context::{SharedApi, index_scan::IndexKey},
+    context::{SharedApi, ledger_state::IndexKey},
     http::{
         params::{LIMIT_DEFAULT, Paging, Params},
         problem::{ApiResult, Problem},

@@ -18,7 +18,10 @@ use super::{
 #[cfg(test)]
 use crate::api::http::problem::Problem;
 use crate::api::{
-    context::{SharedApi, index_scan::IndexKey, ledger_state::LedgerState},
+    context::{
+        SharedApi,
+        ledger_state::{IndexKey, LedgerState},
+    },
     http::{
         ClientProtocol,
         params::{Paging, Params, Segment, page},

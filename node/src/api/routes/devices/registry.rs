@@ -15,7 +15,7 @@ use weft_core::{
 
 use super::{DeviceEvent, LedgerState};
 use crate::api::{
-    context::{SharedApi, index_scan::IndexKey},
+    context::{SharedApi, ledger_state::IndexKey},
     http::{
         params::{Cursor, Paging, Params, Segment, page},
         problem::{ApiResult, Problem},
