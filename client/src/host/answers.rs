@@ -5,23 +5,25 @@
 
 use std::{fmt, num::ParseIntError, str::FromStr};
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 use weft_core::{
     address::NetworkKind,
-    codec::Decode as _,
     digest::{BodyId, GenesisId, KeyId, TxId},
+    genesis::Genesis,
     keys::Scheme,
+    params::Params,
     tx::{CommitRef, NetworkId},
 };
 
-use super::{BodyView, Finality, LedgerAccount, Problem, ReadingView, TxStatus, text};
+use super::{
+    BodyView, Finality, LedgerAccount, Problem, ReadingView, TxStatus,
+    text::{self, encoded::Encoded},
+};
 
 /// Position in the local transaction order of one node, counted from 1. Other nodes have other
 /// orders.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
-#[serde(into = "String", try_from = "String")]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
+#[serde(try_from = "String")]
 pub struct Cursor(pub u64);
 
 impl Cursor {
@@ -32,6 +34,12 @@ impl Cursor {
 impl fmt::Display for Cursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
+    }
+}
+
+impl Serialize for Cursor {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.collect_str(self)
     }
 }
 
@@ -82,19 +90,49 @@ pub struct Tips {
     pub schemes: Vec<Scheme>,
 }
 
-#[derive(Deserialize)]
-struct TipsAnswer {
+/// Parameters for new transactions.
+#[doc(hidden)]
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Tips))]
+pub struct TipsAnswer {
+    /// Tips to attach to, at most 64, in random order.
     #[serde(with = "text::list")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Vec<String>))]
     tips: Vec<TxId>,
-    /// A commit reference has the size of an id and is encoded like one.
-    #[serde(with = "text")]
-    anchor: TxId,
+    /// Anchor for new attachments: 32 bytes in hexadecimal.
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    anchor: Encoded<CommitRef>,
+    /// Proof of work for a small transaction, in zero bits.
     work_bits: u8,
+    /// Network number in bodies: 4 bytes in hexadecimal.
+    #[serde(default)]
+    #[cfg_attr(feature = "openapi", schema(required = true))]
+    network: String,
+    /// Id of the genesis.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     genesis: GenesisId,
+    /// Prefix of addresses.
     prefix: String,
+    /// Signature schemes that the network accepts.
     #[serde(with = "text::list")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Vec<String>))]
     schemes: Vec<Scheme>,
+}
+
+impl TipsAnswer {
+    /// Describes the tips of a node. `params` are those in force at `anchor`.
+    pub fn new(tips: Vec<TxId>, anchor: CommitRef, params: &Params, genesis: &Genesis) -> Self {
+        Self {
+            tips,
+            anchor: Encoded(anchor),
+            work_bits: params.work_bits,
+            network: genesis.network().to_string(),
+            genesis: genesis.id(),
+            prefix: genesis.kind.prefix().to_owned(),
+            schemes: params.schemes.clone(),
+        }
+    }
 }
 
 impl TryFrom<TipsAnswer> for Tips {
@@ -106,7 +144,7 @@ impl TryFrom<TipsAnswer> for Tips {
         let [a, b, c, d, ..] = answer.genesis.0;
         Ok(Self {
             tips: answer.tips,
-            anchor: CommitRef::from_bytes(answer.anchor.as_bytes()).map_err(|e| e.to_string())?,
+            anchor: answer.anchor.0,
             work_bits: answer.work_bits,
             network: NetworkId([a, b, c, d]),
             genesis: answer.genesis,
@@ -118,14 +156,18 @@ impl TryFrom<TipsAnswer> for Tips {
 
 /// Acknowledgement: the transaction is stored durably on the node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Submitted {
     /// Transaction id.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub id: TxId,
     /// Body id.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub body: BodyId,
     /// Position in the node's local order.
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub position: Cursor,
 }
 
@@ -198,17 +240,33 @@ impl Reading {
     }
 }
 
-/// Entry of a node's transaction log.
+/// Entry of the transaction log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct LogLine {
     /// Position in the node's local order.
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub cursor: Cursor,
     /// Transaction id.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub id: TxId,
     /// Body id.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub body: BodyId,
+}
+
+/// Page of the transaction log.
+#[doc(hidden)]
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct LogPage {
+    /// Entries in ascending order.
+    pub transactions: Vec<LogLine>,
+    /// Cursor of the next page.
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    pub next: Cursor,
 }
 
 /// Transaction with its body and its status.
@@ -303,21 +361,41 @@ pub struct Peer {
 
 /// Readiness of a node, with the result of each check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Readiness {
     /// Whether all checks passed.
     pub ready: bool,
-    /// Results of the checks.
+    /// The checks.
     pub checks: Vec<ReadinessCheck>,
 }
 
-/// Result of one readiness check.
+/// Result of one health check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Check))]
 pub struct ReadinessCheck {
-    /// Name of the check: `store`, `machine`, `peers`, `sync`, `finality` or `validator`.
+    /// `store`, `machine`, `peers`, `sync`, `finality`, `validator`, `evidence` or `clock`; also
+    /// `protocol` while a new network starts, `recovery` after a peer has reported a committee
+    /// recovery, `buyer` while the key for purchases is not in force, and `files` for a minute
+    /// after a lack of open files.
     pub name: String,
     /// Whether the check passed.
     pub ok: bool,
-    /// Problem and next step.
+    /// State of the node. If the check failed: the cause and the next step.
     #[serde(default)]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, required = true))]
     pub detail: Option<String>,
+}
+
+impl ReadinessCheck {
+    /// A passed check, with the state of the node.
+    #[doc(hidden)]
+    pub fn passed(name: &str, detail: impl Into<String>) -> Self {
+        Self { name: name.to_owned(), ok: true, detail: Some(detail.into()) }
+    }
+
+    /// A failed check, with the cause and the next step.
+    #[doc(hidden)]
+    pub fn failed(name: &str, detail: impl Into<String>) -> Self {
+        Self { ok: false, ..Self::passed(name, detail) }
+    }
 }

@@ -15,18 +15,19 @@ use super::{ChannelTerms, OfferTerms, text};
 
 /// Reading: stream, content type and bytes. UTF-8 is in `text`, other bytes are in `data`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ReadingView {
     /// Stream name.
     pub stream: String,
     /// Content type as a number.
     pub content_type: u16,
-    /// Name of the content type, if known.
+    /// Name of the content type, if it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub content_type_name: Option<String>,
-    /// The bytes, if they are UTF-8.
+    /// Content, if it is valid UTF-8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub text: Option<String>,
-    /// The bytes in hexadecimal, if they are not.
+    /// Content in hexadecimal, if it is not valid UTF-8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub data: Option<String>,
 }
@@ -127,11 +128,12 @@ pub enum BodyView {
     Other,
 }
 
-/// Amount and recipient of a transfer.
+/// Receiver and amount.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Output))]
 pub struct TransferOutput {
-    /// Address of the recipient.
+    /// Address of the receiver.
     pub to: String,
-    /// Amount in base units, as decimal text.
+    /// Amount in base units, as a decimal string: it can exceed the integers of JSON.
     pub amount: String,
 }

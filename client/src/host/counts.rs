@@ -53,3 +53,14 @@ impl StreamCount {
         }
     }
 }
+
+/// Page of counts.
+#[doc(hidden)]
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct CountPage {
+    /// Counts of the page.
+    pub counts: Vec<StreamCount>,
+    /// Cursor of the next page; unchanged at the end of the list.
+    pub next: String,
+}

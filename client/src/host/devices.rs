@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use weft_core::{
     address::Address,
     codec::{Decode, DecodeError, Encode, Reader},
-    device::Grant,
+    device::{Grant, Scope},
     digest::{BodyId, NodeId, TxId},
     keys::{KeyError, PublicKey, Sign, Signature},
     time::Time,
@@ -73,16 +73,26 @@ pub struct DeviceChange {
     pub grants: Vec<BodyId>,
 }
 
-/// A reader token for a Grant. Has no debug output, because the token is a secret.
+/// Reader token for a Grant.
+// No `Debug`, because the token is a secret.
 #[derive(Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = IssuedToken))]
 #[non_exhaustive]
 pub struct GrantToken {
-    /// The token for [`NodeClient::with_token`](super::NodeClient::with_token).
+    /// The token, for the header `Authorization`. Valid only at the node that issued it.
     pub token: String,
-    /// Streams of the device that the token opens.
+    /// Streams of the device that the token opens. A final `*` matches any suffix.
     pub scope: String,
-    /// Expiry of the Grant, in ms since the Unix epoch.
+    /// Expiry of the Grant, in ms since the Unix epoch; null until its revocation.
     pub until: Option<u64>,
+}
+
+impl GrantToken {
+    /// Describes a token that a node has sealed.
+    #[doc(hidden)]
+    pub fn new(token: String, scope: &Scope, until: Option<Time>) -> Self {
+        Self { token, scope: scope.to_string(), until: until.map(Time::as_millis) }
+    }
 }
 
 /// A signed request for a [`GrantToken`], valid at one node for 60 s of ledger time.

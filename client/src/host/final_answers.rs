@@ -25,25 +25,29 @@ pub enum TxState {
     Certified,
 }
 
-/// Status of a transaction or a body, with its outcome.
+/// Status of a transaction or body.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Fate))]
 pub struct TxStatus {
-    /// Finality state.
+    /// `attached`: stored on disk at this node; `committed`: ordered by a commit with a final
+    /// outcome; `certified`: a quorum of validators signed the commit.
     #[serde(default)]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, required = true))]
     pub state: TxState,
-    /// Index of the commit that ordered it.
+    /// The commit that ordered the transaction.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit: Option<u64>,
-    /// Index within that commit.
+    /// Index of the transaction in the commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leaf: Option<u32>,
-    /// Outcome, once the transaction is ordered.
+    /// Result of the execution.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<TxOutcome>,
-    /// Whether the body must be attached again to be ordered.
+    /// Whether no leader can order any attachment of the body. Attach the body again, or post it
+    /// again so that the node does.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stale: bool,
-    /// For outcome `seq_used`: the transaction that used the sequence, if known.
+    /// The transaction that consumed the sequence, for outcome `seq_used` and if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub winner: Option<String>,
 }
@@ -68,12 +72,18 @@ impl TxStatus {
     }
 }
 
-/// Outcome of an ordered transaction.
+/// Result of the execution of a body.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = OutcomeShown))]
 pub struct TxOutcome {
-    /// Machine-readable code, such as `applied`, `seq_used` or `insufficient`.
+    /// `applied`, `bad_anchor`, `no_account`, `bad_key`, `expired`, `seq_used`, `insufficient`,
+    /// `dust`, `no_offer`, `offer_differs`, `no_channel`, `not_yours`, `bad_expiry`, `bad_claim`,
+    /// `small_deposit`, `not_member`, `no_device`, `no_grant`, `not_allowed`, `device_taken`,
+    /// `not_governor`, `no_proposal`, `bad_config`, `proposal_limit`, `recovery_refused`,
+    /// `device_locked`, `no_module`, `no_party`, `no_agreement`, `bad_evidence`, `rejected`,
+    /// `module_failed`, `outdated_vote` or `compute_limit`.
     pub code: String,
-    /// Description for people.
+    /// Description of the code.
     pub detail: String,
 }
 
@@ -89,27 +99,30 @@ impl TxOutcome {
     }
 }
 
-/// Ordered transaction.
+/// Commit of a transaction, or of a member of a bundle.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = CommittedEvent))]
 pub struct Committed {
     /// Index of the commit.
     pub commit: u64,
-    /// Index within that commit.
+    /// Index of the transaction in the commit.
     pub leaf: u32,
     /// Ledger time of the commit, in ms since the Unix epoch.
     pub time: u64,
     /// Transaction id.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub id: TxId,
     /// Body id.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub body: BodyId,
-    /// Outcome of the transaction.
+    /// Result of the execution.
     pub outcome: TxOutcome,
-    /// Address of the issuer. Present only with a filter.
+    /// Address of the issuer; only in filtered streams.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub issuer: Option<String>,
-    /// Sequence of the body. Present only with a filter.
+    /// Sequence of the body; only in filtered streams.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sequence: Option<u64>,
 }
@@ -139,6 +152,7 @@ pub struct LedgerAccount {
 
 /// Range of skipped sequences that may still be used: from `first` up to, but excluding, `end`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Gap))]
 pub struct SequenceGap {
     /// First sequence.
     pub first: u64,
@@ -206,16 +220,19 @@ impl Commit {
     }
 }
 
-/// Transaction within a commit.
+/// Transaction in a commit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = LeafShown))]
 pub struct CommitLeaf {
     /// Transaction id.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub id: TxId,
     /// Body id.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub body: BodyId,
-    /// Outcome of the transaction.
+    /// Result of the execution.
     pub outcome: TxOutcome,
 }
 

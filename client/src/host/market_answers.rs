@@ -89,26 +89,30 @@ impl DetailedOffer {
 
 /// Terms of an offer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = OfferSaid))]
 pub struct OfferTerms {
     /// Stream name.
     pub stream: String,
-    /// Address of the account that posts the sealed batches of the stream.
+    /// Address that publishes the sealed batches of the stream.
     pub source: String,
     /// Title for people.
     pub title: String,
-    /// Unit that one tick pays for: a name of [`Unit`].
+    /// Unit of a tick: `reading`, `24-bytes`, `chunk`, `minute` or `net-reading`.
     pub unit: String,
     /// Price of a tick, in base units.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub price: u64,
-    /// Number of free sample readings; 0 = none.
+    /// Number of free sample readings; 0 if there are none.
     pub sample_readings: u16,
-    /// Minimum age of sample readings, in seconds.
+    /// Minimum age of the samples, in seconds.
     pub sample_delay_s: u32,
     /// Node id that the seller proves during the TLS handshake.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub endpoint: NodeId,
-    /// Addresses of the seller, in order of preference.
+    /// Addresses of the seller, best first.
+    #[cfg_attr(feature = "openapi", schema(value_type = Vec<String>))]
     pub addresses: Vec<SocketAddr>,
     /// Digest of the terms of use in hexadecimal, if there are any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -150,72 +154,97 @@ pub enum ChannelState {
 
 /// Payment channel in its current or final state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = ChannelShown))]
 pub struct LedgerChannel {
-    /// Channel id.
+    /// Channel id: the id of the body that opened the channel.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub id: BodyId,
-    /// Channel state.
+    /// `open`; `due`: expired, one of the next commits returns the rest of the deposit; `closed` by
+    /// the payee; `expired`.
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub state: ChannelState,
     /// Address of the payer.
     pub payer: String,
-    /// Terms, with the current deposit and expiry.
+    /// Terms of the channel, with the current `deposit` and `expiry`.
     #[serde(flatten)]
     pub terms: ChannelTerms,
     /// Number of claimed ticks.
     pub claimed: u32,
-    /// Value of the claimed ticks in base units, not limited by the deposit.
+    /// Value of the claimed ticks in base units, whatever the deposit.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub entitled: u64,
-    /// Amount paid to the payee, in base units.
+    /// Amount paid to the payee in base units: `entitled`, limited by the deposit.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub paid_out: u64,
-    /// Remaining deposit in base units. For an ended channel: the amount returned to the payer.
+    /// Rest of the deposit in base units. For an ended channel: the amount returned to the payer.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub rest: u64,
     /// Ledger time until which ticks can be claimed, in ms since the Unix epoch.
     pub due: u64,
     /// Commit that ended the channel.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ended: Option<ChannelEnd>,
-    /// Index of the commit that this state is of.
+    /// Commit of this state.
     pub commit: u64,
 }
 
 /// Terms of a payment channel.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = OpenSaid))]
 pub struct ChannelTerms {
     /// Id of the offer that the channel pays for.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub offer: BodyId,
     /// Address of the payee.
     pub payee: String,
     /// Locked deposit, in base units.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub deposit: u64,
     /// Price of a tick, in base units.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub price: u64,
-    /// Number of ticks in the pay chain.
+    /// Length of the hash chain, in ticks.
     pub length: u32,
-    /// Salt of the pay chain.
+    /// Salt of the hash chain, in hexadecimal.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub salt: Salt,
-    /// Root of the pay chain.
+    /// Root of the hash chain, in hexadecimal.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub root: PayRoot,
     /// Ledger time until which the channel is meant to be used, in ms since the Unix epoch.
     pub expiry: u64,
-    /// Period after the expiry in which claims are still accepted, in ms.
+    /// Time after `expiry` during which claims are accepted, in ms.
     pub grace_ms: u64,
 }
 
-/// Commit that ended a channel.
+/// End of a channel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Ended))]
 pub struct ChannelEnd {
     /// Index of the commit.
     pub commit: u64,
     /// Ledger time of the commit, in ms since the Unix epoch.
     pub time: u64,
+}
+
+/// Page of channels.
+#[doc(hidden)]
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct ChannelPage {
+    /// Channels in ascending order of their ids.
+    pub channels: Vec<LedgerChannel>,
+    /// Cursor of the next page.
+    pub next: String,
 }
 
 /// Page of a list that is ordered by id.

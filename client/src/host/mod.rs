@@ -6,6 +6,9 @@
 //! **Invariant: each error states whether a retry can help.** [`ClientError`] separates refusals
 //! from transient failures, and contains the delay that the node requested.
 //!
+//! The node writes its answers with the types that have an OpenAPI schema. Their comments are the
+//! descriptions in its OpenAPI document, and the order of their fields is that of its JSON.
+//!
 //! Certificates of https URLs are checked against those of the system, of `SSL_CERT_FILE`, and of
 //! [`Authorities`]. Proxies of the environment (`http_proxy`, `https_proxy`, `no_proxy`) are not
 //! used for addresses of this machine.
@@ -112,6 +115,14 @@ pub use weft_series as series;
 pub use work::attach_on_all_cores;
 
 pub use crate::views::{StreamFilter, StreamPattern, StreamPatternError};
+
+// Answers that the node writes, and that `NodeClient` converts before it returns them.
+#[doc(hidden)]
+pub use self::{
+    answers::{LogPage, TipsAnswer},
+    counts::CountPage,
+    market_answers::ChannelPage,
+};
 
 // Earlier names, which programs may still use.
 #[doc(hidden)]

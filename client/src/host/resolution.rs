@@ -8,6 +8,7 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
+use weft_core::time::Time;
 
 use super::TimePage;
 
@@ -71,12 +72,21 @@ impl Resolution {
 
 /// An account whose readings count for a sensor.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct StreamSigner {
     /// Address of the account.
     pub issuer: String,
     /// For a replaced signer: the last ledger time that counts, in ms since the Unix epoch.
     pub until: Option<u64>,
+}
+
+impl StreamSigner {
+    /// Describes the account at the address `issuer`.
+    #[doc(hidden)]
+    pub fn new(issuer: String, until: Option<Time>) -> Self {
+        Self { issuer, until: until.map(Time::as_millis) }
+    }
 }
 
 /// The signers of followed streams, as the node has reported them.

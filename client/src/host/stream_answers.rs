@@ -111,16 +111,25 @@ pub struct FinalReading {
 
 /// Stored readings of one issuer in one stream.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct IssuerSummary {
     /// Address of the issuer.
     pub issuer: String,
     /// Number of readings.
     pub readings: u64,
-    /// Time of the oldest reading.
+    /// Time of the oldest reading, in ms since the Unix epoch.
     pub first_time: u64,
-    /// Time of the newest reading.
+    /// Time of the newest reading, in ms since the Unix epoch.
     pub last_time: u64,
+}
+
+impl IssuerSummary {
+    /// Describes the readings of the account at the address `issuer`.
+    #[doc(hidden)]
+    pub const fn new(issuer: String, readings: u64, first: Time, last: Time) -> Self {
+        Self { issuer, readings, first_time: first.as_millis(), last_time: last.as_millis() }
+    }
 }
 
 /// Page of streams, sorted by name.

@@ -13,6 +13,7 @@ pub(super) mod tx_status;
 
 use data_encoding::HEXLOWER;
 use serde::Serialize;
+use weft_client::host::{self, ReadingView, TxStatus};
 use weft_core::{
     address::NetworkKind,
     authenticity::Authentic,
@@ -25,7 +26,7 @@ use weft_core::{
 use weft_formats::{Decoded, Rules};
 
 pub(crate) use self::payload::PayloadView;
-use super::{http::params::Cursor, views::tx_status::TxStatus};
+use super::http::params::Cursor;
 use crate::{ops::metrics::source_kind, pipeline::feed::Attachment};
 
 /// Maximum length of the field `decoded` in JSON, in bytes. Clients accept events of 256 KiB, and
@@ -36,13 +37,9 @@ const DECODED_BYTES_MAX: usize = 64 * 1024;
 #[derive(Debug, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Submitted {
-    /// Transaction id.
-    pub(crate) id: String,
-    /// Body id.
-    pub(crate) body: String,
-    /// Cursor of the transaction at this node.
-    #[cfg_attr(test, schema(value_type = String))]
-    pub(crate) position: Cursor,
+    #[serde(flatten)]
+    #[cfg_attr(test, schema(inline))]
+    pub(crate) stored: host::Submitted,
     /// Status of the body; only with `wait=committed`.
     #[serde(flatten)]
     pub(crate) tx_status: Option<TxStatus>,
@@ -51,8 +48,8 @@ pub(crate) struct Submitted {
 impl Submitted {
     /// The result for a transaction on disk.
     pub(crate) fn new(id: TxId, body: BodyId, position: Position) -> Self {
-        let position = Cursor::of(position);
-        Self { id: id.to_string(), body: body.to_string(), position, tx_status: None }
+        let position = Cursor::of(position).into();
+        Self { stored: host::Submitted { id, body, position }, tx_status: None }
     }
 }
 
@@ -60,19 +57,9 @@ impl Submitted {
 #[derive(Debug, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Content {
-    /// Stream name.
-    stream: String,
-    /// Content type as a number.
-    content_type: u16,
-    /// Name of the content type, if it has one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    content_type_name: Option<&'static str>,
-    /// Content, if it is valid UTF-8.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    text: Option<String>,
-    /// Content in hexadecimal, if it is not valid UTF-8.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    data: Option<String>,
+    #[serde(flatten)]
+    #[cfg_attr(test, schema(inline))]
+    raw: ReadingView,
     /// Decoded content: one item per member of a batch and per time of a SenML pack. Missing above
     /// 64 KiB; a query by time returns such content in pages.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -96,11 +83,13 @@ impl Content {
         let decoded = decode(Rules::LATEST).or_else(|| decode(Rules::V1)).unwrap_or_default();
         let (text, data) = text_or_hex(bytes);
         Self {
-            stream: stream.as_str().to_owned(),
-            content_type: content_type.0,
-            content_type_name: content_type.name(),
-            text,
-            data,
+            raw: ReadingView {
+                stream: stream.as_str().to_owned(),
+                content_type: content_type.0,
+                content_type_name: content_type.name().map(str::to_owned),
+                text,
+                data,
+            },
             decoded,
             agreement: match &body.payload {
                 Payload::AgreementCall(call) => Some(call.agreement.to_string()),

@@ -6,7 +6,7 @@ mod clock;
 mod progress;
 mod validator;
 
-use serde::Serialize;
+use weft_client::host::{Readiness, ReadinessCheck as Check};
 use weft_core::{
     committee::{Author, Committee},
     digest::NodeId,
@@ -84,31 +84,6 @@ impl From<StoreError> for StopCause {
     }
 }
 
-/// Result of all health checks.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(crate) struct Readiness {
-    /// Whether all checks passed.
-    pub(crate) ready: bool,
-    /// The checks.
-    pub(crate) checks: Vec<Check>,
-}
-
-/// Result of one health check.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(crate) struct Check {
-    /// `store`, `machine`, `peers`, `sync`, `finality`, `validator`, `evidence` or `clock`; also
-    /// `protocol` while a new network starts, `recovery` after a peer has reported a committee
-    /// recovery, `buyer` while the key for purchases is not in force, and `files` for a minute
-    /// after a lack of open files.
-    name: &'static str,
-    /// Whether the check passed.
-    ok: bool,
-    /// State of the node. If the check failed: the cause and the next step.
-    detail: String,
-}
-
 /// State of a node that the checks read.
 pub(crate) struct HealthSnapshot<'a> {
     pub(crate) stopped: Option<StopCause>,
@@ -150,9 +125,9 @@ impl HealthSnapshot<'_> {
         }));
         let ok = !self.split.awaits_operator();
         checks.extend(split::describe(&self.split).map(|detail| Check {
-            name: "recovery",
+            name: "recovery".to_owned(),
             ok,
-            detail,
+            detail: Some(detail),
         }));
         // These pass, because a load balancer would move the connections to the other nodes.
         checks.extend(self.buyer.clone().map(|cause| Check::passed("buyer", cause)));
@@ -334,16 +309,6 @@ impl HealthSnapshot<'_> {
              disk; /v1/evidence has the proof"
         );
         Check::passed("evidence", detail)
-    }
-}
-
-impl Check {
-    fn passed(name: &'static str, detail: impl Into<String>) -> Self {
-        Self { name, ok: true, detail: detail.into() }
-    }
-
-    fn failed(name: &'static str, detail: impl Into<String>) -> Self {
-        Self { name, ok: false, detail: detail.into() }
     }
 }
 

@@ -6,11 +6,14 @@
 use std::collections::VecDeque;
 
 use reqwest::Response;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 use weft_core::{
+    address::NetworkKind,
+    commit::{CommitRecord, Leaf},
     digest::{BodyId, TxId},
     time::Backoff,
+    tx::{Body, BodyReading},
 };
 use weft_formats::{Decoded, history::HistoryPosition};
 
@@ -23,17 +26,21 @@ use crate::host::{
 };
 
 /// Decoded readings of a transaction that took effect, or of one member of a bundle.
-#[derive(Clone, Debug, PartialEq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = ReadingsEvent))]
 #[non_exhaustive]
 pub struct FinalReadings {
     /// Index of the commit.
     pub commit: u64,
     /// Index of the transaction in the commit.
     pub leaf: u32,
-    /// The index if each member of a bundle counts as a transaction. `None` if it equals `leaf`.
+    /// The index if each member of a bundle counts as a transaction, as it does in event ids.
+    /// Missing if it equals `leaf`.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub number: Option<u32>,
     /// Ledger time of the commit, in ms since the Unix epoch.
     #[serde(default)]
+    #[cfg_attr(feature = "openapi", schema(required = true))]
     pub committed: u64,
     /// Stream name.
     pub stream: String,
@@ -41,12 +48,45 @@ pub struct FinalReadings {
     pub issuer: String,
     /// Transaction id.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub id: TxId,
     /// Body id.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub body: BodyId,
-    /// One reading, or the readings of a batch.
+    /// Sequence of the body.
+    #[serde(default)]
+    #[cfg_attr(feature = "openapi", schema(required = true))]
+    sequence: u64,
+    /// The readings, with the times that a query by time returns.
     pub decoded: Vec<Decoded>,
+}
+
+impl FinalReadings {
+    /// Describes one reading of `body`, which `leaf` orders at `index` of a commit.
+    #[doc(hidden)]
+    pub fn new(
+        record: &CommitRecord,
+        index: u32,
+        leaf: &Leaf,
+        body: &Body,
+        reading: &BodyReading<'_>,
+        decoded: Vec<Decoded>,
+        kind: NetworkKind,
+    ) -> Self {
+        Self {
+            commit: record.index.0,
+            leaf: index,
+            number: None,
+            committed: record.time.as_millis(),
+            stream: reading.data.stream.to_string(),
+            issuer: body.issuer.text(kind),
+            id: leaf.tx.member(reading.member),
+            body: leaf.body.member(reading.member),
+            sequence: body.sequence.0,
+            decoded,
+        }
+    }
 }
 
 /// Event of a [`FinalFeed`].

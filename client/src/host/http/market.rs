@@ -4,7 +4,7 @@ use weft_core::digest::BodyId;
 
 use super::{NodeClient, id_paging, present};
 use crate::host::{
-    ClientError, DetailedOffer, LedgerChannel, ListedOffer, MarketPage,
+    ChannelPage, ClientError, DetailedOffer, LedgerChannel, ListedOffer, MarketPage,
     offer_search::{OfferSearch, OfferTraits},
 };
 
@@ -100,13 +100,9 @@ impl NodeClient {
         after: Option<&str>,
         limit: u16,
     ) -> Result<MarketPage<LedgerChannel>, ClientError> {
-        #[derive(serde::Deserialize)]
-        struct Answer {
-            channels: Vec<LedgerChannel>,
-            next: String,
-        }
         let query = id_paging(after, limit);
-        let answer: Answer = self.json(&["v1", "accounts", address, "channels"], &query).await?;
+        let answer: ChannelPage =
+            self.json(&["v1", "accounts", address, "channels"], &query).await?;
         Ok(MarketPage { items: answer.channels, next: answer.next })
     }
 

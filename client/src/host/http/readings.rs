@@ -16,8 +16,8 @@ use weft_series::{Selector, SeriesPage};
 
 use super::{NodeClient, SUBMIT_TIMEOUT, id_paging, paging, present, time_parameter};
 use crate::host::{
-    ClientError, Cursor, FinalReading, MarketPage, NameScope, Page, Problem, Reading, StreamCount,
-    StreamPage, StreamPattern, TimePage, TimeQuery, codes,
+    ClientError, CountPage, Cursor, FinalReading, MarketPage, NameScope, Page, Problem, Reading,
+    StreamCount, StreamPage, StreamPattern, TimePage, TimeQuery, codes,
 };
 
 /// Longest page of series, in bytes: the most intervals of a page, with a margin.
@@ -276,15 +276,10 @@ impl NodeClient {
         after: Option<&str>,
         limit: u16,
     ) -> Result<MarketPage<StreamCount>, ClientError> {
-        #[derive(Deserialize)]
-        struct Answer {
-            counts: Vec<StreamCount>,
-            next: String,
-        }
         let mut query = id_paging(after, limit);
         query.push(("issuer", issuer.to_owned()));
         query.extend(stream.map(|stream| ("stream", stream.to_owned())));
-        let answer: Answer = self.json(&["v1", "counts"], &query).await?;
+        let answer: CountPage = self.json(&["v1", "counts"], &query).await?;
         Ok(MarketPage { items: answer.counts, next: answer.next })
     }
 

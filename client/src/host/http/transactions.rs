@@ -17,7 +17,7 @@ use weft_formats::history::{HistoryPage, HistoryPosition};
 
 use super::{NodeClient, OCTETS, SUBMIT_TIMEOUT, paging};
 use crate::host::{
-    ClientError, Commit, Cursor, LogLine, Page, Problem, Submitted, SubmittedBodies, Tips,
+    ClientError, Commit, Cursor, LogLine, LogPage, Page, Problem, Submitted, SubmittedBodies, Tips,
     TxDetails, codes,
 };
 
@@ -103,14 +103,9 @@ impl NodeClient {
         after: Cursor,
         limit: u16,
     ) -> Result<Page<LogLine>, ClientError> {
-        #[derive(Deserialize)]
-        struct Answer {
-            transactions: Vec<LogLine>,
-            next: Cursor,
-        }
         let query = paging(after, limit);
         let node = self.pin_for_paging(after).await?;
-        let answer: Answer = node.json(&["v1", "transactions"], &query).await?;
+        let answer: LogPage = node.json(&["v1", "transactions"], &query).await?;
         Ok(Page { items: answer.transactions, next: answer.next })
     }
 

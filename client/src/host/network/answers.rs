@@ -4,10 +4,15 @@
 
 use serde::{Deserialize, Serialize};
 use weft_core::{
+    address::Address,
     commit::CommitRecord,
+    committee::Author,
     digest::{BodyId, CommitId, ConfigId, NodeId},
-    epoch::{Handover, NetworkConfig},
+    epoch::{Governors, Handover, NetworkConfig},
+    genesis::Genesis,
+    time::Time,
     tx::GovernanceProposal,
+    units::CommitIndex,
 };
 
 use crate::host::text::{self, encoded::Encoded};
@@ -62,10 +67,12 @@ pub struct NetworkInfo {
 
 /// Statement of a peer that an epoch began with a recovery file. Any peer can invent one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct RecoveryReportInfo {
-    /// The peer.
+    /// Node id of the peer.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub reporter: NodeId,
     /// The epoch that the file starts.
     pub epoch: u32,
@@ -73,9 +80,24 @@ pub struct RecoveryReportInfo {
     pub commit: u64,
     /// Id of the file.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub file: CommitId,
     /// Whether the node is not ready until its operator answers.
     pub awaits_operator: bool,
+}
+
+impl RecoveryReportInfo {
+    /// Describes the report of a peer.
+    #[doc(hidden)]
+    pub const fn new(
+        reporter: NodeId,
+        epoch: u32,
+        commit: CommitIndex,
+        file: CommitId,
+        awaits_operator: bool,
+    ) -> Self {
+        Self { reporter, epoch, commit: commit.0, file, awaits_operator }
+    }
 }
 
 /// State of a validator.
@@ -104,13 +126,23 @@ pub struct ValidatorInfo {
 
 /// Index and id of a commit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct CommitInfo {
     /// Index of the commit.
     pub index: u64,
     /// Commit id.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub id: CommitId,
+}
+
+impl CommitInfo {
+    /// Names a commit.
+    #[doc(hidden)]
+    pub const fn new(index: CommitIndex, id: CommitId) -> Self {
+        Self { index: index.0, id }
+    }
 }
 
 /// The last commit of a node.
@@ -137,12 +169,21 @@ impl LastCommit {
 
 /// An approved config that is not in force yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct PendingInfo {
     /// The config.
     pub config: ConfigInfo,
     /// Ledger time from which the readiness of a quorum is enough, in ms since the Unix epoch.
     pub deadline: u64,
+}
+
+impl PendingInfo {
+    /// Adds the deadline to a config.
+    #[doc(hidden)]
+    pub const fn new(config: ConfigInfo, deadline: Time) -> Self {
+        Self { config, deadline: deadline.as_millis() }
+    }
 }
 
 /// A proposal that lacks approvals.
@@ -200,12 +241,14 @@ impl EpochInfo {
 
 /// A network config.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct ConfigInfo {
     /// Number of the config and of its epoch.
     pub epoch: u32,
     /// Config id.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub id: ConfigId,
     /// Protocol version.
     pub protocol: u16,
@@ -223,10 +266,48 @@ pub struct ConfigInfo {
     pub governors: Vec<GovernorInfo>,
     /// Weight of approvals that a proposal needs.
     pub required_weight: u64,
+    /// The config, encoded in hexadecimal.
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     bytes: Encoded<NetworkConfig>,
 }
 
 impl ConfigInfo {
+    /// Describes a config of the network of `genesis`.
+    #[doc(hidden)]
+    pub fn new(config: &NetworkConfig, genesis: &Genesis) -> Self {
+        let NetworkConfig { params, committee, .. } = config;
+        let member = |(author, node): (Author, &NodeId)| MemberInfo {
+            node: *node,
+            weight: committee.weight(author),
+        };
+        let governor = |(account, weight): (Address, u64)| GovernorInfo {
+            address: account.text(genesis.kind),
+            weight,
+        };
+        Self {
+            epoch: config.number,
+            id: config.id(genesis.network()),
+            protocol: config.protocol,
+            params: ParamsInfo {
+                work_bits: params.work_bits,
+                schemes: params.schemes.iter().map(|scheme| scheme.name().to_owned()).collect(),
+                dust: params.dust.to_string(),
+                snapshot_every: params.snapshot_every,
+                round_ms: Some(config.round_time().as_millis()),
+            },
+            committee: committee.authors().zip(committee.nodes()).map(member).collect(),
+            quorum: committee.quorum(),
+            faulty: committee.faulty(),
+            governed_by: match config.governors {
+                Governors::Validators => "validators".to_owned(),
+                Governors::Accounts { .. } => "accounts".to_owned(),
+            },
+            governors: config.governor_weights().into_iter().map(governor).collect(),
+            required_weight: config.required_weight(),
+            bytes: Encoded(config.clone()),
+        }
+    }
+
     /// The config.
     pub const fn decoded(&self) -> &NetworkConfig {
         &self.bytes.0
@@ -235,6 +316,7 @@ impl ConfigInfo {
 
 /// Network parameters.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct ParamsInfo {
     /// Proof of work for a small transaction, in zero bits.
@@ -247,15 +329,18 @@ pub struct ParamsInfo {
     pub snapshot_every: u32,
     /// Pause of a round while transactions wait, in ms. Nodes of protocol 2 do not report it.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(value_type = u8, required = true))]
     pub round_ms: Option<u8>,
 }
 
 /// A validator in a config.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct MemberInfo {
     /// Node id.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub node: NodeId,
     /// Weight of its votes.
     pub weight: u64,
@@ -263,6 +348,7 @@ pub struct MemberInfo {
 
 /// An account that approves proposals.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct GovernorInfo {
     /// Address.

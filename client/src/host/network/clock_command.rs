@@ -4,14 +4,15 @@
 //! request:  challenge 32 | time 8 | signature over ("weft.clk" | challenge | time)
 //! ```
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use weft_core::{
     codec::{Decode, DecodeError, Encode, Reader},
-    time::Time,
+    time::{Span, Time},
 };
 
 /// The clocks of a node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct NodeClocks {
     /// Time of the node, in ms since the Unix epoch.
@@ -20,6 +21,18 @@ pub struct NodeClocks {
     pub system_time: u64,
     /// Forward step of the system clock that waits for the operator, in ms; 0 without one.
     pub refused_step_ms: u64,
+}
+
+impl NodeClocks {
+    /// Describes the clocks of a node.
+    #[doc(hidden)]
+    pub const fn new(time: Time, system_time: Time, refused_step: Span) -> Self {
+        Self {
+            time: time.as_millis(),
+            system_time: system_time.as_millis(),
+            refused_step_ms: refused_step.as_millis(),
+        }
+    }
 }
 
 /// Confirmation that a system clock is right.

@@ -7,11 +7,12 @@ use tokio::{
     sync::broadcast::{self, error::RecvError},
     time::timeout_at,
 };
+use weft_client::host::TxStatus;
 use weft_core::digest::BodyId;
 
 use super::Api;
 use crate::{
-    api::{http::problem::ApiResult, views::tx_status::TxStatus},
+    api::{http::problem::ApiResult, views::tx_status::lacks_compute_budget},
     pipeline::feed::Finality,
 };
 
@@ -78,11 +79,11 @@ impl Api {
             let as_of = self.as_of();
             let tx_status = self.read(move |store| {
                 let attachments = store.attachments(&body);
-                (!attachments.is_empty(), TxStatus::of_body(store, &attachments, as_of))
+                (!attachments.is_empty(), as_of.body_status(store, &attachments))
             });
             let (is_here, tx_status) = tx_status.await?;
             // The node attaches a body again that lacked compute budget.
-            let needs_client = tx_status.needs_attachment() && !tx_status.lacks_compute_budget();
+            let needs_client = tx_status.needs_attachment() && !lacks_compute_budget(&tx_status);
             let done = !is_here || tx_status.is_settled() || needs_client;
             if done || finals.next(&body).await.is_none() {
                 return Ok(tx_status);

@@ -13,6 +13,7 @@ use bytes::{Bytes, BytesMut};
 use data_encoding::HEXLOWER;
 use futures_util::StreamExt as _;
 use serde::{Deserialize, Serialize, Serializer, de::DeserializeOwned};
+use weft_client::host;
 use weft_core::{admit::Refusal, params::TRANSACTION_BYTES_MAX, tx::StreamName, units::Position};
 
 use super::problem::Problem;
@@ -86,6 +87,12 @@ impl FromStr for Cursor {
 impl Serialize for Cursor {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(self)
+    }
+}
+
+impl From<Cursor> for host::Cursor {
+    fn from(cursor: Cursor) -> Self {
+        Self(cursor.0)
     }
 }
 

@@ -3,7 +3,10 @@
 use axum::{Extension, Json, extract::State, http::StatusCode};
 use serde::Serialize;
 use tokio::task::spawn_blocking;
-use weft_client::host::{codes, devices::TokenRequest};
+use weft_client::host::{
+    codes,
+    devices::{GrantToken, TokenRequest},
+};
 use weft_core::{
     codec::Decode as _,
     keys::{HostVerifier, Verify as _},
@@ -80,25 +83,13 @@ async fn access(
     Json(Access { readers: api.config.readers, name, read, all, until })
 }
 
-/// Reader token for a Grant.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct IssuedToken {
-    /// The token, for the header `Authorization`. Valid at this node only.
-    token: String,
-    /// Streams of the device that the token opens. A final `*` matches any suffix.
-    scope: String,
-    /// Expiry of the Grant, in ms since the Unix epoch; null until its revocation.
-    until: Option<u64>,
-}
-
 /// Takes a request of `weft grant token`, signed by an account with a Grant `read`. The token opens
 /// queries by time for the readings of one device since its last change of owner.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/access/tokens", tag = "devices",
     request_body(content = Vec<u8>, content_type = "application/octet-stream"),
     responses(
-        (status = 200, body = IssuedToken),
+        (status = 200, body = GrantToken),
         (status = 400, description = "Malformed request", body = Problem),
         (status = 403, description = "Invalid signature or time, or no access", body = Problem),
         (status = 413, description = "Request too long", body = Problem),
@@ -107,7 +98,7 @@ struct IssuedToken {
 async fn issue_token(
     State(api): State<SharedApi>,
     Octets(bytes): Octets<REQUEST_BYTES_MAX>,
-) -> ApiResult<Json<IssuedToken>> {
+) -> ApiResult<Json<GrantToken>> {
     let request = TokenRequest::from_bytes(&bytes).map_err(|error| {
         let detail = format!("invalid token request: {error}; use `weft grant token`");
         Problem::new(StatusCode::BAD_REQUEST, "malformed", detail)
@@ -128,9 +119,6 @@ async fn issue_token(
     let verdict = spawn_blocking(move || HostVerifier.verify(&key, &message, &signature)).await;
     let verdict = verdict.map_err(|_| Problem::stopping())?;
     verdict.map_err(|error| refuse(format!("{error}; sign the request for node {node}")))?;
-    Ok(Json(IssuedToken {
-        token: api.authenticator.grants.seal(claims),
-        scope: access.scope.to_string(),
-        until: access.until.map(Time::as_millis),
-    }))
+    let token = api.authenticator.grants.seal(claims);
+    Ok(Json(GrantToken::new(token, &access.scope, access.until)))
 }

@@ -4,6 +4,7 @@
 
 use axum::{Json, extract::State};
 use serde::Serialize;
+use weft_client::host::TxStatus;
 use weft_core::{
     address::{Address, NetworkKind},
     codec::Decode as _,
@@ -24,7 +25,7 @@ use crate::api::{
         params::{Cursor, Paging, Params, Segment, page},
         problem::ApiResult,
     },
-    views::{PayloadView, tx_status::TxStatus},
+    views::PayloadView,
 };
 
 pub(super) fn routes() -> Routes {
@@ -105,7 +106,7 @@ async fn history(
         let behind = |(sequence, _): &(Sequence, TxId)| Cursor::behind(sequence.0);
         let (bodies, next) = page(&found, after, behind, |(_, id)| {
             let (body_id, body) = stored(store, id)?;
-            Some(HistoryEntry::of(id, &body_id, &body, kind, TxStatus::of(store, id, as_of)))
+            Some(HistoryEntry::of(id, &body_id, &body, kind, as_of.tx_status(store, id)))
         });
         HistoryPage { bodies, next }
     });
@@ -160,8 +161,7 @@ async fn received(
             |(place, _)| behind(*place),
             |(_, id)| {
                 let (body_id, body) = stored(store, id)?;
-                let done =
-                    HistoryEntry::of(id, &body_id, &body, kind, TxStatus::of(store, id, as_of));
+                let done = HistoryEntry::of(id, &body_id, &body, kind, as_of.tx_status(store, id));
                 let amount = paid_to(&address, &body).to_string();
                 Some(Received { from: body.issuer.text(kind), amount, done })
             },

@@ -1,9 +1,8 @@
 //! Routes of the clock: its state, and the operator's confirmation of a step.
 
 use axum::{Json, extract::State, http::StatusCode};
-use serde::Serialize;
 use tokio::task::spawn_blocking;
-use weft_client::host::network::AcceptClock;
+use weft_client::host::network::{AcceptClock, NodeClocks};
 
 use super::table::{Routes, routes};
 use crate::{
@@ -27,25 +26,9 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-/// The clocks of a node.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct NodeClocks {
-    /// Time of the node, in ms since the Unix epoch.
-    time: u64,
-    /// System clock of its machine, in ms since the Unix epoch.
-    system_time: u64,
-    /// Forward step of the system clock that waits for the operator, in ms; 0 without one.
-    refused_step_ms: u64,
-}
-
 impl From<ClockState> for NodeClocks {
     fn from(state: ClockState) -> Self {
-        Self {
-            time: state.time.as_millis(),
-            system_time: state.system.as_millis(),
-            refused_step_ms: state.refused_step().as_millis(),
-        }
+        Self::new(state.time, state.system, state.refused_step())
     }
 }
 

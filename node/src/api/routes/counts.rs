@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use axum::{Extension, Json, extract::State, http::StatusCode, response::Response};
 use data_encoding::HEXLOWER;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use tokio::time::{Instant, timeout_at};
 use weft_client::host::{
-    StreamCount, codes,
+    CountPage, StreamCount, codes,
     time_text::{self, TimeZone},
 };
 use weft_core::{
@@ -65,16 +65,6 @@ struct CountParams {
     issuer: String,
     /// Stream name. Default: all streams that the token opens.
     stream: Option<String>,
-}
-
-/// Page of counts.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct CountPage {
-    /// Counts of the page.
-    counts: Vec<StreamCount>,
-    /// Cursor of the next page; unchanged at the end of the list.
-    next: String,
 }
 
 /// Lists the running and the ended counts of an issuer. An ended count stays for 366 days.

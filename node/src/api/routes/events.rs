@@ -10,10 +10,9 @@
 //! to resume and disconnected; other subscribers are not delayed.
 
 mod commits;
-mod committed;
 mod filter;
 mod kinds;
-mod readings;
+mod ordered;
 mod resume;
 mod subscriber;
 mod takeover;
@@ -97,7 +96,7 @@ enum EventData {
     /// `attached`.
     Attached(Box<Reading>),
     /// `committed`.
-    Committed(committed::CommittedEvent),
+    Committed(weft_client::host::Committed),
     /// `certified`: a quorum signed this commit and thereby all earlier ones.
     Certified {
         /// Index of the commit.
@@ -118,7 +117,7 @@ enum EventData {
     /// `agreements`.
     Agreements(Box<StepView>),
     /// `readings`.
-    Readings(Box<readings::ReadingsEvent>),
+    Readings(Box<weft_client::host::FinalReadings>),
 }
 
 /// Streams server-sent events. `attached`: a reading, each body once. `committed`: a transaction of

@@ -3,6 +3,7 @@
 use axum::{Extension, Json, extract::State};
 use data_encoding::{BASE64, HEXLOWER};
 use serde::Serialize;
+use weft_client::host::{CommitLeaf, SequenceGap};
 use weft_core::{
     codec::Encode as _, machine::Archive, replay::SequenceRestart, units::CommitIndex,
 };
@@ -18,7 +19,7 @@ use crate::api::{
         authenticity::{next_sequence, sequence_restart},
         reader::Reader,
     },
-    views::tx_status::OutcomeView,
+    views::tx_status::describe_outcome,
 };
 
 pub(super) fn routes() -> Routes {
@@ -47,7 +48,7 @@ struct Account {
     /// One above the highest consumed sequence.
     consumed: u64,
     /// Unused sequences below `consumed`, in ascending ranges.
-    gaps: Vec<Gap>,
+    gaps: Vec<SequenceGap>,
     /// Present if a change of the key has lowered `next` and `consumed`.
     #[serde(skip_serializing_if = "Option::is_none")]
     restart: Option<Restart>,
@@ -74,16 +75,6 @@ impl Restart {
     fn of(restart: SequenceRestart) -> Self {
         Self { commit: restart.commit.0, bytes: BASE64.encode(&restart.to_bytes()) }
     }
-}
-
-/// Range of unused sequences.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct Gap {
-    /// First sequence.
-    first: u64,
-    /// One above the last sequence.
-    end: u64,
 }
 
 /// Returns an account in the state of the last commit.
@@ -114,7 +105,10 @@ async fn account(
             exists,
             balance: account.balance.to_string(),
             consumed: account.next().0,
-            gaps: account.gaps().map(|gap| Gap { first: gap.start, end: gap.end }).collect(),
+            gaps: account
+                .gaps()
+                .map(|gap| SequenceGap { first: gap.start, end: gap.end })
+                .collect(),
             restart: sequence_restart(Archive::new(store), &address).map(Restart::of),
             key: account.key_in_force(&address).to_string(),
             admitted: Archive::new(store).is_member(&address, config, time),
@@ -150,19 +144,7 @@ struct Commit {
     #[serde(skip_serializing_if = "Option::is_none")]
     state_root: Option<String>,
     /// Ordered transactions, at most 4,096.
-    leaves: Vec<LeafView>,
-}
-
-/// Transaction in a commit.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = LeafShown))]
-struct LeafView {
-    /// Transaction id.
-    id: String,
-    /// Body id.
-    body: String,
-    /// Result of the execution.
-    outcome: OutcomeView,
+    leaves: Vec<CommitLeaf>,
 }
 
 /// Returns the last commit. At a node with reader tokens, `leaves` is empty unless the token opens
@@ -205,10 +187,10 @@ impl Api {
             let archive = Archive::new(store);
             let record = archive.record(index)?;
             let leaves = archive.leaves(index)?;
-            let leaf = |leaf: &weft_core::commit::Leaf| LeafView {
-                id: leaf.tx.to_string(),
-                body: leaf.body.to_string(),
-                outcome: leaf.outcome.into(),
+            let leaf = |leaf: &weft_core::commit::Leaf| CommitLeaf {
+                id: leaf.tx,
+                body: leaf.body,
+                outcome: describe_outcome(leaf.outcome),
             };
             Some(Commit {
                 index: index.0,

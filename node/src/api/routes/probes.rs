@@ -9,6 +9,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use serde::Serialize;
+use weft_client::host::Readiness;
 
 use super::table::{Routes, routes};
 use crate::{
@@ -17,7 +18,7 @@ use crate::{
         http::problem::ApiResult,
     },
     ops::{
-        health::{HealthSnapshot, Readiness},
+        health::HealthSnapshot,
         metrics::{Gauges, signing_kind},
     },
 };

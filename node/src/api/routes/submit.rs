@@ -41,7 +41,7 @@ use crate::{
             proof_of_work::{PoolFull, random},
             pruned::{is_body_pruned, is_consumer_pruned},
         },
-        views::{Submitted, tx_status::TxStatus},
+        views::Submitted,
     },
     pipeline::submit::Pending,
 };
@@ -322,7 +322,7 @@ impl Api {
         self.read(move |store| {
             let attachments = store.attachments(&body);
             let first = *attachments.first()?;
-            if TxStatus::of_body(store, &attachments, as_of).needs_attachment() {
+            if as_of.body_status(store, &attachments).needs_attachment() {
                 return None;
             }
             Some((store.entry(&first)?, store.transaction(&first)?))
@@ -342,7 +342,7 @@ impl Api {
         self.read(move |store| {
             let archive = Archive::new(store);
             let is_open = archive.place(&id).is_none() && store.entry(&id).is_some();
-            (is_open && !TxStatus::of(store, &id, as_of).stale).then_some(id)
+            (is_open && !as_of.tx_status(store, &id).stale).then_some(id)
         })
         .await
     }

@@ -6,10 +6,10 @@ use axum::{
     http::{HeaderMap, HeaderValue, header},
     response::{IntoResponse, Response},
 };
-use data_encoding::HEXLOWER;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
+use weft_client::host::{LogLine, LogPage, TipsAnswer};
 use weft_core::{
-    codec::{Decode as _, Encode as _},
+    codec::Decode as _,
     digest::{BodyId, TxId},
     machine::{Archive, LogEntry, SubmitRefusal},
     tx::Transaction,
@@ -33,7 +33,7 @@ use crate::api::{
         pruned::{is_body_pruned, is_transaction_pruned},
         reader::Reader,
     },
-    views::{TransactionView, tx_status::TxStatus},
+    views::TransactionView,
 };
 
 const OCTETS: &str = "application/octet-stream";
@@ -47,71 +47,19 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-/// Parameters for new transactions.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct Tips {
-    /// Tips to attach to, at most 64, in random order.
-    tips: Vec<String>,
-    /// Anchor for new attachments: 32 bytes in hexadecimal.
-    anchor: String,
-    /// Proof of work for a small transaction, in zero bits.
-    work_bits: u8,
-    /// Network number in bodies: 4 bytes in hexadecimal.
-    network: String,
-    /// Id of the genesis.
-    genesis: String,
-    /// Prefix of addresses.
-    prefix: &'static str,
-    /// Signature schemes that the network accepts.
-    schemes: Vec<&'static str>,
-}
-
 /// Returns tips and network parameters for new transactions.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/tips", tag = "query",
-    responses((status = 200, body = Tips), (status = 503, body = Problem))
+    responses((status = 200, body = TipsAnswer), (status = 503, body = Problem))
 ))]
-async fn tips(State(api): State<SharedApi>) -> ApiResult<Json<Tips>> {
+async fn tips(State(api): State<SharedApi>) -> ApiResult<Json<TipsAnswer>> {
     let status = api.status.borrow().clone();
     if status.sync.is_some() {
         // The network would never order a transaction attached to outdated tips.
         return Err(SubmitRefusal::Behind.into());
     }
     let params = &status.epoch.anchor_config.params;
-    Ok(Json(Tips {
-        tips: status.tips.iter().map(ToString::to_string).collect(),
-        anchor: HEXLOWER.encode(&status.anchor.to_bytes()),
-        work_bits: params.work_bits,
-        network: api.genesis.network().to_string(),
-        genesis: api.genesis.id().to_string(),
-        prefix: api.genesis.kind.prefix(),
-        schemes: params.schemes.iter().map(|scheme| scheme.name()).collect(),
-    }))
-}
-
-/// Entry of the transaction log.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct LogLine {
-    /// Cursor of the transaction at this node.
-    #[cfg_attr(test, schema(value_type = String))]
-    cursor: Cursor,
-    /// Transaction id.
-    id: String,
-    /// Body id.
-    body: String,
-}
-
-/// Page of the transaction log.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct LogPage {
-    /// Entries in ascending order.
-    transactions: Vec<LogLine>,
-    /// Cursor of the next page.
-    #[cfg_attr(test, schema(value_type = String))]
-    next: Cursor,
+    Ok(Json(TipsAnswer::new(status.tips.clone(), status.anchor, params, &api.genesis)))
 }
 
 /// Lists the transaction log of this node in ascending order.
@@ -126,12 +74,10 @@ async fn log(
     let (after, limit) = paging.read()?;
     let entries = api.read(move |store| store.log(after.begin(), limit)).await?;
     let line = |entry: &LogEntry| {
-        let id = entry.id.to_string();
-        let body = entry.body.to_string();
-        Some(LogLine { cursor: Cursor::of(entry.position), id, body })
+        Some(LogLine { cursor: Cursor::of(entry.position).into(), id: entry.id, body: entry.body })
     };
     let (transactions, next) = page(&entries, after, |last| Cursor::of(last.position), line);
-    Ok(Json(LogPage { transactions, next }))
+    Ok(Json(LogPage { transactions, next: next.into() }))
 }
 
 #[derive(Deserialize)]
@@ -173,7 +119,7 @@ async fn transaction(
         if is_transaction_pruned(store, &id) {
             return None;
         }
-        Some((entry, bytes, member, TxStatus::of(store, &id, as_of), is_authentic(store, &entry)))
+        Some((entry, bytes, member, as_of.tx_status(store, &id), is_authentic(store, &entry)))
     });
     let absent = || api.absent(&format!("transaction {id}"));
     let Some((entry, bytes, member, tx_status, authentic)) = found.await? else {
@@ -239,7 +185,7 @@ async fn body(
         if attachments.iter().all(|id| archive.is_below(id)) || is_body_pruned(store, &id) {
             return None;
         }
-        let tx_status = TxStatus::of_body(store, &attachments, as_of);
+        let tx_status = as_of.body_status(store, &attachments);
         let entry = store.entry(first)?;
         let bytes = store.transaction(first)?;
         Some((entry, bytes, attachments, tx_status, is_authentic(store, &entry)))

@@ -5,6 +5,7 @@
 
 use data_encoding::HEXLOWER;
 use serde::Serialize;
+use weft_client::host::{ChannelTerms, OfferTerms};
 use weft_core::{
     address::NetworkKind,
     market::details::OfferDetails,
@@ -14,56 +15,28 @@ use weft_core::{
     },
 };
 
-/// Offer of a stream.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = OfferSaid))]
-pub(crate) struct OfferPayload {
-    /// Stream name.
-    stream: String,
-    /// Address that publishes the sealed batches of the stream.
-    source: String,
-    /// Title for people.
-    title: String,
-    /// Unit of a tick: `reading`, `24-bytes`, `chunk`, `minute` or `net-reading`.
-    unit: &'static str,
-    /// Price of a tick.
-    price: String,
-    /// Number of free sample readings; 0 if there are none.
-    sample_readings: u16,
-    /// Minimum age of the samples, in seconds.
-    sample_delay_s: u32,
-    /// Node id that the seller proves.
-    endpoint: String,
-    /// Addresses of the seller, best first.
-    addresses: Vec<String>,
-    /// Digest of the terms of use in hexadecimal, if there are any.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    terms: Option<String>,
-    /// Time until which the offer is listed.
-    expiry: u64,
+pub(crate) fn offer_terms(offer: &Offer, kind: NetworkKind) -> OfferTerms {
+    OfferTerms {
+        stream: offer.stream.to_string(),
+        source: offer.source.text(kind),
+        title: offer.title.as_str().to_owned(),
+        unit: offer.unit.name().to_owned(),
+        price: offer.price.0,
+        sample_readings: offer.sample.readings,
+        sample_delay_s: offer.sample.delay_s,
+        endpoint: offer.endpoint,
+        addresses: offer.addresses.clone(),
+        terms: (offer.terms != [0; 32]).then(|| HEXLOWER.encode(&offer.terms)),
+        expiry: offer.expiry.as_millis(),
+    }
 }
 
-impl OfferPayload {
-    pub(crate) fn of(offer: &Offer, kind: NetworkKind) -> Self {
-        Self {
-            stream: offer.stream.to_string(),
-            source: offer.source.text(kind),
-            title: offer.title.as_str().to_owned(),
-            unit: offer.unit.name(),
-            price: offer.price.to_string(),
-            sample_readings: offer.sample.readings,
-            sample_delay_s: offer.sample.delay_s,
-            endpoint: offer.endpoint.to_string(),
-            addresses: offer.addresses.iter().map(ToString::to_string).collect(),
-            terms: (offer.terms != [0; 32]).then(|| HEXLOWER.encode(&offer.terms)),
-            expiry: offer.expiry.as_millis(),
-        }
+/// Names the net reading, on which a buyer that does not know this unit fails in time.
+pub(crate) fn net_if(mut terms: OfferTerms, is_net: bool) -> OfferTerms {
+    if is_net {
+        terms.unit = OfferDetails::NET_UNIT.to_owned();
     }
-
-    /// Names the net reading, on which a buyer that does not know this unit fails in time.
-    pub(crate) fn net_if(self, is_net: bool) -> Self {
-        Self { unit: if is_net { OfferDetails::NET_UNIT } else { self.unit }, ..self }
-    }
+    terms
 }
 
 /// End of an offer.
@@ -80,43 +53,17 @@ impl OfferReference {
     }
 }
 
-/// Terms of a payment channel.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = OpenSaid))]
-pub(crate) struct ChannelTerms {
-    /// Offer id.
-    offer: String,
-    /// Address of the payee.
-    payee: String,
-    /// Locked deposit.
-    deposit: String,
-    /// Price of a tick.
-    price: String,
-    /// Length of the hash chain, in ticks.
-    length: u32,
-    /// Salt of the hash chain, in hexadecimal.
-    salt: String,
-    /// Root of the hash chain, in hexadecimal.
-    root: String,
-    /// End of the planned use.
-    expiry: u64,
-    /// Time after `expiry` during which claims are accepted, in ms.
-    grace_ms: u64,
-}
-
-impl ChannelTerms {
-    pub(crate) fn of(open: &ChannelOpen, kind: NetworkKind) -> Self {
-        Self {
-            offer: open.offer.to_string(),
-            payee: open.payee.text(kind),
-            deposit: open.deposit.to_string(),
-            price: open.price.to_string(),
-            length: open.length,
-            salt: open.salt.to_string(),
-            root: open.root.to_string(),
-            expiry: open.expiry.as_millis(),
-            grace_ms: open.grace.as_millis(),
-        }
+pub(crate) fn channel_terms(open: &ChannelOpen, kind: NetworkKind) -> ChannelTerms {
+    ChannelTerms {
+        offer: open.offer,
+        payee: open.payee.text(kind),
+        deposit: open.deposit.0,
+        price: open.price.0,
+        length: open.length,
+        salt: open.salt,
+        root: open.root,
+        expiry: open.expiry.as_millis(),
+        grace_ms: open.grace.as_millis(),
     }
 }
 

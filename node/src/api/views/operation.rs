@@ -1,13 +1,18 @@
 //! JSON representation of the payloads of protocol 8: bundles, counts, offers and selectors.
 
 use serde::Serialize;
+use weft_client::host::OfferTerms;
 use weft_core::{
     address::NetworkKind,
     machine::LogEntry,
     tx::{Body, BodyReading, Bundle, DescribedOffer, OfferUpdate, SelectorPublication, StreamName},
 };
 
-use super::{Content, market::OfferPayload, text_or_hex};
+use super::{
+    Content,
+    market::{net_if, offer_terms},
+    text_or_hex,
+};
 
 /// Readings of many streams under one signature.
 #[derive(Debug, Serialize)]
@@ -79,7 +84,7 @@ pub(crate) struct DescribedOfferPayload {
     summary: String,
     /// The offer.
     #[serde(flatten)]
-    offer: OfferPayload,
+    offer: OfferTerms,
     /// The description.
     #[serde(flatten)]
     description: DescriptionView,
@@ -89,7 +94,7 @@ impl DescribedOfferPayload {
     pub(super) fn of(summary: String, described: &DescribedOffer, kind: NetworkKind) -> Self {
         Self {
             summary,
-            offer: OfferPayload::of(&described.offer, kind).net_if(described.is_net),
+            offer: net_if(offer_terms(&described.offer, kind), described.is_net),
             description: DescriptionView::of(&described.description),
         }
     }

@@ -1,7 +1,7 @@
 //! JSON representation of payloads, by kind.
 
 use serde::Serialize;
-use weft_client::host::describe_operation;
+use weft_client::host::{ChannelTerms, OfferTerms, TransferOutput, describe_operation};
 use weft_core::{
     address::NetworkKind,
     machine::LogEntry,
@@ -14,8 +14,8 @@ use super::{
     device::{DevicePayload, RecoveryPayload},
     governance::{ApprovalPayload, ProposalPayload},
     market::{
-        ChannelReference, ChannelTerms, ClaimPayload, ClosePayload, OfferPayload, OfferReference,
-        TopUpPayload,
+        ChannelReference, ClaimPayload, ClosePayload, OfferReference, TopUpPayload, channel_terms,
+        offer_terms,
     },
     operation::{
         BundlePayload, CountPayload, DescribedOfferPayload, OfferUpdatePayload, SelectorPayload,
@@ -36,7 +36,7 @@ pub(crate) enum PayloadView {
     /// Rotation to the next key of the account.
     KeyRotate(NextKey),
     /// Offer of a stream.
-    Offer(OfferPayload),
+    Offer(OfferTerms),
     /// End of an offer.
     OfferEnd(OfferReference),
     /// Opening of a payment channel.
@@ -117,9 +117,9 @@ impl PayloadView {
                 key: rotation.key.id().to_string(),
                 scheme: rotation.key.scheme().name(),
             }),
-            Payload::Offer(offer) => Self::Offer(OfferPayload::of(offer, kind)),
+            Payload::Offer(offer) => Self::Offer(offer_terms(offer, kind)),
             Payload::OfferEnd(end) => Self::OfferEnd(OfferReference::of(end)),
-            Payload::ChannelOpen(open) => Self::ChannelOpen(ChannelTerms::of(open, kind)),
+            Payload::ChannelOpen(open) => Self::ChannelOpen(channel_terms(open, kind)),
             Payload::ChannelTopUp(more) => Self::ChannelTopUp(TopUpPayload::of(more)),
             Payload::ChannelClaim(claim) => Self::ChannelClaim(ClaimPayload::of(claim)),
             Payload::ChannelClose(close) => Self::ChannelClose(ClosePayload::of(close)),
@@ -199,7 +199,7 @@ impl PayloadView {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Outputs {
     /// Receivers and amounts.
-    outputs: Vec<Output>,
+    outputs: Vec<TransferOutput>,
     /// Payment reference, if it is valid UTF-8.
     #[serde(skip_serializing_if = "Option::is_none")]
     text: Option<String>,
@@ -210,7 +210,7 @@ pub(crate) struct Outputs {
 
 impl Outputs {
     fn of(transfer: &Transfer, kind: NetworkKind) -> Self {
-        let output = |output: &tx::Output| Output {
+        let output = |output: &tx::Output| TransferOutput {
             to: output.to.text(kind),
             amount: output.amount.to_string(),
         };
@@ -218,16 +218,6 @@ impl Outputs {
         let (text, data) = text_or_hex(transfer.reference());
         Self { outputs, text, data }
     }
-}
-
-/// Receiver and amount.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(crate) struct Output {
-    /// Address of the receiver.
-    to: String,
-    /// Amount in base units, as a decimal string: it can exceed the integers of JSON.
-    amount: String,
 }
 
 /// Key that signs all later bodies.

@@ -81,10 +81,10 @@ fn snapshot<'a>(status: &'a Status, committee: &'a Committee) -> HealthSnapshot<
     }
 }
 
-fn failing(snapshot: &HealthSnapshot<'_>) -> Vec<&'static str> {
+fn failing(snapshot: &HealthSnapshot<'_>) -> Vec<String> {
     let readiness = snapshot.readiness();
     let failed = readiness.checks.iter().filter(|check| !check.ok);
-    let names: Vec<&'static str> = failed.map(|check| check.name).collect();
+    let names: Vec<String> = failed.map(|check| check.name.clone()).collect();
     assert_eq!(readiness.ready, names.is_empty());
     names
 }
@@ -116,7 +116,9 @@ fn a_validator_needs_a_quorum_and_other_nodes_need_commits() {
     let mut status = status();
     status.peers = vec![peer(ids.next().unwrap())];
     let check = HealthSnapshot { own, ..snapshot(&status, &committee) }.finality();
-    assert!(check.detail.starts_with("2 of 4 validators connected, 3 are needed; the node"));
+    assert!(
+        check.detail.unwrap().starts_with("2 of 4 validators connected, 3 are needed; the node")
+    );
     assert!(snapshot(&status, &committee).finality().ok, "other nodes need no quorum");
     status.peers.push(peer(ids.next().unwrap()));
     status.unordered = 1;
@@ -147,7 +149,7 @@ fn a_syncing_node_reports_its_progress_and_the_reason_for_a_pause() {
         status.sync = Some(SyncStatus { by, from, at, to, parts, since, waits_for });
         let check = snapshot(&status, &committee).sync();
         assert!(!check.ok);
-        check.detail
+        check.detail.unwrap()
     };
     assert_eq!(
         detail(By::Snapshot, 37, WaitsFor::Answers),
@@ -166,7 +168,7 @@ fn a_node_behind_the_committee_is_not_ready() {
     let (mut status, committee) = (status(), committee());
     let detail = |status: &Status| {
         let check = snapshot(status, &committee).sync();
-        (!check.ok).then_some(check.detail)
+        (!check.ok).then_some(check.detail.unwrap())
     };
     let id = committee.node(committee.authors().next().unwrap()).unwrap();
     status.heard = None;
@@ -188,11 +190,14 @@ fn a_node_behind_the_committee_is_not_ready() {
 #[test]
 fn evidence_names_the_validator_and_does_not_fail_the_node() {
     let (mut status, committee) = (status(), committee());
-    assert!(snapshot(&status, &committee).evidence().detail.starts_with("none"));
+    assert!(snapshot(&status, &committee).evidence().detail.unwrap().starts_with("none"));
     status.convicted = vec![Author(2)];
     let check = snapshot(&status, &committee).evidence();
     let node = committee.node(Author(2)).unwrap();
-    assert!(check.ok && check.detail.starts_with(&format!("validator 2 (node {node}) signed two")));
+    assert!(
+        check.ok
+            && check.detail.unwrap().starts_with(&format!("validator 2 (node {node}) signed two"))
+    );
     assert!(failing(&snapshot(&status, &committee)).is_empty());
 }
 
@@ -218,7 +223,7 @@ fn stopped_finality_names_the_recovery_command() {
         status.epoch.standstill = Span::from_secs(seconds);
         status.epoch.needs_recovery_file = file;
         let check = snapshot(&status, &committee).finality();
-        (!check.ok).then_some(check.detail)
+        (!check.ok).then_some(check.detail.unwrap())
     };
     assert_eq!(failure(60, None), None);
     assert!(failure(61, None).unwrap().contains("`weft committee recover` on every validator"));
@@ -241,6 +246,6 @@ fn clocks_that_differ_are_shown() {
         (HealthSnapshot { committed_at: Time::ZERO, ..with(0, -60_000) }, true, "follows"),
     ] {
         let check = snapshot.clock();
-        assert!(check.ok == ok && check.detail.contains(text), "{check:?}");
+        assert!(check.ok == ok && check.detail.as_ref().unwrap().contains(text), "{check:?}");
     }
 }

@@ -13,7 +13,7 @@ use crate::api::{
         authenticity::{authenticate, stored_body},
         pruned::is_transaction_pruned,
     },
-    views::tx_status::{AsOf, TxStatus},
+    views::tx_status::AsOf,
 };
 
 /// Transaction from the store.
@@ -38,7 +38,7 @@ pub(super) fn newest(store: &dyn Store, count: usize, as_of: AsOf) -> Vec<Stored
             None if is_transaction_pruned(store, &entry.id) => return None,
             None => None,
         };
-        let is_stale = ordered.is_none() && TxStatus::of(store, &entry.id, as_of).stale;
+        let is_stale = ordered.is_none() && as_of.tx_status(store, &entry.id).stale;
         let is_authentic = authenticate(store, &entry.body, &body).is_some();
         Some(StoredVertex { entry, body, is_authentic, ordered, is_stale })
     };

@@ -16,7 +16,7 @@ use weft_core::{
 };
 use weft_storage::Store;
 
-use super::{Filter, Kinds, committed::CommittedEvent, readings::ReadingsEvent};
+use super::{Filter, Kinds, ordered};
 use crate::api::{
     http::ClientProtocol,
     routes::{
@@ -104,9 +104,9 @@ impl CommitEvents<'_> {
     pub(super) fn read(&self, kind: CommitKind) -> Option<CommitPage> {
         let whole = |events| CommitPage { events, unread: None };
         match kind {
-            CommitKind::Committed => self.transactions(CommittedEvent::all_of),
+            CommitKind::Committed => self.transactions(ordered::committed),
             CommitKind::Readings => {
-                let page = self.transactions(ReadingsEvent::all_of);
+                let page = self.transactions(ordered::readings);
                 // Checked last: pruning can remove the bodies during the reads.
                 page.filter(|_| self.index >= Archive::new(self.store).lowest())
             }

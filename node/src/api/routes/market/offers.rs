@@ -6,7 +6,7 @@ use axum::{Extension, Json, extract::State};
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use weft_client::host::{
-    OfferActivity,
+    OfferActivity, OfferTerms,
     offer_search::{OfferSearch, words},
 };
 use weft_core::{
@@ -30,7 +30,10 @@ use crate::api::{
         offer_index::{OfferKey, SEARCH_WORDS_MAX, traits},
         reader::Reader,
     },
-    views::{market::OfferPayload, text_or_hex},
+    views::{
+        market::{net_if, offer_terms},
+        text_or_hex,
+    },
 };
 use crate::lock::lock;
 
@@ -54,7 +57,7 @@ struct ListedOffer {
     bond: String,
     /// Terms of the offer.
     #[serde(flatten)]
-    offer: OfferPayload,
+    offer: OfferTerms,
     /// Number of updates of the offer.
     revision: u32,
     /// Description by the seller; empty if there is none, or if it is not valid UTF-8.
@@ -80,7 +83,7 @@ impl ListedOffer {
             id: listing.id.to_string(),
             seller: listing.seller.text(kind),
             bond: listing.bond.to_string(),
-            offer: OfferPayload::of(&listing.offer, kind).net_if(details.is_net),
+            offer: net_if(offer_terms(&listing.offer, kind), details.is_net),
             revision: details.revision,
             description: description.to_owned(),
             description_data,

@@ -2,11 +2,9 @@
 
 use axum::{Json, extract::State, http::StatusCode};
 use serde::Serialize;
+use weft_client::host::network::ConfigInfo;
 use weft_core::{
-    address::Address,
-    committee::Author,
-    digest::NodeId,
-    epoch::{Governors, Handover, NetworkConfig},
+    epoch::Handover,
     machine::{Archive, Epoch},
 };
 
@@ -42,106 +40,6 @@ pub(super) struct EpochInfo {
     handover: Option<String>,
 }
 
-/// A network config.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(super) struct ConfigInfo {
-    /// Number of the config and of its epoch.
-    epoch: u32,
-    /// Config id.
-    id: String,
-    /// Protocol version.
-    protocol: u16,
-    /// Network parameters.
-    params: ParamsInfo,
-    /// The validators, by place.
-    committee: Vec<MemberInfo>,
-    /// Weight of validators that decides.
-    quorum: u64,
-    /// Weight of validators that may fail.
-    faulty: u64,
-    /// `validators` or `accounts`.
-    governed_by: &'static str,
-    /// The accounts that approve proposals.
-    governors: Vec<GovernorInfo>,
-    /// Weight of approvals that a proposal needs.
-    required_weight: u64,
-    /// The config, encoded in hexadecimal.
-    bytes: String,
-}
-
-/// Network parameters.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct ParamsInfo {
-    /// Proof of work for a small transaction, in zero bits.
-    work_bits: u8,
-    /// Accepted signature schemes.
-    schemes: Vec<&'static str>,
-    /// Minimum balance of an account in base units, as a decimal string.
-    dust: String,
-    /// Interval of snapshots, in commits of 50 ms.
-    snapshot_every: u32,
-    /// Pause of a round while transactions wait, in ms.
-    round_ms: u8,
-}
-
-/// A validator in a config.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct MemberInfo {
-    /// Node id.
-    node: String,
-    /// Weight of its votes.
-    weight: u64,
-}
-
-/// An account that approves proposals.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct GovernorInfo {
-    /// Address.
-    address: String,
-    /// Weight of its approval.
-    weight: u64,
-}
-
-impl ConfigInfo {
-    pub(super) fn of(config: &NetworkConfig, api: &Api) -> Self {
-        let NetworkConfig { params, committee, .. } = config;
-        let member = |(author, node): (Author, &NodeId)| MemberInfo {
-            node: node.to_string(),
-            weight: committee.weight(author),
-        };
-        let governor = |(account, weight): (Address, u64)| GovernorInfo {
-            address: account.text(api.genesis.kind),
-            weight,
-        };
-        Self {
-            epoch: config.number,
-            id: config.id(api.genesis.network()).to_string(),
-            protocol: config.protocol,
-            params: ParamsInfo {
-                work_bits: params.work_bits,
-                schemes: params.schemes.iter().map(|scheme| scheme.name()).collect(),
-                dust: params.dust.to_string(),
-                snapshot_every: params.snapshot_every,
-                round_ms: config.round_time().as_millis(),
-            },
-            committee: committee.authors().zip(committee.nodes()).map(member).collect(),
-            quorum: committee.quorum(),
-            faulty: committee.faulty(),
-            governed_by: match config.governors {
-                Governors::Validators => "validators",
-                Governors::Accounts { .. } => "accounts",
-            },
-            governors: config.governor_weights().into_iter().map(governor).collect(),
-            required_weight: config.required_weight(),
-            bytes: hex(config),
-        }
-    }
-}
-
 /// Returns the config of an epoch, and the handover that proves the config to a client that trusts
 /// the epoch before. Epoch 0 is the genesis. Numbers can have gaps: follow `next` or `previous`.
 #[cfg_attr(test, utoipa::path(
@@ -166,7 +64,7 @@ pub(super) async fn network_config(
     let (handover, previous, next) = stored.await?;
     let handover = handover.as_ref();
     Ok(Json(EpochInfo {
-        config: ConfigInfo::of(&epoch.config, &api),
+        config: ConfigInfo::new(&epoch.config, &api.genesis),
         since: handover.map_or(api.genesis.created, |one| one.last.time).as_millis(),
         first_commit: epoch.first_commit.0,
         previous,

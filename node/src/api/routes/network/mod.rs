@@ -7,13 +7,14 @@ mod validators;
 use axum::{Extension, Json, extract::State};
 use data_encoding::HEXLOWER;
 use serde::Serialize;
+use weft_client::host::network::{ConfigInfo, PendingInfo, RecoveryReportInfo};
 use weft_core::{
     address::NetworkKind,
     epoch::{NetworkConfig, OpenProposal},
     machine::{Archive, Phase},
 };
 
-use self::{configs::ConfigInfo, recovery::RecoveryReportInfo, validators::ValidatorInfo};
+use self::{recovery::describe_report, validators::ValidatorInfo};
 use super::table::{Routes, routes};
 #[cfg(test)]
 use crate::api::http::problem::Problem;
@@ -98,16 +99,6 @@ struct LastCommit {
     record: Option<String>,
 }
 
-/// An approved config that is not in force yet.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct PendingInfo {
-    /// The config.
-    config: ConfigInfo,
-    /// Ledger time from which the readiness of a quorum is enough, in ms since the Unix epoch.
-    deadline: u64,
-}
-
 /// A proposal that lacks approvals.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
@@ -181,13 +172,12 @@ async fn network(
         Phase::Switching => ("switching", None),
     };
     Ok(Json(NetworkInfo {
-        config: ConfigInfo::of(&epoch.current.config, &api),
+        config: ConfigInfo::new(&epoch.current.config, &api.genesis),
         epoch: epoch.current.number(),
         first_commit: epoch.current.first_commit.0,
         validators: ValidatorInfo::all(&status, recovery_after),
-        pending: epoch.pending.as_ref().map(|pending| PendingInfo {
-            config: ConfigInfo::of(&pending.config, &api),
-            deadline: pending.deadline.as_millis(),
+        pending: epoch.pending.as_ref().map(|pending| {
+            PendingInfo::new(ConfigInfo::new(&pending.config, &api.genesis), pending.deadline)
         }),
         proposals,
         phase,
@@ -197,7 +187,7 @@ async fn network(
         standstill_ms: epoch.standstill.as_millis(),
         recovery_after_ms: recovery_after.as_millis(),
         needs_recovery_file: epoch.needs_recovery_file,
-        recovery_reports: api.split.status.borrow().reports.iter().map(Into::into).collect(),
+        recovery_reports: api.split.status.borrow().reports.iter().map(describe_report).collect(),
         last_commit: LastCommit {
             index: index.0,
             id: id.to_string(),

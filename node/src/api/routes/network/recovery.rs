@@ -1,11 +1,13 @@
 //! Recovery commands: authenticates the operator, and passes each command to the machine.
 
 use axum::{Json, extract::State, http::StatusCode};
-use data_encoding::HEXLOWER;
 use serde::Serialize;
 use tokio::task::spawn_blocking;
-use weft_client::host::network::{DismissReports, RecoveryCommand};
-use weft_core::machine::{Input, Recovery, RecoveryReport};
+use weft_client::host::network::{DismissReports, RecoveryCommand, RecoveryReportInfo};
+use weft_core::{
+    digest::CommitId,
+    machine::{Input, Recovery, RecoveryReport},
+};
 
 use crate::api::{
     context::SharedApi,
@@ -26,32 +28,9 @@ pub(super) struct RecoveryAccepted {
     epoch: u32,
 }
 
-/// Statement of a peer that an epoch began with a recovery file. Any peer can invent one.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(super) struct RecoveryReportInfo {
-    /// Node id of the peer.
-    reporter: String,
-    /// The epoch that the file starts.
-    epoch: u32,
-    /// Index of the last commit before that epoch.
-    commit: u64,
-    /// Id of the file.
-    file: String,
-    /// Whether the node is not ready until its operator answers.
-    awaits_operator: bool,
-}
-
-impl From<&RecoveryReport> for RecoveryReportInfo {
-    fn from(report: &RecoveryReport) -> Self {
-        Self {
-            reporter: report.reporter.to_string(),
-            epoch: report.epoch,
-            commit: report.last.0,
-            file: HEXLOWER.encode(&report.file),
-            awaits_operator: report.awaits_operator,
-        }
-    }
+pub(super) const fn describe_report(report: &RecoveryReport) -> RecoveryReportInfo {
+    let RecoveryReport { reporter, epoch, last, file, awaits_operator, .. } = *report;
+    RecoveryReportInfo::new(reporter, epoch, last, CommitId(file), awaits_operator)
 }
 
 /// Takes a command of `weft committee recover`, signed by the key of this node. Responds once the

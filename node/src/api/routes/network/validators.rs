@@ -1,6 +1,7 @@
 //! State of the validators, from their checkpoints and reports.
 
 use serde::Serialize;
+use weft_client::host::network::CommitInfo;
 use weft_core::{
     committee::Author,
     digest::NodeId,
@@ -37,16 +38,6 @@ pub(super) struct ValidatorInfo {
     signs_in_seconds: Option<u64>,
 }
 
-/// Index and id of a commit.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct CommitInfo {
-    /// Index of the commit.
-    index: u64,
-    /// Commit id.
-    id: String,
-}
-
 impl ValidatorInfo {
     pub(super) fn all(status: &Status, recovery_after: Span) -> Vec<Self> {
         let committee = &status.epoch.current.config.committee;
@@ -70,10 +61,7 @@ impl ValidatorInfo {
                 state,
                 newest_protocol: report.map(|report| report.protocol).or(validator.protocol),
                 ready: validator.is_ready,
-                commit: report.map(|report| CommitInfo {
-                    index: report.commit.index.0,
-                    id: report.commit.id.to_string(),
-                }),
+                commit: report.map(|report| CommitInfo::new(report.commit.index, report.commit.id)),
                 signs_in_seconds: signs_from.map(|round| seconds_until(round, status)),
             }
         };

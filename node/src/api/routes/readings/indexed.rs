@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use serde::Serialize;
 use tokio::time::timeout;
 use weft_client::host::{
-    codes,
+    IssuerSummary, codes,
     time_text::{self, TimeZone},
 };
 use weft_core::{
@@ -120,20 +120,6 @@ impl IssuerList {
     pub(super) const fn counted(issuer_count: u64) -> Self {
         Self { issuers: Vec::new(), issuer_count }
     }
-}
-
-/// Stored readings of one issuer in one stream.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct IssuerSummary {
-    /// Address of the issuer.
-    issuer: String,
-    /// Number of readings.
-    readings: u64,
-    /// Time of the oldest reading, in ms since the Unix epoch.
-    first_time: u64,
-    /// Time of the newest reading, in ms since the Unix epoch.
-    last_time: u64,
 }
 
 impl Api {
@@ -278,11 +264,9 @@ impl IndexedStore<'_> {
     }
 
     pub(super) fn issuers(&self, stream: &str) -> ApiResult<IssuerList> {
-        let summary = |series: Series| IssuerSummary {
-            issuer: series.issuer.text(self.kind),
-            readings: series.rows,
-            first_time: series.first.as_millis(),
-            last_time: series.last.as_millis(),
+        let summary = |series: Series| {
+            let issuer = series.issuer.text(self.kind);
+            IssuerSummary::new(issuer, series.rows, series.first, series.last)
         };
         Ok(IssuerList {
             issuers: self.index.issuers(stream, ISSUERS_LISTED)?.into_iter().map(summary).collect(),

@@ -3,6 +3,7 @@
 use std::{iter, ops::Range};
 
 use serde::Serialize;
+use weft_client::host::StreamSigner;
 use weft_core::{address::Address, machine::Archive, time::Time, units::CommitIndex};
 use weft_storage::time_index::{IndexError, Row, RowOrder, Series};
 
@@ -50,16 +51,6 @@ pub(super) struct Resolution {
     other_issuers: u64,
 }
 
-/// An account whose readings count for a sensor.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct StreamSigner {
-    /// Address of the account.
-    issuer: String,
-    /// For a replaced signer: the last ledger time that counts, in ms since the Unix epoch.
-    until: Option<u64>,
-}
-
 impl Sensor {
     pub(super) fn is_ambiguous(&self) -> bool {
         self.meaning.by == ResolvedBy::Ambiguous
@@ -73,10 +64,8 @@ impl Sensor {
 
     pub(super) fn resolution(&self, store: &IndexedStore<'_>) -> Resolution {
         let Meaning { by, device, signers } = &self.meaning;
-        let signer = |signer: &Signer| StreamSigner {
-            issuer: signer.account.text(store.kind),
-            until: signer.until.map(Time::as_millis),
-        };
+        let signer =
+            |signer: &Signer| StreamSigner::new(signer.account.text(store.kind), signer.until);
         Resolution {
             by: *by,
             owner: device.as_ref().map(|device| device.owner.text(store.kind)),
