@@ -246,5 +246,5 @@ fn hex(value: &impl Encode) -> String {
 /// Whether the outcome with this code of the API is final, so that no further attachment of the
 /// body can change the outcome.
 pub fn is_settled(outcome: &str) -> bool {
-    !matches!(outcome, "bad_anchor" | "no_account" | "compute_limit")
+    !weft_delivery::parse_outcome(outcome).is_void()
 }

@@ -12,44 +12,30 @@
 //! and the second body with a sequence takes no effect. Any number of tasks may share one poster
 //! instead.
 
-mod batch;
-mod chain;
-mod count;
-mod finish;
-mod parents;
-mod pruned;
-mod resume;
-mod seal;
-mod sent;
+mod outcome;
+mod submit;
 
 use std::{
     sync::{Arc, Mutex, PoisonError},
     time::{Duration, Instant},
 };
 
-use tokio::{sync, task::spawn_blocking, time::sleep};
+use tokio::{sync, task::spawn_blocking};
 use weft_core::{
     address::{Address, NetworkKind},
-    codec::Encode as _,
     digest::{BodyId, GenesisId, TxId},
-    keys::Sign,
+    keys::{KeyError, Sign},
     replay::SequenceRestart,
-    time::{Backoff, Time},
+    time::Time,
     tx::{ContentType, NetworkId, SealedBody},
     units::Sequence,
 };
 
-use super::{
-    ClientError, Cursor, NodeClient, Submitted, Tips, attach_on_all_cores, codes, machine_time,
-};
+use super::{ClientError, Cursor, NodeClient, Tips, machine_time};
 use crate::{Builder, Draft, DraftError};
 
-pub use chain::Chain;
-pub use finish::FinalOutcome;
-pub use resume::Resumption;
-
-/// Time for which `unknown_key` is retried: the registration may reach this node through another.
-const KEY_PATIENCE: Duration = Duration::from_secs(3);
+pub use outcome::{FinalOutcome, Resumption};
+pub use submit::Chain;
 
 /// Place where attachments are created.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,33 +59,6 @@ pub struct Retry {
 impl Default for Retry {
     fn default() -> Self {
         Self { tries: 12, patience: Duration::from_secs(30) }
-    }
-}
-
-/// Tries of one submission.
-struct Tries {
-    policy: Retry,
-    start: Instant,
-    backoff: Backoff,
-    count: u32,
-}
-
-impl Tries {
-    fn new(policy: Retry) -> Self {
-        let backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(2));
-        Self { policy, start: Instant::now(), backoff, count: 0 }
-    }
-
-    /// Waits for the next try. Returns `error` if the policy allows none.
-    async fn pause(&mut self, error: ClientError) -> Result<(), ClientError> {
-        self.count += 1;
-        let asked = error.problem().and_then(|problem| problem.retry_after);
-        let wait = asked.unwrap_or(self.backoff.next_pause());
-        if self.count >= self.policy.tries || self.start.elapsed() + wait > self.policy.patience {
-            return Err(error);
-        }
-        sleep(wait).await;
-        Ok(())
     }
 }
 
@@ -182,7 +141,7 @@ pub struct Poster {
     tips: Mutex<Option<(Instant, Tips)>>,
     /// Transaction that registers the account, until it is ordered.
     root: Mutex<Option<TxId>>,
-    sent: sent::SentBodies,
+    sent: submit::SentBodies,
 }
 
 struct Count {
@@ -229,7 +188,7 @@ impl Poster {
             count: sync::Mutex::new(Count { next: Sequence(account.next), registration: None }),
             tips: Mutex::new(Some((Instant::now(), tips))),
             root: Mutex::new(None),
-            sent: sent::SentBodies::default(),
+            sent: submit::SentBodies::default(),
             node,
             key,
             attach,
@@ -307,81 +266,87 @@ impl Poster {
         sent.map_err(|error| post_error(error, sealed))
     }
 
-    /// Sends a sealed body until it is acknowledged or the retry policy ends. Sending it again is
-    /// safe.
-    pub async fn send(&self, sealed: &SealedBody) -> Result<Posted, ClientError> {
-        self.send_from(self.attach, sealed).await
+    /// Continues at sequence `next` if that is higher than the node's. Bodies that were posted
+    /// through another node may not have reached this node yet. After a change of the key has
+    /// lowered the sequences of the account, a `next` far above the node's is ignored.
+    pub async fn count_from(&self, next: Sequence) {
+        let mut count = self.count.lock().await;
+        count.next = weft_delivery::next_sequence(count.next, next, self.restart.is_some());
     }
 
-    async fn send_from(&self, place: Attach, sealed: &SealedBody) -> Result<Posted, ClientError> {
-        let mut attached = None;
-        let mut tries = Tries::new(self.retry);
-        loop {
-            let error = match self.send_once(place, sealed, &mut attached).await {
-                Ok(submitted) => {
-                    self.sent.insert(submitted.body, sealed);
-                    return Ok(posted(submitted, sealed));
-                }
-                Err(error) => error,
-            };
-            let code = error.problem().map_or("", |problem| problem.code.as_str());
-            match code {
-                // The body is stored, with the maximum number of attachments.
-                codes::ENOUGH_ATTACHMENTS => {
-                    let known = self.node.body(sealed.body.id()).await?;
-                    let id = known.id;
-                    let body = known.body;
-                    let position = known.position;
-                    return Ok(posted(Submitted { id, body, position }, sealed));
-                }
-                // The node lacks the parent, or after a failover the epoch of the anchor. The body
-                // needs another attachment.
-                codes::UNKNOWN_PARENT | codes::ANCHOR => {
-                    attached = None;
-                    self.forget_tips();
-                }
-                codes::UNKNOWN_KEY if self.supply_key(sealed).await => {}
-                codes::UNKNOWN_KEY if tries.start.elapsed() < KEY_PATIENCE => {}
-                _ if error.is_transient() => {}
-                _ => return Err(error),
-            }
-            tries.pause(error).await?;
-        }
+    /// Returns the sequence of the next reading.
+    pub async fn next_sequence(&self) -> Sequence {
+        self.count.lock().await.next
     }
 
-    /// Sends the body once. `attached` caches the transaction, so that a retry sends the same
-    /// bytes.
-    async fn send_once(
+    /// Returns the account that issues the bodies.
+    pub const fn issuer(&self) -> Address {
+        self.builder.issuer()
+    }
+
+    /// Returns the client of the node.
+    pub const fn node(&self) -> &NodeClient {
+        &self.node
+    }
+
+    /// Returns the kind of the node's network.
+    pub const fn kind(&self) -> NetworkKind {
+        self.kind
+    }
+
+    /// Signs the body that `draft` creates for the next sequence, without sending it.
+    /// [`Self::send`] sends it, again after a restart if necessary.
+    pub async fn seal_draft(
         &self,
-        place: Attach,
-        sealed: &SealedBody,
-        attached: &mut Option<Vec<u8>>,
-    ) -> Result<Submitted, ClientError> {
-        if place == Attach::AtNode {
-            return self.node.submit_body(sealed).await;
+        draft: impl Fn(&Builder, Sequence) -> Result<Draft, DraftError>,
+    ) -> Result<SealedBody, PostError> {
+        let mut count = self.count.lock().await;
+        if let Some(sealed) = count.registration.clone() {
+            self.register(&mut count, sealed).await?;
         }
-        let bytes = match attached {
-            Some(bytes) => bytes,
-            None => attached.insert(self.attach(sealed.clone()).await?),
-        };
-        self.node.submit_transaction(bytes.clone()).await
+        let sealed = self.seal(draft(&self.builder, count.next)?).await?;
+        if count.next.registers() {
+            // The registration must be sent first.
+            count.registration = Some(sealed.clone());
+        } else {
+            count.next = count.next.checked_add(1).unwrap_or(count.next);
+        }
+        Ok(sealed)
     }
 
-    async fn attach(&self, sealed: SealedBody) -> Result<Vec<u8>, ClientError> {
-        let point = self.attach_point().await?;
-        let work = spawn_blocking(move || attach_on_all_cores(sealed, point).to_bytes());
-        Ok(work.await.expect("the search for work has no way to fail"))
+    /// Gives the last commit as a beacon to each draft that the ledger would otherwise take for a
+    /// body from before a restart of the sequences. Such a beacon counts for about 30 s.
+    pub async fn add_beacons(&self, drafts: Vec<Draft>) -> Result<Vec<Draft>, ClientError> {
+        let needs_beacon = |draft: &Draft| {
+            self.restart.as_ref().is_some_and(|restart| !restart.admits(draft.body(), |_| false))
+        };
+        if !drafts.iter().any(needs_beacon) {
+            return Ok(drafts);
+        }
+        let beacon = self.node.commit(None).await?.beacon();
+        let beacon = beacon.ok_or_else(|| self.node.invalid("reference of the last commit"))?;
+        let add = |draft| if needs_beacon(&draft) { draft.beacon(beacon) } else { draft };
+        Ok(drafts.into_iter().map(add).collect())
+    }
+
+    /// Signs a body that is to take effect.
+    async fn seal(&self, draft: Draft) -> Result<SealedBody, ClientError> {
+        let draft = self.add_beacons(vec![draft]).await?.pop().expect("each draft is returned");
+        self.sign(draft).await
+    }
+
+    /// Signs a draft as it is.
+    async fn sign(&self, draft: Draft) -> Result<SealedBody, ClientError> {
+        let key = Arc::clone(&self.key);
+        let scheme = key.public_key().scheme();
+        let sealed = spawn_blocking(move || draft.seal(&*key)).await;
+        Ok(sealed.unwrap_or(Err(KeyError::Signing { scheme }.into()))?)
     }
 }
 
 async fn is_governor(node: &NodeClient, account: Address) -> bool {
     let network = node.network().await;
     network.is_ok_and(|network| network.config.decoded().approval_weight(&[account]) > 0)
-}
-
-fn posted(submitted: Submitted, sealed: &SealedBody) -> Posted {
-    let Submitted { id, body, position } = submitted;
-    Posted { id, body, position, sequence: sealed.body.sequence }
 }
 
 fn post_error(error: ClientError, sealed: SealedBody) -> PostError {

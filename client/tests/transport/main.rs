@@ -13,3 +13,5 @@ mod failover;
 mod posts;
 mod redirects;
 mod scripted;
+#[cfg(feature = "market")]
+mod seller;

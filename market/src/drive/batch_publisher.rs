@@ -10,7 +10,6 @@ use tokio::time::sleep;
 use weft_core::{digest::BodyId, tx::SealedBody};
 
 use super::{
-    channel_survey::KEY_REFUSALS,
     chunk_sealer::ChunkSealerError,
     group_commit::GroupCommitWriter,
     ledger::{Ledger, LedgerError, Resumption},
@@ -40,10 +39,7 @@ impl BatchPublisher {
     ) -> Result<BodyId, ChunkSealerError> {
         let mut posted = post_sealed(&*self.ledger, &sealed).await;
         while let Err(refusal) = posted {
-            let may_pass = refusal.is_passing()
-                || refusal.has_code_in(KEY_REFUSALS)
-                || refusal.has_code_in(&["seq_used"]);
-            if !may_pass {
+            if !refusal.is_passing() && !refusal.is_resumable() {
                 return Err(refusal.into());
             }
             let stored = sealed.body.id();

@@ -17,17 +17,13 @@ use weft_core::{
 use super::{
     chain_seed::ChainSeed,
     channel::{BuyerChannel, FINAL_REFUSALS, OpenError, blocking},
-    ledger::Ledger,
+    ledger::{KEY_REFUSALS, Ledger},
     retry::{post_sealed, retry_transient},
 };
 use crate::{
     ledger::{covers, worth},
     store::{BuyerRecords, StoredChannel},
 };
-
-/// Refusals of a stored opening that last while its key does not count. Its record stays, and the
-/// buyer can open another channel.
-pub(super) const KEY_REFUSALS: &[&str] = &["bad_key", "unknown_key", "not_member"];
 
 /// Earlier purchases from one offer.
 pub struct PurchaseHistory {

@@ -19,6 +19,9 @@ use weft_core::{
 
 use crate::ledger::OpenChannel;
 
+/// Refusals that last while the key or the membership does not count. The body stays stored.
+pub(super) const KEY_REFUSALS: &[&str] = &["bad_key", "unknown_key", "not_member"];
+
 /// Future of a ledger request.
 pub type LedgerFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, LedgerError>> + Send + 'a>>;
 
@@ -133,6 +136,12 @@ impl LedgerError {
     /// Whether the same request may succeed later.
     pub const fn is_passing(&self) -> bool {
         matches!(self, Self::Passing { .. })
+    }
+
+    /// Whether this refusal leaves the result of the body to [`Ledger::resume`].
+    #[doc(hidden)]
+    pub fn is_resumable(&self) -> bool {
+        self.has_code_in(KEY_REFUSALS) || self.has_code_in(&["seq_used"])
     }
 
     /// Whether this is a refusal with one of `codes`.

@@ -6,20 +6,22 @@ use std::time::Duration;
 
 use serde_json::json;
 use tokio::time::{Instant, sleep, timeout_at};
-use weft_client::host::{ClientError, FinalOutcome, Poster};
+use weft_client::host::{ClientError, FinalOutcome, Finding, Poster, machine_time};
 use weft_core::{
     digest::{BodyId, TxId},
+    time::Time,
     tx::{Payload, SealedBody},
     units::Sequence,
 };
+use weft_delivery::{Origin, Verdict};
+use weft_text::format::date;
 
 use super::{
     Applied,
-    finding::{Finding, Settled, declined, inspect, is_conclusive, is_missing},
-    journal::{Journal, Record},
+    journal::{Journal, Record, Settled},
     once,
 };
-use crate::{ChangeResult, Error, ErrorKind, account::Account, argument::ONCE, text::date};
+use crate::{ChangeResult, Error, ErrorKind, account::Account, argument::ONCE};
 
 /// Default time to wait for an outcome, from the acknowledgement on.
 pub const FINAL_TIME: Duration = Duration::from_secs(60);
@@ -36,6 +38,8 @@ pub struct Change {
     record: Record,
     /// Whether an earlier call signed the body.
     is_repeat: bool,
+    /// The time of this call on the wall clock, which also runs while the machine sleeps.
+    begun: Time,
     /// The transaction that a node has acknowledged.
     id: Option<TxId>,
     /// End of all tries, if the caller has set a timeout.
@@ -113,7 +117,7 @@ impl Change {
         }
         record.announce();
         let deadline = poster.node().outcome_timeout().map(|time| Instant::now() + time);
-        Ok(Self { journal, record, is_repeat, id: None, deadline })
+        Ok(Self { journal, record, is_repeat, begun: machine_time(), id: None, deadline })
     }
 
     pub(super) async fn send(&mut self, poster: &Poster) -> Result<(), Error> {
@@ -177,11 +181,14 @@ impl Change {
         poster: &Poster,
         trouble: &mut Option<ClientError>,
     ) -> Result<(), Error> {
-        if self.is_repeat && self.record.settled.is_none() {
-            match self.inspect(poster).await {
-                Ok(Finding::Settled(settled)) => self.close(settled),
+        if self.is_repeat
+            && self.record.settled.is_none()
+            && let Ok(Finding { verdict, id, status, .. }) = self.examine(poster).await
+        {
+            match verdict {
+                Verdict::Applied | Verdict::Refused(_) => self.close(Settled::of(id, status)),
                 // Another attachment would only get a misleading outcome.
-                Ok(Finding::Pruned) => return Err(self.pruned()),
+                Verdict::Pruned => return Err(self.pruned()),
                 _ => {}
             }
         }
@@ -199,7 +206,7 @@ impl Change {
                 self.id = Some(known.id);
                 break;
             }
-            if let Some(problem) = declined(&error) {
+            if let Some(problem) = error.declined() {
                 let declined = self.revocable(&problem.code, &problem.to_string());
                 return Err(match Error::from(error).next_step() {
                     Some(next) => declined.next(next),
@@ -226,31 +233,35 @@ impl Change {
         let mut pruned = 0;
         loop {
             *trouble = match poster.finish(self.body(), FINAL_TIME).await {
-                Ok(FinalOutcome::Outcome(status)) if is_conclusive(&status) => {
+                Ok(FinalOutcome::Outcome(status)) if status.typed().verdict().is_some() => {
                     return Ok(Settled::of(self.id, *status));
                 }
                 Ok(_) | Err(ClientError::Late { .. }) => None,
                 Err(error) => Some(error),
             };
-            match self.inspect(poster).await {
-                Ok(Finding::Settled(settled)) => return Ok(settled),
-                Ok(Finding::Revocable(outcome)) => {
-                    return Err(self.revocable(&outcome.code, &outcome.detail));
-                }
-                Ok(Finding::Pruned) if pruned == TRIES => return Err(self.pruned()),
-                Ok(Finding::Pruned) => pruned += 1,
-                Ok(Finding::Open) if trouble.as_ref().is_some_and(is_missing) => {
-                    *trouble = poster.send(&self.record.sealed).await.err();
-                }
-                Ok(Finding::Open) => {}
+            match self.examine(poster).await {
+                Ok(Finding { verdict, id, status, .. }) => match verdict {
+                    Verdict::Applied | Verdict::Refused(_) => return Ok(Settled::of(id, status)),
+                    Verdict::Obstructed if let Some(outcome) = &status.outcome => {
+                        return Err(self.revocable(&outcome.code, &outcome.detail));
+                    }
+                    Verdict::Pruned if pruned == TRIES => return Err(self.pruned()),
+                    Verdict::Pruned => pruned += 1,
+                    _ if trouble.as_ref().is_some_and(ClientError::is_missing) => {
+                        *trouble = poster.send(&self.record.sealed).await.err();
+                    }
+                    _ => {}
+                },
                 Err(error) => *trouble = Some(error),
             }
             sleep(PAUSE).await;
         }
     }
 
-    async fn inspect(&self, poster: &Poster) -> Result<Finding, ClientError> {
-        inspect(poster.node(), &poster.address(), &self.record.sealed.body, !self.is_repeat).await
+    async fn examine(&self, poster: &Poster) -> Result<Finding, ClientError> {
+        let age = machine_time().since(self.begun);
+        let origin = if self.is_repeat { Origin::Journal } else { Origin::Call { age } };
+        poster.node().examine(&poster.address(), &self.record.sealed.body, origin).await
     }
 
     fn close(&mut self, settled: Settled) {

@@ -14,12 +14,9 @@ use weft_core::{
     tx::{CallInput, GrantIssuance, ModulePublication, OfferUpdate, Payload, RecoveryPolicyUpdate},
     units::Amount,
 };
+use weft_text::format::{grouped, lock_text};
 
-use crate::{
-    Error,
-    network::params_in_force,
-    text::{grouped, lock_text},
-};
+use crate::{Error, network::params_in_force};
 
 /// An amount that leaves the balance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

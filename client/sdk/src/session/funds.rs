@@ -11,12 +11,13 @@ use weft_core::{
     tx::Payload,
     units::Amount,
 };
+use weft_text::format::grouped;
 
 use super::{
     costs::{Cost, Payer},
     once,
 };
-use crate::{Error, ErrorKind, Notes, text::grouped};
+use crate::{Error, ErrorKind, Notes};
 
 /// Time in which a node executes a payment that another node has reported.
 const PATIENCE: Duration = Duration::from_secs(1);

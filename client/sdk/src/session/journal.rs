@@ -16,18 +16,17 @@ use std::{
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
-use weft_client::host::{NodeClient, Poster};
+use weft_client::host::{Finding, NodeClient, Poster, TxOutcome, TxStatus};
 use weft_core::{
     codec::{Decode as _, Encode as _},
-    digest::GenesisId,
+    digest::{GenesisId, TxId},
     tx::{Payload, SealedBody},
 };
+use weft_delivery::{Origin, Verdict};
+use weft_text::{files::beside, format::hex};
 
-use super::{
-    finding::{Finding, Settled, inspect},
-    once,
-};
-use crate::{ChangeResult, Error, Notes, account::beside, argument::ONCE, text::hex};
+use super::once;
+use crate::{ChangeResult, Error, Notes, argument::ONCE};
 
 const ENDING: &str = ".changes";
 const OPEN: &str = "open";
@@ -66,6 +65,16 @@ pub(super) struct Record {
     pub(super) sealed: SealedBody,
 }
 
+/// A status that can never change.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Settled {
+    /// The transaction id, if a node has attached the body.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) id: Option<String>,
+    #[serde(flatten)]
+    pub(super) status: TxStatus,
+}
+
 /// The records of one account on one network.
 pub struct Journal {
     folder: PathBuf,
@@ -99,6 +108,17 @@ impl Record {
 
     fn name(&self) -> String {
         self.once.as_deref().map_or_else(|| format!("{}.json", self.body), name_of_id)
+    }
+}
+
+impl Settled {
+    pub(super) fn of(id: Option<TxId>, status: TxStatus) -> Self {
+        Self { id: id.map(|id| id.to_string()), status }
+    }
+
+    /// The outcome, unless the body took effect.
+    pub(super) fn refusal(&self) -> Option<&TxOutcome> {
+        self.status.outcome.as_ref().filter(|outcome| !outcome.is_applied())
     }
 }
 
@@ -140,17 +160,23 @@ impl Journal {
             }
             // A damaged record of a call id stops the call with that id.
             let Ok(Some(mut record)) = read(&path) else { continue };
-            let found = inspect(node, &self.address, &record.sealed.body, false);
+            let found = node.examine(&self.address, &record.sealed.body, Origin::Journal);
             let found = timeout_at(deadline, found).await.ok().and_then(Result::ok);
-            let is_last = match &found {
-                Some(Finding::Settled(_) | Finding::Pruned) => true,
-                Some(Finding::Open | Finding::Revocable(_)) => age > OPEN_AGE_MAX,
+            let verdict = found.as_ref().map(|found| found.verdict);
+            let is_last = match found {
+                Some(Finding {
+                    verdict: Verdict::Applied | Verdict::Refused(_),
+                    id,
+                    status,
+                    ..
+                }) => {
+                    record.settled = Some(Settled::of(id, status));
+                    true
+                }
+                Some(found) => found.verdict == Verdict::Pruned || age > OPEN_AGE_MAX,
                 None => false,
             };
-            note(&record, found.as_ref(), notes);
-            if let Some(Finding::Settled(settled)) = found {
-                record.settled = Some(settled);
-            }
+            note(&record, verdict, notes);
             if is_last && closes {
                 self.close(&record);
             }
@@ -243,16 +269,16 @@ fn folder_of(stem: &Path) -> PathBuf {
     beside(target.as_deref().unwrap_or(stem), ENDING)
 }
 
-fn note(record: &Record, found: Option<&Finding>, notes: Notes) {
-    let (result, text) = match found {
-        Some(Finding::Settled(settled)) => match settled.refusal() {
+fn note(record: &Record, verdict: Option<Verdict>, notes: Notes) {
+    let (result, text) = match &record.settled {
+        Some(settled) => match settled.refusal() {
             None => (ChangeResult::Applied, "took effect".to_owned()),
             Some(refusal) => (ChangeResult::Refused, format!("had no effect: {}", refusal.detail)),
         },
-        Some(Finding::Pruned) => {
+        None if verdict == Some(Verdict::Pruned) => {
             (ChangeResult::Open, "may have taken effect; ask an archive node".to_owned())
         }
-        _ => (ChangeResult::Open, "is still open, and can take effect".to_owned()),
+        None => (ChangeResult::Open, "is still open, and can take effect".to_owned()),
     };
     let what = record.summary.as_ref().map(|it| format!(" ({it})")).unwrap_or_default();
     let fields = [("body", record.body.as_str().into()), ("result", result.name().into())];

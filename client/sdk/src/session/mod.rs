@@ -2,17 +2,15 @@
 //!
 //! ```text
 //! change     stores a body, sends it, and waits for its outcome
-//! finding    decides from the answers of a node whether a body can still take effect
 //! journal    the bodies of a key on disk, which the next call reports
 //! once       the id under which a repeated call finds the body of the first one
 //! readings   the outcomes of acknowledged readings
 //! ```
-//! Invariants: a change is on disk before it is sent. It is reported as refused only if it can
-//! never take effect. Each other failure after the signature is open, and names the body.
+//! Invariants: a change is on disk before it is sent. It is reported as refused only if the
+//! delivery machine says so. Each other failure after the signature is open, and names the body.
 
 pub mod change;
 mod costs;
-mod finding;
 pub mod funds;
 pub mod journal;
 pub mod key_check;

@@ -12,8 +12,9 @@ use weft_core::{
     tx::{CallInput, GrantIssuance, GrantRequest, Payload},
     units::Amount,
 };
+use weft_text::format::hex;
 
-use crate::{ChangeResult, Error, ErrorKind, argument::ONCE, text::hex};
+use crate::{ChangeResult, Error, ErrorKind, argument::ONCE};
 
 /// Length of an id, which names a file.
 const ID_BYTES_MAX: usize = 64;

@@ -13,9 +13,9 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 use weft_client::host::{Cursor, NodeClient, Posted, TxOutcome, TxStatus, codes};
-use weft_core::digest::BodyId;
+use weft_core::{digest::BodyId, outcome::Outcome};
+use weft_delivery::is_revocable;
 
-use super::finding::is_revocable;
 use crate::{ChangeResult, Error, ErrorKind};
 
 /// Readings without an outcome. Beyond, the oldest is given up and counts as open.
@@ -78,11 +78,14 @@ impl ReadingOutcomes {
             1 => format!("reading {body}"),
             count => format!("{count} readings, such as {body},"),
         };
-        let next = match outcome.code.as_str() {
-            "seq_used" => "give each machine its own key, and post the refused readings again",
+        let next = match outcome.typed() {
+            Outcome::SeqUsed => {
+                "give each machine its own key, and post the refused readings again"
+            }
             _ => "`weft history` lists the readings that count; post the others again",
         };
-        let result = if is_revocable(outcome) { ChangeResult::Open } else { ChangeResult::Refused };
+        let result =
+            if is_revocable(outcome.typed()) { ChangeResult::Open } else { ChangeResult::Refused };
         let error =
             Error::new(ErrorKind::Refused, format!("{which} had no effect: {}", outcome.detail));
         Some(error.with_code(&outcome.code).with_result(*body, result).next(next))

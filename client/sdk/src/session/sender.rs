@@ -21,7 +21,7 @@ use weft_core::{
     units::Sequence,
 };
 
-use super::{finding::declined, readings::ReadingOutcomes};
+use super::readings::ReadingOutcomes;
 use crate::{ChangeResult, Error, account::Account};
 
 /// Pause after which a new chain begins. The last reading is long ordered, and may be pruned.
@@ -205,7 +205,7 @@ impl<'a> Sender<'a> {
                     let position = known.position;
                     return Ok(vec![Posted { id, body, position, sequence: sealed.body.sequence }]);
                 }
-                Err(error) if error.problem().is_some_and(|problem| problem.status == 404) => {
+                Err(error) if error.is_missing() => {
                     if self.poster.is_outcome_pruned(sealed).await? {
                         return Ok(Vec::new());
                     }
@@ -243,7 +243,7 @@ impl<'a> Sender<'a> {
 /// The error of a signed reading, which is open unless the node itself has declined it.
 fn unacknowledged(error: ClientError, body: BodyId) -> Error {
     match &error {
-        _ if declined(&error).is_some() => error.into(),
+        _ if error.declined().is_some() => error.into(),
         // These errors keep their kind, their code and their next step.
         ClientError::Unreachable { .. } | ClientError::NotANode { .. } => {
             Error::from(error).with_result(body, ChangeResult::Open)

@@ -11,7 +11,8 @@ use weft_market::drive::LedgerError;
 
 use super::ledger::ledger_error;
 use crate::host::{
-    BodyView, ClientError, Cursor, HistoryEntry, NodeClient, Status, TimeQuery, machine_time,
+    BodyView, ClientError, Cursor, HistoryEntry, NodeClient, Status, TimeQuery, TxOutcome,
+    machine_time,
 };
 
 /// Number of transactions per request.
@@ -97,28 +98,32 @@ pub(super) async fn newest_batch(
     Ok(BatchSearch { is_partial: true, ..search })
 }
 
-/// Whether the node shows all `sequences` of the account, and none of them has a batch of `chunk`.
-pub(super) async fn lacks_chunk(
+/// Whether one of the account's `sequences` has applied a batch of `chunk`. `None` if the node does
+/// not show all of them.
+pub(super) async fn has_chunk(
     node: &NodeClient,
     address: &str,
     stream: &str,
     chunk: u64,
     sequences: Range<u64>,
-) -> Result<bool, ClientError> {
+) -> Result<Option<bool>, ClientError> {
     let mut after = Cursor(sequences.start);
     for index in 0..PAGES_MAX {
         let Some((entries, next)) = page(node, address, after).await? else { break };
         let is_pruned = index == 0 && entries.first().is_none_or(|it| it.sequence != after.0);
-        let has_it = |entry| batch_of(entry, stream).is_some_and(|batch| batch.chunk == chunk);
-        if is_pruned || entries.iter().any(has_it) {
+        let applied = entries.iter().filter(|it| it.fate.outcome.iter().any(TxOutcome::is_applied));
+        if applied.filter_map(|entry| batch_of(entry, stream)).any(|batch| batch.chunk == chunk) {
+            return Ok(Some(true));
+        }
+        if is_pruned {
             break;
         }
         if next.0 >= sequences.end || next <= after {
-            return Ok(true);
+            return Ok(Some(false));
         }
         after = next;
     }
-    Ok(false)
+    Ok(None)
 }
 
 /// Implements [`weft_market::drive::Ledger::first_unpruned`] for the account at `source`.
@@ -195,7 +200,7 @@ async fn page(
     after: Cursor,
 ) -> Result<Option<(Vec<HistoryEntry>, Cursor)>, ClientError> {
     match node.history(address, after, PAGE).await {
-        Err(ClientError::Refused(problem)) if matches!(problem.status, 401 | 403) => Ok(None),
+        Err(error) if error.is_withheld() => Ok(None),
         page => page.map(|page| Some((page.items, page.next))),
     }
 }

@@ -9,13 +9,16 @@ use weft_core::{
         objects::Listing,
         terms::{DESCRIPTION_BYTES_MAX, Unit},
     },
+    outcome::Outcome,
     time::{Span, Time},
     tx::{DescribedOffer, Offer, OfferEnd, OfferUpdate, Payload, SealedBody},
 };
 use weft_market::{drive::Ledger as _, seal::ChunkLimits, store::SellerRecords};
 
 use super::{
-    HttpLedger, MarketError, NetPrice, SaleDetails, blocking, ledger::found_or_none, post,
+    HttpLedger, MarketError, NetPrice, SaleDetails, blocking,
+    ledger::{found_or_none, has_outcome},
+    post,
 };
 use crate::host::{
     content::offer::{self, Profile},
@@ -173,7 +176,7 @@ impl WantedOffer {
             match post(ledger, Payload::OfferUpdate(update.into())).await {
                 // An update of the previous run was still in flight.
                 Err(MarketError::Ledger(error))
-                    if may_repeat && error.has_code_in(&["offer_differs"]) =>
+                    if may_repeat && has_outcome(&error, &[Outcome::OfferDiffers]) =>
                 {
                     may_repeat = false;
                 }

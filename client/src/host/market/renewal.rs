@@ -10,6 +10,7 @@ use std::{ops::Range, sync::Arc};
 use weft_core::{
     digest::BodyId,
     market::{chain::CHAIN_MAX, objects::Listing, terms::GRACE_MAX},
+    outcome::Outcome,
     units::Amount,
 };
 use weft_market::{
@@ -23,8 +24,10 @@ use weft_market::{
     store::BuyerRecords,
 };
 
-use super::{Budget, MarketError, PeriodPrice, blocking, ledger::refused};
-use crate::host::codes;
+use super::{
+    Budget, MarketError, PeriodPrice, blocking,
+    ledger::{has_outcome, refused},
+};
 
 /// State of a purchase that outlives its channels.
 #[derive(Clone)]
@@ -136,7 +139,7 @@ impl Renewal {
             match extend_channel(&*self.ledger, &open.channel).await {
                 Ok(expiry) => open.channel.terms.expiry = expiry,
                 // The channel can outlast a halt, but no seller serves it for a replaced key.
-                Err(error) if error.has_code_in(&[codes::BAD_KEY]) => return Err(error.into()),
+                Err(error) if has_outcome(&error, &[Outcome::BadKey]) => return Err(error.into()),
                 // The channel may have ended meanwhile. Otherwise it serves until its expiry.
                 Err(_) => (survey, resumed) = self.survey().await?,
             }
@@ -337,7 +340,9 @@ impl Renewal {
         let open = || open_channel(&*self.ledger, &self.records, &self.listing, settings, first);
         match open().await {
             // The ledger time has jumped over a halt, or another purchase has used the sequence.
-            Err(OpenError::Ledger(error)) if error.has_code_in(&["bad_expiry", "seq_used"]) => {
+            Err(OpenError::Ledger(error))
+                if has_outcome(&error, &[Outcome::BadExpiry, Outcome::SeqUsed]) =>
+            {
                 Ok(open().await?)
             }
             opened => Ok(opened?),
@@ -386,8 +391,9 @@ pub(super) fn is_transient(error: &MarketError) -> bool {
         MarketError::Ledger(error)
         | MarketError::Open(OpenError::Ledger(error))
         | MarketError::Enquire(TermsRequestError::Ledger(error)) => {
-            let may_pass = ["seq_used", "no_channel", "no_offer", codes::NOT_MEMBER];
-            error.is_passing() || error.has_code_in(&may_pass)
+            let may_pass =
+                [Outcome::SeqUsed, Outcome::NoChannel, Outcome::NoOffer, Outcome::NotMember];
+            error.is_passing() || has_outcome(error, &may_pass)
         }
         MarketError::Enquire(TermsRequestError::Refused(EndReason::Refused(refusal))) => {
             matches!(refusal.code, Code::Busy | Code::Stopping | Code::NoSuchOffer)

@@ -193,8 +193,6 @@ async fn is_void(ledger: &HttpLedger, chunk: &StoredChunk) -> bool {
         ledger.finish(chunk.body).await
     };
     let Ok(Err(error)) = timeout(OUTCOME_TIME, posted).await else { return false };
-    let refusals = ["seq_used", codes::BAD_KEY, codes::UNKNOWN_KEY, codes::NOT_MEMBER];
     error.has_code_in(&[codes::PRUNED])
-        || (error.has_code_in(&refusals)
-            && ledger.resume(sealed).await.is_ok_and(|it| it.is_none()))
+        || (error.is_resumable() && ledger.resume(sealed).await.is_ok_and(|it| it.is_none()))
 }

@@ -2,12 +2,15 @@
 
 use std::time::Duration;
 
-use weft_core::tx::{Body, Payload, SealedBody};
+use weft_core::{
+    outcome::Outcome,
+    tx::{Body, Payload, SealedBody},
+};
 use weft_market::drive::{LedgerError, Resumption};
 
 use super::{
     HttpLedger,
-    history::lacks_chunk,
+    history::has_chunk,
     ledger::{ledger_error, refused},
 };
 use crate::host::{self, ClientError, Obstacle, Poster};
@@ -56,19 +59,34 @@ pub(super) async fn decide(
     })
 }
 
-/// Whether a batch whose sequence another body has used may get a new one.
+/// Whether a batch that can never take effect may get a new sequence.
 ///
-/// Only a change of the key explains such a collision. Under one key, it shows a second copy of the
-/// seller, whose chunk with this number has other readings under the same key.
+/// If another body has used the old one, only a change of the key explains that collision. Under
+/// one key, it shows a second copy of the seller, whose chunk with this number has other readings
+/// under the same key.
 async fn may_sign_anew(ledger: &HttpLedger, void: &Body) -> Result<bool, ClientError> {
     let node = ledger.node();
-    let address = ledger.poster().address();
-    let Payload::Data(data) = &void.payload else { return Ok(false) };
+    let poster = ledger.poster();
+    let address = poster.address();
+    // The refusal of a former member uses the sequence itself.
+    let has_lapsed = match node.body(void.id()).await {
+        Err(error) if error.is_missing() => false,
+        known => known?.fate.typed().settled() == Some(Outcome::NotMember),
+    };
+    let is_uncontested =
+        void.issuer == poster.issuer() && (has_lapsed || poster.is_unused(void).await?);
+    let Payload::Data(data) = &void.payload else {
+        return Ok(is_uncontested && void.payload.bundle().is_some());
+    };
+    let Some(batch) = data.sealed_batch() else { return Ok(false) };
     let account = node.account(&address).await?.ledger;
     let is_earlier_key = account.key != void.signing_key().to_string();
-    let Some(batch) = data.sealed_batch().filter(|_| is_earlier_key) else { return Ok(false) };
     let later = void.sequence.0..account.consumed;
-    lacks_chunk(node, &address, data.stream.as_str(), batch.chunk, later).await
+    Ok(match has_chunk(node, &address, data.stream.as_str(), batch.chunk, later).await? {
+        Some(true) => false,
+        Some(false) => is_uncontested || is_earlier_key,
+        None => is_uncontested,
+    })
 }
 
 pub(super) async fn post_anew(

@@ -23,10 +23,11 @@ use weft_core::{
     tx::{Body, CallInput, Payload},
     units::{CommitIndex, Position},
 };
+use weft_delivery::outcome_code;
 
 use super::{CheckpointView, OrderedVertex, Update, Vertex, sample::Sample, stored::StoredVertex};
 use crate::{
-    api::{context::SharedApi, views::tx_status::outcome_code},
+    api::context::SharedApi,
     pipeline::feed::{Attachment, Finality},
     stop::StopSignal,
 };
