@@ -9,7 +9,11 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use serde::Serialize;
 use weft_client::host::codes::PRUNED;
-use weft_core::digest::{BodyId, TxId};
+use weft_core::{
+    digest::{BodyId, TxId},
+    outcome::Outcome,
+};
+use weft_delivery::{outcome_code, parse_outcome};
 
 use crate::{
     device::DeviceName,
@@ -43,6 +47,14 @@ pub(crate) enum Stage {
 }
 
 impl Stage {
+    pub(crate) fn applied(body: BodyId, tx: Option<TxId>) -> Self {
+        Self::Final { body, tx, outcome: outcome_code(Outcome::Applied).to_owned() }
+    }
+
+    pub(crate) fn pruned(body: BodyId) -> Self {
+        Self::Final { body, tx: None, outcome: PRUNED.to_owned() }
+    }
+
     /// Returns the outcome or the reason, if the body has ended without effect.
     pub(crate) fn failure(&self) -> Option<&str> {
         match self {
@@ -69,7 +81,7 @@ impl Stage {
 
 /// Whether a body with this outcome took effect, or probably did.
 fn took_effect(outcome: &str) -> bool {
-    outcome == "applied" || outcome == PRUNED
+    parse_outcome(outcome) == Outcome::Applied || outcome == PRUNED
 }
 
 /// Whether `json` is the final receipt of a body that took effect, or probably did.

@@ -15,7 +15,6 @@ mod dates;
 mod outcomes;
 mod pipeline;
 mod restore;
-mod sequences;
 
 use std::{
     collections::BTreeSet,
@@ -31,7 +30,7 @@ use tokio::{
 use weft_client::host::{
     Attach, ClientError, NewReading, NodeClient, Obstacle, Poster, Retry, Tips,
 };
-use weft_core::{time::Backoff, tx::ContentType};
+use weft_core::{time::Backoff, tx::ContentType, units::Sequence};
 
 use pipeline::DeliveryPipeline;
 
@@ -43,7 +42,7 @@ use crate::{
     ingest::Ingest,
     metrics::Metrics,
     private::ChunkStore,
-    queue::{Backlog, NetworkBinding, Store},
+    queue::{Backlog, NetworkBinding, Store, StoreError},
     receipt::Downlink,
 };
 
@@ -160,6 +159,28 @@ impl Sender {
         writes.set_network(NetworkBinding::new(genesis, self.node.url()));
         writes.commit(None).map_err(|error| error.to_string())?;
         Ok((poster, tips))
+    }
+
+    /// Whether `sequence` dates from before a restart of an account that continues at `next`.
+    fn is_before_restart(&self, sequence: Sequence, next: Sequence) -> bool {
+        weft_delivery::is_outdated(sequence, next, self.clock.date(self.clock.now()))
+    }
+
+    /// Continues the queue at `next` after a restart. Returns whether there was one. Blocks then.
+    fn follow_restart(&self, next: Sequence) -> Result<bool, StoreError> {
+        let before = self.store.next_sequence();
+        if !self.is_before_restart(before, next) {
+            return Ok(false);
+        }
+        let mut writes = self.store.write_batch();
+        writes.restart_sequences(next);
+        writes.commit(None)?;
+        tracing::warn!(
+            before = before.0,
+            next = next.0,
+            "a change of the key has lowered the account's sequences"
+        );
+        Ok(true)
     }
 
     /// Fails while the operator must choose an account, or the key cannot register its account.

@@ -21,7 +21,7 @@ use tokio::{
     sync::{oneshot, watch},
     time::{sleep, timeout},
 };
-use weft_client::host::{Filter, Followed, Kinds, NodeClient};
+use weft_client::host::{Filter, Followed, Kinds, NodeClient, TxOutcome};
 use weft_core::digest::BodyId;
 use weft_tls::wait_until_set;
 
@@ -31,8 +31,8 @@ use crate::lock::lock;
 /// The bytes that the id of a body shares with the ids of its members, which events name.
 type BodyKey = [u8; BodyId::BUNDLE_PREFIX_BYTES];
 
-/// The code of an outcome, and the index of its commit.
-type Settled = (String, u64);
+/// An outcome, and the index of its commit.
+type Settled = (TxOutcome, u64);
 
 /// Subscribers by body, as many as there are bodies in flight.
 #[derive(Debug, Default)]
@@ -86,7 +86,7 @@ impl OutcomeTracker {
                     .send_if_modified(|flag| mem::replace(flag, is_refused) != is_refused);
                 match followed {
                     Ok(Followed::Committed(committed)) if committed.outcome.is_settled() => {
-                        self.resolve(&committed.body, (committed.outcome.code, committed.commit));
+                        self.resolve(&committed.body, (committed.outcome, committed.commit));
                     }
                     // The node that has the bodies may hang, so their subscribers ask another one.
                     Ok(Followed::Cut { .. }) if node.can_fail_over() => self.lock().clear(),
@@ -136,7 +136,7 @@ mod tests {
         let outcomes = Arc::new(OutcomeTracker::default());
         let (one, two) = (BodyId([1; 32]), BodyId([2; 32]));
         let (first, second) = (outcomes.subscribe(one), outcomes.subscribe(two));
-        let applied = ("applied".to_owned(), 7);
+        let applied = (TxOutcome { code: "applied".to_owned(), detail: String::new() }, 7);
         outcomes.resolve(&one, applied.clone());
         outcomes.resolve(&BodyId([3; 32]), applied.clone());
         assert_eq!(first.wait(Duration::from_secs(60)).await, Some(applied));

@@ -1,21 +1,22 @@
 //! Delivery pipeline: builds bodies from queued messages, signs them and submits them to the node.
 //!
+//! ```text
+//! seal       turns messages into signed bodies, and stores them
+//! submit     sends the bodies until a node has them
+//! finalize   follows each body to the verdict of the delivery machine, and stores the result
+//! held       keeps the bodies of disabled devices
+//! names      confirms the published names of claimed devices
+//! ```
+//!
 //! Invariants: each step is durable before the next one begins, and each step is idempotent. After
 //! a body for an agreement, its device waits until that body is final: a module ignores a reading
 //! that the ledger orders after a later one.
 
-mod batch;
-mod bundle;
 mod finalize;
-mod fuel;
 mod held;
 mod names;
-mod periods;
-mod pruned;
-mod refused;
 mod seal;
 mod submit;
-mod watch;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,23 +24,30 @@ use std::{
         Arc, Mutex, MutexGuard,
         atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering},
     },
+    time::Duration,
 };
 
 use tokio::{
     sync::{Notify, OwnedSemaphorePermit, Semaphore},
     task::JoinSet,
+    time::sleep,
 };
 use weft_client::{
     Builder,
-    host::{NodeClient, Posted, Poster, Tips},
+    host::{
+        NodeClient, Posted, Poster, Tips,
+        expiry::{self, GRANTS_MAX},
+    },
 };
 use weft_core::{
     address::NetworkKind,
     codec::Decode as _,
     digest::BodyId,
+    epoch::PROTOCOL_BUNDLES,
     keys::Sign as _,
     time::{Span, Time},
     tx::{CommitRef, SealedBody},
+    units::CommitIndex,
 };
 
 use super::{
@@ -69,7 +77,11 @@ const OUTGOING_MAX: usize = 1_024;
 /// Delay of a device after a body took no effect or the disk failed.
 const FAILURE_PAUSE: Span = Span::from_secs(30);
 
-const DAY_MS: u64 = 86_400_000;
+/// Interval at which the required work and the Grants are read.
+const WATCH_PERIOD: Duration = Duration::from_secs(60);
+
+/// Interval at which the protocol is read, until the network has bundles.
+const PROTOCOL_PERIOD: Duration = Duration::from_secs(2);
 
 /// Sender that is connected to the network of its node.
 pub(super) struct DeliveryPipeline {
@@ -94,7 +106,7 @@ pub(super) struct DeliveryPipeline {
     following: Semaphore,
     outcomes: Arc<OutcomeTracker>,
     held: held::HeldBodies,
-    refused: refused::RefusedBodies,
+    refused: finalize::RefusedBodies,
 }
 
 /// Sealed body in flight.
@@ -102,19 +114,11 @@ struct InFlightBody {
     id: BodyId,
     sealed: SealedBody,
     outgoing: Arc<Outgoing>,
+    /// A commit from before the first signature. Pruning up to that commit hides no outcome.
+    signed_after: CommitIndex,
     /// Permit, held until the body is final.
     _permit: Option<OwnedSemaphorePermit>,
     _flight: Flight,
-}
-
-/// Reason why a body is no longer in flight after its submission.
-enum NotPosted {
-    /// The node refuses the body permanently.
-    Refused,
-    /// The body waits until the key or the membership of the gateway counts.
-    Obstructed,
-    /// The body is complete, because the node has pruned its outcome.
-    Pruned,
 }
 
 impl InFlightBody {
@@ -158,7 +162,7 @@ impl DeliveryPipeline {
             ),
             outcomes: Arc::default(),
             held: held::HeldBodies::default(),
-            refused: refused::RefusedBodies::default(),
+            refused: finalize::RefusedBodies::default(),
             sender,
         }
     }
@@ -172,17 +176,11 @@ impl DeliveryPipeline {
         let mut found = self.sender.store.outgoing().collect::<Result<Vec<_>, _>>()?;
         found.sort_by_key(|(_, outgoing)| outgoing.entries.first().map(|entry| entry.id));
         let mut bodies = Vec::new();
-        for (id, outgoing) in found {
+        for (_, outgoing) in found {
             let sealed = SealedBody::from_bytes(&outgoing.sealed);
             let sealed = sealed.map_err(|error| StoreError::Record(error.to_string()))?;
             let permit = self.outgoing.clone().try_acquire_owned().ok();
-            bodies.push(InFlightBody {
-                id,
-                sealed,
-                outgoing: Arc::new(outgoing),
-                _permit: permit,
-                _flight: self.begin_flight(),
-            });
+            bodies.push(self.in_flight(sealed, Arc::new(outgoing), permit));
         }
         let mut resubmitted = JoinSet::new();
         in_order(bodies).for_each(|bodies| {
@@ -207,22 +205,35 @@ impl DeliveryPipeline {
         let Ok(_turn) = self.submitting.acquire().await else { return Vec::new() };
         let mut posted = Vec::new();
         for body in bodies {
-            let there = match self.sender.node.body(body.id).await {
-                Ok(known) => Some(Posted {
-                    id: known.id,
-                    body: body.id,
-                    position: known.position,
-                    sequence: body.sealed.body.sequence,
-                }),
-                Err(_) => self.submit(&body, None).await.ok(),
+            let there = match self.find_posted(&body).await {
+                None => self.submit(&body, None).await.ok(),
+                known => known,
             };
             posted.extend(there.map(|there| (body, there)));
         }
         posted
     }
 
-    fn begin_flight(&self) -> Flight {
-        self.sender.metrics.flights.begin(self.sender.clock.now())
+    async fn find_posted(&self, body: &InFlightBody) -> Option<Posted> {
+        let known = self.sender.node.body(body.id).await.ok()?;
+        let sequence = body.sealed.body.sequence;
+        Some(Posted { id: known.id, body: body.id, position: known.position, sequence })
+    }
+
+    fn in_flight(
+        &self,
+        sealed: SealedBody,
+        outgoing: Arc<Outgoing>,
+        permit: Option<OwnedSemaphorePermit>,
+    ) -> InFlightBody {
+        InFlightBody {
+            id: sealed.body.id(),
+            signed_after: sealed.body.beacon.index,
+            sealed,
+            outgoing,
+            _permit: permit,
+            _flight: self.sender.metrics.flights.begin(self.now()),
+        }
     }
 
     /// Returns the outcome tracker.
@@ -281,6 +292,52 @@ impl DeliveryPipeline {
 
     fn backlog(&self) -> MutexGuard<'_, Backlog> {
         lock(&self.sender.backlog)
+    }
+
+    /// Returns whether protocol 8 is in force, and then lets readings gather in bundles.
+    pub(super) async fn follow_protocol(&self) -> bool {
+        let network = self.sender.node.network().await;
+        let has_protocol = network.is_ok_and(|it| it.config.protocol >= PROTOCOL_BUNDLES);
+        if has_protocol && self.sender.uses_bundles {
+            self.backlog().allow_bundles();
+            tracing::info!("busy devices share bundles");
+        }
+        has_protocol
+    }
+
+    /// Waits for protocol 8, and then confirms names until the future is dropped.
+    pub(super) async fn await_protocol(self: Arc<Self>, mut has_protocol: bool) {
+        while !has_protocol {
+            sleep(PROTOCOL_PERIOD).await;
+            has_protocol = self.follow_protocol().await;
+        }
+        self.confirm_names().await;
+    }
+
+    /// Reads the required work and a recent commit. Keeps the old values without a node.
+    async fn refresh_tips(&self) {
+        if let Ok(tips) = self.sender.node.tips().await {
+            self.work_bits.store(tips.work_bits, Ordering::Relaxed);
+            *lock(&self.beacon) = tips.anchor;
+        }
+    }
+
+    /// Runs until the future is dropped.
+    pub(super) async fn watch_network(self: Arc<Self>) {
+        tokio::join!(self.sender.watch_clocks(), self.watch_ledger());
+    }
+
+    async fn watch_ledger(&self) {
+        let node = &self.sender.node;
+        loop {
+            if let Ok(page) = node.grants_to(&self.poster.address(), None, GRANTS_MAX).await {
+                let grants = page.items.iter().filter(|info| !info.void);
+                let grants = Vec::from_iter(grants.map(|info| info.decoded().clone()));
+                self.sender.metrics.expiries.set_grants(expiry::of_grants(&grants));
+            }
+            sleep(WATCH_PERIOD).await;
+            self.refresh_tips().await;
+        }
     }
 }
 

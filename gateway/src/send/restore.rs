@@ -204,6 +204,6 @@ fn device_of(name: &StreamName) -> Option<DeviceName> {
 /// Removes messages that took effect in `body`, and stores their receipts.
 fn complete(body: BodyId, entries: &[Entry], writes: &mut WriteBatch<'_>) {
     writes.remove_messages(entries);
-    let stage = Stage::Final { body, tx: None, outcome: "applied".to_owned() };
+    let stage = Stage::applied(body, None);
     Receipt::per_device(entries, &stage).iter().for_each(|receipt| writes.keep_receipt(receipt));
 }

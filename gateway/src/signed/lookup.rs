@@ -14,16 +14,18 @@ use tokio::{
     task::JoinHandle,
     time::timeout,
 };
-use weft_client::host::{AccountState, ClientError, Cursor, LedgerAccount, NodeClient, codes};
+use weft_client::host::{AccountState, ClientError, LedgerAccount, NodeClient, codes};
 use weft_core::{
     account::Account,
     address::NetworkKind,
     codec::{Decode as _, Encode as _, encode_list},
     digest::KeyId,
     keys::{HostVerifier, PublicKey, Verify as _},
+    outcome::Outcome,
     tx::{Body, SealedBody},
     units::{Amount, Sequence},
 };
+use weft_delivery::{Origin, Signer};
 
 use super::{Doubt, Fault, Finding, LedgerView, Verdict};
 use crate::lock::lock;
@@ -145,18 +147,19 @@ impl Lookup {
 
 /// Decides about a body whose sequence is not fresh.
 async fn check_used(node: &NodeClient, issuer: &str, body: &Body) -> Result<Verdict, ClientError> {
-    let fault = match node.body(body.id()).await {
-        Ok(known) if known.fate.outcome.as_ref().is_some_and(|it| used_sequence(&it.code)) => {
-            return Ok(Verdict::Decided(None));
-        }
-        // The history can show another body with the sequence, unless it needs a reader token.
-        Err(error) if error.has_code(codes::PRUNED) => {
-            let page = node.history(issuer, Cursor(body.sequence.0), 1).await;
-            let first = page.ok().and_then(|page| page.items.into_iter().next());
-            let is_other = first.is_some_and(|first| first.sequence == body.sequence.0);
-            if is_other { Fault::SequenceUsed } else { Fault::Pruned }
-        }
-        other => found(other).map(|_| Fault::SequenceUsed)?,
+    let outcome = found(node.body(body.id()).await)?.and_then(|known| known.fate.typed().settled());
+    // With any other outcome, the device gets the final receipt of this body.
+    if !matches!(outcome, None | Some(Outcome::BadKey | Outcome::SeqUsed)) {
+        return Ok(Verdict::Decided(None));
+    }
+    let origin = Origin::Queue { after: body.beacon.index, signer: Signer::Absent };
+    let examined = node.examine(issuer, body, origin).await?;
+    // The outcome of a pending attachment can still name the body that has used the sequence.
+    let is_pending = examined.id.is_some() && examined.status.outcome.is_none();
+    let fault = match examined.verdict {
+        weft_delivery::Verdict::Refused(_) => Fault::SequenceUsed,
+        weft_delivery::Verdict::Pruned if !is_pending => Fault::Pruned,
+        _ => return Ok(Verdict::Decided(None)),
     };
     // Firmware repeats its registration until it is accepted, and a node may need the key in it.
     Ok(match body.sequence.registers() {
@@ -187,15 +190,10 @@ async fn expired_at(node: &NodeClient, body: &Body) -> Result<Option<u64>, Clien
     Ok((finality.time >= expires).then_some(finality.committed))
 }
 
-/// Whether a body with this outcome has used its sequence, or can have done so.
-fn used_sequence(outcome: &str) -> bool {
-    !["bad_anchor", "no_account", codes::BAD_KEY, "seq_used"].contains(&outcome)
-}
-
 /// Turns status 404 into `None`.
 fn found<T>(answer: Result<T, ClientError>) -> Result<Option<T>, ClientError> {
     match answer {
-        Err(error) if error.problem().is_some_and(|problem| problem.status == 404) => Ok(None),
+        Err(error) if error.is_missing() => Ok(None),
         answer => answer.map(Some),
     }
 }

@@ -2,7 +2,11 @@
 
 use std::sync::Arc;
 
-use tokio::time::timeout;
+use tokio::{
+    io::{AsyncReadExt as _, AsyncWriteExt as _},
+    net::TcpListener,
+    time::timeout,
+};
 use weft_client::host::NodeClient;
 use weft_core::keys::{HostKey, Scheme};
 use weft_gateway::{Clock, Gateway};
@@ -60,6 +64,37 @@ async fn a_queue_uses_only_nodes_of_its_network() {
     assert!(cause.contains("network mismatch") && cause.contains(own), "{cause}");
     gateway.shutdown().await;
     other_node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_error_page_of_a_proxy_gives_a_reading_no_new_sequence() {
+    let network = TestNetwork::new();
+    let token = network.device("a");
+    let address = weft_testing::reserve_address();
+    let start = || network.node_with(NodeClock::start(), |it| it.api.listen = address);
+    let (node, api) = start().await;
+    let gateway = network.gateway(api.url()).await;
+    post_final(&gateway, "a/t", &token, b"1").await;
+    node.shutdown().await;
+
+    let proxy = TcpListener::bind(address).await.unwrap();
+    post(&gateway, "/up/a/t", &token, &[], "2").await;
+    let mut request = vec![0; 8_192];
+    while !request.starts_with(b"POST") && !request.starts_with(b"GET /v1/tips") {
+        #[expect(clippy::disallowed_methods, reason = "a mock needs no limits")]
+        let (mut socket, _) = timeout(DEADLINE, proxy.accept()).await.unwrap().unwrap();
+        let page = b"HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\nconnection: close\r\n\r\n";
+        if socket.read(&mut request).await.unwrap() > 0 {
+            socket.write_all(page).await.unwrap();
+        }
+    }
+    drop(proxy);
+
+    let (node, api) = start().await;
+    let found = readings(&api, "a/t", 2).await;
+    assert_eq!(found[1].sequence, found[0].sequence + 1);
+    gateway.shutdown().await;
+    node.shutdown().await;
 }
 
 /// A listener that accepts nothing stands for a suspended process.

@@ -1,19 +1,22 @@
 //! A gateway returns to a node that began at a snapshot, and lacks its key and its open body.
 
-use std::{fs, time::Duration};
+use std::{fs, sync::Arc, time::Duration};
 
 use serde_json::Value;
 use tokio::time::{sleep, timeout};
-use weft_client::Builder;
+use weft_client::{
+    Builder,
+    host::{Attach, Poster},
+};
 use weft_core::{
     account::Account,
     address::Address,
-    codec::Encode as _,
+    codec::{Decode as _, Encode as _},
     genesis::Genesis,
     keys::{HostKey, Scheme, Sign as _},
     machine::{Batch, Table},
     object::{Object, ObjectKey},
-    tx::ContentType,
+    tx::{ContentType, SealedBody, Transaction},
     units::Sequence,
 };
 use weft_gateway::{Clock, Gateway};
@@ -55,6 +58,35 @@ async fn a_body_with_a_pruned_outcome_is_not_posted_again() {
     assert_eq!(final_receipt(&gateway, &path, &token).await["outcome"], "pruned");
     post(&gateway, "/up/a/n", &token, &[], "next").await;
     assert_eq!(texts(&readings(&client, "a/n", 1).await), ["next"]);
+    gateway.shutdown().await;
+    node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_refusal_of_a_second_attachment_does_not_repeat_a_pruned_reading() {
+    let network = TestNetwork::new();
+    let token = network.device("a");
+    let (node, client) = network.follower().await;
+    let gateway = network.gateway(client.url()).await;
+    let (_, answer) = post(&gateway, "/up/a/n", &token, &[], "once").await;
+    let first = readings(&client, "a/n", 1).await.remove(0).id;
+    let bytes = client.transaction_bytes(first).await.unwrap();
+    let Transaction { body, seal, .. } = Transaction::from_bytes(&bytes).unwrap();
+    gateway.shutdown().await;
+    node.shutdown().await;
+    replace_store(&network, &body.issuer, 2);
+
+    let (node, client) = network.node().await;
+    let key = Arc::new(HostKey::from_seed(Scheme::MlDsa44, &[9; 32]).unwrap());
+    let poster = Poster::open(client.clone(), key, Attach::Here).await.unwrap();
+    let second = poster.send(&SealedBody { body, seal }).await.unwrap();
+    let shown = client.settled(second.body).await.unwrap().fate;
+    assert_eq!((shown.outcome.unwrap().code.as_str(), shown.winner), ("seq_used", None));
+
+    let gateway = network.gateway(client.url()).await;
+    let path = format!("/receipts/a/{}", answer["messages"][0].as_str().unwrap());
+    assert_eq!(final_receipt(&gateway, &path, &token).await["outcome"], "pruned");
+    assert_eq!(client.account(&poster.address()).await.unwrap().next, 2);
     gateway.shutdown().await;
     node.shutdown().await;
 }

@@ -60,13 +60,32 @@ impl TestNetwork {
         clock: NodeClock,
         change: impl FnOnce(&mut weft_node::Config),
     ) -> (Node, NodeClient) {
+        self.start_node(&seed(), clock, change).await
+    }
+
+    /// Starts the node without the key of the validator, so that each body stays open.
+    pub(crate) async fn follower(&self) -> (Node, NodeClient) {
+        self.start_node(
+            &Seed { scheme: Scheme::MlDsa44, bytes: [200; 32] },
+            NodeClock::start(),
+            |_| (),
+        )
+        .await
+    }
+
+    async fn start_node(
+        &self,
+        seed: &Seed,
+        clock: NodeClock,
+        change: impl FnOnce(&mut weft_node::Config),
+    ) -> (Node, NodeClient) {
         let mut config = weft_node::Config::default();
         config.node.data_dir = self.path("node");
         config.p2p.listen = loopback();
         config.api.listen = loopback();
         config.store.cache_bytes = 8 << 20;
         change(&mut config);
-        let node = Node::start_at(config, self.genesis.clone(), &seed(), clock).await.unwrap();
+        let node = Node::start_at(config, self.genesis.clone(), seed, clock).await.unwrap();
         let client = NodeClient::new(&format!("http://{}", node.api_addr())).unwrap();
         (node, client)
     }

@@ -17,16 +17,19 @@ use std::{
 };
 
 use tokio::{sync::Notify, time::timeout};
-use weft_client::host::{ClientError, TxOutcome, codes};
+use weft_client::host::{ClientError, codes};
 use weft_core::{
     address::Address,
     codec::Decode as _,
     device::{Device, DeviceState},
     digest::TxId,
+    outcome::Outcome,
     tx::SealedBody,
+    units::CommitIndex,
 };
+use weft_delivery::Verdict;
 
-use super::{DeliveryPipeline, InFlightBody};
+use super::{DeliveryPipeline, InFlightBody, finalize::ResumeError};
 use crate::{
     lock::lock,
     queue::{Content, HeldRecord, Outgoing, StoreError},
@@ -52,15 +55,6 @@ const OUTCOME_TIME: Duration = Duration::from_secs(30);
 pub(super) struct HeldBodies {
     counts: Mutex<BTreeMap<Address, usize>>,
     added: Notify,
-}
-
-/// Error after which the bodies of an issuer stay held.
-#[derive(Debug, thiserror::Error)]
-enum ReleaseError {
-    #[error(transparent)]
-    Node(#[from] ClientError),
-    #[error(transparent)]
-    Store(#[from] StoreError),
 }
 
 /// Next step for a held body.
@@ -157,7 +151,7 @@ impl DeliveryPipeline {
     }
 
     /// Handles the oldest held bodies of `issuer`. Returns whether one of them became final.
-    async fn release_page(self: &Arc<Self>, issuer: Address) -> Result<bool, ReleaseError> {
+    async fn release_page(self: &Arc<Self>, issuer: Address) -> Result<bool, ResumeError> {
         // Read before the device, so that the state of the device is newer than each `bad_key`.
         let page = self.sender.store.held(&issuer, PAGE)?;
         let device = self.device(issuer).await?;
@@ -169,18 +163,13 @@ impl DeliveryPipeline {
             let sealed = sealed.map_err(|error| StoreError::Record(error.to_string()))?;
             let action = Action::of(&device, &sealed);
             let outgoing = Outgoing { sequence: None, sealed: bytes.clone(), entries: vec![entry] };
-            let id = sealed.body.id();
-            let outgoing = Arc::new(outgoing);
-            let body =
-                InFlightBody { id, sealed, outgoing, _permit: None, _flight: self.begin_flight() };
+            let body = self.in_flight(sealed, Arc::new(outgoing), None);
             match action {
                 Action::Keep => break,
                 Action::Post => due.push((record, body)),
                 Action::Drop(reason) => {
-                    let stage = match self.applied_before(&body).await? {
-                        Some(stage) => stage,
-                        None => Stage::BadKey { body: id, tx: record.tx, reason },
-                    };
+                    let refusal = Stage::BadKey { body: body.id, tx: record.tx, reason };
+                    let stage = self.earlier_result(&record, &body).await?.unwrap_or(refusal);
                     has_progress |= self.complete_held(record, &body, stage).await;
                 }
             }
@@ -216,27 +205,42 @@ impl DeliveryPipeline {
         }
         let mut has_progress = false;
         for (posted, record, body) in posted {
-            let TxOutcome { code, .. } = match self.poster.outcome_of(&posted, OUTCOME_TIME).await?
-            {
-                outcome if outcome.is_settled() && outcome.code != codes::BAD_KEY => outcome,
-                _ => continue,
+            let outcome = self.poster.outcome_of(&posted, OUTCOME_TIME).await?;
+            if !outcome.is_settled() || outcome.typed() == Outcome::BadKey {
+                continue;
+            }
+            let earlier = match Verdict::of_outcome(outcome.typed()) {
+                Some(_) => None,
+                None => self.earlier_result(&record, &body).await?,
             };
-            let earlier = if code == "applied" { None } else { self.applied_before(&body).await? };
-            let stage = Stage::Final { body: body.id, tx: Some(posted.id), outcome: code };
+            let stage = Stage::Final { body: body.id, tx: Some(posted.id), outcome: outcome.code };
             has_progress |= self.complete_held(record, &body, earlier.unwrap_or(stage)).await;
         }
         Ok(has_progress)
     }
 
     /// Returns the final stage of a body that took effect through any attachment, such as one from
-    /// before a crash.
-    async fn applied_before(&self, body: &InFlightBody) -> Result<Option<Stage>, ClientError> {
-        let known = match self.sender.node.body(body.id).await {
-            Err(ClientError::Refused(problem)) if problem.status == 404 => return Ok(None),
-            known => known?,
+    /// before a crash, or may have done so.
+    async fn earlier_result(
+        &self,
+        record: &HeldRecord,
+        body: &InFlightBody,
+    ) -> Result<Option<Stage>, ClientError> {
+        // The body was held because it had no effect up to its refusal.
+        let refused_at = match self.sender.node.transaction(record.tx).await {
+            Err(error) if error.is_missing() => None,
+            known => known?.fate.commit.map(CommitIndex),
         };
-        let applied = known.fate.outcome.filter(TxOutcome::is_applied);
-        Ok(applied.map(|applied| Stage::Final { body: body.id, tx: None, outcome: applied.code }))
+        let found = self.examine(body, refused_at.unwrap_or(body.signed_after)).await?;
+        Ok(match found.verdict {
+            // The account of the node lags behind the outcome, so the body stays held.
+            Verdict::Open if found.status.is_settled() => {
+                return Err(ClientError::Late { body: body.id, waited: Duration::ZERO });
+            }
+            Verdict::Applied => Some(Stage::applied(body.id, None)),
+            Verdict::Pruned => Some(Stage::pruned(body.id)),
+            _ => None,
+        })
     }
 
     /// Stores the final receipt of a held body. Returns whether the write succeeded.
@@ -246,8 +250,7 @@ impl DeliveryPipeline {
         body: &InFlightBody,
         stage: Stage,
     ) -> bool {
-        let is_applied = matches!(&stage, Stage::Final { outcome, .. } if outcome == "applied");
-        self.sender.metrics.finalized(is_applied);
+        self.sender.metrics.finalized(stage.failure().is_none());
         let issuer = record.issuer;
         self.complete_with(body, stage, move |writes| writes.remove_held(&record)).await
             && self.count_held(issuer, -1)

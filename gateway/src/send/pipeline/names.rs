@@ -5,11 +5,10 @@
 //!
 //! Left out on purpose: storage. A confirmation that a crash has lost is found missing again.
 
-use std::{collections::BTreeSet, pin::pin, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use futures_util::StreamExt as _;
-use tokio::{task::spawn_blocking, time::sleep};
-use weft_client::host::{ClientError, Final, codes, names::PublishedName};
+use tokio::task::spawn_blocking;
+use weft_client::host::{ClientError, Final, codes, devices::DeviceEvent, names::PublishedName};
 use weft_core::{
     digest::BodyId,
     time::Backoff,
@@ -18,7 +17,10 @@ use weft_core::{
 };
 
 use super::{DeliveryPipeline, seal::SealFailure};
-use crate::device::{Claims, parse_address};
+use crate::{
+    device::{Claims, parse_address},
+    follow::{Interruption, LedgerFollower, follow_until},
+};
 
 /// Pause after a failure, and so the polling interval if the node refuses its events.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
@@ -40,68 +42,78 @@ enum ConfirmError {
     Paused,
 }
 
-impl DeliveryPipeline {
-    /// Confirms names as their owners publish them, until the future is dropped.
-    pub(super) async fn confirm_names(self: Arc<Self>) {
-        let devices = &self.sender.ingest.devices;
-        let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
-        // The sequence of a failed attempt serves the next one, so that failures leave no gaps.
-        let mut sequence = None;
-        let mut has_warned = false;
-        loop {
-            let claims = devices.claims();
-            let error = tokio::select! {
-                Err(error) = self.follow_names(&claims, &mut sequence) => error,
-                _ = devices.claims_other_than(&claims) => continue,
-            };
-            if matches!(error, ConfirmError::Seal(_)) && !std::mem::replace(&mut has_warned, true) {
-                tracing::warn!(%error, "cannot sign a confirmation of names; check the key");
-            }
-            tracing::debug!(%error, "no events of names; reading all names again");
-            tokio::select! {
-                () = sleep(backoff.next_pause()) => {}
-                _ = devices.claims_other_than(&claims) => backoff.reset(),
-            }
-        }
-    }
+/// Reads the names of all claims, and then each new Grant.
+struct NameFollower<'a> {
+    pipeline: &'a Arc<DeliveryPipeline>,
+    claims: Claims,
+    backoff: Backoff,
+    /// The sequence of a failed attempt serves the next one, so that failures leave no gaps.
+    sequence: Option<Sequence>,
+    has_warned: bool,
+}
 
-    /// Reads the names of all `claims`, and then each new Grant until the event stream fails.
-    async fn follow_names(
-        self: &Arc<Self>,
-        claims: &Claims,
-        sequence: &mut Option<Sequence>,
-    ) -> Result<(), ConfirmError> {
-        if claims.devices.is_empty() {
-            return Ok(());
+impl LedgerFollower<DeviceEvent> for NameFollower<'_> {
+    type Error = ConfirmError;
+
+    async fn read_all(&mut self) -> Result<Option<u64>, ConfirmError> {
+        if self.claims.devices.is_empty() {
+            return std::future::pending().await;
         }
-        let node = &self.sender.node;
+        let node = &self.pipeline.sender.node;
+        let signer = self.pipeline.poster.address();
         let commit = node.network().await?.last_commit.index;
         let mut names = Vec::new();
-        for address in claims.devices.values().filter_map(|one| parse_address(&one.address).ok()) {
-            let address = address.text(self.kind);
-            if let Some(name) = node.name_of(&address).await?.filter(|it| self.is_own(it, claims))
-                && node
-                    .signer_confirmed(&address, &name.name, &self.poster.address())
-                    .await?
-                    .is_none()
+        for claim in self.claims.devices.values() {
+            let Ok(address) = parse_address(&claim.address) else { continue };
+            let address = address.text(self.pipeline.kind);
+            if let Some(name) = node.name_of(&address).await?
+                && self.pipeline.is_own(&name, &self.claims)
+                && node.signer_confirmed(&address, &name.name, &signer).await?.is_none()
             {
                 names.push(name.grant);
             }
         }
-        self.confirm(names, sequence).await?;
-        let mut chunks =
-            pin!(node.device_events(commit).await?.ready_chunks(GrantUpdate::GRANTS_MAX));
-        while let Some(events) = chunks.next().await {
-            let mut names = Vec::new();
-            for event in events {
-                let change = event?.content;
-                if matches!(change.kind.as_str(), "grant_issuance" | "grant_update") {
-                    names.extend(self.own_names(change.grants, claims).await?);
-                }
+        self.pipeline.confirm(names, &mut self.sequence).await?;
+        Ok(Some(commit))
+    }
+
+    async fn update(&mut self, events: Vec<DeviceEvent>) -> Result<(), ConfirmError> {
+        let mut names = Vec::new();
+        for DeviceEvent { content, .. } in events {
+            if matches!(content.kind.as_str(), "grant_issuance" | "grant_update") {
+                names.extend(self.pipeline.own_names(content.grants, &self.claims).await?);
             }
-            self.confirm(names, sequence).await?;
         }
-        Ok(())
+        self.pipeline.confirm(names, &mut self.sequence).await
+    }
+
+    fn handle_interruption(&mut self, cause: Interruption<ConfirmError>) -> Duration {
+        if let Interruption::Follower(ConfirmError::Seal(error)) = cause
+            && !std::mem::replace(&mut self.has_warned, true)
+        {
+            tracing::warn!(%error, "cannot sign a confirmation of names; check the key");
+        }
+        self.backoff.next_pause()
+    }
+}
+
+impl DeliveryPipeline {
+    /// Confirms names as their owners publish them, until the future is dropped.
+    pub(super) async fn confirm_names(self: Arc<Self>) {
+        let devices = &self.sender.ingest.devices;
+        let mut follower = NameFollower {
+            pipeline: &self,
+            claims: devices.claims(),
+            backoff: Backoff::new(PAUSE_MIN, PAUSE_MAX),
+            sequence: None,
+            has_warned: false,
+        };
+        loop {
+            let known = follower.claims.clone();
+            let changed = devices.claims_other_than(&known);
+            follower.claims = follow_until(&mut follower, &self.sender.node, changed).await;
+            follower.backoff.reset();
+        }
     }
 
     /// Returns those `grants` that publish a name of `claims`.

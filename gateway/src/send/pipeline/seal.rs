@@ -1,40 +1,47 @@
-//! Sealing: turns the messages of a batch into signed bodies, and marks them in flight with one
-//! write.
+//! Sealing: turns queued messages into signed bodies, and marks them in flight with one write.
 //!
-//! Invariant: a body and its sequence are stored durably before the body is submitted.
+//! A body has the readings of one device, a bundle of many devices, or a report for an agreement.
+//!
+//! Invariants: a body and its sequence are stored durably before the body is submitted. A derived
+//! reading leaves only if its agreement can count it.
 
 use std::{
+    collections::BTreeMap,
     fmt::Display,
+    slice,
     sync::{Arc, atomic::Ordering},
 };
 
-use tokio::{runtime::Handle, sync::OwnedSemaphorePermit};
+use tokio::{runtime::Handle, sync::OwnedSemaphorePermit, task::spawn_blocking, time::sleep};
 use weft_core::{
+    agreement::{Agreement, FUEL_MAX},
     codec::{Decode as _, Encode as _},
+    digest::BodyId,
     pow::required_bits,
     replay::SequenceRestart,
     time::Time,
-    tx::{Data, Payload, SealedBody, StreamName},
+    tx::{AgreementCall, Bundle, BundleMember, CallInput, Data, Payload, SealedBody, StreamName},
     units::Sequence,
 };
+use weft_templates::Period;
 
-use super::{
-    DAY_MS, DeliveryPipeline, InFlightBody,
-    periods::{Periods, Verdict},
-};
+use super::{DeliveryPipeline, InFlightBody, PAUSE_MIN};
 use crate::{
     agreements::ActiveReport,
     device::DeviceName,
     lock::lock,
     private::chunk_stream,
     queue::{
-        BodyContent, Entry, NextBody, NextChunk, Outgoing, ScheduledBatch, StoreError, WriteBatch,
+        BodyContent, Content, Entry, NextBody, NextChunk, Outgoing, Packing, ScheduledBatch,
+        ScheduledMember, StoreError, WriteBatch, member_of,
     },
 };
 
 /// Waiting messages of a device among which a report takes the earliest readings. A longer backlog
 /// is sorted in parts.
 const SORTED_MAX: usize = 4_096;
+
+const DAY_MS: u64 = 86_400_000;
 
 /// The candidates for one body, and the agreement that receives them.
 type Group = (Vec<Entry>, Option<ActiveReport>);
@@ -54,6 +61,33 @@ impl From<StoreError> for SealFailure {
     fn from(error: StoreError) -> Self {
         Self(error.to_string())
     }
+}
+
+/// The agreements that receive derived streams of one device.
+pub(super) struct Periods {
+    stages: BTreeMap<BodyId, Stage>,
+    /// The stages and the reports have each start and each loading before this ledger time.
+    known_until: Time,
+}
+
+/// An agreement as the node shows it.
+#[derive(Clone, Copy, Debug)]
+enum Stage {
+    Running(Period),
+    /// The period has not begun, or the agreement has ended.
+    Idle,
+    /// The node needs a reader token, so the operator decides with `weft device report`.
+    Hidden,
+}
+
+/// The next step for a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Verdict {
+    Send,
+    /// The node may yet show a start before the reading.
+    Wait,
+    /// The reading is derived, and no agreement counts it. Its message is not affected.
+    Discard,
 }
 
 impl DeliveryPipeline {
@@ -158,7 +192,7 @@ impl DeliveryPipeline {
             Some(NextBody::Sealed(bytes, entry)) => {
                 let sealed = SealedBody::from_bytes(&bytes).map_err(SealFailure::of)?;
                 let outgoing = Outgoing { sequence: None, sealed: bytes, entries: vec![entry] };
-                Ok(Some(self.in_flight(sealed, outgoing, Some(permit))))
+                Ok(Some(self.in_flight(sealed, Arc::new(outgoing), Some(permit))))
             }
             Some(NextBody::Reading(
                 BodyContent { stream, content_type, time, bytes },
@@ -178,7 +212,7 @@ impl DeliveryPipeline {
     }
 
     /// Signs the payload of `entries` with its time, under the next sequence. Blocks.
-    pub(super) fn sign_messages(
+    fn sign_messages(
         &self,
         payload: Payload,
         time: Time,
@@ -188,7 +222,8 @@ impl DeliveryPipeline {
         let sequence = self.take_sequence();
         let sealed = self.sign(sequence, payload, time)?;
         let outgoing = Outgoing { sequence: Some(sequence), sealed: sealed.to_bytes(), entries };
-        Ok(self.in_flight(sealed, outgoing, permit))
+        let signed_after = lock(&self.beacon).index;
+        Ok(InFlightBody { signed_after, ..self.in_flight(sealed, Arc::new(outgoing), permit) })
     }
 
     pub(super) fn take_sequence(&self) -> Sequence {
@@ -212,23 +247,8 @@ impl DeliveryPipeline {
         draft.time(time).seal(&*self.sender.key).map_err(SealFailure::of)
     }
 
-    fn in_flight(
-        &self,
-        sealed: SealedBody,
-        outgoing: Outgoing,
-        permit: Option<OwnedSemaphorePermit>,
-    ) -> InFlightBody {
-        InFlightBody {
-            id: sealed.body.id(),
-            sealed,
-            outgoing: Arc::new(outgoing),
-            _permit: permit,
-            _flight: self.begin_flight(),
-        }
-    }
-
     /// Returns the expected proof of work of a body, in tries.
-    pub(super) fn tries(&self, InFlightBody { sealed, .. }: &InFlightBody) -> u64 {
+    fn tries(&self, InFlightBody { sealed, .. }: &InFlightBody) -> u64 {
         let work_bits = self.work_bits.load(Ordering::Relaxed);
         let content = sealed.body.payload.content_bytes();
         let bits = required_bits(work_bits, content, sealed.body.sequence.registers());
@@ -236,7 +256,7 @@ impl DeliveryPipeline {
     }
 
     /// Adds `tries` of proof of work to the usage of a device.
-    pub(super) fn charge(
+    fn charge(
         &self,
         device: &DeviceName,
         tries: u64,
@@ -246,6 +266,165 @@ impl DeliveryPipeline {
         let done = self.sender.store.work(device, day)?;
         writes.set_work(device, day, done.saturating_add(tries));
         Ok(())
+    }
+
+    /// Signs the messages, and marks them in flight. `None` if they must be scheduled again.
+    ///
+    /// Member `i` of a bundle is message `i` of its record in flight. The seed is random, and
+    /// leaves the gateway only within the whole body.
+    pub(super) fn seal_bundle(
+        &self,
+        scheduled: &[ScheduledMember],
+        permit: OwnedSemaphorePermit,
+    ) -> Result<Option<InFlightBody>, SealFailure> {
+        let store = &self.sender.store;
+        let mut entries = store.members(scheduled.iter().map(|one| (&one.device, one.id)))?;
+        let arrivals = Vec::from_iter(scheduled.iter().map(|one| (one.id, one.received)));
+        self.sender.date(&mut entries, &arrivals);
+        if self.exclude_reported(&entries) {
+            return Ok(None);
+        }
+        let members = entries.iter().map(member_of).collect::<Option<Vec<_>>>();
+        let members = members.ok_or_else(|| SealFailure::of("a message is no public reading"))?;
+        let mut shares = BTreeMap::<_, u64>::new();
+        for (entry, member) in entries.iter().zip(&members) {
+            *shares.entry(entry.device.clone()).or_default() += member.encoded_bytes() as u64;
+        }
+        let (bundle, time) = bundle_payload(members)?;
+        let body = self.sign_messages(bundle, time, entries, Some(permit))?;
+        let mut writes = store.write_batch();
+        writes.mark_in_flight(body.id, &body.outgoing);
+        let tries = self.tries(&body);
+        let total = shares.values().sum();
+        for (device, bytes) in &shares {
+            self.charge(device, tries.saturating_mul(*bytes).div_ceil(total), &mut writes)?;
+        }
+        writes.commit(body.outgoing.sequence)?;
+        self.backlog().remove(&body.outgoing.entries);
+        Ok(Some(body))
+    }
+
+    /// Keeps messages out of bundles whose report began after their arrival. Returns whether
+    /// `entries` has such a message.
+    fn exclude_reported(&self, entries: &[Entry]) -> bool {
+        let now = self.sender.clock.date(self.now());
+        let has_report = |entries| self.sender.reported.first_in(entries, now).is_some();
+        if !has_report(entries) {
+            return false;
+        }
+        for entry in entries.iter().filter(|entry| has_report(slice::from_ref(entry))) {
+            let mut backlog = self.backlog();
+            backlog.remove(slice::from_ref(entry));
+            backlog.add(entry, Packing::Single);
+        }
+        true
+    }
+
+    /// Returns the body that replaces a report that `failed` for lack of fuel: first a report with
+    /// the maximum, and then a plain reading. Requeues the messages after an error.
+    ///
+    /// One write replaces the body, so a crash neither loses the readings nor repeats a step.
+    pub(super) async fn replace_report(
+        self: &Arc<Self>,
+        failed: &InFlightBody,
+    ) -> Option<InFlightBody> {
+        self.sender.metrics.finalized(false);
+        let Some(payload) = next_payload(&failed.sealed.body.payload) else {
+            self.requeue(failed).await;
+            return None;
+        };
+        let pipeline = self.clone();
+        let old = failed.id;
+        let time = failed.sealed.body.time;
+        let entries = failed.outgoing.entries.clone();
+        let replace = move || {
+            let body = pipeline.sign_messages(payload, time, entries, None)?;
+            let mut writes = pipeline.sender.store.write_batch();
+            writes.requeue(old);
+            writes.mark_in_flight(body.id, &body.outgoing);
+            if let Some(device) = body.outgoing.flow() {
+                pipeline.charge(device, pipeline.tries(&body), &mut writes)?;
+            }
+            writes.commit(body.outgoing.sequence)?;
+            Ok::<_, SealFailure>(body)
+        };
+        match spawn_blocking(replace).await.ok()? {
+            Ok(body) => Some(body),
+            Err(error) => {
+                tracing::error!(%error, "cannot seal a report again; requeueing its messages");
+                self.requeue(failed).await;
+                None
+            }
+        }
+    }
+
+    /// Reads the agreements of `device`, and waits for the node during an outage.
+    ///
+    /// The batch is scheduled before, so an arrival during an outage hides the readings that waited
+    /// behind it.
+    pub(super) async fn read_periods(&self, device: &DeviceName) -> Periods {
+        let known_until = *lock(&self.starts_known_until);
+        let mut stages = BTreeMap::new();
+        for id in self.sender.reported.agreements_of(device) {
+            let stage = loop {
+                match self.sender.node.agreement(&id).await {
+                    Ok(agreement) => break Some(agreement.as_ref().map_or(Stage::Idle, Stage::of)),
+                    Err(error) if error.is_transient() => sleep(PAUSE_MIN).await,
+                    Err(error) => break error.is_withheld().then_some(Stage::Hidden),
+                }
+            };
+            stages.extend(stage.map(|stage| (id, stage)));
+        }
+        Periods { stages, known_until }
+    }
+
+    /// Waits until the gateway knows all starts up to the newest commit, and notes its time.
+    pub(super) async fn learn_starts(&self) {
+        let Ok(network) = self.sender.node.network().await else { return };
+        if self.sender.reported.await_derived(network.last_commit.index).await {
+            let mut known = lock(&self.starts_known_until);
+            *known = Time::from_millis(network.last_commit.time).max(*known);
+        }
+    }
+
+    /// Decides about a dated message.
+    fn check_period(&self, entry: &Entry, periods: &Periods) -> Result<Verdict, StoreError> {
+        let (Content::Reading { stream, time, .. }, true) =
+            (&entry.content, self.sender.store.is_derived(entry)?)
+        else {
+            return Ok(Verdict::Send);
+        };
+        let earliest = self.sender.clock.date(entry.received).min(*time);
+        let agreement = self.sender.reported.agreement_at(stream, earliest);
+        Ok(match agreement.map_or(Some(&Stage::Idle), |id| periods.stages.get(&id)) {
+            Some(Stage::Hidden) => Verdict::Send,
+            Some(Stage::Running(period)) if period.contains(time.as_millis()) => Verdict::Send,
+            Some(Stage::Running(_)) => Verdict::Discard,
+            // A further agreement can take over the name of the stream.
+            Some(Stage::Idle) if earliest < periods.known_until => Verdict::Discard,
+            Some(Stage::Idle) | None => Verdict::Wait,
+        })
+    }
+
+    /// Removes the messages that may not leave from `entries`, and deletes those that never will.
+    /// Returns whether one waits.
+    fn withhold(&self, entries: &mut Vec<Entry>, periods: &Periods) -> Result<bool, StoreError> {
+        let mut discarded = Vec::new();
+        let mut has_waiting = false;
+        for entry in std::mem::take(entries) {
+            match self.check_period(&entry, periods)? {
+                Verdict::Send => entries.push(entry),
+                Verdict::Wait => has_waiting = true,
+                Verdict::Discard => discarded.push(entry),
+            }
+        }
+        if !discarded.is_empty() {
+            let mut writes = self.sender.store.write_batch();
+            writes.remove_messages(&discarded);
+            writes.commit(None)?;
+            self.backlog().remove(&discarded);
+        }
+        Ok(has_waiting)
     }
 }
 
@@ -257,5 +436,52 @@ fn count_chunk(body: &InFlightBody, writes: &mut WriteBatch<'_>) {
         let next =
             NextChunk { sequence: batch.chunk.saturating_add(1), device: Some(stream.device) };
         writes.set_next_chunk(&stream.name, next);
+    }
+}
+
+/// Returns the payload of `members`, with the time of its body. One reading needs no bundle.
+fn bundle_payload(members: Vec<BundleMember>) -> Result<(Payload, Time), SealFailure> {
+    if let [BundleMember { time, data }] = members.as_slice() {
+        return Ok((Payload::Data(data.clone()), *time));
+    }
+    let newest = members.iter().map(|member| member.time).max().unwrap_or(Time::ZERO);
+    let mut seed = [0; Bundle::SEED_BYTES];
+    aws_lc_rs::rand::fill(&mut seed).map_err(|_| SealFailure::of("no random source"))?;
+    Ok((Payload::Bundle(Bundle::new(seed, members).map_err(SealFailure::of)?), newest))
+}
+
+/// Returns the next attempt after the report `failed`, and logs that attempt.
+fn next_payload(failed: &Payload) -> Option<Payload> {
+    let Payload::AgreementCall(call) = failed else { return None };
+    let AgreementCall { agreement, fuel, input: input @ CallInput::Reading(data) } = &**call else {
+        return None;
+    };
+    let stream = data.stream.as_str();
+    if *fuel >= FUEL_MAX {
+        tracing::warn!(
+            %agreement,
+            stream,
+            "a module needs more than the maximum fuel: its report is stored as a plain reading, \
+             and does not count for the agreement; check the module"
+        );
+        return Some(Payload::Data(data.clone()));
+    }
+    tracing::warn!(
+        %agreement,
+        stream,
+        fuel,
+        "a module ran out of fuel: its report is sent again with the maximum; avoid the repeat \
+         with `weft device report --fuel`"
+    );
+    let call = AgreementCall { agreement: *agreement, fuel: FUEL_MAX, input: input.clone() };
+    Some(Payload::AgreementCall(call.into()))
+}
+
+impl Stage {
+    fn of(agreement: &Agreement) -> Self {
+        let Agreement { spec, state, start, .. } = agreement;
+        let start = start.filter(|_| !agreement.has_ended()).map(Time::as_millis);
+        let period = Period::of(spec.module.as_bytes(), &spec.terms, state, start);
+        period.from.map_or(Self::Idle, |_| Self::Running(period))
     }
 }

@@ -121,7 +121,7 @@ impl Feed {
                 }
                 NodeEvent::Committed(event) if event.outcome.is_settled() => {
                     let reading = pending.remove(&event.body);
-                    if let Some(reading) = reading.filter(|_| event.outcome.code == "applied") {
+                    if let Some(reading) = reading.filter(|_| event.outcome.is_applied()) {
                         self.route(&reading, event.time, &mut issuers).await?;
                     }
                 }
