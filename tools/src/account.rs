@@ -5,11 +5,14 @@ use std::{
     sync::Arc,
 };
 
-use weft_client::host::{Attach, NodeClient, Poster};
-use weft_core::keys::HostKey;
+use weft_client::host::{Attach, DEFAULT_NODES, NodeClient, Poster};
+use weft_core::{address::NetworkKind, keys::HostKey};
 use weft_keys::Key;
 use weft_sdk::{
+    Error, Notes, Settings,
     account::{self, address_of, named_or_default_key},
+    addresses::remembered_kind,
+    advertise::PROBE_TIME,
     devices::resolver,
 };
 
@@ -88,4 +91,30 @@ impl Account {
     pub async fn remember(&mut self, poster: &Poster) -> Result<(), Failure> {
         Ok(self.0.remember(poster).await?)
     }
+}
+
+/// Asks the nodes of `settings` for the kind of their network; `None` if none answers soon.
+pub(crate) async fn ask_kind(settings: &Settings) -> Result<Option<NetworkKind>, Error> {
+    let node = settings.node_client()?;
+    let tips = tokio::time::timeout(PROBE_TIME, node.tips()).await;
+    Ok(tips.ok().and_then(Result::ok).map(|tips| tips.kind))
+}
+
+/// The kind for a command that also works without a node. Asks only nodes that the user selected.
+pub(crate) async fn selected_kind(
+    settings: &Settings,
+    notes: Notes,
+) -> Result<Option<NetworkKind>, Error> {
+    let remembered = remembered_kind(settings);
+    if remembered.is_some() || settings.nodes.as_deref().is_none_or(|urls| urls == DEFAULT_NODES) {
+        return Ok(remembered);
+    }
+    let kind = ask_kind(settings).await?;
+    if kind.is_none() {
+        notes.note(
+            "note: the node does not answer, so the form of its addresses is unknown; save it with \
+             `weft context save NAME --network public` or `--network test`",
+        );
+    }
+    Ok(kind)
 }

@@ -1,12 +1,12 @@
-//! Command line of `weft`: the list of commands and the global options.
+//! Command line of `weft`: the list of commands, the global options, and the environment.
 //!
 //! Invariant: the arguments of a command are defined in the module of that command.
 
 use clap::{Arg, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
-use weft_sdk::{devices::names::nearby_registry, files::contexts};
+use weft_sdk::{advertise, devices::names::nearby_registry, files::contexts};
 
 use crate::{
-    args::once::Once,
+    args::{environment, once::Once},
     commands::{
         address, agree, backup, balance, bench, clock, command, committee, completions, config,
         context, count, dev, device, doctor, export, faucet, firmware, forward, gateway, get,
@@ -14,8 +14,10 @@ use crate::{
         recovery, restore, rotate, send, sql, statement, status, streams, tail, token, trace,
         verify, watch,
     },
-    failure::EXIT_CODES,
+    failure::{EXIT_CODES, Failure},
     help,
+    output::Output,
+    webhook::WEBHOOK_SECRET,
 };
 
 /// Terms of the command list, for readers who are new to Weft.
@@ -33,6 +35,9 @@ Terms:
   governor     account that approves changes of the network; at first the validators
   account      created with its key; the address of an account never changes
   base unit    smallest amount of the network's own currency; all amounts are base units";
+
+/// Variable with the password of `weft forward`, which `weft-data` reads.
+const TARGET_PASSWORD: &str = "WEFT_TARGET_PASSWORD";
 
 /// Run, use and inspect a Weft network, a distributed ledger for machines. Posting costs no money,
 /// only a little computing time
@@ -167,8 +172,18 @@ impl Cli {
 }
 
 impl Command {
-    /// Whether the command must fail if the selected context is unusable.
-    pub(crate) const fn uses_context(&self) -> bool {
+    /// Warns a service of unknown variables, and fails if the command needs an unusable context.
+    pub(crate) fn check_environment(&self, output: Output) -> Result<(), Failure> {
+        if let Self::Node(_) | Self::Gateway(_) | Self::Config(_) | Self::Doctor(_) = self {
+            warn_about_unknown_variables(output);
+        }
+        if self.uses_context() {
+            contexts::active()?;
+        }
+        Ok(())
+    }
+
+    const fn uses_context(&self) -> bool {
         !matches!(self, Self::Context(_) | Self::Dev(_) | Self::Node(_) | Self::Gateway(_))
             && !matches!(self, Self::Backup(_) | Self::Restore(_))
     }
@@ -201,6 +216,28 @@ fn with_defaults(command: clap::Command) -> clap::Command {
         Some(value) => argument.default_value(value),
         None => argument,
     })
+}
+
+/// Names each `WEFT_*` variable that no command reads. Values may be secret and are not printed.
+fn warn_about_unknown_variables(output: Output) {
+    let command = Cli::command();
+    for (name, _) in environment() {
+        // The configuration validates names with `__`.
+        let is_setting = name.starts_with("WEFT_") && !name.contains("__");
+        let without_flag =
+            [WEBHOOK_SECRET, TARGET_PASSWORD, contexts::VARIABLE, advertise::VARIABLE];
+        if is_setting && !without_flag.contains(&name.as_str()) && !reads(&command, &name) {
+            output.note(&format!(
+                "warning: unknown environment variable {name} is ignored; settings have two \
+                 underscores between section and key, as in WEFT_API__LISTEN"
+            ));
+        }
+    }
+}
+
+fn reads(command: &clap::Command, name: &str) -> bool {
+    command.get_arguments().any(|argument| argument.get_env().is_some_and(|known| known == name))
+        || command.get_subcommands().any(|below| reads(below, name))
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use weft_keys::{BackendError, OpenError, genesis_file::GenesisFileError, key_fil
 use weft_market::access::AccessClientError;
 use weft_node::config::ConfigError;
 use weft_sdk::Error;
+use weft_text::error::TextError;
 
 pub(crate) use weft_sdk::ErrorKind as Exit;
 
@@ -121,7 +122,7 @@ macro_rules! from_library {
 }
 
 from_library!(ClientError, PostError, TrustError, KeyFileError, BackendError, OpenError);
-from_library!(GenesisFileError, RegistryError, AccessClientError, MarketError);
+from_library!(GenesisFileError, RegistryError, AccessClientError, MarketError, TextError);
 
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {

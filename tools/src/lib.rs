@@ -33,7 +33,6 @@ mod service;
 pub mod signals;
 pub mod target;
 pub mod time;
-mod variables;
 mod webhook;
 
 #[doc(hidden)]
@@ -97,14 +96,7 @@ fn worker_threads(cli: &Cli) -> Option<usize> {
 }
 
 async fn run(command: Command, output: Output) -> Result<(), Failure> {
-    if let Command::Node(_) | Command::Gateway(_) | Command::Config(_) | Command::Doctor(_) =
-        command
-    {
-        variables::warn_about_unknown(output);
-    }
-    if command.uses_context() {
-        weft_sdk::files::contexts::active()?;
-    }
+    command.check_environment(output)?;
     let output = if command.is_for_its_output() { output } else { output.of_change() };
     match command {
         Command::Dev(args) => dev::run(args, output).await,

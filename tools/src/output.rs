@@ -12,7 +12,8 @@ use std::{
 use serde::Serialize;
 use serde_json::Value;
 use weft_client::host::content::foreign;
-use weft_sdk::{Note, Notes, text::hex};
+use weft_sdk::{Note, Notes};
+use weft_text::format::hex;
 
 use crate::failure::Failure;
 

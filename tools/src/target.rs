@@ -3,14 +3,13 @@
 use std::{
     fmt,
     net::{Ipv4Addr, Ipv6Addr},
-    path::PathBuf,
+    path::{Path, PathBuf},
     time::Duration,
 };
 
 use weft_client::host::{Authorities, Cursor, DEFAULT_NODES, NodeClient};
-use weft_core::address::NetworkKind;
 use weft_node::Config;
-use weft_sdk::{Settings, addresses::remembered_kind, advertise::Advertiser};
+use weft_sdk::{Client, Settings};
 
 use crate::{failure::Failure, output::Output};
 
@@ -51,10 +50,11 @@ impl Target {
         settings
     }
 
-    /// The source of addresses for partners, for a command that makes no request.
-    pub(crate) fn advertiser(&self, output: Output) -> Result<Advertiser, Failure> {
-        let kind = remembered_kind(&self.settings()).unwrap_or(NetworkKind::Test);
-        Ok(Advertiser::saved(&self.client()?, kind, output.notes())?)
+    /// A client of the library with the account of `key`.
+    pub(crate) fn library(&self, key: Option<&Path>, output: Output) -> Result<Client, Failure> {
+        let mut settings = self.settings();
+        settings.key = key.map(Path::to_owned);
+        open_client(settings, output)
     }
 
     /// The checked arguments, for `weft-data`.
@@ -81,6 +81,11 @@ impl Target {
             _ => Ok(node),
         }
     }
+}
+
+/// A client of the library that prints its notes.
+pub(crate) fn open_client(settings: Settings, output: Output) -> Result<Client, Failure> {
+    Ok(Client::new(settings)?.with_notes(output.notes()))
 }
 
 fn parse_timeout(text: &str) -> Result<Duration, &'static str> {

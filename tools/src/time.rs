@@ -2,8 +2,12 @@
 
 use std::time::Duration;
 
-pub use weft_sdk::clock::now_ms;
-pub(crate) use weft_sdk::text::span;
+use weft_client::host::machine_time;
+
+/// Milliseconds since 1970 by the clock of this machine.
+pub fn now_ms() -> u64 {
+    machine_time().as_millis()
+}
 
 /// A duration in milliseconds.
 pub fn ms(span: Duration) -> u64 {

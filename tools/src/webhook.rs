@@ -11,12 +11,11 @@ use weft_client::host::{
     webhook::{WebhookEndpoint, WebhookRetry, WebhookSecret},
 };
 use weft_core::time::Backoff;
-use weft_sdk::files::text_file;
+use weft_text::files::load_file;
 
 use crate::{
     failure::{Exit, Failure},
     output::Output,
-    variables::WEBHOOK_SECRET,
 };
 
 /// Only 410 Gone ends the retries.
@@ -25,6 +24,9 @@ const RETRY: WebhookRetry = WebhookRetry {
     patience: Duration::MAX,
     is_refusal: |status| status == 410,
 };
+
+/// Variable with the secret of webhooks. It has no flag, because other users can see flags.
+pub(crate) const WEBHOOK_SECRET: &str = "WEFT_WEBHOOK_SECRET";
 
 /// The content of one webhook.
 pub(crate) struct Message {
@@ -53,7 +55,7 @@ impl Webhook {
         let invalid = |cause| Failure::usage(format!("{WEBHOOK_SECRET} is invalid: {cause}"));
         let parse = |text: &str| text.parse::<WebhookSecret>().map_err(|error| error.to_string());
         let secret = match (secret_file, env::var_os(WEBHOOK_SECRET)) {
-            (Some(file), _) => Some(text_file::load(file, "a webhook secret", parse)?),
+            (Some(file), _) => Some(load_file(file, "a webhook secret", parse)?),
             (None, Some(text)) => Some(parse(&text.to_string_lossy()).map_err(invalid)?),
             (None, None) => {
                 output.note(&format!("note: webhooks are not signed; set {WEBHOOK_SECRET}"));

@@ -4,10 +4,8 @@ use std::{num::NonZeroU64, path::PathBuf};
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use weft_sdk::{
-    BoughtReading, BuyOptions, Client, Decoded, DetailedOffer, Error, OfferSearch,
-    market::purchase::parse_level, text::parse_amount,
-};
+use weft_sdk::{BoughtReading, BuyOptions, Client, Decoded, DetailedOffer, Error, OfferSearch};
+use weft_text::parse::{parse_amount, parse_level};
 
 use crate::caller::{Caller, parse_some};
 

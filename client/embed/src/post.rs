@@ -2,7 +2,8 @@
 
 use serde::Deserialize;
 use serde_json::json;
-use weft_sdk::{Client, Error, Measurement, Posted, content::parse_content_type};
+use weft_sdk::{Client, Error, Measurement, Posted};
+use weft_text::parse::parse_content_type;
 
 use crate::caller::{Caller, HexBytes};
 

@@ -8,7 +8,8 @@ use weft_core::{
     codec::{Decode as _, Encode as _},
     genesis::Genesis,
 };
-use weft_sdk::{Client, Error, ErrorKind, RangeCheck, files::committee_file, text::hex};
+use weft_sdk::{Client, Error, ErrorKind, RangeCheck, files::committee_file};
+use weft_text::format::hex;
 
 use crate::{
     caller::{Caller, HexBytes},

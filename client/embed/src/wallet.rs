@@ -5,7 +5,8 @@ use std::path::Path;
 use serde::Deserialize;
 use serde_json::Value;
 use weft_core::keys::{Scheme, Sign as _};
-use weft_sdk::{Client, Error, Transfer, text::parse_amount};
+use weft_sdk::{Client, Error, Transfer};
+use weft_text::parse::parse_amount;
 
 #[derive(Deserialize)]
 pub(crate) struct SendArgs {

@@ -83,6 +83,18 @@ pub fn parse_required<T, E: fmt::Display>(
     parse(text).map_err(|error| Error::usage(error).during(name))
 }
 
+/// As [`parse_required`], for a value that has no name on the command line.
+pub(crate) fn parse_positional<T, E: fmt::Display>(
+    name: &str,
+    text: &str,
+    parse: impl FnOnce(&str) -> Result<T, E>,
+) -> Result<T, Error> {
+    if ARE_FLAGS.load(Ordering::Relaxed) {
+        return parse(text).map_err(Error::usage);
+    }
+    parse_required(name, text, parse)
+}
+
 /// As [`parse_required`], for a parameter that may be missing.
 pub fn parse_optional<T, E: fmt::Display>(
     name: &str,

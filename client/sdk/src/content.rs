@@ -18,22 +18,13 @@ use weft_core::{
     time::Time,
     tx::{ContentType, Reading},
 };
+use weft_text::{format::date, parse::Item};
 
 use crate::{
     Error,
     argument::{CONTENT_TYPE, TIME},
     clock::CorrectedClock,
-    text::date,
 };
-
-/// A reading with its place in the input, for error messages.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Item {
-    pub place: String,
-    pub bytes: Vec<u8>,
-    /// Time of the reading. `None`: the time of posting.
-    pub time: Option<Time>,
-}
 
 /// Stream and content type of all readings of an input.
 #[derive(Clone, Copy)]
@@ -121,14 +112,6 @@ fn implausible(time_ms: u64, error: TimeError) -> Error {
     Error::usage(format!("{error} ({}), so nodes would replace it", date(time_ms))).next(next)
 }
 
-/// Parses the name or the number of a content type.
-pub fn parse_content_type(text: &str) -> Result<ContentType, String> {
-    let named = ContentType::from_name(text).or_else(|| text.parse().ok().map(ContentType));
-    named.ok_or_else(|| {
-        "expected text, raw, json, cbor, senml-json, senml-cbor or a number below 65536".to_owned()
-    })
-}
-
 /// Detects the content type of bytes as a gateway does, but all valid UTF-8 counts as text.
 pub fn guess(bytes: &[u8]) -> ContentType {
     match detect_content_type(bytes) {
@@ -155,12 +138,5 @@ mod tests {
         ] {
             assert_eq!(guess(bytes), expected, "{bytes:?}");
         }
-    }
-
-    #[test]
-    fn parses_content_types_by_name_and_number() {
-        assert_eq!(parse_content_type("senml-cbor"), Ok(ContentType::SENML_CBOR));
-        assert_eq!(parse_content_type("40000"), Ok(ContentType(40_000)));
-        assert!(parse_content_type("xml").is_err() && parse_content_type("70000").is_err());
     }
 }

@@ -13,9 +13,10 @@ use weft_keys::{
     BackendError, Fault, OpenError, genesis_file::GenesisFileError, key_file::KeyFileError,
 };
 use weft_registry::RegistryError;
+use weft_text::{error::TextError, labels::OTHER_FORM};
 
 use crate::{
-    addresses::{OTHER_FORM, is_about_other_form},
+    addresses::is_about_other_form,
     argument::{NODES, TOKEN},
 };
 
@@ -272,5 +273,13 @@ impl From<RegistryError> for Error {
             RegistryError::Unwritable { .. } => Self::failed(error),
             _ => Self::usage(error),
         }
+    }
+}
+
+#[doc(hidden)]
+impl From<TextError> for Error {
+    fn from(TextError { is_usage, cause, next }: TextError) -> Self {
+        let kind = if is_usage { ErrorKind::Usage } else { ErrorKind::Failed };
+        Self { next, ..Self::new(kind, cause) }
     }
 }

@@ -8,8 +8,9 @@ use std::{
 
 use weft_core::keys::{Scheme, Sign as _};
 use weft_keys::{Key, Location, account_file};
+use weft_text::files::is_taken;
 
-use crate::{Error, account::is_taken};
+use crate::Error;
 
 /// The keys that this command opened by URI: at most one per argument. A token then gets one
 /// login, and [`explain`] finds the cause of a failed signature.

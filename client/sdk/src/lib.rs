@@ -74,6 +74,7 @@
 mod client;
 mod error;
 mod notes;
+mod statement;
 
 // Parts that the program `weft` shares with this library. They are no released interface.
 #[doc(hidden)]
@@ -114,13 +115,9 @@ pub mod private;
 pub mod query;
 #[doc(hidden)]
 pub mod session;
-#[doc(hidden)]
-pub mod statement;
-#[doc(hidden)]
-pub mod text;
 
 #[doc(hidden)]
-pub use self::client::FollowEvent;
+pub use self::client::{FollowEvent, internal};
 
 pub use weft_client::host::{
     DetailedOffer, FinalReading, ListedOffer, OfferActivity, Posted, StreamCount, StreamSummary,

@@ -1,18 +1,12 @@
-//! Statements: reads the pages of a period, and finds the newest entries of an account.
-
-use std::collections::VecDeque;
+//! Statements: the options that select the entries of an account.
 
 use weft_client::host::{
-    NodeClient, codes, machine_time,
-    statement::{Statement, StatementEntry, StatementQuery, parse_cause},
+    NodeClient,
+    statement::{StatementQuery, parse_cause},
     time_text::TimeZone,
 };
-use weft_core::time::Span;
 
 use crate::{Error, argument::parse_optional, devices::resolver, market::period::parse_period};
-
-/// Periods before now in which [`newest`] searches, in hours, before it reads all entries.
-const RECENT_HOURS: [u64; 3] = [1, 24, 32 * 24];
 
 /// The entries that a statement selects. The default selects all that the node has.
 #[derive(Clone, Debug, Default, serde::Deserialize)]
@@ -45,55 +39,4 @@ impl StatementOptions {
         }
         Ok(query)
     }
-}
-
-/// Passes each entry of `query` to `visit`. Returns the rest of the whole statement.
-pub async fn scan<E: From<Error>>(
-    node: &NodeClient,
-    address: &str,
-    mut query: StatementQuery,
-    mut visit: impl FnMut(StatementEntry) -> Result<(), E>,
-) -> Result<Statement, E> {
-    let mut whole: Option<Statement> = None;
-    loop {
-        let mut page = node.statement(address, &query).await.map_err(|error| {
-            let is_old = error.has_code(codes::NOT_FOUND);
-            let error = Error::from(error);
-            if is_old { error.next("this node has no statements; upgrade it") } else { error }
-        })?;
-        page.entries.drain(..).try_for_each(&mut visit)?;
-        let closing = page.closing;
-        query.after = page.next.take();
-        let whole = whole.get_or_insert(page);
-        whole.closing = closing;
-        if query.after.is_none() {
-            return Ok(whole.clone());
-        }
-    }
-}
-
-/// The newest `count` entries that `selects` accepts, oldest first.
-pub async fn newest(
-    node: &NodeClient,
-    address: &str,
-    count: usize,
-    selects: impl Fn(&StatementEntry) -> bool,
-) -> Result<VecDeque<StatementEntry>, Error> {
-    let recent =
-        RECENT_HOURS.map(|hours| Some(machine_time().before(Span::from_secs(hours * 3_600))));
-    let mut found = VecDeque::new();
-    for since in recent.into_iter().chain([None]) {
-        let mut query = StatementQuery::default();
-        query.since = since;
-        found.clear();
-        let keep = |entry| {
-            found.extend(Some(entry).filter(&selects));
-            found.drain(..found.len().saturating_sub(count));
-            Ok::<_, Error>(())
-        };
-        if scan(node, address, query, keep).await?.pruned_before.is_some() || found.len() == count {
-            break;
-        }
-    }
-    Ok(found)
 }

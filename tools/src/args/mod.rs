@@ -1,6 +1,5 @@
 //! Parsers of arguments that several commands share.
 
-pub(crate) mod gateway;
 pub(crate) mod market;
 pub(crate) mod once;
 pub(crate) mod query;
@@ -22,4 +21,11 @@ pub(crate) fn environment() -> Vec<(String, String)> {
         Some((name.into_string().ok()?, value.into_string().ok()?))
     };
     env::vars_os().filter_map(text).collect()
+}
+
+/// Keeps the text of a value that `parse` accepts, so that an error names its flag.
+pub(crate) fn checked<T, E>(
+    parse: fn(&str) -> Result<T, E>,
+) -> impl Fn(&str) -> Result<String, E> + Clone {
+    move |text| parse(text).map(|_| text.to_owned())
 }

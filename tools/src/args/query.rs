@@ -2,10 +2,7 @@
 
 use std::path::PathBuf;
 
-use weft_sdk::{
-    private::share::Share,
-    query::{ALL_ISSUERS, Query, ReadOptions},
-};
+use weft_sdk::{ALL_ISSUERS, ReadOptions, Share};
 
 use super::{series::SeriesArgs, summary::SummaryArgs};
 use crate::{failure::Failure, target::Target};
@@ -67,15 +64,8 @@ struct PrivateArgs {
 }
 
 impl QueryArgs {
-    /// Checks the arguments. `at` and `key` are further arguments of the command.
-    pub(crate) async fn query(
-        &self,
-        stream: &str,
-        at: Option<String>,
-        key: Option<PathBuf>,
-    ) -> Result<Query, Failure> {
+    pub(crate) fn options(&self) -> Result<ReadOptions, Failure> {
         let mut options = ReadOptions::default();
-        options.at = at;
         options.since.clone_from(&self.since);
         options.until.clone_from(&self.until);
         options.last = self.last;
@@ -87,8 +77,6 @@ impl QueryArgs {
         options.pattern = self.pattern;
         options.local = self.local;
         options.series = self.series.selector()?;
-        let query = Query::new(self.target.client()?, stream, &options, key).await?;
-        let Some(file) = self.committee.clone() else { return Ok(query) };
-        Ok(query.with_proofs(file).await?)
+        Ok(options)
     }
 }

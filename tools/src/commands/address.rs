@@ -4,9 +4,10 @@ use std::path::PathBuf;
 
 use serde_json::json;
 use weft_core::address::NetworkKind;
-use weft_sdk::{account::address_of, addresses::selected_kind};
 
-use crate::{failure::Failure, output::Output, target::Target};
+use crate::{
+    account::selected_kind, devices::SignerArgs, failure::Failure, output::Output, target::Target,
+};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -22,7 +23,7 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: &Args, output: Output) -> Result<(), Failure> {
-    let address = address_of(args.key.as_deref())?;
+    let address = SignerArgs { key: args.key.clone(), target: args.target.clone() }.address()?;
     let kind = if args.public {
         NetworkKind::Public
     } else {

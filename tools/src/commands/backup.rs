@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use serde_json::json;
 use weft_gateway::GatewayFiles;
 use weft_keys::Location;
-use weft_sdk::account::beside;
+use weft_text::files::beside;
 
 use crate::{backup::Backup, failure::Failure, output::Output, service::gateway::FileArgs};
 

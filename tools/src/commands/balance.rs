@@ -6,9 +6,9 @@ use weft_client::host::{
     locks::{AccountLocks, Lock, LockKind},
 };
 use weft_core::{time::Time, units::Amount};
-use weft_sdk::{
-    files::labels::labelled,
-    text::{grouped, lock_text, minute},
+use weft_text::{
+    format::{grouped, lock_text, minute},
+    labels::labelled,
 };
 
 use crate::{account::AccountArgs, failure::Failure, output::Output, target::Target};

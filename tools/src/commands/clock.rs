@@ -7,8 +7,8 @@ use std::path::PathBuf;
 use serde_json::json;
 use weft_client::host::network::{AcceptClock, NodeClocks};
 use weft_core::time::Time;
-use weft_node::Config;
-use weft_sdk::text::date;
+use weft_node::NodeSettings;
+use weft_text::format::{date, span};
 
 use crate::{
     args::environment,
@@ -16,7 +16,6 @@ use crate::{
     governance::operator::node_key,
     output::Output,
     target::{Target, local_client},
-    time::span,
 };
 
 #[derive(Debug, clap::Args)]
@@ -44,8 +43,9 @@ enum Action {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let config = args.config.as_deref().map(|file| Config::load(Some(file), environment(), &[]));
-    let config = config.transpose()?;
+    let config =
+        args.config.as_deref().map(|file| NodeSettings::load(Some(file), environment(), &[]));
+    let config = config.transpose()?.map(|settings| settings.released);
     let node = config.as_ref().map_or_else(|| args.target.client(), local_client)?;
     let mut clocks = node.clocks().await?;
     if let Some(Action::Accept { key, yes }) = args.action {

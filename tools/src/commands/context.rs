@@ -8,18 +8,17 @@ use weft_client::host::{Authorities, NodeClient};
 use weft_core::address::NetworkKind;
 use weft_sdk::{
     Settings,
-    addresses::ask_kind,
     advertise::Host,
     devices::registry::RegistryAccess,
     files::{
         committee_file,
         contexts::{Context, Contexts, VARIABLE},
-        labels,
     },
     key_source,
 };
+use weft_text::labels;
 
-use crate::{failure::Failure, output::Output};
+use crate::{account::ask_kind, failure::Failure, output::Output};
 
 const AFTER_HELP: &str = "\
 A flag or its variable wins over the context. WEFT_CONTEXT=NAME selects a context in one terminal.

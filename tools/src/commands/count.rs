@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 
 use clap::Subcommand;
-use weft_sdk::{Client, CountOptions, StreamCount, files::labels::labelled, text::date};
+use weft_sdk::{Client, CountOptions, StreamCount};
+use weft_text::{format::date, labels::labelled};
 
 use crate::{devices::SignerArgs, failure::Failure, output::Output};
 
@@ -60,12 +61,9 @@ struct ScopeArgs {
 
 impl ScopeArgs {
     fn open(self, output: Output) -> Result<(Client, CountOptions), Failure> {
-        let mut settings = self.signer.target.settings();
-        settings.key = self.signer.key;
-        settings.devices = self.devices;
         let mut options = CountOptions::default();
         options.issuer = self.issuer;
-        Ok((Client::new(settings)?.with_notes(output.notes()), options))
+        Ok((self.signer.client_for(self.devices.as_deref(), output)?, options))
     }
 }
 

@@ -12,8 +12,8 @@ use std::{
 use weft_sdk::{
     account::Account,
     session::{journal::Journal, payment::Payment},
-    text::parse_amount,
 };
+use weft_text::parse::parse_amount;
 
 use crate::{
     account::AccountArgs,
@@ -89,7 +89,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let payment = Payment { to: &address, amount: args.amount, reference: "faucet" };
     let paid = payment.pay(&mut account, node, true).await?;
     payments.record(&address, now)?;
-    output.paid(&payment, &paid)
+    output.paid(&paid)
 }
 
 /// Payments of the last minute: time by address.

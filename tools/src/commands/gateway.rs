@@ -24,10 +24,10 @@ use weft_sdk::{
     addresses::{self, remembered_kind},
     advertise::{Advertiser, PROBE_TIME, without_login},
     devices::private::ensure_endpoint,
-    files::labels,
     key_source,
     session::key_check::require_in_force,
 };
+use weft_text::labels;
 
 use crate::{
     failure::Failure,

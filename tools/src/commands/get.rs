@@ -11,10 +11,10 @@ use weft_core::{
     digest::{BodyId, TxId},
     tx::{Body, BodyReading, ContentType, Data},
 };
-use weft_sdk::{
-    files::labels::labelled,
-    ids::{IdKind, ShortId},
-    text::{date, values},
+use weft_text::{
+    format::{date, values},
+    ids::ShortId,
+    labels::labelled,
 };
 
 use crate::{
@@ -80,8 +80,9 @@ impl Member {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let node = args.target.client()?;
-    let described = find(&node, args.id.resolve(&node, IdKind::Transaction).await?).await?;
+    let client = args.target.library(None, output)?;
+    let node = client.node();
+    let described = find(node, client.internal().transaction_id(&args.id).await?).await?;
     if described.issuer.is_empty() {
         let cause = format!("{} withholds the content of {}", node.url(), args.id);
         let next = "set WEFT_TOKEN to a token of `weft token new NAME --all`";
@@ -92,7 +93,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             BodyView::Data(content) => content.decoded(described.time),
             _ => Vec::new(),
         };
-        let fetched = OtherPayload::fetch_with_body(&node, described.id, &described.content).await;
+        let fetched = OtherPayload::fetch_with_body(node, described.id, &described.content).await;
         let (other, members) = fetched
             .map(|(other, body)| (other, Member::all_of(&described, &body)))
             .unwrap_or_default();

@@ -12,7 +12,8 @@ use weft_client::host::{
     BodyView, ClientError, Cursor, HistoryEntry, IncomingTransfer, NodeClient, Page, codes,
 };
 use weft_core::{statement::Cause, units::Sequence};
-use weft_sdk::{StatementEntry, files::labels::labelled, statement, text::date};
+use weft_sdk::{Client, StatementEntry};
+use weft_text::{format::date, labels::labelled};
 
 use self::newest::{newest, scan};
 use crate::{
@@ -45,9 +46,10 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let node = args.target.client()?;
-    let address = args.account.address(&node).await?;
-    args.account.report_open(&node, output).await?;
+    let client = args.target.library(None, output)?;
+    let node = client.node();
+    let address = args.account.address(node).await?;
+    args.account.report_open(node, output).await?;
     if args.received {
         let fetch = async |after, size| node.received(&address, after, size).await;
         if args.is_ascending(output) {
@@ -55,10 +57,10 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         }
         let keep = |entry: &IncomingTransfer| (entry.done.fate.commit, received_line(entry));
         let lines = newest(&fetch, args.limit, keep).await?.into();
-        show_newest(&node, &address, &args, lines, output).await
+        show_newest(&client, &address, &args, lines, output).await
     } else {
         let fetch = async |after, size| {
-            Ok(describe(&node, node.history(&address, after, size).await?).await)
+            Ok(describe(node, node.history(&address, after, size).await?).await)
         };
         if args.is_ascending(output) {
             return list_ascending(&args, fetch, line, output).await;
@@ -69,7 +71,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         } else {
             newest(&fetch, args.limit, |entry| (entry.done.fate.commit, line(entry))).await?.into()
         };
-        show_newest(&node, &address, &args, lines, output).await
+        show_newest(&client, &address, &args, lines, output).await
     }
 }
 
@@ -78,7 +80,7 @@ type Line = (Option<u64>, String);
 
 /// Prints the newest of `lines` and of the statement's entries.
 async fn show_newest(
-    node: &NodeClient,
+    client: &Client,
     address: &str,
     args: &Args,
     lines: Vec<Line>,
@@ -88,7 +90,7 @@ async fn show_newest(
     let selects = |entry: &StatementEntry| {
         entry.cause != Cause::Transfer.name() && (!args.received || entry.change > 0)
     };
-    let entries = match statement::newest(node, address, limit, selects).await {
+    let entries = match client.internal().newest_entries(address, limit, selects).await {
         Err(error) if error.code() == Some(codes::NOT_FOUND) => VecDeque::new(),
         entries => entries?,
     };

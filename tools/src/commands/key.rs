@@ -21,12 +21,12 @@ use weft_core::{
 use weft_keys::{Key, Location};
 use weft_sdk::{
     Settings,
-    account::{address_for, default_key_file, is_taken},
-    addresses::selected_kind,
+    account::{address_for, default_key_file},
     key_source,
 };
+use weft_text::files::is_taken;
 
-use crate::{failure::Failure, files::public_key_file, output::Output};
+use crate::{account::selected_kind, failure::Failure, files::public_key_file, output::Output};
 
 const AFTER_HELP: &str = "\
 Commands and settings accept these URIs in place of a key file:

@@ -2,13 +2,11 @@
 
 use serde_json::json;
 use weft_core::address::{Address, NetworkKind};
-use weft_sdk::{
-    Error, Settings,
-    addresses::{OTHER_FORM, selected_kind},
-    files::labels::{self, Labels},
-};
+use weft_sdk::{Error, Settings};
+use weft_text::labels::{self, Labels, OTHER_FORM};
 
 use crate::{
+    account::selected_kind,
     failure::{Exit, Failure},
     output::Output,
 };

@@ -14,13 +14,19 @@ use weft_core::{
     time::Time,
     tx::{GrantIssuance, Payload},
 };
-use weft_sdk::devices::{Ledger, PAGE, parse_expiry, parse_scope, try_for_each};
+use weft_sdk::{
+    devices::{Ledger, PAGE, try_for_each},
+    grants::revoke,
+};
+use weft_text::{
+    format::until_text,
+    parse::{parse_expiry, parse_scope},
+};
 
 use crate::{
     devices::{
         SignerArgs,
         address_list::{AddressList, find_proof},
-        revoke, view,
     },
     failure::{Exit, Failure},
     output::Output,
@@ -94,7 +100,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             let mut session = signer.open(None, output).await?;
             let member = session.ledger.account_ref(&address).await?;
             let name = session.ledger.named(&member.address);
-            let text = format!("{name} as {role}, {}", view::until(expiry));
+            let text = format!("{name} as {role}, {}", until_text(expiry));
             let rights = Rights::new(Receiver::Account(member), Actions::MEMBER, role);
             let issuance = GrantIssuance::New { rights, expiry };
             let applied = session.apply(Payload::GrantIssuance(Box::new(issuance))).await?;
@@ -139,7 +145,7 @@ async fn join(file: &Path, signer: &SignerArgs, output: Output) -> Result<(), Fa
         let next = "create a key with `weft key new FILE`, and send its address for the next set";
         return Err(Failure::new(Exit::Refused, cause).next(next));
     }
-    let text = format!("{} as {}, {}", ledger.named(giver), rights.scope, view::until(*expiry));
+    let text = format!("{} as {}, {}", ledger.named(giver), rights.scope, until_text(*expiry));
     let organisation = giver.text(ledger.kind);
     let applied = session.apply(Payload::GrantIssuance(Box::new(GrantIssuance::Join(proof))));
     let applied = applied.await?;
@@ -162,7 +168,7 @@ async fn list(ledger: &Ledger, organisation: Address, output: Output) -> Result<
             "expiry": expiry.map(Time::as_millis), "grant": id.to_string(),
         });
         let line =
-            || format!("{}  {}  {}", ledger.named(&member), rights.scope, view::until(*expiry));
+            || format!("{}  {}  {}", ledger.named(&member), rights.scope, until_text(*expiry));
         output.show(&value, line)
     })
     .await?;
@@ -191,5 +197,5 @@ async fn remove(address: &str, signer: &SignerArgs, output: Output) -> Result<()
         let cause = format!("{address} is not a member of {}", ledger.named(&organisation));
         return Err(Failure::new(Exit::NotFound, cause).next("check --key and `weft org list`"));
     }
-    revoke(&mut session, grants, output).await
+    revoke(&mut session, grants, |applied, id| output.revoked(applied, id)).await
 }

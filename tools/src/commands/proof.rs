@@ -5,14 +5,8 @@ use std::{fs, path::PathBuf, time::Duration};
 use serde::Serialize;
 use weft_client::host::{content::history::HistoryPosition, series::Selector};
 use weft_job::{Options, ProofQuery, Task};
-use weft_sdk::{
-    ReadOptions, Share, VerifiedRange,
-    counts::download,
-    files::{committee_file, labels::labelled},
-    ids::ShortId,
-    query::{Query, proof},
-    text::date,
-};
+use weft_sdk::{ReadOptions, Share, VerifiedRange};
+use weft_text::{format::date, ids::ShortId, labels::labelled};
 
 use crate::{
     data::{self, RemoteArgs},
@@ -120,20 +114,6 @@ impl RangeArgs {
 }
 
 impl Args {
-    async fn trusted_epoch(&self) -> Result<u32, Failure> {
-        let trusted = match (self.trust, &self.history) {
-            (Some(epoch), _) => return Ok(epoch),
-            (None, Some(_)) => {
-                let file = self.committee.clone().or_else(committee_file::saved);
-                file.as_deref().map(committee_file::load).transpose()?
-            }
-            (None, None) => {
-                committee_file::select(&self.target.client()?, self.committee.as_deref()).await?
-            }
-        };
-        Ok(trusted.map_or(0, |trusted| trusted.config.number))
-    }
-
     /// Writes a proof for a verifier that trusts the epoch `trust`.
     fn write(
         &self,
@@ -167,7 +147,7 @@ impl Args {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let Some(name) = &args.id else { return from_history(args, output).await };
+    let Some(name) = &args.id else { return from_history(args, output) };
     let id = match name.parse::<ShortId>() {
         Ok(id) if !args.range.is_used() => id,
         Err(cause) if args.trust.is_some() => {
@@ -185,14 +165,18 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         }
         _ => return prove_range(name, &args, output).await,
     };
-    let trust = args.trusted_epoch().await?;
+    let client = args.target.library(None, output)?;
+    let trust = match args.trust {
+        Some(epoch) => epoch,
+        None => client.internal().trusted_epoch(args.committee.as_deref()).await?,
+    };
     let patience = Duration::from_secs(args.patience);
-    let bytes = proof::download(&args.target.client()?, &id, trust, patience).await?;
+    let bytes = client.internal().proof(&id, trust, patience).await?;
     args.write(&bytes, trust, None, output)
 }
 
-async fn from_history(args: Args, output: Output) -> Result<(), Failure> {
-    let trust = args.trusted_epoch().await?;
+fn from_history(args: Args, output: Output) -> Result<(), Failure> {
+    let trust = args.trust.map_or_else(|| data::trusted_epoch(args.committee), Ok)?;
     let (url, at) = args.history.zip(args.at).expect("the parser requires an id or a history");
     let history = args.remote.remote(&url, &args.target)?;
     let mut options = Options::default();
@@ -203,20 +187,17 @@ async fn from_history(args: Args, output: Output) -> Result<(), Failure> {
 }
 
 async fn prove_range(stream: &str, args: &Args, output: Output) -> Result<(), Failure> {
-    let mut node = args.target.client()?;
-    if args.committee.is_some() {
-        node = node.with_committee_file(args.committee.clone());
-    }
-    let query = Query::new(node.clone(), stream, &args.range.options(), args.key.clone()).await?;
-    let trust = committee_file::select_or_genesis(&node, None).await?;
+    let client = args.target.library(args.key.as_deref(), output)?;
+    let options = args.range.options();
+    let committee = args.committee.as_deref();
     let patience = Duration::from_secs(args.patience);
-    let (bytes, range) = download::file(&query, &trust, patience, output.notes()).await?;
-    if range.unopened > 0 && !args.range.sealed {
+    let file = client.internal().range_proof(stream, &options, committee, patience).await?;
+    if file.range.unopened > 0 && !args.range.sealed {
         output.note(&format!(
             "note: {} sealed batches are not opened; the key of the owner or --share adds those \
              that the gateway still has",
-            range.unopened
+            file.range.unopened
         ));
     }
-    args.write(&bytes, trust.config.number, Some(&range), output)
+    args.write(&file.bytes, file.epoch, Some(&file.range), output)
 }

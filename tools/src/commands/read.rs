@@ -2,16 +2,14 @@
 
 use std::path::PathBuf;
 
-use weft_client::host::{TimeQuery, content::foreign};
-use weft_sdk::{
-    files::labels::labelled,
-    query::{MergedQuery, Query, wildcard_filter},
-    text::selected_values,
-};
+use weft_client::host::{content::foreign, time_text};
+use weft_core::time::Time;
+use weft_sdk::{ALL_ISSUERS, Client, ReadOptions};
+use weft_text::{format::selected_values, labels::labelled, parse::time_zone};
 
 use crate::{
     args::{query::QueryArgs, summary::Statistic},
-    failure::{Exit, Failure},
+    failure::Failure,
     output::Output,
     print::intervals::{self, NO_NUMBERS, NO_SUCH_READINGS},
 };
@@ -38,47 +36,35 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let mut query = args.query.query(&args.stream, args.at, args.key).await?;
+    let mut options = args.query.options()?;
+    let client = args.query.target.library(args.key.as_deref(), output)?;
     let statistics = args.query.summary.statistics();
     if !statistics.is_empty() {
-        return summarise(&query, args.query.summary.every.as_deref(), &statistics, output).await;
+        return summarise(&client, &args, &options, &statistics, output).await;
     }
-    let TimeQuery { at, since, until, .. } = query.selection;
-    if at.is_some() || (since.is_none() && until.is_none()) {
+    let committee = args.query.committee.as_deref();
+    options.at = args.at;
+    if options.at.is_some() || (options.since.is_none() && options.until.is_none()) {
         // Released programs read one JSON value per stream. No proof covers the newest reading of
         // each series without the whole history.
-        query.filter.per_series =
-            !output.is_json() && query.selection.last.is_none() && args.query.committee.is_none();
-        query.selection.last.get_or_insert(1);
+        options.per_series = !output.is_json() && options.last.is_none() && committee.is_none();
+        options.last.get_or_insert(1);
     }
-    query.filter.per_series |= args.per_series && query.selection.last.is_some();
-    let mut merged = MergedQuery::open(&query, output.notes()).await?;
-    let has_all_issuers = query.selection.issuer.as_deref() == Some("all");
-    let mut oldest = None;
-    let mut count = 0;
-    while let Some(reading) = merged.next_reading(output.notes()).await? {
+    options.per_series |= args.per_series && options.last.is_some();
+    let zone = time_zone(options.local)?;
+    let has_all_issuers = options.issuer.as_deref() == Some(ALL_ISSUERS);
+    let mut rows = client.internal().read(&args.stream, &options, committee).await?;
+    while let Some(reading) = rows.next().await? {
         output.show(&reading, || {
-            let mut cells = vec![query.format(reading.decoded.time)];
-            cells.extend(merged.is_pattern.then(|| foreign::line(&reading.stream).into()));
+            let mut cells = vec![time_text::format(Time::from_millis(reading.decoded.time), &zone)];
+            cells.extend(rows.is_pattern().then(|| foreign::line(&reading.stream).into()));
             cells.extend(has_all_issuers.then(|| labelled(&reading.issuer)));
-            cells.push(selected_values(&reading.decoded, &query.filter.selector));
+            cells.push(selected_values(&reading.decoded, &options.series));
             cells.join("  ")
         })?;
-        oldest.get_or_insert(reading.decoded.time);
-        count += 1;
     }
-    let has_all =
-        query.selection.last.is_some_and(|last| last as usize <= count / merged.stream_count());
-    let start = oldest.filter(|_| has_all).unwrap_or(since.unwrap_or_default().as_millis());
-    if let Some(before) = merged.pruned_before.filter(|before| start < *before) {
-        output.note(&format!("note: {}", query.describe_pruning(before)));
-    }
-    if let (0, Some(at)) = (count, at) {
-        let cause = format!("no reading at or before {}", query.format(at.as_millis()));
-        return Err(Failure::new(Exit::NotFound, cause).next("select later readings with --since"));
-    }
-    if count == 0 {
-        output.note(if query.filter.selector.is_all() {
+    if rows.finish()? == 0 {
+        output.note(if options.series.is_all() {
             "note: no readings in this range"
         } else {
             NO_SUCH_READINGS
@@ -89,17 +75,20 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 
 /// Prints one line per interval and series.
 async fn summarise(
-    query: &Query,
-    every: Option<&str>,
+    client: &Client,
+    args: &Args,
+    options: &ReadOptions,
     statistics: &[Statistic],
     output: Output,
 ) -> Result<(), Failure> {
-    let page = query.summarise(every, output.notes()).await?;
-    let is_pattern = wildcard_filter(query.stream.as_str()).is_some();
-    for row in intervals::rows(&page.series) {
+    let zone = time_zone(options.local)?;
+    let every = args.query.summary.every.as_deref();
+    let committee = args.query.committee.as_deref();
+    let table = client.internal().series(&args.stream, every, options, committee).await?;
+    for row in intervals::rows(&table.page.series) {
         output.show(&row, || {
-            let mut cells = vec![query.format(row.interval.time)];
-            cells.extend(is_pattern.then(|| row.stream.to_owned()));
+            let mut cells = vec![time_text::format(Time::from_millis(row.interval.time), &zone)];
+            cells.extend(table.is_pattern.then(|| row.stream.to_owned()));
             cells.extend((!row.tags.is_empty()).then(|| row.tags.to_string()));
             cells.push(row.field_with_unit());
             for Statistic { name, value } in statistics {
@@ -109,8 +98,7 @@ async fn summarise(
             foreign::line(&cells.join("  ")).into()
         })?;
     }
-    query.report_pruning(page.pruned_before, output.notes());
-    if page.series.is_empty() {
+    if table.page.series.is_empty() {
         output.note(NO_NUMBERS);
     }
     Ok(())

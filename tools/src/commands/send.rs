@@ -5,9 +5,8 @@
 
 use std::path::PathBuf;
 
-use weft_sdk::{
-    account::Account, devices::resolver, session::payment::Payment, text::parse_amount,
-};
+use weft_sdk::Transfer;
+use weft_text::parse::parse_amount;
 
 use crate::{failure::Failure, output::Output, target::Target};
 
@@ -39,15 +38,11 @@ enum Wait {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let node = args.target.client()?;
-    let to = resolver::account(&node, &args.address, args.key.as_deref()).await?;
-    let mut account = Account::open(args.key.as_deref(), output.notes())?;
-    let payment = Payment { to: &to, amount: args.amount, reference: &args.reference };
-    let waits = args.wait == Wait::Committed;
-    let paid = payment.pay(&mut account, node, waits).await?;
-    if waits {
-        output.paid(&payment, &paid)
-    } else {
-        output.show(&paid.value, || paid.id.to_string())
+    let client = args.target.library(args.key.as_deref(), output)?;
+    let transfer = Transfer::new(args.address, args.amount).with_reference(args.reference);
+    if args.wait == Wait::Committed {
+        return output.paid(&client.send(&transfer).await?);
     }
+    let stored = client.internal().submit_payment(&transfer).await?;
+    output.show(&stored.value, || stored.id.to_string())
 }

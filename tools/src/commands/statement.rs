@@ -6,14 +6,12 @@ use std::{io, path::PathBuf};
 
 use serde_json::json;
 use weft_client::host::{
-    NodeClient,
     statement::StatementQuery,
     time_text::{self, TimeZone},
 };
 use weft_core::{time::Time, units::Amount};
-use weft_sdk::{
-    Statement, StatementEntry, StatementOptions, query::time_zone, statement::scan, text::grouped,
-};
+use weft_sdk::{Client, Statement, StatementEntry, StatementOptions};
+use weft_text::{format::grouped, parse::time_zone};
 
 use crate::{
     account::AccountArgs,
@@ -52,15 +50,16 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let node = args.target.client()?;
+    let client = args.target.library(None, output)?;
+    let node = client.node();
     let zone = time_zone(args.local)?;
     let mut options = StatementOptions::default();
     options.since = args.since;
     options.until = args.until;
     options.partner = args.partner;
     options.cause = args.cause;
-    let query = options.query(&node, &zone).await?;
-    let address = args.account.address(&node).await?;
+    let query = options.query(node, &zone).await?;
+    let address = args.account.address(node).await?;
     let mut count = 0_u64;
     let mut change = 0_i128;
     let mut add = |entry: &StatementEntry| {
@@ -69,13 +68,13 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     };
     let is_piped = args.csv.as_ref().is_some_and(|path| path.as_os_str() == "-");
     let statement = if let Some(path) = args.csv {
-        write_csv(&node, &address, query, path, &zone, add).await?
+        write_csv(&client, &address, query, path, &zone, add).await?
     } else {
         let show = |entry: StatementEntry| {
             add(&entry);
             output.show(&entry, || format!("{}  {}", time(entry.time, &zone), entry_line(&entry)))
         };
-        scan(&node, &address, query, show).await?
+        client.internal().scan_statement(&address, query, show).await?
     };
     let Statement { opening, closing, pruned_before, .. } = statement;
     if let Some(start) = pruned_before {
@@ -101,7 +100,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 }
 
 async fn write_csv(
-    node: &NodeClient,
+    client: &Client,
     address: &str,
     query: StatementQuery,
     path: PathBuf,
@@ -116,7 +115,7 @@ async fn write_csv(
         add(&entry);
         table.write_record(entry.cells(zone)).map_err(io_error).map_err(failed)
     };
-    let statement = scan(node, address, query, write).await?;
+    let statement = client.internal().scan_statement(address, query, write).await?;
     table.flush().map_err(failed)?;
     destination.complete().map(|_| statement)
 }

@@ -2,12 +2,11 @@
 
 use std::{path::PathBuf, slice};
 
-use weft_client::host::{StreamFilter, StreamSummary, content::foreign};
-use weft_sdk::{
-    ReadOptions,
-    files::labels::labelled,
-    query::{Query, Selector},
-    text::{date, values},
+use weft_client::host::{StreamPage, StreamSummary, content::foreign, series::SeriesPage};
+use weft_sdk::ReadOptions;
+use weft_text::{
+    format::{date, values},
+    labels::labelled,
 };
 
 use crate::{
@@ -40,45 +39,36 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
+    let client = args.target.library(args.key.as_deref(), output)?;
     let name = args.pattern.as_deref().unwrap_or("*");
     if args.series {
-        let options = ReadOptions::default();
-        let query = Query::new(args.target.client()?, name, &options, args.key).await?;
-        return list_series(&query, output).await;
+        return list_series(&client.series(name, None, &ReadOptions::default()).await?, output);
     }
-    let selector = Selector::new(&args.target.client()?, name, None, args.key.as_deref()).await?;
-    let pattern: StreamFilter = selector.name.parse().map_err(Failure::usage)?;
-    let mut after = None::<String>;
     let mut is_empty = true;
-    loop {
-        let page = selector.streams(&pattern, after.as_deref(), output.notes()).await?;
+    let mut pruned_before = None;
+    let show = |page: StreamPage| {
         if output.is_json() {
             page.streams.iter().try_for_each(|stream| output.value(stream))?;
         } else if !page.streams.is_empty() {
             output.line(&table(is_empty.then_some(HEADER), page.streams.iter().map(cells)))?;
         }
         is_empty &= page.streams.is_empty();
-        if page.more {
-            after = Some(page.next);
-            continue;
-        }
-        if is_empty {
-            output.note(&args.pattern.as_ref().map_or(
-                "note: this node has no streams".to_owned(),
-                |pattern| {
-                    format!("note: no stream matches '{pattern}'; * stands for any characters")
-                },
-            ));
-        }
-        if let Some(before) = page.pruned_before {
-            output.note(&format!("note: this node deleted readings before {}", date(before)));
-        }
-        return Ok(());
+        pruned_before = page.pruned_before;
+        Ok::<_, Failure>(())
+    };
+    client.internal().streams(name, show).await?;
+    if is_empty && args.pattern.is_some() {
+        output.note(&format!("note: no stream matches '{name}'; * stands for any characters"));
+    } else if is_empty {
+        output.note("note: this node has no streams");
     }
+    if let Some(before) = pruned_before {
+        output.note(&format!("note: this node deleted readings before {}", date(before)));
+    }
+    Ok(())
 }
 
-async fn list_series(query: &Query, output: Output) -> Result<(), Failure> {
-    let page = query.summarise(None, output.notes()).await?;
+fn list_series(page: &SeriesPage, output: Output) -> Result<(), Failure> {
     let mut rows = page.series.iter().flat_map(|series| intervals::rows(slice::from_ref(series)));
     if page.series.is_empty() {
         output.note("note: no reading has a number");
@@ -87,7 +77,6 @@ async fn list_series(query: &Query, output: Output) -> Result<(), Failure> {
     } else {
         output.line(&table(Some(SERIES_HEADER), rows.map(series_cells)))?;
     }
-    query.report_pruning(page.pruned_before, output.notes());
     Ok(())
 }
 

@@ -23,13 +23,12 @@ use weft_core::{
     tx::ContentType,
 };
 use weft_sdk::{
-    Share,
+    ALL_ISSUERS, Share,
     devices::resolver::Issuer,
-    files::labels,
     private::opener::{BatchOpener, SealedRecord},
-    query::{ALL_ISSUERS, Selector, issuers::StreamIssuers},
-    text::date,
+    query::{Selector, issuers::StreamIssuers},
 };
+use weft_text::{format::date, labels};
 
 use crate::{
     args::series::SeriesArgs,
@@ -237,7 +236,7 @@ fn with_content(reading: &Reading, member: &batch::Reading) -> Reading {
 mod tests {
     use serde_json::json;
     use weft_core::{codec::Encode as _, time::Time};
-    use weft_sdk::text::hex;
+    use weft_text::format::hex;
 
     use super::*;
 

@@ -30,10 +30,10 @@ use weft_core::{
     tx::{Data, Opening, Payload},
 };
 use weft_market::access::FLEET_STREAM;
-use weft_sdk::{
-    RangeCheck,
-    files::{committee_file, labels::labelled},
-    text::{date, hex},
+use weft_sdk::{RangeCheck, files::committee_file};
+use weft_text::{
+    format::{date, hex, span},
+    labels::labelled,
 };
 use weft_trace::TraceFile;
 
@@ -42,7 +42,7 @@ use crate::{
     failure::{Exit, Failure},
     output::{Output, text_or_hex},
     print::describe::OtherPayload,
-    time::{now_ms, span},
+    time::now_ms,
 };
 
 #[derive(Debug, clap::Args)]

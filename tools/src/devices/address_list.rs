@@ -13,7 +13,8 @@ use weft_core::{
     time::Time,
     tx::{GrantIssuance, Payload},
 };
-use weft_sdk::{Error, addresses, devices::Session, files::text_file, text::hex};
+use weft_sdk::{Error, addresses, devices::Session};
+use weft_text::{files::create_file, format::hex};
 
 use crate::{failure::Failure, import::text::lines, output::Output};
 
@@ -52,7 +53,7 @@ impl AddressList<'_> {
             format!("{},{}\n", address.text(kind), hex(&proof.to_bytes()))
         };
         let lines = String::from_iter(list.proofs(grant).map(line));
-        text_file::create(out, &format!("address,proof\n{lines}"))?;
+        create_file(out, &format!("address,proof\n{lines}"))?;
         let out = out.display().to_string();
         let applied = session.send(&sealed).await;
         let applied = applied

@@ -15,15 +15,24 @@ use weft_core::{
 use weft_market::access::{ROOT_STREAM, ReceiptAudit, ReceiptLog, ReceiptPage, ReceiptRoot};
 use weft_sdk::{
     devices::{Ledger, PAGE},
-    files::gateways,
     private::gateway::BodyProver,
-    text::hex,
 };
+use weft_text::{files::SettingsFile, format::hex};
 
 use crate::{
     failure::{Exit, Failure},
     output::Output,
 };
+
+/// The account that posts the receipts of each device. A gateway that could name any account would
+/// hide its log behind one without roots.
+const KNOWN_GATEWAYS: SettingsFile = SettingsFile {
+    name: "gateways",
+    remedy: "correct or remove the file; each line is DEVICE = \"ACCOUNT\"",
+};
+
+/// Addresses of gateways, by the address of a device.
+type Gateways = BTreeMap<String, String>;
 
 /// A root on the ledger.
 #[derive(Clone, Copy)]
@@ -97,7 +106,7 @@ pub(crate) async fn check_gateway(
 ) -> Result<(), Failure> {
     let device = device.text(ledger.kind);
     let claimed = claimed.text(ledger.kind);
-    let known = gateways::find(&device)?;
+    let known = KNOWN_GATEWAYS.load::<Gateways>()?.remove(&device);
     let expected = match expected {
         Some(text) => Some(ledger.account(text).await?.text(ledger.kind)),
         None => known.clone(),
@@ -110,7 +119,11 @@ pub(crate) async fn check_gateway(
         ));
     }
     if known.as_ref() != Some(&claimed) {
-        output.note(&match gateways::set(&device, &claimed) {
+        let stored = KNOWN_GATEWAYS.update(|known: &mut Gateways| {
+            known.insert(device, claimed.clone());
+            Ok::<_, Failure>(())
+        });
+        output.note(&match stored {
             Ok(()) => format!("note: from now on, this log must come from the account {claimed}"),
             Err(error) => {
                 format!("warning: cannot remember the account {claimed}: {}", error.cause())

@@ -19,7 +19,10 @@ use aws_lc_rs::digest::{Context, SHA256, digest};
 use data_encoding::HEXLOWER_PERMISSIVE;
 use rayon::prelude::*;
 use serde::{Deserialize, Serialize};
-use weft_sdk::{account::is_taken, files::text_file, text::hex};
+use weft_text::{
+    files::{create_file, is_taken},
+    format::hex,
+};
 
 use crate::failure::Failure;
 
@@ -82,7 +85,7 @@ impl HashedFile {
         let mut salt = [0; 32];
         if !is_taken(&path) {
             getrandom::fill(&mut salt).map_err(Failure::failed)?;
-            text_file::create(&path, &format!("{}\n", hex(&salt)))?;
+            create_file(&path, &format!("{}\n", hex(&salt)))?;
         }
         self.blinded().ok_or_else(|| {
             Failure::usage(format!("{} is no salt of 64 hexadecimal digits", path.display()))

@@ -13,7 +13,10 @@ use std::{error::Error, path::Path};
 use data_encoding::HEXLOWER_PERMISSIVE;
 use serde::Deserialize;
 use weft_core::keys::{PublicKey, Scheme};
-use weft_sdk::{files::text_file, text::hex};
+use weft_text::{
+    files::{create_file, load_file},
+    format::hex,
+};
 
 use crate::failure::Failure;
 
@@ -31,12 +34,12 @@ pub(crate) fn store(key: &PublicKey, file: &Path) -> Result<(), Failure> {
     let scheme = key.scheme().name();
     let key = hex(key.as_bytes());
     let text = format!("node = \"{node}\"\nscheme = \"{scheme}\"\nkey = \"{key}\"\n");
-    Ok(text_file::create(file, &text)?)
+    Ok(create_file(file, &text)?)
 }
 
 /// Reads a public key file.
 pub(crate) fn load(file: &Path) -> Result<PublicKey, Failure> {
-    Ok(text_file::load(file, "a public key file of a node", parse).map_err(|failure| {
+    Ok(load_file(file, "a public key file of a node", parse).map_err(|failure| {
         failure.next("name the node.pub of the node; `weft key public node.key` creates the file")
     })?)
 }

@@ -14,7 +14,7 @@ use weft_core::{
     epoch::{ConfigChange, Governors, NetworkConfig, NodePolicy, PROPOSAL_LIFETIME},
     params::RoundTime,
 };
-use weft_sdk::ids::prefix::short;
+use weft_text::ids::short;
 
 use super::effect::{list, settings};
 use crate::failure::{Exit, Failure};

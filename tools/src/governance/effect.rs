@@ -8,7 +8,7 @@ use weft_core::{
     digest::NodeId,
     epoch::{Governors, NetworkConfig, NodePolicy, PROTOCOL_BUNDLES},
 };
-use weft_sdk::{files::labels::labelled, ids::prefix::short};
+use weft_text::{ids::short, labels::labelled};
 
 /// One line per difference between two configs.
 pub(crate) fn differences(

@@ -3,14 +3,12 @@
 //! Invariant: a command posts nothing before it has checked the proposal with the rules of the
 //! ledger, shown effect and obstacles, and received a confirmation.
 
-mod approvals;
 mod conflict;
 pub(crate) mod effect;
 pub(crate) mod obstacles;
 pub(crate) mod operator;
 mod outcome;
 pub(crate) mod overview;
-pub(crate) mod progress;
 pub(crate) mod repeat;
 mod session;
 

@@ -5,7 +5,7 @@ use weft_client::host::{
     network::{NetworkInfo, ValidatorInfo},
 };
 use weft_core::{digest::NodeId, epoch::NetworkConfig};
-use weft_sdk::{ids::prefix::short, text::date};
+use weft_text::{format::date, ids::short};
 
 use super::effect::list;
 use crate::failure::Failure;

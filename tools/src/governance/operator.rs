@@ -5,7 +5,8 @@ use std::{path::PathBuf, sync::Arc};
 use weft_client::host::NodeClient;
 use weft_core::keys::Sign as _;
 use weft_keys::Key;
-use weft_sdk::{ids::prefix::short, key_source, network::fetch};
+use weft_sdk::{key_source, network::fetch};
+use weft_text::ids::short;
 
 use crate::failure::{Exit, Failure};
 

@@ -9,12 +9,12 @@ use weft_core::{
     digest::{BodyId, NodeId},
     epoch::NetworkConfig,
 };
-use weft_sdk::ids::prefix::short;
+use weft_text::ids::short;
 
 use super::{
     DialogArgs,
     effect::rows,
-    progress::{describe_epoch, wait_for_epoch},
+    overview::{describe_epoch, wait_for_epoch},
 };
 use crate::{
     failure::{Exit, Failure},

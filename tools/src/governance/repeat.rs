@@ -10,7 +10,7 @@ use weft_core::{
     epoch::{ConfigChange, NetworkConfig, PROPOSAL_LIFETIME},
     tx::{GovernanceProposal, Payload, Transaction},
 };
-use weft_sdk::ids::prefix::find;
+use weft_text::ids::find_by_prefix;
 
 use super::{conflict::earlier_epochs, effect::weight_of};
 use crate::failure::Failure;
@@ -39,8 +39,9 @@ pub(crate) async fn former_validator(
     node: &NodeClient,
     info: &NetworkInfo,
 ) -> Result<Option<NodeId>, Failure> {
-    let has_it =
-        |config: &NetworkConfig| find(prefix, config.committee.nodes()).map(|it| it.copied());
+    let has_it = |config: &NetworkConfig| {
+        find_by_prefix(prefix, config.committee.nodes()).map(|it| it.copied())
+    };
     let epochs =
         earlier_epochs(node, info, |epoch| matches!(has_it(epoch.config.decoded()), Ok(None)));
     Ok(epochs.await?.last().map(has_it).transpose()?.flatten())

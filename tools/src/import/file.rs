@@ -5,7 +5,7 @@
 use std::{fs::File, io::BufReader};
 
 use weft_core::tx::ContentType;
-use weft_sdk::content::Item;
+use weft_text::parse::Item;
 
 use super::{
     entry::Entry,

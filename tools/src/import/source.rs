@@ -18,7 +18,7 @@ use futures_util::{
 use tokio::sync::mpsc;
 use weft_client::host::content::check::check_json;
 use weft_core::{params::PAYLOAD_BYTES_MAX, tx::ContentType};
-use weft_sdk::content::Item;
+use weft_text::parse::Item;
 
 use super::{
     file::{self, Form, ReadingFile},

@@ -18,10 +18,13 @@ use weft_core::{
     time::{Span, Time},
 };
 use weft_sdk::{
-    account::is_taken,
     devices::{PAGE, await_proof, for_each},
-    files::{committee_file, text_file},
-    ids::{IdKind, ShortId},
+    files::committee_file,
+    ids::IdKind,
+};
+use weft_text::{
+    files::{is_taken, replace_file},
+    ids::ShortId,
 };
 
 use super::files::{CredentialsFile, GRANTS_MAX};
@@ -81,7 +84,7 @@ impl Refresh<'_> {
             let cause = format!("the state of the node is older than that in {}", path.display());
             return Err(Failure::new(Exit::Refused, cause).next("retry later, or ask another node"));
         }
-        text_file::replace(path, &file.to_bytes())?;
+        replace_file(path, &file.to_bytes())?;
         Ok(file)
     }
 
@@ -98,7 +101,7 @@ impl Refresh<'_> {
         let mut ids = Vec::new();
         let mut others = Vec::new();
         for id in self.grants {
-            ids.push(id.resolve(node, IdKind::Grant).await?);
+            ids.push(IdKind::Grant.resolve(id, node).await?);
         }
         let is_for_peer = |grant: &Grant| {
             let named = grant.rights.device.map(|device| device.address);

@@ -1,15 +1,14 @@
 //! Output of changes that took effect.
 
-use serde_json::json;
-use weft_core::{address::NetworkKind, digest::BodyId, keys::Sign as _, time::Time};
-use weft_sdk::{
-    account::Account,
-    devices::manage::ChangedDevice,
-    files::labels::labelled,
-    session::{Applied, payment::Payment},
+use serde_json::{Value, json};
+use weft_core::{
+    digest::{BodyId, KeyId},
+    time::Time,
 };
+use weft_sdk::{Applied, devices::manage::ChangedDevice};
+use weft_text::{format::until_text, labels::labelled};
 
-use crate::{devices::view::until, failure::Failure, output::Output};
+use crate::{failure::Failure, output::Output};
 
 impl Output {
     /// Prints `verb`, `text` and the commit; or as JSON the transaction with the text `fields`.
@@ -27,10 +26,8 @@ impl Output {
         self.show(&value, || format!("{verb:<10} {text}, final in commit {}", applied.commit))
     }
 
-    /// Prints that an earlier command has made the key of `account` its key in force.
-    pub(crate) fn key_in_force(self, account: &Account, kind: NetworkKind) -> Result<(), Failure> {
-        let key = account.key().public_key().id();
-        let address = account.address().text(kind);
+    /// Prints that an earlier command has made `key` the key in force.
+    pub(crate) fn key_in_force(self, address: &str, key: KeyId) -> Result<(), Failure> {
         let value = json!({ "account": address, "key": key.to_string(), "in_force": true });
         self.show(&value, || format!("in force   key {key} already signs for {address}"))
     }
@@ -48,17 +45,22 @@ impl Output {
         grant: BodyId,
         expiry: Option<Time>,
     ) -> Result<(), Failure> {
-        let text = format!("{grant}, {}", until(expiry));
+        let text = format!("{grant}, {}", until_text(expiry));
         self.applied(applied, verb, &text, &[("grant", grant.to_string())])
     }
 
+    pub(crate) fn revoked(self, applied: &Applied, grant: BodyId) -> Result<(), Failure> {
+        self.applied(applied, "revoked", &grant.to_string(), &[("grant", grant.to_string())])
+    }
+
     /// Prints a payment that is final.
-    pub(crate) fn paid(self, payment: &Payment<'_>, paid: &Applied) -> Result<(), Failure> {
+    pub(crate) fn paid(self, paid: &Applied) -> Result<(), Failure> {
         let Applied { id, commit, value, .. } = paid;
-        let to = labelled(payment.to);
+        let field = |name| value.get(name).and_then(Value::as_str).unwrap_or_default();
+        let to = labelled(field("to"));
         let sent = if paid.is_repeat { "already sent" } else { "sent" };
         self.show(value, || {
-            format!("{id}\n{sent} {} to {to}, final in commit {commit}", payment.amount)
+            format!("{id}\n{sent} {} to {to}, final in commit {commit}", field("amount"))
         })
     }
 }

@@ -8,7 +8,7 @@ use weft_core::{
     digest::TxId,
     tx::{Body, Payload, Transaction},
 };
-use weft_sdk::{files::labels::labelled, text::values};
+use weft_text::{format::values, labels::labelled};
 
 /// Maximum length of a summary, in characters.
 const SUMMARY_CHARS_MAX: usize = 160;

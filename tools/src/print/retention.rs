@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use weft_client::host::Status;
 use weft_node::config::{ByteSize, Retention};
-use weft_sdk::text::date;
+use weft_text::format::date;
 
 /// The field `retention` of `/v1/status`.
 #[derive(Debug, Default, Deserialize)]

@@ -1,7 +1,8 @@
 //! Text of an entry of a statement.
 
 use weft_core::units::Amount;
-use weft_sdk::{StatementEntry, files::labels::labelled, text::grouped};
+use weft_sdk::StatementEntry;
+use weft_text::{format::grouped, labels::labelled};
 
 /// An entry without its time.
 pub(crate) fn entry_line(entry: &StatementEntry) -> String {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use weft_client::host::machine_time;
 use weft_core::time::Span;
 use weft_node::{ChainMarker, Config, genesis_file};
-use weft_sdk::files::text_file;
+use weft_text::files::replace_file;
 
 use crate::failure::Failure;
 
@@ -14,7 +14,7 @@ const GENESIS_YOUNG: Span = Span::from_secs(3_600);
 
 /// Notes beside a data directory that the directory has a marker.
 pub(crate) fn note_marker(data_dir: &Path) -> Result<(), Failure> {
-    Ok(text_file::replace(
+    Ok(replace_file(
         &note_file(data_dir),
         "The folder of this name is lost if it lacks the file `chain`.\n",
     )?)

@@ -10,19 +10,21 @@ use std::{
 
 use serde_json::json;
 use weft_gateway::{
-    Addresses, Config, FilesError, Gateway, GatewayFiles, StartError, config::SealMode,
+    Addresses, Clock, Config, FilesError, Gateway, GatewayFiles, StartError,
+    config::{AddedConfig, SealMode},
     device::Registry,
 };
 use weft_keys::RetryingKey;
 use weft_node::{
     Setting,
-    config::{ConfigError, InForce, explain},
+    config::{ConfigError, InForce, added::Extended, explain},
 };
+use weft_registry::ACCOUNT_FILE;
 use weft_sdk::{
     Settings,
     counts::record_sealing,
     devices::{
-        names::{GATEWAY_FILE, is_url, nearby_registry},
+        names::{is_url, nearby_registry},
         registry::running,
     },
     files::contexts,
@@ -41,6 +43,9 @@ const ENVIRONMENT_PREFIX: &str = "WEFT_GATEWAY_";
 
 /// The setting with the registry.
 const DEVICES: &str = "gateway.devices_file";
+
+/// All settings of a gateway.
+pub(crate) type GatewaySettings = Extended<Config, AddedConfig>;
 
 /// Arguments by which a gateway finds its files.
 #[derive(Debug, clap::Args)]
@@ -64,7 +69,11 @@ pub(crate) struct FileArgs {
 
 impl FileArgs {
     /// Loads the settings that `weft gateway` has with these arguments and `node`.
-    pub(crate) fn load(&self, node: Option<&str>, output: Output) -> Result<Config, Failure> {
+    pub(crate) fn load(
+        &self,
+        node: Option<&str>,
+        output: Output,
+    ) -> Result<GatewaySettings, Failure> {
         let flags = [
             ("gateway.node", node),
             (DEVICES, self.devices.as_deref()),
@@ -101,12 +110,12 @@ impl From<FilesError> for Failure {
 pub(crate) fn load(
     file: Option<&Path>,
     given: &[Setting],
-) -> Result<(Vec<InForce>, Config), Failure> {
-    let (own, _) = explain::<Config>(file, ENVIRONMENT_PREFIX, environment(), given)?;
+) -> Result<(Vec<InForce>, GatewaySettings), Failure> {
+    let (own, _) = explain::<GatewaySettings>(file, ENVIRONMENT_PREFIX, environment(), given)?;
     let inherited = inherited(&own)?;
     let given = [given, &inherited].concat();
     let (mut settings, config) =
-        explain::<Config>(file, ENVIRONMENT_PREFIX, environment(), &given)?;
+        explain::<GatewaySettings>(file, ENVIRONMENT_PREFIX, environment(), &given)?;
     for setting in &mut settings {
         if inherited.iter().any(|one| one.key == key_of(setting)) {
             setting.origin = Some("the context or its variable".to_owned());
@@ -185,7 +194,7 @@ pub(crate) fn check(config: &Config) -> Result<(), Failure> {
 /// Opens a gateway and creates its key file if it is missing. The gateway waits for an agent or a
 /// token that does not sign, until `is_stopping` is set.
 pub(crate) async fn open(
-    config: Config,
+    config: GatewaySettings,
     is_stopping: Arc<AtomicBool>,
     output: Output,
 ) -> Result<Gateway, Failure> {
@@ -197,10 +206,11 @@ pub(crate) async fn open(
     let key =
         RetryingKey::new(key_source::open(file)?, move || is_stopping.load(Ordering::Relaxed));
     let registry = config.gateway.devices_file.clone();
-    let id_file = registry.with_file_name(GATEWAY_FILE);
+    let id_file = registry.with_file_name(ACCOUNT_FILE);
     let is_fleet = config.queue.seal == SealMode::Fleet;
-    let gateway =
-        Gateway::open(config, Arc::new(key)).await.map_err(|error| not_started(&error))?;
+    let opening =
+        Gateway::open_with(config.released, config.added, Arc::new(key), Clock::default());
+    let gateway = opening.await.map_err(|error| not_started(&error))?;
     let id = format!("{}\n", gateway.account().first_key());
     // The folder may be read-only. Commands then ask for the account of the gateway.
     let _ = weft_durable::replace_file(&id_file, id.as_bytes());

@@ -7,7 +7,8 @@ use std::{
     time::Duration,
 };
 
-use super::beside;
+use weft_text::files::beside;
+
 use crate::{Error, Notes, argument::KEY};
 
 /// Pause between two tries to lock a key. A blocking wait could not be cancelled.

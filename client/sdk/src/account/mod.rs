@@ -13,7 +13,7 @@ pub(crate) mod lock;
 
 use std::{
     collections::BTreeMap,
-    fs::{self, File},
+    fs::File,
     io::{Read as _, Seek as _},
     mem,
     path::{Path, PathBuf},
@@ -68,13 +68,6 @@ pub async fn report_open(
         Journal::new(&stem, tips.genesis, address).report(node, notes, false).await;
     }
     Ok(())
-}
-
-/// The path of the key file with `ending` appended.
-pub fn beside(key: &Path, ending: &str) -> PathBuf {
-    let mut path = key.as_os_str().to_owned();
-    path.push(ending);
-    path.into()
 }
 
 /// An account with its key, ready to post.
@@ -328,13 +321,10 @@ impl Account {
     }
 }
 
-/// Whether a file, a folder or a broken link exists at `path`.
-pub fn is_taken(path: &Path) -> bool {
-    fs::symlink_metadata(path).is_ok()
-}
-
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

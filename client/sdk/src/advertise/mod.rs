@@ -17,14 +17,16 @@ use std::{
 
 use weft_client::host::{DEFAULT_NODES, FixedPeer, NodeClient, market::SellerEndpoint};
 use weft_core::{address::NetworkKind, market::terms::REACH_MAX, message::PeerAddress};
+use weft_text::format::quote;
 
-pub use self::host::Host;
 use self::host::{is_local, is_local_ip};
 use crate::{
     Error, Notes,
     argument::{ADVERTISE, LISTEN},
     files::contexts,
 };
+
+pub use self::host::Host;
 
 /// Variable with the advertised host. It wins over the context.
 pub const VARIABLE: &str = "WEFT_ADVERTISE";
@@ -250,13 +252,6 @@ async fn is_same_network(node: &NodeClient, url: &str) -> bool {
     let Ok(other) = NodeClient::new(url) else { return false };
     let Ok(own) = node.status().await else { return false };
     other.genesis_of_each(PROBE_TIME).await.iter().any(|(_, id)| *id == Some(own.genesis))
-}
-
-/// Writes `word` as one argument of a shell.
-pub fn quote(word: impl ToString) -> String {
-    let word = word.to_string();
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:@".contains(c);
-    if word.chars().all(is_plain) { word } else { format!("'{}'", word.replace('\'', r"'\''")) }
 }
 
 /// Removes user name and password from the URL of a client.

@@ -10,6 +10,7 @@ use weft_core::{
     time::Time,
 };
 use weft_templates::{Period, Template, UnknownTime};
+use weft_text::format::{grouped, minute, span};
 
 use super::{
     field::in_units,
@@ -18,11 +19,7 @@ use super::{
     tally::{SourceTally, Tally, counted_period},
     view::Overview,
 };
-use crate::{
-    Error,
-    devices::Ledger,
-    text::{grouped, minute, span},
-};
+use crate::{Error, devices::Ledger};
 
 /// A limit is near when less than one of this many parts is left: of a range, a time or a deposit.
 const NEAR_PARTS: u64 = 10;

@@ -14,19 +14,18 @@ use weft_core::{
     tx::ContentType,
 };
 use weft_market::seal::{self, StreamSecret};
-
-use crate::{
-    Error, Notes,
-    account::{beside, is_taken},
-    files::{private_file, text_file},
-    text::hex,
+use weft_text::{
+    files::{beside, create_file, is_taken, load_file, replace_private_file},
+    format::hex,
 };
+
+use crate::{Error, Notes};
 
 /// Maximum length of a door code, in bytes.
 const CODE_BYTES_MAX: usize = 1_024;
 
 /// An encrypted door code with its key.
-pub struct SealedCode {
+pub(crate) struct SealedCode {
     pub key: [u8; 32],
     sealed: Vec<u8>,
     /// The file with the plain code.
@@ -35,8 +34,8 @@ pub struct SealedCode {
 
 impl SealedCode {
     /// Encrypts the code in `file` with a new key.
-    pub fn new(file: &Path) -> Result<Self, Error> {
-        let code = text_file::load(file, "a door code", |text| {
+    pub(crate) fn new(file: &Path) -> Result<Self, Error> {
+        let code = load_file(file, "a door code", |text| {
             let code = text.trim_start_matches('\u{feff}').trim();
             let fits = (1..=CODE_BYTES_MAX).contains(&code.len());
             fits.then(|| code.into()).ok_or(format!("expected 1 to {CODE_BYTES_MAX} bytes"))
@@ -54,14 +53,14 @@ impl SealedCode {
     }
 
     /// Writes `FILE.key` and `FILE.sealed`. An earlier agreement may need existing files.
-    pub fn store(&self, notes: Notes) -> Result<(), Error> {
+    pub(crate) fn store(&self, notes: Notes) -> Result<(), Error> {
         let [key, sealed] = [".key", ".sealed"].map(|ending| beside(&self.file, ending));
         if is_taken(&key) {
             return Err(Error::usage(format!("{} already exists", key.display()))
                 .next("give the file with the door code another name for each agreement"));
         }
-        text_file::create(&sealed, &format!("{}\n", hex(&self.sealed)))?;
-        private_file::replace(&key, &format!("{}\n", hex(&self.key)))?;
+        create_file(&sealed, &format!("{}\n", hex(&self.sealed)))?;
+        replace_private_file(&key, &format!("{}\n", hex(&self.key)))?;
         let key = key.display();
         let sealed = sealed.display();
         notes.note(&format!(

@@ -9,6 +9,7 @@ use weft_core::{
     units::Amount,
 };
 use weft_templates::{Needs, Record as _, metered};
+use weft_text::format::minute;
 
 use super::{
     door_code::SealedCode,
@@ -19,7 +20,6 @@ use crate::{
     Error,
     argument::{DECIDE_BY, DEVICE, MAX, SENSOR, TO},
     devices::Ledger,
-    text::minute,
 };
 
 /// Default time for the acceptance.

@@ -3,28 +3,28 @@
 //! Invariant: each event runs on this machine before it is posted. The ledger stores no reason for
 //! a rejection, and a body must declare its fuel.
 
-pub mod accept;
+pub(crate) mod accept;
 pub mod alerts;
-pub mod door_code;
+pub(crate) mod door_code;
 pub mod draft;
 pub mod field;
 mod partner;
 mod probe;
-pub mod propose;
+pub(crate) mod propose;
 mod recent;
-pub mod report;
+pub(crate) mod report;
 pub mod rules;
 pub mod sensors;
 pub mod session;
-pub mod settle;
+pub(crate) mod settle;
 pub mod source;
 mod source_names;
-pub mod statement;
-pub mod step_text;
-pub mod stored_steps;
-pub mod summary;
-pub mod tally;
+pub(crate) mod statement;
+pub(crate) mod step_text;
+pub(crate) mod stored_steps;
+pub(crate) mod summary;
+pub(crate) mod tally;
 pub mod term_values;
-pub mod terms;
+pub(crate) mod terms;
 mod trust;
 pub mod view;

@@ -16,8 +16,7 @@ use crate::{Error, argument::TO, devices::Session};
 impl Proposal {
     /// Checks `draft` with the account as the second party. Returns the proposal that the only
     /// account in [`Self::to`] must sign, and its overview.
-    #[doc(hidden)]
-    pub async fn for_partner(
+    pub(crate) async fn for_partner(
         &self,
         mut draft: Draft,
         session: &Session,

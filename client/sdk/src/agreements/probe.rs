@@ -17,6 +17,7 @@ use weft_core::{
     epoch::PROTOCOL_BUNDLES,
     tx::{ContentType, StreamName},
 };
+use weft_text::ids::short;
 
 use super::{
     field::{Selection, in_units},
@@ -29,7 +30,6 @@ use crate::{
     Error, ErrorKind,
     argument::{FIELD, SENSOR, START_AT_LOADING, TAG, UNCHECKED},
     devices::Ledger,
-    ids::prefix::short,
     private::page::PrivateAccess,
 };
 

@@ -68,7 +68,7 @@ pub(super) struct CheckedProposal {
 }
 
 /// A checked proposal that is not signed yet.
-pub struct PreparedProposal {
+pub(crate) struct PreparedProposal {
     draft: Draft,
     checked: CheckedProposal,
     /// The module and the selectors that the ledger lacks.
@@ -84,8 +84,7 @@ impl Proposal {
     }
 
     /// Checks the proposal of `draft`, and states its costs.
-    #[doc(hidden)]
-    pub async fn prepare(
+    pub(crate) async fn prepare(
         &self,
         mut draft: Draft,
         session: &Session,
@@ -145,7 +144,7 @@ impl Proposal {
 
 impl PreparedProposal {
     /// The overview of the agreement, and the question to the proposer.
-    pub async fn preview(&self, ledger: &Ledger) -> Result<(String, String), Error> {
+    pub(crate) async fn preview(&self, ledger: &Ledger) -> Result<(String, String), Error> {
         let overview = self.overview(ledger).await?;
         let role = self.draft.rules.role(Member::Party(0));
         let question = match overview.payment() {
@@ -161,7 +160,7 @@ impl PreparedProposal {
     }
 
     /// Posts the proposal, and waits until it took effect.
-    pub async fn post(self, session: &mut Session) -> Result<ProposedAgreement, Error> {
+    pub(crate) async fn post(self, session: &mut Session) -> Result<ProposedAgreement, Error> {
         let Self { draft, checked, .. } = &self;
         let notes = session.ledger.notes;
         // No request after the payload may fail the call: a user would repeat the proposal.
@@ -197,12 +196,16 @@ pub(super) fn addresses(texts: &[String], ledger: &Ledger) -> Result<Vec<Address
 }
 
 /// The expected ledger time of the next commit.
-pub async fn next_commit_time(ledger: &Ledger) -> Time {
+pub(crate) async fn next_commit_time(ledger: &Ledger) -> Time {
     clock_correction(&ledger.node, ledger.notes).await.now().max(ledger.time)
 }
 
 /// Stores a module on the ledger until `expiry`.
-pub async fn publish(code: Vec<u8>, expiry: Time, session: &mut Session) -> Result<Applied, Error> {
+pub(crate) async fn publish(
+    code: Vec<u8>,
+    expiry: Time,
+    session: &mut Session,
+) -> Result<Applied, Error> {
     if weft_vm::instrument(&code).is_err() {
         session.ledger.require("modules of this size", PROTOCOL_BUNDLES)?;
     }

@@ -43,7 +43,7 @@ impl AgreementSession {
 }
 
 /// A bare number is the value of the field.
-pub fn one_reading(value: &str, selection: Selection, time: Time) -> Result<Reading, Error> {
+pub(crate) fn one_reading(value: &str, selection: Selection, time: Time) -> Result<Reading, Error> {
     let is_bare = selection.origin.is_some() && value.parse::<f64>().is_ok();
     let content = if is_bare { selection.at("") } else { selection }.content(value);
     let content = content.map_err(|error| {

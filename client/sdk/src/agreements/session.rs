@@ -13,6 +13,7 @@ use weft_core::{
     time::Time,
     tx::{AgreementCall, CallInput, Payload},
 };
+use weft_text::ids::{find_by_prefix, short};
 
 use super::{
     rules::{LocalStep, Rules},
@@ -25,7 +26,7 @@ use crate::{
     account::address_of,
     clock::{CorrectedClock, clock_correction},
     devices::{Feature, Ledger, Session},
-    ids::{IdKind, ShortId, prefix},
+    ids::IdKind,
 };
 
 /// The name of agreements in errors, and their first protocol.
@@ -56,13 +57,11 @@ pub async fn find(id: &str, key: Option<&Path>, ledger: &Ledger) -> Result<Agree
         Ok(account) => ledger.node.agreements_of(&account).await?,
         Err(_) => Vec::new(),
     };
-    let found = match prefix::find(id, own.iter().map(|agreement| agreement.id))? {
+    let found = match find_by_prefix(id, own.iter().map(|agreement| agreement.id))? {
         Some(found) => found,
         None => {
-            id.parse::<ShortId>()
-                .map_err(Error::usage)?
-                .resolve(&ledger.node, IdKind::Agreement)
-                .await?
+            let id = id.parse().map_err(Error::usage)?;
+            IdKind::Agreement.resolve(&id, &ledger.node).await?
         }
     };
     fetch(&ledger.node, &found).await
@@ -198,6 +197,6 @@ impl AgreementSession {
 /// Fails if the agreement has ended.
 pub fn require_open(rules: &Rules, agreement: &Agreement) -> Result<(), Error> {
     let Some((_, result)) = rules.result(agreement) else { return Ok(()) };
-    let cause = format!("agreement {} has ended: {result}", prefix::short(agreement.id));
+    let cause = format!("agreement {} has ended: {result}", short(agreement.id));
     Err(Error::new(ErrorKind::Refused, cause).next("`weft agree show ID --steps` lists its steps"))
 }

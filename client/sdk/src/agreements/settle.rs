@@ -9,6 +9,10 @@ use weft_core::{
     tx::{AgreementSettlement, AgreementVote, Payload},
     units::Amount,
 };
+use weft_text::{
+    format::grouped,
+    parse::{parse_amount, parse_expiry},
+};
 
 use super::{
     accept::refusal, rules::LocalStep, session::AgreementSession, summary::AgreementChange,
@@ -16,8 +20,6 @@ use super::{
 use crate::{
     Error, ErrorKind,
     argument::{PAY, REFUND, TRANSFER, parse_optional},
-    devices::parse_expiry,
-    text::{grouped, parse_amount},
 };
 
 /// A vote to end an agreement. It needs effects, [`Self::refund`] or [`Self::withdraw`].

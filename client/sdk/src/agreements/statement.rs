@@ -8,6 +8,7 @@ use weft_core::{
     tx::CallInput,
 };
 use weft_templates::{Record as _, Template, ballot};
+use weft_text::format::hex;
 
 use super::{
     alerts::alerts, rules::Rules, session::AgreementSession, tally::Tally, terms::sort_voters,
@@ -16,7 +17,6 @@ use super::{
 use crate::{
     Error, ErrorKind,
     argument::{KEY, VOTERS},
-    text::hex,
 };
 
 /// Number of the newest steps and readings that are examined before a confirmation.

@@ -3,17 +3,17 @@
 use std::{fmt, ops::Range};
 
 use serde::Serialize;
-use weft_client::host::content;
-use weft_client::host::derived::is_selector;
-pub use weft_client::views::measured;
+use weft_client::host::{content, derived::is_selector};
 use weft_core::{
     agreement::{Action, Agreement, Answer, Effect, Event, Level, Member, Origin, Step},
     market::batch::Reading,
     time::Time,
 };
+use weft_text::format::{date, grouped, minute, missing_text, values};
 
 use super::rules::{Rules, clean};
-use crate::text::{date, grouped, minute, values};
+
+pub(crate) use weft_client::views::measured;
 
 /// Maximum length of a statement or a reading in a line, in characters.
 const QUOTE_CHARS_MAX: usize = 80;
@@ -176,14 +176,6 @@ impl Rules {
 
     fn party(&self, index: u8) -> String {
         self.role(Member::Party(index))
-    }
-}
-
-/// Names missing steps.
-pub fn missing_text(numbers: &Range<u64>) -> String {
-    match (numbers.start, numbers.end.saturating_sub(1)) {
-        (first, last) if first == last => format!("step {first} is missing"),
-        (first, last) => format!("steps {first} to {last} are missing"),
     }
 }
 

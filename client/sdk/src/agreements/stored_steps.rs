@@ -9,7 +9,7 @@ use super::session::{STEP_PATIENCE, missing_step};
 use crate::Error;
 
 /// Entry in the course of an agreement.
-pub enum Stored {
+pub(crate) enum Stored {
     /// The numbers of steps that the node lacks.
     Pruned(Range<u64>),
     /// A step with its number.
@@ -17,7 +17,7 @@ pub enum Stored {
 }
 
 /// Visits all steps that `agreement` counts, in order.
-pub async fn visit<E: From<Error>>(
+pub(crate) async fn visit<E: From<Error>>(
     node: &NodeClient,
     agreement: &Agreement,
     mut visitor: impl FnMut(Stored) -> Result<(), E>,

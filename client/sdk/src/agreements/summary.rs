@@ -235,7 +235,10 @@ impl AgreementResult {
 }
 
 /// Describes an agreement. Terms and readings that the node has pruned give a note.
-pub async fn summarize(agreement: &Agreement, ledger: &Ledger) -> Result<AgreementSummary, Error> {
+pub(crate) async fn summarize(
+    agreement: &Agreement,
+    ledger: &Ledger,
+) -> Result<AgreementSummary, Error> {
     let rules = Rules::fetch(&ledger.node, &agreement.spec.module).await?;
     let note = |what: &str, failure: Error| {
         ledger.notes.note(&format!("note: cannot {what}: {}", failure.cause()));
@@ -264,7 +267,10 @@ pub async fn summarize(agreement: &Agreement, ledger: &Ledger) -> Result<Agreeme
 }
 
 /// The agreements that name `account`.
-pub async fn list(account: &Address, ledger: &Ledger) -> Result<Vec<ListedAgreement>, Error> {
+pub(crate) async fn list(
+    account: &Address,
+    ledger: &Ledger,
+) -> Result<Vec<ListedAgreement>, Error> {
     let listed = |agreement: &Agreement| {
         let spec = &agreement.spec;
         let template = template_of(&spec.module);

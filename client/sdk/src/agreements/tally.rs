@@ -14,6 +14,7 @@ use weft_core::{
     tx::ContentType,
 };
 use weft_templates::{IgnoreCause, SourceRules};
+use weft_text::format::span;
 
 use super::{
     field::{Selection, in_units},
@@ -24,7 +25,7 @@ use super::{
     step_text::measured,
     view::{Overview, table},
 };
-use crate::{Error, argument::OFFLINE, devices::Ledger, text::span};
+use crate::{Error, argument::OFFLINE, devices::Ledger};
 
 /// Number of the newest steps, and of the newest readings of a stream, that `show` examines.
 pub(super) const EXAMINED_MAX: u32 = 1_000;

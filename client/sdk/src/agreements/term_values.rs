@@ -3,8 +3,9 @@
 use weft_client::host::time_text::{self, TimeZone};
 use weft_core::time::Time;
 use weft_templates::{cold_chain::Profile, metered::Band};
+use weft_text::parse::parse_amount;
 
-use crate::{Error, text::parse_amount};
+use crate::Error;
 
 /// The limits of terms that state none, in thousandths of a °C.
 pub const OPEN_RANGE: (i32, i32) = (-273_150, 1_000_000);

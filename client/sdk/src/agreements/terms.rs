@@ -23,6 +23,7 @@ use weft_templates::{
     shipment::Shipment,
     shock,
 };
+use weft_text::parse::parse_amount;
 
 use super::{
     door_code::SealedCode,
@@ -34,7 +35,6 @@ use super::{
 use crate::{
     Error,
     argument::{FIELD_UNIT, MAX, MIN, UNIT, parse_required},
-    text::parse_amount,
 };
 
 const HELP: &str = "`weft agree new TEMPLATE --help` lists the terms";

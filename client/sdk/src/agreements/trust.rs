@@ -6,12 +6,12 @@ use weft_core::{
     time::Time,
 };
 use weft_templates::{Needs, Template};
+use weft_text::format::{grouped, minute};
 
 use super::{
     statement::ballot_warning,
     view::{Overview, key_holder},
 };
-use crate::text::{grouped, minute};
 
 impl Overview<'_> {
     /// The payer and the payee, under a template with a deposit.

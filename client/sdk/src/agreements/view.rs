@@ -9,6 +9,10 @@ use weft_core::{
     time::Time,
 };
 use weft_templates::{Needs, UnknownTime};
+use weft_text::{
+    format::{grouped, minute, span},
+    labels::labelled,
+};
 
 use super::{
     rules::{Rules, clean},
@@ -18,12 +22,7 @@ use super::{
         PledgedDevice,
     },
 };
-use crate::{
-    Error,
-    devices::Ledger,
-    files::labels::labelled,
-    text::{grouped, minute, span},
-};
+use crate::{Error, devices::Ledger};
 
 /// An agreement with the texts of its module.
 pub struct Overview<'a> {

@@ -5,23 +5,21 @@
 use std::slice;
 
 use serde::Deserialize;
-use weft_core::{address::Address, tx::StreamName};
+use weft_core::{tx::StreamName, units::Amount};
+use weft_text::{format::grouped, ids::parse_prefix};
 
 use super::Client;
 use crate::{
     AgreementChange, AgreementSummary, Error, ErrorKind, ListedAgreement, Proposal,
     ProposedAgreement, Settlement, Terms,
-    account::address_of,
     agreements::{
         draft::Draft,
-        propose::next_commit_time,
         report::one_reading,
         session::{AGREEMENTS, AgreementSession, find},
-        summary::{list, summarize},
+        summary::summarize,
     },
     argument::{parse_optional, parse_required},
-    devices::{Ledger, Session},
-    ids::prefix::parse_prefix,
+    devices::Ledger,
     session::once::tracked,
 };
 
@@ -45,38 +43,30 @@ impl Client {
         terms: &Terms,
         proposal: &Proposal,
     ) -> Result<ProposedAgreement, Error> {
-        let ledger = self.agreement_ledger().await?;
-        let _turn = self.posts.lock().await;
-        let mut session = Session::open(ledger, self.key()).await?;
-        let now = next_commit_time(&session.ledger).await;
-        let goods = proposal.devices.len();
-        let draft = Draft::of_template(terms.clone(), now, goods, session.ledger.kind)?;
-        tracked(async { proposal.prepare(draft, &session).await?.post(&mut session).await }).await
+        let draft =
+            |now, kind| Draft::of_template(terms.clone(), now, proposal.devices.len(), kind);
+        self.internal().propose(proposal, draft).await
     }
 
     /// Accepts a proposal, which locks the own deposit. Check its terms with [`Self::agreement`].
     ///
     /// A proposal with warnings fails with the code `warnings`, and the error lists them.
     pub async fn accept(&self, id: &str, options: AcceptOptions) -> Result<AgreementChange, Error> {
-        let _turn = self.posts.lock().await;
-        let mut open = self.open_agreement(id).await?;
-        let acceptance = open.review(options.unchecked).await?;
-        if !options.despite_warnings && !acceptance.warnings.is_empty() {
-            let cause = format!("the proposal has warnings: {}", acceptance.warnings.join(". "));
+        let review = self.internal().review(id, options.unchecked).await?;
+        let warnings = &review.acceptance.warnings;
+        if !options.despite_warnings && !warnings.is_empty() {
+            let cause = format!("the proposal has warnings: {}", warnings.join(". "));
             return Err(Error::new(ErrorKind::Refused, cause)
                 .with_code("warnings")
                 .next("ask for another proposal, or accept with `despite_warnings`"));
         }
-        tracked(open.post(acceptance.payload)).await
+        review.accept().await
     }
 
     /// Makes a statement, such as `arrived`. Before a confirmation, check the alerts of
     /// [`Self::agreement`].
     pub async fn say(&self, id: &str, statement: &str) -> Result<AgreementChange, Error> {
-        let _turn = self.posts.lock().await;
-        let mut open = self.open_agreement(id).await?;
-        let statement = open.statement(statement.to_owned(), None).await?;
-        open.call(statement.input, statement.fuel).await
+        self.internal().say(id, statement, None).await
     }
 
     /// Votes in a ballot. `voters` has the addresses of the organiser's list, in any order.
@@ -86,13 +76,7 @@ impl Client {
         option: &str,
         voters: &[String],
     ) -> Result<AgreementChange, Error> {
-        let _turn = self.posts.lock().await;
-        let mut open = self.open_agreement(id).await?;
-        let kind = open.session.ledger.kind;
-        let parse = |text: &String| parse_required("voters", text, |it| Address::parse(it, kind));
-        let voters = voters.iter().map(parse).collect::<Result<_, _>>()?;
-        let statement = open.statement(format!("vote {option}"), Some(voters)).await?;
-        open.call(statement.input, statement.fuel).await
+        self.internal().say(id, &format!("vote {option}"), Some(voters)).await
     }
 
     /// As a source with its own key, reports a number or a payload that is measured now. `stream`
@@ -114,13 +98,20 @@ impl Client {
     /// As a party, adds base units to the own deposit. The rest returns at the end.
     pub async fn top_up(&self, id: &str, amount: u64) -> Result<AgreementChange, Error> {
         let _turn = self.posts.lock().await;
-        tracked(self.open_agreement(id).await?.top_up(amount)).await
+        let mut open = self.open_agreement(id).await?;
+        let more = grouped(Amount(amount));
+        self.ask(&format!("Lock {more} more, which the agreement can pay out?"))?;
+        tracked(open.top_up(amount)).await
     }
 
     /// As a party or an arbiter, votes to end an agreement.
     pub async fn settle(&self, id: &str, vote: &Settlement) -> Result<AgreementChange, Error> {
         let _turn = self.posts.lock().await;
-        self.open_agreement(id).await?.settle(vote).await
+        let mut open = self.open_agreement(id).await?;
+        if !vote.withdraw {
+            self.ask(&format!("Vote to end the agreement: {}?", open.describe_vote(vote)?))?;
+        }
+        open.settle(vote).await
     }
 
     /// Cancels an own proposal, or declines one that invites the account. The deposits return.
@@ -138,16 +129,14 @@ impl Client {
 
     /// Lists the agreements that name an address or a label, or else the key's account.
     pub async fn agreements(&self, account: Option<&str>) -> Result<Vec<ListedAgreement>, Error> {
-        let ledger = self.agreement_ledger().await?;
-        let account = account.map_or_else(|| address_of(self.key()), |it| ledger.address(it))?;
-        list(&account, &ledger).await
+        Ok(self.internal().agreements(account).await?.1)
     }
 
-    async fn agreement_ledger(&self) -> Result<Ledger, Error> {
+    pub(super) async fn agreement_ledger(&self) -> Result<Ledger, Error> {
         Ledger::connect(self.node.clone(), AGREEMENTS, None, self.key(), self.notes).await
     }
 
-    async fn open_agreement(&self, id: &str) -> Result<AgreementSession, Error> {
+    pub(super) async fn open_agreement(&self, id: &str) -> Result<AgreementSession, Error> {
         let id = parse_required("agreement", id, parse_prefix)?;
         AgreementSession::open(&id, self.agreement_ledger().await?, self.key()).await
     }

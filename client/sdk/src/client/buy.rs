@@ -160,11 +160,10 @@ impl Client {
 
     async fn open_buyer(&self, offer: &str, options: &BuyOptions) -> Result<OfferBuyer, Error> {
         let offer = offer.parse().map_err(|error| Error::usage(error).during("offer"))?;
-        let context = self.market(&options.directory);
         let trust = BatchTrust { committee: options.committee.clone(), trust_node: false };
         let start = Instant::now();
         loop {
-            match OfferBuyer::open(&offer, &context, &trust, self.notes).await {
+            match self.internal().buyer(&offer, &options.directory, &trust).await {
                 Err(error)
                     if error.code() == Some(DIRECTORY_LOCKED) && start.elapsed() < RELEASE_TIME =>
                 {

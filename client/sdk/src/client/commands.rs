@@ -1,7 +1,7 @@
 //! Commands of a client: sends a defined command to a device of a gateway.
 
 use super::Client;
-use crate::{Command, CommandReport, Error, account::open_unlocked, commands::CommandGateway};
+use crate::{Command, CommandReport, Error, commands::require_success};
 
 impl Client {
     /// Sends a command as the owner of its device, or as the holder of a Grant. Needs no node.
@@ -17,8 +17,6 @@ impl Client {
         command: &Command,
         gateway: Option<&str>,
     ) -> Result<CommandReport, Error> {
-        let gateway = CommandGateway::select(gateway, &self.settings, self.notes)?;
-        let (account, key) = open_unlocked(self.key(), self.notes)?;
-        crate::commands::require_success(gateway.send((account, &*key), command).await?)
+        require_success(self.internal().command(command, gateway).await?)
     }
 }

@@ -7,7 +7,6 @@ use crate::{
     CountOptions, Error, ReadOptions,
     counts::{CountManager, download},
     devices::registry::RegistryAccess,
-    files::committee_file,
 };
 
 impl Client {
@@ -58,9 +57,7 @@ impl Client {
             return Err(Error::usage("a range proof has all series of a stream")
                 .next("omit the tags and fields"));
         }
-        let query = self.query(stream, options).await?;
-        let trust = committee_file::select_or_genesis(&self.node, None).await?;
-        Ok(download::file(&query, &trust, download::PATIENCE, self.notes).await?.0)
+        Ok(self.internal().range_proof(stream, options, None, download::PATIENCE).await?.bytes)
     }
 
     async fn count_manager<'a>(

@@ -2,18 +2,13 @@
 
 use std::path::Path;
 
-use weft_core::{address::NetworkKind, device::DisableReason};
+use weft_core::device::DisableReason;
 use weft_registry::InputSettings;
 
 use super::Client;
 use crate::{
     Applied, DeviceToken, Error, ListedDevice, NamedDevice, NewDevice,
-    addresses::remembered_kind,
-    advertise::Advertiser,
-    devices::{
-        manage::{self, Manager, parse_name},
-        registry::RegistryAccess,
-    },
+    devices::manage::{self, parse_name},
 };
 
 /// The gateway of these calls is [`Settings::devices`](crate::Settings::devices). A change applies
@@ -22,22 +17,19 @@ impl Client {
     /// Adds a device to the gateway, and returns its token.
     pub async fn add_device(&self, device: &NewDevice) -> Result<DeviceToken, Error> {
         let _turn = self.posts.lock().await;
-        let kind = remembered_kind(&self.settings).unwrap_or(NetworkKind::Test);
-        let host = self.settings.advertise.as_deref();
-        self.manager()?.add(device, Advertiser::new(host, &self.node, kind, self.notes)?).await
+        self.internal().manager()?.add(device, self.offline_advertiser()?).await
     }
 
     /// The devices of the gateway and those that the account owns, in the order of their names.
     pub async fn devices(&self) -> Result<Vec<ListedDevice>, Error> {
-        self.manager()?.list().await
+        self.internal().manager()?.list().await
     }
 
     /// Enables a device. For a claimed device, returns the change on the ledger.
     ///
     /// A stolen or compromised device needs [`Self::replace_device`] instead.
     pub async fn enable_device(&self, device: &str) -> Result<Option<Applied>, Error> {
-        let _turn = self.posts.lock().await;
-        Ok(self.manager()?.enable(device, None).await?.map(|changed| changed.applied))
+        Ok(self.internal().enable_device(device, None).await?.map(|changed| changed.applied))
     }
 
     /// Disables a device at the gateway. A claimed device is also disabled on the ledger, so that
@@ -47,13 +39,16 @@ impl Client {
         device: &str,
         reason: DisableReason,
     ) -> Result<Option<Applied>, Error> {
-        let _turn = self.posts.lock().await;
-        Ok(self.manager()?.disable(device, reason, None).await?.map(|changed| changed.applied))
+        Ok(self
+            .internal()
+            .disable_device(device, reason, None)
+            .await?
+            .map(|changed| changed.applied))
     }
 
     /// Gives a device a new token, which ends the old one.
     pub async fn replace_device_token(&self, name: &str) -> Result<DeviceToken, Error> {
-        manage::replace_token(&self.registry()?, &parse_name(name)?).await
+        manage::replace_token(self.internal().registry()?, &parse_name(name)?).await
     }
 
     /// Lets new hardware continue the streams of a device, and enables the device. Returns the new
@@ -66,43 +61,30 @@ impl Client {
         name: &str,
         key: Option<&Path>,
     ) -> Result<Option<DeviceToken>, Error> {
-        let _turn = self.posts.lock().await;
-        Ok(self.manager()?.replace(&parse_name(name)?, key).await?.token)
+        Ok(self.internal().replace_device(&parse_name(name)?, key).await?.token)
     }
 
     /// Replaces the time field, topic rules and reply of a device.
     pub async fn set_device_input(&self, name: &str, input: &InputSettings) -> Result<(), Error> {
         let name = parse_name(name)?;
-        manage::set_input(&self.registry()?, &name, input.clone(), true).await.map(drop)
+        self.internal().set_device_input(&name, input.clone(), true).await.map(drop)
     }
 
     /// Makes the account the owner of a sensor of the gateway that has no key, and publishes its
     /// name. A second call completes an interrupted one.
     pub async fn claim_device(&self, name: &str) -> Result<NamedDevice, Error> {
-        let _turn = self.posts.lock().await;
-        self.manager()?.claim(&parse_name(name)?, None).await
+        self.internal().claim_device(name, None).await
     }
 
     /// Publishes `name` for a claimed device, given by its address or its present name. Others can
     /// then write `OWNER/NAME`.
     pub async fn name_device(&self, device: &str, name: &str) -> Result<NamedDevice, Error> {
-        let _turn = self.posts.lock().await;
-        self.manager()?.name(device, Some(parse_name(name)?), None).await
+        self.internal().name_device(device, Some(parse_name(name)?), None).await
     }
 
     /// Ends a claimed device for good; its owner gets its balance and its bonds. Refuses a device
     /// on which money, an agreement or another device depends.
     pub async fn retire_device(&self, device: &str) -> Result<Applied, Error> {
-        let _turn = self.posts.lock().await;
-        Ok(self.manager()?.check_retirement(device).await?.apply().await?.applied)
-    }
-
-    fn registry(&self) -> Result<RegistryAccess, Error> {
-        RegistryAccess::open(&self.settings, self.notes)
-    }
-
-    fn manager(&self) -> Result<Manager, Error> {
-        let key = self.settings.key.clone();
-        Ok(Manager { registry: self.registry()?, node: self.node.clone(), key })
+        Ok(self.internal().retire_device(device).await?.applied)
     }
 }

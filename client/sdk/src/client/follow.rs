@@ -4,7 +4,7 @@ use std::{collections::VecDeque, fmt, str::FromStr};
 
 use serde::{Serialize, Serializer};
 use weft_client::host::{
-    FeedEvent, FinalFeed, FinalReadings, StreamFilter,
+    FeedEvent, FinalFeed, FinalReadings, LedgerCursor, StreamFilter,
     content::{Decoded, history::HistoryPosition},
 };
 use weft_core::{tx::StreamName, units::CommitIndex};
@@ -43,10 +43,7 @@ impl FollowOptions {
 /// The place of a reading in the ledger. Its text is `COMMIT.LEAF.ROW`, or `0` before all readings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FollowCursor {
-    commit: u64,
-    /// Index in the commit, where each member of a bundle counts as a transaction.
-    leaf: u32,
-    row: usize,
+    place: LedgerCursor,
 }
 
 /// A reading of a [`Follower`].
@@ -108,11 +105,7 @@ impl Client {
         let selector = Selector::new(node, stream, options.issuer.as_deref(), self.key()).await?;
         StreamName::parse(&selector.name).map_err(Error::usage)?;
         let first = match options.after {
-            // A commit with bundles can have more members than positions.
-            Some(FollowCursor { commit, leaf, .. }) => {
-                HistoryPosition::new(CommitIndex(commit), leaf)
-                    .min(HistoryPosition::end_of(CommitIndex(commit)))
-            }
+            Some(cursor) => cursor.place.feed_position(),
             None => {
                 HistoryPosition::end_of(CommitIndex(node.status().await?.finality.committed)).next()
             }
@@ -205,10 +198,10 @@ impl Follower {
     }
 
     fn queue(&mut self, readings: FinalReadings) {
-        let leaf = readings.number.unwrap_or(readings.leaf);
+        let first = LedgerCursor::first_of(&readings);
         let FinalReadings { stream, issuer, id, body, decoded, commit, committed, .. } = readings;
-        for (row, decoded) in decoded.into_iter().enumerate() {
-            let cursor = FollowCursor { commit, leaf, row };
+        for (row, decoded) in (0..).zip(decoded) {
+            let cursor = FollowCursor { place: LedgerCursor { row, ..first } };
             if Some(cursor) > self.after && !is_sealed(&decoded) && self.series.matches(&decoded) {
                 let reading = Box::new(FollowedReading {
                     decoded,
@@ -229,7 +222,8 @@ impl FollowCursor {
     #[doc(hidden)]
     pub const fn end_of(commit: u64) -> Self {
         // The genesis has no readings, and a feed reads each of its positions as the start.
-        Self { commit, leaf: if commit == 0 { 0 } else { u32::MAX }, row: 0 }
+        let number = if commit == 0 { 0 } else { u32::MAX };
+        Self { place: LedgerCursor { commit, number, row: 0 } }
     }
 }
 
@@ -241,7 +235,7 @@ impl Serialize for FollowCursor {
 
 impl fmt::Display for FollowCursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}.{}", self.commit, self.leaf, self.row)
+        write!(f, "{}.{}.{}", self.place.commit, self.place.number, self.place.row)
     }
 }
 
@@ -252,13 +246,11 @@ impl FromStr for FollowCursor {
         let parse = |text: &str| {
             let (position, row) = if text == "0" { ("0.0", "0") } else { text.rsplit_once('.')? };
             let (commit, leaf) = position.split_once('.')?;
-            Some(Self {
-                commit: commit.parse().ok()?,
-                leaf: leaf.parse().ok()?,
-                row: row.parse().ok()?,
-            })
+            // Each row beyond the last one means the end of the transaction.
+            let row = u32::try_from(row.parse::<u64>().ok()?).unwrap_or(u32::MAX);
+            Some(LedgerCursor { commit: commit.parse().ok()?, number: leaf.parse().ok()?, row })
         };
-        parse(text.trim()).ok_or_else(|| {
+        parse(text.trim()).map(|place| Self { place }).ok_or_else(|| {
             format!("invalid cursor {text:?}; pass the cursor of a followed reading, or \"0\"")
         })
     }

@@ -3,15 +3,15 @@
 use serde::Deserialize;
 use weft_client::host::devices::GrantInfo;
 use weft_core::device::Purpose;
+use weft_text::parse::{parse_digest, parse_expiry, parse_pattern, parse_start};
 
 use super::Client;
 use crate::{
     Applied, Error, GivenGrant,
     account::address_of,
-    advertise::Advertiser,
     argument::{parse_optional, parse_required},
-    devices::{Feature, Ledger, Session, parse_expiry, parse_pattern, parse_start},
-    grants::{self, GrantDraft, parse_digest, select_actions},
+    devices::{Feature, Ledger, Session},
+    grants::{self, GrantDraft, select_actions},
     session::once::tracked,
 };
 
@@ -71,7 +71,7 @@ impl NewGrant {
         Self { read: Some(pattern.into()), ..self }
     }
 
-    fn check(&self) -> Result<GrantDraft, Error> {
+    pub(super) fn check(&self) -> Result<GrantDraft, Error> {
         let read = parse_optional("read", self.read.as_deref(), parse_pattern)?;
         let command = parse_optional("command", self.command.as_deref(), parse_pattern)?;
         let (actions, scope) = select_actions(read, command, self.disable, self.manage)?;
@@ -99,8 +99,7 @@ impl Client {
     pub async fn grant(&self, grant: &NewGrant) -> Result<GivenGrant, Error> {
         let draft = grant.check()?;
         let ledger = self.grant_ledger().await?;
-        let host = self.settings.advertise.as_deref();
-        let advertiser = Advertiser::new(host, &self.node, ledger.kind, self.notes)?;
+        let advertiser = self.advertiser(ledger.kind)?;
         let _turn = self.posts.lock().await;
         let mut session = Session::open(ledger, self.key()).await?;
         tracked(draft.give(&mut session, &self.settings, &advertiser)).await
@@ -115,13 +114,16 @@ impl Client {
     /// Ends a Grant, or rejects or withdraws a request. `id` may be the first digits of the id.
     pub async fn revoke(&self, id: &str) -> Result<Applied, Error> {
         let named = [parse_required("grant", id, str::parse)?];
-        let ledger = self.grant_ledger().await?;
-        let ids = Vec::from_iter(grants::find_all(&ledger, &named).await?);
-        let _turn = self.posts.lock().await;
-        grants::revoke(&mut Session::open(ledger, self.key()).await?, &ids).await
+        let mut revoked = None;
+        let keep = |applied: &Applied, _| {
+            revoked = Some(applied.clone());
+            Ok::<_, Error>(())
+        };
+        self.internal().revoke(&named, keep).await?;
+        Ok(revoked.expect("a successful call has revoked its one Grant"))
     }
 
-    async fn grant_ledger(&self) -> Result<Ledger, Error> {
+    pub(super) async fn grant_ledger(&self) -> Result<Ledger, Error> {
         let node = self.node.clone();
         let registry = self.registry_path();
         Ledger::connect(node, Feature::DEVICES, Some(&registry), self.key(), self.notes).await

@@ -7,6 +7,8 @@ mod counts;
 mod devices;
 mod follow;
 mod grants;
+#[doc(hidden)]
+pub mod internal;
 mod kept_poster;
 mod post;
 mod read;
@@ -22,8 +24,14 @@ use std::{
 
 use tokio::sync::Mutex;
 use weft_client::host::NodeClient;
+use weft_core::address::NetworkKind;
 
-use self::post::PostState;
+use self::{internal::Consent, post::PostState};
+use crate::{
+    Error, Notes, addresses::remembered_kind, advertise::Advertiser,
+    devices::names::default_registry,
+};
+
 pub use self::{
     agreements::AcceptOptions,
     buy::{BoughtReading, BoughtStream, BuyOptions},
@@ -34,7 +42,6 @@ pub use self::{
     settings::Settings,
     wallet::Transfer,
 };
-use crate::{Error, Notes, account::Account, devices::names::default_registry};
 
 /// A client of one network with one key.
 ///
@@ -48,6 +55,8 @@ pub struct Client {
     notes: Notes,
     /// Locked while a call uses the key. Unlike the wait for its file, this one can be cancelled.
     posts: Arc<Mutex<PostState>>,
+    /// `None` if no person watches.
+    consent: Option<Consent>,
 }
 
 impl Client {
@@ -55,7 +64,7 @@ impl Client {
     pub fn new(settings: Settings) -> Result<Self, Error> {
         let settings = settings.complete()?;
         let node = settings.node_client()?;
-        Ok(Self { node, settings: settings.into(), notes: Notes::NONE, posts: Arc::default() })
+        Ok(Self::with_node(settings, node))
     }
 
     /// Passes warnings and explanations to `notes`.
@@ -74,6 +83,24 @@ impl Client {
         &self.node
     }
 
+    fn with_node(settings: Settings, node: NodeClient) -> Self {
+        let settings = settings.into();
+        Self { node, settings, notes: Notes::NONE, posts: Arc::default(), consent: None }
+    }
+
+    fn ask(&self, question: &str) -> Result<(), Error> {
+        self.consent.map_or(Ok(()), |consent| consent(question))
+    }
+
+    fn advertiser(&self, kind: NetworkKind) -> Result<Advertiser, Error> {
+        Advertiser::new(self.settings.advertise.as_deref(), &self.node, kind, self.notes)
+    }
+
+    /// As [`Self::advertiser`], for a call that makes no request to a node.
+    fn offline_advertiser(&self) -> Result<Advertiser, Error> {
+        self.advertiser(remembered_kind(&self.settings).unwrap_or(NetworkKind::Test))
+    }
+
     /// `None` for the default key file.
     fn key(&self) -> Option<&Path> {
         self.settings.key.as_deref()
@@ -82,10 +109,6 @@ impl Client {
     /// The registry with the names of devices.
     fn registry_path(&self) -> PathBuf {
         self.settings.devices.clone().unwrap_or_else(default_registry)
-    }
-
-    async fn open_account(&self) -> Result<Account, Error> {
-        Account::lock(self.key(), self.notes).await
     }
 }
 

@@ -7,12 +7,13 @@ use weft_client::host::{
     time_text::{self, TimeZone},
 };
 use weft_core::tx::{ContentType, StreamName};
+use weft_text::parse::Item;
 
 use super::{Client, kept_poster::KeptPoster};
 use crate::{
     Error,
     clock::{CorrectedClock, clock_correction, now_ms},
-    content::{Destination, Item},
+    content::Destination,
     session::{
         change::FINAL_TIME,
         readings::ReadingOutcomes,

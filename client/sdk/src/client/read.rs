@@ -2,41 +2,33 @@
 
 use std::mem;
 
-use weft_client::host::{FinalReading, StreamFilter, StreamSummary, series::SeriesPage};
+use weft_client::host::{FinalReading, StreamPage, StreamSummary, series::SeriesPage};
 
-use super::Client;
+use super::{Client, internal::read::Rows};
 use crate::{
-    Error, ErrorKind, Notes,
-    query::{MergedQuery, Query, ReadOptions, Selector, is_sealed, sealed_advice},
+    Error, ErrorKind,
+    query::{Query, ReadOptions, is_sealed, sealed_advice},
 };
 
 /// The readings of a query, oldest first. It fetches them page by page.
 pub struct Readings {
-    query: Query,
-    merged: MergedQuery,
+    rows: Rows,
     /// Skipped records of private or paid chunks.
     sealed: u64,
     has_readings: bool,
     has_ended: bool,
-    notes: Notes,
 }
 
 impl Client {
     /// Lists the streams that match a pattern such as `hall/*`, or all streams.
     pub async fn streams(&self, pattern: Option<&str>) -> Result<Vec<StreamSummary>, Error> {
-        let selector = Selector::new(&self.node, pattern.unwrap_or("*"), None, self.key()).await?;
-        let pattern = selector.name.parse::<StreamFilter>();
-        let pattern = pattern.map_err(|error| Error::usage(error).during("pattern"))?;
         let mut streams = Vec::new();
-        let mut after = None::<String>;
-        loop {
-            let page = selector.streams(&pattern, after.as_deref(), self.notes).await?;
+        let keep = |page: StreamPage| {
             streams.extend(page.streams);
-            if !page.more {
-                return Ok(streams);
-            }
-            after = Some(page.next);
-        }
+            Ok::<_, Error>(())
+        };
+        self.internal().streams(pattern.unwrap_or("*"), keep).await?;
+        Ok(streams)
     }
 
     /// Reads the final readings of a stream, or of a pattern such as `hall/*`.
@@ -48,19 +40,8 @@ impl Client {
     /// The key of the owner, or one with a Grant, opens a private stream. A query that finds only
     /// readings which it cannot open fails with the code `sealed`.
     pub async fn read(&self, stream: &str, options: &ReadOptions) -> Result<Readings, Error> {
-        let mut query = self.query(stream, options).await?;
-        if options.at.is_some() {
-            query.selection.last.get_or_insert(1);
-        }
-        let merged = MergedQuery::open(&query, self.notes).await?;
-        Ok(Readings {
-            query,
-            merged,
-            sealed: 0,
-            has_readings: false,
-            has_ended: false,
-            notes: self.notes,
-        })
+        let rows = self.internal().read(stream, options, None).await?;
+        Ok(Readings { rows, sealed: 0, has_readings: false, has_ended: false })
     }
 
     /// Returns minimum, mean, maximum, sum, count, first and last value of each selected series.
@@ -74,10 +55,7 @@ impl Client {
         every: Option<&str>,
         options: &ReadOptions,
     ) -> Result<SeriesPage, Error> {
-        let query = self.query(stream, options).await?;
-        let page = query.summarise(every, self.notes).await?;
-        query.report_pruning(page.pruned_before, self.notes);
-        Ok(page)
+        Ok(self.internal().series(stream, every, options, None).await?.page)
     }
 
     pub(super) async fn query(&self, stream: &str, options: &ReadOptions) -> Result<Query, Error> {
@@ -91,8 +69,8 @@ impl Client {
 impl Readings {
     /// Returns the next reading, or `None` after the last one.
     pub async fn next(&mut self) -> Result<Option<FinalReading>, Error> {
-        while let Some(reading) = self.merged.next_reading(self.notes).await? {
-            if self.query.private.sealed || !is_sealed(&reading.decoded) {
+        while let Some(reading) = self.rows.next().await? {
+            if self.rows.query.private.sealed || !is_sealed(&reading.decoded) {
                 self.has_readings = true;
                 return Ok(Some(reading));
             }
@@ -114,7 +92,7 @@ impl Readings {
     }
 
     fn report_omissions(&self) -> Result<(), Error> {
-        let Self { query, sealed, notes, .. } = self;
+        let Self { rows: Rows { query, merged, notes, .. }, sealed, .. } = self;
         if *sealed > 0 {
             if !self.has_readings {
                 let refusal = Error::new(ErrorKind::Refused, "the readings are sealed");
@@ -123,7 +101,7 @@ impl Readings {
             notes.note(&format!("note: skipped {sealed} sealed batches; {}", sealed_advice()));
         }
         query.report_pruning(
-            self.merged.pruned_before.filter(|_| query.selection.last.is_none()),
+            merged.pruned_before.filter(|_| query.selection.last.is_none()),
             *notes,
         );
         Ok(())

@@ -5,26 +5,14 @@ use std::path::Path;
 use weft_client::host::{ListedOffer, market::ClaimResult};
 
 use super::Client;
-use crate::{
-    Error, Sale, SellOptions, Seller,
-    market::{
-        context::MarketContext,
-        offers::{claim_payments, end_offers},
-        source_choice::SaleSource,
-    },
-};
+use crate::{Error, Sale, SellOptions, Seller, market::context::MarketContext};
 
 impl Client {
     /// Offers a stream, which locks a bond until the offer ends, and serves its buyers.
     ///
     /// A sale with the directory and the terms of an earlier one continues its offer and channels.
     pub async fn sell(&self, stream: &str, options: &SellOptions) -> Result<Sale, Error> {
-        let market = self.market(&options.directory);
-        let host = self.settings.advertise.as_deref();
-        let _turn = self.posts.lock().await;
-        let registry = self.registry_path();
-        let source = SaleSource { registry: &registry, has_input: true };
-        Sale::open(stream, options, source, &market, host, self.notes).await
+        self.internal().sell(stream, options, true).await
     }
 
     /// Opens a seller for many streams, which share one port, one store and their transactions.
@@ -39,9 +27,7 @@ impl Client {
     /// Ends an own offer by its id, or all own offers of a stream by its name. Their bonds return.
     pub async fn end_offer(&self, offer: &str) -> Result<Vec<ListedOffer>, Error> {
         let mut ended = Vec::new();
-        let _turn = self.posts.lock().await;
-        // The end of an offer needs no records.
-        end_offers(&self.market(Path::new("")), offer, &mut ended, self.notes).await?;
+        self.internal().end_offers(offer, &mut ended).await?;
         Ok(ended)
     }
 
@@ -49,12 +35,11 @@ impl Client {
     /// payments by itself.
     pub async fn claim(&self, directory: &Path) -> Result<Vec<ClaimResult>, Error> {
         let mut claimed = Vec::new();
-        let _turn = self.posts.lock().await;
-        claim_payments(&self.market(directory), None, &mut claimed, self.notes).await?;
+        self.internal().claim(directory, None, &mut claimed).await?;
         Ok(claimed)
     }
 
-    pub(super) fn market(&self, directory: &Path) -> MarketContext {
+    pub(crate) fn market(&self, directory: &Path) -> MarketContext {
         let key = self.settings.key.clone();
         MarketContext { node: self.node.clone(), key, dir: directory.to_owned() }
     }

@@ -5,14 +5,11 @@ use std::time::Duration;
 use weft_client::host::{statement::Statement, time_text::TimeZone};
 
 use super::Client;
-use crate::files::committee_file;
 use crate::{
     Error,
-    account::open_unlocked,
-    devices::resolver,
-    query::proof,
+    account::{Account, open_unlocked},
     session::{Applied, payment::Payment},
-    statement::{StatementOptions, scan},
+    statement::StatementOptions,
 };
 
 /// Time to wait for the signatures of the committee.
@@ -47,7 +44,7 @@ impl Client {
     /// Lists each credit, debit, lock and refund of an account, with the balances around them.
     pub async fn statement(&self, options: &StatementOptions) -> Result<Statement, Error> {
         let address = match &options.account {
-            Some(account) => resolver::account(&self.node, account, self.key()).await?,
+            Some(account) => self.internal().account(account).await?,
             None => self.address().await?,
         };
         let query = options.query(&self.node, &TimeZone::UTC).await?;
@@ -56,7 +53,7 @@ impl Client {
             entries.push(entry);
             Ok::<_, Error>(())
         };
-        let mut statement = scan(&self.node, &address, query, keep).await?;
+        let mut statement = self.internal().scan_statement(&address, query, keep).await?;
         statement.entries = entries;
         Ok(statement)
     }
@@ -76,7 +73,7 @@ impl Client {
 
     /// The balance of an address, a label or a device, in base units.
     pub async fn balance_of(&self, account: &str) -> Result<u64, Error> {
-        let address = resolver::account(&self.node, account, self.key()).await?;
+        let address = self.internal().account(account).await?;
         let balance = self.node.account(&address).await?.ledger.balance;
         balance.parse().map_err(|_| Error::failed(format!("the node sent the balance {balance:?}")))
     }
@@ -86,18 +83,22 @@ impl Client {
     /// After an error, [`Error::result`] tells whether the payment is refused or open. Under
     /// [`once`](crate::once), the call can be repeated in each case.
     pub async fn send(&self, transfer: &Transfer) -> Result<Applied, Error> {
-        let to = &resolver::account(&self.node, &transfer.to, self.key()).await?;
-        let payment = Payment { to, amount: transfer.amount, reference: &transfer.reference };
-        let _turn = self.posts.lock().await;
-        payment.pay(&mut self.open_account().await?, self.node.clone(), true).await
+        self.pay(transfer, true).await
     }
 
     /// The proof of a transaction or body, which `weft verify` checks without a node. `id` may be
     /// the first digits of the id. The proof begins at the trusted committee.
     pub async fn proof(&self, id: &str) -> Result<Vec<u8>, Error> {
         let id = id.parse().map_err(Error::usage)?;
-        let trust = committee_file::select(&self.node, None).await?;
-        let epoch = trust.map_or(0, |trust| trust.config.number);
-        proof::download(&self.node, &id, epoch, PROOF_TIME_MAX).await
+        let epoch = self.internal().trusted_epoch(None).await?;
+        self.internal().proof(&id, epoch, PROOF_TIME_MAX).await
+    }
+
+    pub(super) async fn pay(&self, transfer: &Transfer, waits: bool) -> Result<Applied, Error> {
+        let to = &self.internal().account(&transfer.to).await?;
+        let payment = Payment { to, amount: transfer.amount, reference: &transfer.reference };
+        let _turn = self.posts.lock().await;
+        let mut account = Account::lock(self.key(), self.notes).await?;
+        payment.pay(&mut account, self.node.clone(), waits).await
     }
 }

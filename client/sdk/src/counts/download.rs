@@ -15,6 +15,7 @@ use weft_core::{
     units::CommitIndex,
 };
 use weft_market::access::{AccessClientError, Denial};
+use weft_text::format::date;
 
 use super::{
     manage::list,
@@ -26,7 +27,6 @@ use crate::{
     devices::await_certified,
     private::access::StreamAccess,
     query::{Query, proof::refused_proof},
-    text::date,
 };
 
 /// Default time to wait for a certified state that covers the span.
@@ -47,7 +47,7 @@ pub(super) struct RangeParts<'a> {
 }
 
 /// The range proof for the stream and the bounds of `query`, as a file, with its statement.
-pub async fn file(
+pub(crate) async fn file(
     query: &Query,
     trust: &Trust,
     patience: Duration,

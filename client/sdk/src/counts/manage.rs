@@ -19,6 +19,7 @@ use weft_core::{
     tx::{CountEnd, CountStart, Payload, StreamName},
 };
 use weft_keys::Key;
+use weft_text::parse::wildcard_filter;
 
 use super::fleet;
 use crate::{
@@ -30,7 +31,7 @@ use crate::{
         registry::RegistryAccess, resolver,
     },
     key_source,
-    query::{Selector, wildcard_filter},
+    query::Selector,
     session::key_check::require_in_force,
 };
 

@@ -10,7 +10,7 @@
 //! prover     checks each page of a query against proofs
 //! ```
 
-pub mod download;
+pub(crate) mod download;
 mod expected;
 mod fleet;
 mod included;

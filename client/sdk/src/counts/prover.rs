@@ -14,12 +14,13 @@ use serde_json::json;
 use tokio::task::JoinSet;
 use weft_client::host::{FinalReading, TimePage};
 use weft_core::{digest::TxId, epoch::Trust};
+use weft_text::{format::date, labels::labelled};
 
 use super::{
     expected::{ExpectedRows, RowKey, selects},
     included::{DISTRUST, IncludedRows},
 };
-use crate::{Error, ErrorKind, Notes, files::labels::labelled, query::Query, text::date};
+use crate::{Error, ErrorKind, Notes, query::Query};
 
 /// Number of inclusion proofs that are requested at the same time.
 const REQUESTS_MAX: usize = 16;

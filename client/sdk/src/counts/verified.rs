@@ -20,13 +20,13 @@ use weft_core::{
     time::Time,
     tx::{Data, StreamName},
 };
+use weft_text::format::date;
 
 use crate::{
     Error, ErrorKind,
     argument::{Argument, SINCE, UNTIL},
     devices::names::resolve_offline,
     files::committee_file,
-    text::date,
 };
 
 /// The trusted committee, and the statement that a range proof must make.

@@ -14,15 +14,16 @@ use weft_client::host::NodeClient;
 use weft_core::device::Device;
 use weft_registry::{DeviceName, DeviceNameError};
 
+use super::{Feature, Ledger, Session, registry::RegistryAccess};
+use crate::{Error, session::Applied};
+
 pub use self::{
-    entry::{DeviceToken, NewDevice, replace_token, set_input},
-    list::{ListedDevice, UNKNOWN_STATE},
+    entry::{DeviceToken, NewDevice, replace_token},
+    list::ListedDevice,
     naming::NamedDevice,
     replace::Replacement,
     retire::{Holdings, Retirement},
 };
-use super::{Feature, Ledger, Session, registry::RegistryAccess};
-use crate::{Error, session::Applied};
 
 /// The devices of one gateway, with a node and the key of their owner.
 pub struct Manager {

@@ -6,25 +6,16 @@ use std::{
 };
 
 use weft_core::{address::Address, keys::Sign as _};
-use weft_registry::{Claim, Claims, DeviceName, DeviceRecord};
+use weft_registry::{ACCOUNT_FILE, Claim, Claims, DeviceName, DeviceRecord};
+use weft_text::labels;
 
-use crate::{
-    Error,
-    files::{contexts, labels},
-    key_source,
-};
+use crate::{Error, files::contexts, key_source};
 
 /// Registry in the current folder.
 pub const REGISTRY: &str = "devices.toml";
 
 /// Registry of `weft dev` in its default folder.
 pub const DEV_REGISTRY: &str = "weft-dev/devices.toml";
-
-/// File beside a registry with the id of the account of the gateway that started last.
-pub const GATEWAY_FILE: &str = weft_registry::ACCOUNT_FILE;
-
-/// Folder beside a registry with the keys with which its companies follow each other.
-pub const READER_KEYS: &str = weft_registry::READER_KEYS_FOLDER;
 
 /// Key files of a gateway beside its registry: the default, and that of `weft dev`.
 const KEY_FILES: [&str; 2] = ["weft-gateway.key", "gateway.key"];
@@ -43,7 +34,7 @@ pub fn nearby_registry() -> &'static Path {
 /// Whether the folder of `registry` has devices or a gateway.
 pub(crate) fn is_in_use(registry: &Path) -> bool {
     let exists = |name| registry.with_file_name(name).exists();
-    registry.exists() || ["claimed.toml", GATEWAY_FILE].into_iter().any(exists)
+    registry.exists() || ["claimed.toml", ACCOUNT_FILE].into_iter().any(exists)
 }
 
 /// Whether the value of `--devices` is the URL of a gateway, and not a file.
@@ -56,12 +47,12 @@ pub fn resolve_offline(text: &str) -> Result<String, Error> {
     if let Some(address) = labels::find(text)? {
         return Ok(address);
     }
-    labels::resolve(DeviceNames::load(&default_registry())?.address(text).unwrap_or(text))
+    Ok(labels::resolve(DeviceNames::load(&default_registry())?.address(text).unwrap_or(text))?)
 }
 
 /// The account of the gateway that reads `registry`; `None` before its first start.
 pub fn gateway_account(registry: &Path) -> Option<Address> {
-    let stated = weft_durable::read_text(registry.with_file_name(GATEWAY_FILE)).ok();
+    let stated = weft_durable::read_text(registry.with_file_name(ACCOUNT_FILE)).ok();
     let of_key = |file: PathBuf| Some(key_source::open(&file).ok()?.signs_for());
     let stated = stated.and_then(|text| text.trim().parse().ok()).map(Address::of);
     stated.or_else(|| gateway_key_files(registry).find_map(of_key))
@@ -108,6 +99,12 @@ impl DeviceNames {
     pub fn name(&self, address: &str) -> Option<&DeviceName> {
         let named = self.0.devices.iter().filter(|(_, claim)| claim.address == address);
         named.max_by_key(|(_, claim)| claim.generation).map(|(name, _)| name)
+    }
+
+    /// An address for people, with its name or label.
+    pub fn named(&self, address: &str) -> String {
+        self.name(address)
+            .map_or_else(|| labels::labelled(address), |name| format!("{name} ({address})"))
     }
 
     /// Refuses a name that another device has.

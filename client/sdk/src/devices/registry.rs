@@ -20,11 +20,8 @@ use tokio::task::spawn_blocking;
 use weft_client::host::{FixedPeer, machine_time};
 use weft_core::{address::Address, message::PeerAddress};
 use weft_registry::{
-    ChangeError, Claim, DeviceFiles, DeviceName, NewEntry, OperatorToken, PrivateDevices, Registry,
-};
-pub use weft_registry::{
-    CommandChange, CommandDefinition, CommandName, Decimal, DeviceChange, DeviceRecord, ErasedSpan,
-    RetentionChange, ValueRange,
+    ChangeError, Claim, CommandChange, DeviceChange, DeviceFiles, DeviceName, DeviceRecord,
+    NewEntry, OperatorToken, PrivateDevices, Registry, RetentionChange,
 };
 
 use self::remote::Remote;
@@ -48,7 +45,7 @@ pub struct RegistryAccess {
 }
 
 #[derive(Clone)]
-enum Request {
+pub(crate) enum Request {
     Add(NewEntry),
     Change(DeviceChange),
     Retention(RetentionChange),
@@ -223,24 +220,6 @@ impl RegistryAccess {
         self.send(name, Request::Change(change)).await
     }
 
-    /// Sets the retention of a private device, or erases readings, as [`Self::change`] would.
-    pub async fn change_retention(
-        &self,
-        name: &DeviceName,
-        change: RetentionChange,
-    ) -> Result<(), Error> {
-        self.send(name, Request::Retention(change)).await
-    }
-
-    /// Changes the commands of a claimed device, as [`Self::change`] would.
-    pub async fn change_commands(
-        &self,
-        name: &DeviceName,
-        change: CommandChange,
-    ) -> Result<(), Error> {
-        self.send(name, Request::Commands(change)).await
-    }
-
     /// Links `name` to a Device. `names` are those from before the change.
     ///
     /// An earlier name stays, so that a gateway continues to refuse the token of a seller.
@@ -266,7 +245,7 @@ impl RegistryAccess {
         explain(&ChangeError::unknown(&self.location, name), name)
     }
 
-    async fn send(&self, name: &DeviceName, request: Request) -> Result<(), Error> {
+    pub(crate) async fn send(&self, name: &DeviceName, request: Request) -> Result<(), Error> {
         if let Some(remote) = &self.remote {
             return remote.send(name, &request).await;
         }

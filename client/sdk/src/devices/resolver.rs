@@ -13,13 +13,10 @@ use weft_core::{
     tx::StreamName,
 };
 use weft_registry::{DeviceName, Registry};
+use weft_text::labels;
 
 use super::names::{DeviceNames, default_registry, gateway_account};
-use crate::{
-    Error,
-    account::address_of,
-    files::{contexts, labels},
-};
+use crate::{Error, account::address_of, files::contexts};
 
 /// Resolves names for one user at one node.
 #[derive(Clone)]
@@ -119,7 +116,7 @@ pub async fn account(node: &NodeClient, text: &str, key: Option<&Path>) -> Resul
         Err(_) => text.contains('/'),
     };
     if !is_device {
-        return labels::resolve(text);
+        return Ok(labels::resolve(text)?);
     }
     Ok(resolver.account(text).await?.text(resolver.kind))
 }

@@ -25,7 +25,6 @@ use crate::{
     account::Account,
     addresses,
     advertise::Advertiser,
-    files::labels,
     network::{UPGRADE_STEP, fetch_started},
     session::{Applied, LIFETIME, change, funds::Funds, once},
 };
@@ -120,10 +119,7 @@ impl Ledger {
 
     /// An address for people, with its name or label.
     pub fn named(&self, address: &Address) -> String {
-        let text = address.text(self.kind);
-        self.names
-            .name(&text)
-            .map_or_else(|| labels::labelled(&text), |name| format!("{name} ({text})"))
+        self.names.named(&address.text(self.kind))
     }
 
     pub async fn device(&self, text: &str) -> Result<Device, Error> {

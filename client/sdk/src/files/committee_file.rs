@@ -14,11 +14,11 @@ use weft_keys::{
     committee_file::{self, CommitteeFileError, VARIABLE},
 };
 use weft_registry::TRUSTED_FILE;
+use weft_text::files::is_taken;
 
 use super::contexts::{self, Contexts};
 use crate::{
     Error, ErrorKind, Notes,
-    account::is_taken,
     argument::{COMMITTEE, DEVICES},
     devices::{
         names::{is_in_use, is_url},

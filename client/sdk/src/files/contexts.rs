@@ -14,8 +14,8 @@ use std::{
 use serde::{Deserialize, Serialize};
 use weft_core::address::NetworkKind;
 use weft_keys::Location;
+use weft_text::files::SettingsFile;
 
-use super::settings_file::SettingsFile;
 use crate::{Error, devices::names::is_url};
 
 /// Variable that selects a context in one terminal. The empty value selects none.
@@ -74,7 +74,7 @@ pub fn path(variable: &str) -> Option<PathBuf> {
 
 impl Contexts {
     pub fn load() -> Result<Self, Error> {
-        FILE.load()
+        Ok(FILE.load()?)
     }
 
     /// Applies `change` to the file atomically.

@@ -10,6 +10,7 @@ use weft_core::{
 };
 use weft_market::access::ReadScope;
 use weft_registry::DeviceName;
+use weft_text::format::date;
 
 use super::SharedStreams;
 use crate::{
@@ -18,11 +19,10 @@ use crate::{
     argument::{READ, SINCE},
     devices::{Ledger, registry::RegistryAccess},
     private::access::known_gateway,
-    text::date,
 };
 
 /// Warns if `scope` matches no stream of `device`. The device may post such a stream later.
-pub async fn warn_of_no_match(
+pub(crate) async fn warn_of_no_match(
     ledger: &Ledger,
     device: Option<Address>,
     actions: Actions,
@@ -66,7 +66,7 @@ pub async fn warn_of_no_match(
 }
 
 /// Tells the giver of a Grant to read how much history the Grant opens.
-pub fn note_history(ledger: &Ledger, rights: &Rights) {
+pub(crate) fn note_history(ledger: &Ledger, rights: &Rights) {
     if !rights.actions.includes(Actions::READ) {
         return;
     }
@@ -82,7 +82,7 @@ pub fn note_history(ledger: &Ledger, rights: &Rights) {
 
 /// The share with which the receiver of `grant` reads; `None` unless the device is private.
 /// `settings` select the gateway.
-pub async fn shared_streams(
+pub(crate) async fn shared_streams(
     ledger: &Ledger,
     settings: &Settings,
     advertiser: &Advertiser,
@@ -104,7 +104,7 @@ pub async fn shared_streams(
     let registry = RegistryAccess::open(settings, ledger.notes).map_err(warn).ok()?;
     let gateway = known_gateway(&registry, &name, advertiser).await.map_err(warn).ok()??;
     let share = Share { grant: format!("{:.16}", grant.to_string()).parse().ok(), gateway };
-    Some(SharedStreams { streams, share })
+    Some(SharedStreams { streams, share, kind: ledger.kind })
 }
 
 async fn name_of(ledger: &Ledger, device: Option<Address>) -> Option<DeviceName> {

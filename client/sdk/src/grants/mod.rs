@@ -1,26 +1,26 @@
 //! Grants: gives, lists and revokes access rights to devices.
 
-pub mod advice;
+pub(crate) mod advice;
 
 use std::collections::BTreeSet;
 
-use data_encoding::HEXLOWER_PERMISSIVE;
 use weft_client::host::{devices::GrantInfo, names::PublishedName};
 use weft_core::{
-    address::Address,
+    address::{Address, NetworkKind},
     device::{Actions, Purpose, Receiver, Rights, Scope},
     digest::BodyId,
     time::Time,
     tx::{GrantIssuance, GrantUpdate, Payload},
 };
 use weft_market::access::ReadScope;
+use weft_text::ids::ShortId;
 
 use crate::{
     Applied, Error, Settings, Share,
     advertise::Advertiser,
     argument::{READ, SINCE},
     devices::{Ledger, PAGE, Session, for_each},
-    ids::{IdKind, ShortId},
+    ids::IdKind,
 };
 
 /// A Grant that took effect.
@@ -45,6 +45,7 @@ pub struct SharedStreams {
     pub streams: String,
     /// The Grant and the gateway.
     pub share: Share,
+    pub(crate) kind: NetworkKind,
 }
 
 /// A Grant whose names are not resolved yet.
@@ -83,8 +84,7 @@ impl GrantDraft {
         }
         let device = rights.device.map(|device| device.address);
         advice::warn_of_no_match(ledger, device, self.actions, &rights.scope).await;
-        rights.parent =
-            ShortId::resolve_some(self.parent.as_ref(), &ledger.node, IdKind::Grant).await?;
+        rights.parent = IdKind::Grant.resolve_some(self.parent.as_ref(), &ledger.node).await?;
         let mut expiry = self.until;
         let mut since = self.since;
         if let Some(parent) = rights.parent {
@@ -164,12 +164,6 @@ pub fn select_actions(
     Ok((actions, read.or(command).unwrap_or_default()))
 }
 
-/// Parses the digest of a contract.
-pub fn parse_digest(text: &str) -> Result<[u8; 32], &'static str> {
-    let bytes = HEXLOWER_PERMISSIVE.decode(text.as_bytes()).unwrap_or_default();
-    bytes.try_into().map_err(|_| "expected 64 hexadecimal digits")
-}
-
 /// The Grants and requests from `own`, then those to it. Published names are left out.
 pub async fn list(ledger: &Ledger, own: Address) -> Result<Vec<GrantInfo>, Error> {
     let node = &ledger.node;
@@ -196,14 +190,22 @@ pub async fn list(ledger: &Ledger, own: Address) -> Result<Vec<GrantInfo>, Error
 pub async fn find_all(ledger: &Ledger, grants: &[ShortId]) -> Result<BTreeSet<BodyId>, Error> {
     let mut ids = BTreeSet::new();
     for id in grants {
-        let id = id.resolve(&ledger.node, IdKind::Grant).await?;
+        let id = IdKind::Grant.resolve(id, &ledger.node).await?;
         ledger.node.grant(id).await?;
         ids.insert(id);
     }
     Ok(ids)
 }
 
-/// Revokes at most [`GrantUpdate::GRANTS_MAX`] Grants, in ascending order, with one body.
-pub async fn revoke(session: &mut Session, ids: &[BodyId]) -> Result<Applied, Error> {
-    session.apply(Payload::GrantUpdate(GrantUpdate::Revoke(ids.into()))).await
+/// Revokes Grants with as few bodies as possible, and passes each ended one to `visit`.
+pub async fn revoke<E: From<Error>>(
+    session: &mut Session,
+    grants: BTreeSet<BodyId>,
+    mut visit: impl FnMut(&Applied, BodyId) -> Result<(), E>,
+) -> Result<(), E> {
+    for ids in Vec::from_iter(grants).chunks(GrantUpdate::GRANTS_MAX) {
+        let applied = session.apply(Payload::GrantUpdate(GrantUpdate::Revoke(ids.into()))).await?;
+        ids.iter().try_for_each(|id| visit(&applied, *id))?;
+    }
+    Ok(())
 }

@@ -21,8 +21,9 @@ use weft_core::{
     digest::BodyId,
     market::batch::{CHUNK_BYTES_MAX, Chunk, Reading},
 };
+use weft_text::files::beside;
 
-use crate::{Error, Notes, account::beside};
+use crate::{Error, Notes};
 
 const MAGIC: &[u8] = b"weft-bought 1\n";
 const SUFFIX: &str = ".readings";
@@ -36,7 +37,7 @@ const RECORD_BYTES_MAX: usize = 8 + 32 + CHUNK_BYTES_MAX;
 
 /// The file of one offer.
 #[derive(Clone, Debug)]
-pub struct BoughtFile {
+pub(crate) struct BoughtFile {
     path: PathBuf,
     pub stream: String,
     /// Address of the account that has sealed the chunks.
@@ -44,7 +45,7 @@ pub struct BoughtFile {
 }
 
 /// A stored chunk.
-pub struct BoughtChunk {
+pub(crate) struct BoughtChunk {
     pub sequence: u64,
     /// Body with the batch of the chunk.
     pub batch: BodyId,
@@ -66,7 +67,7 @@ impl BoughtFile {
     }
 
     /// The files in the market directory `dir` with readings of `stream`.
-    pub fn find(dir: &Path, stream: &str) -> Vec<Self> {
+    pub(crate) fn find(dir: &Path, stream: &str) -> Vec<Self> {
         let paths = fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
         let paths = paths.filter(|path| path.to_string_lossy().ends_with(SUFFIX));
         let mut found: Vec<_> =
@@ -89,7 +90,7 @@ impl BoughtFile {
     }
 
     /// Passes each chunk once to `visit`, in the order of the purchases.
-    pub fn read(
+    pub(crate) fn read(
         &self,
         mut visit: impl FnMut(BoughtChunk) -> Result<(), Error>,
     ) -> Result<(), Error> {

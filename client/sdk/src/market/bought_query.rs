@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// The bought readings of one stream and seller, from all of its offers.
-pub struct BoughtReadings {
+pub(crate) struct BoughtReadings {
     files: Vec<BoughtFile>,
     /// Address of the seller.
     pub issuer: String,
@@ -25,7 +25,7 @@ pub struct BoughtReadings {
 impl BoughtReadings {
     /// `None` unless `dir` has readings of `stream`. Any account can sell under a name, so a name
     /// that means a public stream keeps that meaning.
-    pub async fn find(
+    pub(crate) async fn find(
         node: &NodeClient,
         dir: &Path,
         stream: &StreamName,
@@ -63,7 +63,7 @@ impl BoughtReadings {
     }
 
     /// Passes each row to `visit`, with the body of its batch.
-    pub fn read(
+    pub(crate) fn read(
         &self,
         mut visit: impl FnMut(BodyId, Decoded) -> Result<(), Error>,
     ) -> Result<(), Error> {

@@ -12,11 +12,11 @@ use weft_client::host::{
 use weft_core::{digest::BodyId, keys::Scheme, tx::StreamName};
 use weft_keys::{Key, Seed};
 use weft_market::store::{FjallStore, SellerRecords, StoreError};
+use weft_text::files::is_taken;
 
 use crate::{
     Error, Notes,
-    account::{Account, is_taken},
-    ids::{IdKind, ShortId},
+    account::Account,
     session::{funds::Funds, shared_key::SharedKey},
 };
 
@@ -50,11 +50,6 @@ impl MarketContext {
         let lock = Arc::new(SharedKey::new(account, poster.clone(), funds, notes));
         let ledger = Arc::new(HttpLedger::open(node.clone(), poster).await?.guarded(lock.clone()));
         Ok(AccountContext { key, lock, node, ledger })
-    }
-
-    /// Completes the id of an offer or a channel.
-    pub async fn resolve(&self, id: &ShortId, kind: IdKind) -> Result<BodyId, Error> {
-        id.resolve(&self.node, kind).await
     }
 
     /// Directory for the records of a stream for sale.

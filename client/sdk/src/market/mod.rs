@@ -1,23 +1,23 @@
 //! Paid streams: account, directories, trust, the seller and the buyer.
 
-pub mod bought_file;
-pub mod bought_query;
+pub(crate) mod bought_file;
+pub(crate) mod bought_query;
 pub mod context;
 mod ended_offer;
 mod errors;
 mod held_chunks;
-pub mod offers;
+pub(crate) mod offers;
 pub mod pattern_sale;
-pub mod payments_file;
+pub(crate) mod payments_file;
 pub mod period;
 mod private_source;
 pub mod purchase;
 pub mod row_cursor;
-pub mod sale;
+pub(crate) mod sale;
 mod sale_notes;
 pub mod sell_options;
-pub mod seller;
-pub mod source_choice;
+pub(crate) mod seller;
+pub(crate) mod source_choice;
 pub mod trust;
 
 use std::ops::Range;

@@ -1,55 +1,21 @@
-//! Offers: searches them, ends those of a seller, and claims their payments.
+//! Offers: searches them, and selects those of a seller.
 
-use weft_client::host::{
-    DetailedOffer, ListedOffer, NodeClient, codes,
-    market::{ClaimResult, claim, post},
-    offer_search::OfferSearch,
-};
-use weft_core::tx::{OfferEnd, Payload, StreamName};
+use weft_client::host::{DetailedOffer, ListedOffer, NodeClient, codes, offer_search::OfferSearch};
+use weft_core::tx::StreamName;
+use weft_text::ids::ShortId;
 
-use super::context::MarketContext;
 use crate::{
     Error, ErrorKind, Notes,
     argument::KEY,
     devices::{PAGE, for_each},
-    ids::{IdKind, ShortId},
+    ids::IdKind,
 };
 
-/// Ends the offer with the id `text`, or all own offers of the stream `text`. Adds each ended offer
-/// to `ended`, also before an error.
-pub async fn end_offers(
-    market: &MarketContext,
-    text: &str,
-    ended: &mut Vec<ListedOffer>,
-    notes: Notes,
-) -> Result<(), Error> {
-    let context = market.open(notes).await?;
-    let seller = context.ledger.poster().address();
-    for offer in select(&context.node, &seller, text).await? {
-        post(&context.ledger, Payload::OfferEnd(OfferEnd { offer: offer.id })).await?;
-        ended.push(offer);
-    }
-    Ok(())
-}
-
-/// Claims the stored payments of one channel, or of all. Adds the results to `claimed`, also before
-/// an error.
-pub async fn claim_payments(
-    market: &MarketContext,
-    channel: Option<&ShortId>,
-    claimed: &mut Vec<ClaimResult>,
-    notes: Notes,
-) -> Result<(), Error> {
-    let context = market.open(notes).await?;
-    let only = ShortId::resolve_some(channel, &context.node, IdKind::Channel).await?;
-    for dir in market.seller_dirs() {
-        claimed.extend(claim(&dir, only, &context.ledger).await?);
-    }
-    Ok(())
-}
-
 /// All offers that `search` selects. With an area, the nearest one is first.
-pub async fn search(node: &NodeClient, search: &OfferSearch) -> Result<Vec<DetailedOffer>, Error> {
+pub(crate) async fn search(
+    node: &NodeClient,
+    search: &OfferSearch,
+) -> Result<Vec<DetailedOffer>, Error> {
     let mut offers = Vec::new();
     let page =
         async |after: Option<String>| node.search_offers(after.as_deref(), PAGE, search).await;
@@ -99,7 +65,12 @@ pub(super) async fn report_replaced(node: &NodeClient, before: Vec<ListedOffer>,
     }
 }
 
-async fn select(node: &NodeClient, seller: &str, text: &str) -> Result<Vec<ListedOffer>, Error> {
+/// The offer with the id `text`, or all offers of `seller` for the stream `text`.
+pub(crate) async fn select(
+    node: &NodeClient,
+    seller: &str,
+    text: &str,
+) -> Result<Vec<ListedOffer>, Error> {
     let offers = of_stream(node, seller, text).await?;
     if !offers.is_empty() {
         return Ok(offers);
@@ -109,7 +80,7 @@ async fn select(node: &NodeClient, seller: &str, text: &str) -> Result<Vec<Liste
         Error::new(ErrorKind::NotFound, format!("{seller} has no offer of stream {text:?}"))
             .next(next)
     })?;
-    let listed = node.offer(id.resolve(node, IdKind::Offer).await?).await?;
+    let listed = node.offer(IdKind::Offer.resolve(&id, node).await?).await?;
     if listed.seller != seller {
         let cause = format!("offer {id} belongs to {}", listed.seller);
         return Err(Error::new(ErrorKind::Refused, cause).next(next));

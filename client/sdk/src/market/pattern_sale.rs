@@ -15,7 +15,7 @@ use super::{
     seller::Seller,
 };
 use crate::{
-    Error, Notes,
+    Client, Error, Notes,
     private::access::{AccessSearch, Gateways},
     query::is_sealed,
 };
@@ -29,7 +29,7 @@ const _: () = assert!(STREAMS_MAX + 48 <= SESSIONS_MAX);
 /// The private streams with a pattern.
 pub struct PatternSource<'a> {
     pattern: StreamFilter,
-    market: &'a MarketContext,
+    market: MarketContext,
     search: AccessSearch<'a>,
     gateways: Mutex<Gateways>,
     limit_note: Once,
@@ -56,13 +56,14 @@ impl Selection {
 impl<'a> PatternSource<'a> {
     pub fn new(
         pattern: StreamFilter,
-        market: &'a MarketContext,
+        client: &'a Client,
         registry: &'a Path,
         options: &'a SellOptions,
         notes: Notes,
     ) -> Self {
-        let node = &market.node;
-        let key = market.key.as_deref();
+        let market = client.market(&options.directory);
+        let node = client.node();
+        let key = client.settings().key.as_deref();
         let share = options.gateway.as_ref();
         let search = AccessSearch { node, registry, key, share, notes };
         Self {

@@ -11,9 +11,9 @@ use std::{
 
 use tokio::{sync::Notify, task::spawn_blocking, time::sleep};
 use weft_core::digest::BodyId;
+use weft_text::files::beside;
 
 use super::context::MarketContext;
-use crate::account::beside;
 
 const SUFFIX: &str = ".payments.json";
 
@@ -21,7 +21,7 @@ const SUFFIX: &str = ".payments.json";
 const WRITE_PAUSE: Duration = Duration::from_secs(1);
 
 /// Paid ticks by the id of the channel.
-pub type PaidTicks = BTreeMap<String, u32>;
+pub(crate) type PaidTicks = BTreeMap<String, u32>;
 
 pub(super) struct PaymentsFile {
     path: PathBuf,
@@ -65,7 +65,7 @@ impl PaymentsFile {
 }
 
 /// The payments that the sellers of a directory have noted. The ledger may show them as claimed.
-pub fn read(market: &MarketContext) -> PaidTicks {
+pub(crate) fn read(market: &MarketContext) -> PaidTicks {
     let text = |dir: &PathBuf| weft_durable::read_text(beside(dir, SUFFIX)).ok();
     let mut all = PaidTicks::new();
     for text in market.seller_dirs().iter().filter_map(text) {

@@ -19,6 +19,7 @@ use weft_market::{
     drive::{Ledger as _, TermsRequestError},
     frame::{Code, Refusal},
 };
+use weft_text::format::grouped;
 
 use super::{
     SPENDING_LIMIT,
@@ -29,7 +30,6 @@ use super::{
 use crate::{
     Error, ErrorKind, Notes,
     argument::{FIRST_CHUNK, MAX_SPEND, SINCE, UNTIL},
-    text::grouped,
 };
 
 /// Maximum number of readings in a period, which are sorted in memory.

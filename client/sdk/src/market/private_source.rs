@@ -15,12 +15,11 @@ use serde::{Deserialize, Serialize};
 use weft_client::host::market::{MarketError, SaleStart, StreamSale};
 use weft_core::time::Time;
 use weft_market::store::{FjallStore, SellerRecords, StoreError};
+use weft_text::files::{beside, replace_private_file};
 
 use crate::{
     Error, ErrorKind,
-    account::beside,
     argument::{FROM_STREAM, KEY},
-    files::private_file,
     private::{access::StreamAccess, chunks::ChunkReader},
 };
 
@@ -207,7 +206,10 @@ impl PrivateSource {
     }
 
     fn save(&self, cursor: &Cursor) -> Result<(), Error> {
-        private_file::replace(&self.file, &serde_json::to_string(cursor).map_err(Error::failed)?)
+        Ok(replace_private_file(
+            &self.file,
+            &serde_json::to_string(cursor).map_err(Error::failed)?,
+        )?)
     }
 }
 

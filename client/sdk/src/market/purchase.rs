@@ -13,16 +13,13 @@ use weft_client::host::{
         PurchasedReading, StreamPurchase,
     },
 };
-use weft_core::{
-    digest::BodyId,
-    epoch::Trust,
-    market::{batch::SealLevel, objects::Listing},
-};
+use weft_core::{digest::BodyId, epoch::Trust, market::objects::Listing};
 use weft_market::{
     buyer::EndReason,
     drive::{GroupCommitWriter, Ledger as _, LedgerError, OpenError},
     store::{BuyerRecords, FjallStore, Store},
 };
+use weft_text::ids::ShortId;
 
 use super::{
     bought_file::{BoughtFile, BoughtWriter},
@@ -34,10 +31,7 @@ use super::{
     trust::BatchTrust,
 };
 use crate::{
-    ChangeResult, Error, Notes,
-    argument::MAX_SPEND,
-    ids::{IdKind, ShortId},
-    network::params_in_force,
+    ChangeResult, Error, Notes, argument::MAX_SPEND, ids::IdKind, network::params_in_force,
     session::once::resumable,
 };
 
@@ -74,7 +68,7 @@ impl OfferBuyer {
         trust: &BatchTrust,
         notes: Notes,
     ) -> Result<Self, Error> {
-        let offer = args.resolve(offer, IdKind::Offer).await?;
+        let offer = IdKind::Offer.resolve(offer, &args.node).await?;
         let context = args.open(notes).await?;
         context.ledger.require_key().await.map_err(MarketError::from)?;
         let trust = trust.load(&context.node, &args.genesis_file(offer)).await?;
@@ -201,15 +195,6 @@ impl Purchase {
             _ => return Err(from_end(&end)),
         }
         Ok(())
-    }
-}
-
-pub fn parse_level(text: &str) -> Result<SealLevel, String> {
-    match text {
-        "gateway" => Ok(SealLevel::Gateway),
-        "batch" => Ok(SealLevel::Batch),
-        "message" => Ok(SealLevel::Message),
-        _ => Err("expected gateway, batch or message".to_owned()),
     }
 }
 

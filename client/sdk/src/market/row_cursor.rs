@@ -12,9 +12,13 @@ use serde::{Deserialize, Serialize};
 use weft_client::host::market::MarketError;
 use weft_core::digest::{Domain, digest};
 use weft_market::store::SellerRecords;
+use weft_text::{
+    files::{beside, replace_private_file},
+    format::hex,
+};
 
 use super::private_source::stored_readings;
-use crate::{Error, account::beside, files::private_file, text::hex};
+use crate::Error;
 
 /// Maximum number of remembered rows that the present file lacks. The oldest are forgotten first.
 const ABSENT_MAX: usize = 1 << 20;
@@ -152,7 +156,7 @@ fn short_digest(row: &[u8]) -> u64 {
 }
 
 fn save(path: &Path, stored: &Stored) -> Result<(), Error> {
-    private_file::replace(path, &serde_json::to_string(stored).map_err(Error::failed)?)
+    Ok(replace_private_file(path, &serde_json::to_string(stored).map_err(Error::failed)?)?)
 }
 
 #[cfg(test)]

@@ -101,8 +101,7 @@ pub struct SaleSummary {
 impl Sale {
     /// Lists the offer, or continues that of the directory of `market`. `host` is the advertised
     /// host.
-    #[doc(hidden)]
-    pub async fn open(
+    pub(crate) async fn open(
         name: &str,
         options: &SellOptions,
         source: SaleSource<'_>,

@@ -3,13 +3,10 @@
 use weft_client::host::market::{HttpLedger, SaleStart, StreamSale};
 use weft_core::{digest::BodyId, market::terms::Unit, time::Time};
 use weft_market::seller::Revenue;
+use weft_text::format::date;
 
-use crate::{
-    Error, ErrorKind, Notes,
-    argument::FIRST_CHUNK,
-    market::{OFFER_EXPIRED, report_gap},
-    text::date,
-};
+use super::{OFFER_EXPIRED, report_gap};
+use crate::{Error, ErrorKind, Notes, argument::FIRST_CHUNK};
 
 pub(super) fn report_start(start: &SaleStart, notes: Notes) {
     let cause = format!(

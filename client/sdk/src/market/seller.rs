@@ -16,6 +16,7 @@ use weft_market::{
     drive::SharedStore,
     store::{FjallStore, SellerRecords},
 };
+use weft_text::files::replace_private_file;
 
 use super::{
     context::MarketContext,
@@ -30,7 +31,6 @@ use crate::{
     Error, Notes,
     advertise::Advertiser,
     clock::{CorrectedClock, clock_correction},
-    files::private_file,
     private::chunks::ChunkReader,
     session::shared_key::SharedKey,
 };
@@ -64,8 +64,7 @@ pub(super) struct SellerParts {
 }
 
 impl Seller {
-    #[doc(hidden)]
-    pub async fn advertiser(
+    pub(crate) async fn advertiser(
         market: &MarketContext,
         host: Option<&str>,
         notes: Notes,
@@ -74,8 +73,7 @@ impl Seller {
     }
 
     /// Opens key and port, for the stream `only`, or else for many streams.
-    #[doc(hidden)]
-    pub async fn open(
+    pub(crate) async fn open(
         only: Option<&StreamName>,
         options: &SellOptions,
         market: &MarketContext,
@@ -155,7 +153,7 @@ impl Seller {
             settings.limits.listed = self.options.shared_chunks_max();
             let mark = self.market.shared_mark(name);
             if !mark.exists() {
-                private_file::replace(&mark, name.as_str())?;
+                replace_private_file(&mark, name.as_str())?;
             }
         }
         let has_history = private.is_some() || shared.is_some();

@@ -21,7 +21,7 @@ use crate::{
 
 /// The places from which a sale can take its readings.
 #[derive(Clone, Copy, Debug)]
-pub struct SaleSource<'a> {
+pub(crate) struct SaleSource<'a> {
     /// The registry of devices, for private streams.
     pub registry: &'a Path,
     /// Whether the caller has readings of its own.

@@ -35,11 +35,11 @@ use crate::{
     advertise::Advertiser,
     argument::{KEY, SHARE},
     devices::{PAGE, Resolver, for_each, names::DeviceNames, registry::RegistryAccess},
-    ids::{IdKind, ShortId},
+    ids::IdKind,
 };
 
 /// The settings of a user who may read a private stream.
-pub struct AccessSearch<'a> {
+pub(crate) struct AccessSearch<'a> {
     pub node: &'a NodeClient,
     pub registry: &'a Path,
     pub key: Option<&'a Path>,
@@ -48,7 +48,7 @@ pub struct AccessSearch<'a> {
 }
 
 /// A private stream that the user may read.
-pub struct StreamAccess {
+pub(crate) struct StreamAccess {
     pub device: Device,
     pub stream: StreamName,
     /// `None` for the owner.
@@ -58,7 +58,7 @@ pub struct StreamAccess {
 }
 
 /// The endpoint for partners who read the device `name`; `None` unless it is private.
-pub async fn known_gateway(
+pub(crate) async fn known_gateway(
     registry: &RegistryAccess,
     name: &DeviceName,
     advertiser: &Advertiser,
@@ -80,7 +80,7 @@ fn is_private(registry: &Path, name: &DeviceName) -> bool {
 
 impl AccessSearch<'_> {
     /// `None` if `stream` is of no known private device, or the user never had access to it.
-    pub async fn find(&self, stream: &StreamName) -> Result<Option<StreamAccess>, Error> {
+    pub(crate) async fn find(&self, stream: &StreamName) -> Result<Option<StreamAccess>, Error> {
         let first = stream.as_str().split('/').next().unwrap_or_default();
         let Ok(name) = first.parse::<DeviceName>() else { return Ok(None) };
         let Some((share, is_shared)) = self.locate(&name).await? else { return Ok(None) };
@@ -150,7 +150,7 @@ impl AccessSearch<'_> {
     async fn resolve(&self, share: &Share, name: &DeviceName) -> Result<SavedShare, Error> {
         let kind = self.node.tips().await?.kind;
         let id: Option<BodyId> =
-            ShortId::resolve_some(share.grant.as_ref(), self.node, IdKind::Grant).await?;
+            IdKind::Grant.resolve_some(share.grant.as_ref(), self.node).await?;
         let mut resolver = Resolver::new(self.node, kind, Some(self.registry), self.key);
         let mut named = None;
         if let Some(id) = id {
@@ -226,7 +226,11 @@ impl StreamAccess {
     }
 
     /// Reads from chunk `next` on.
-    pub async fn read(&self, next: u64, follow: bool) -> Result<ChunkReader, AccessClientError> {
+    pub(crate) async fn read(
+        &self,
+        next: u64,
+        follow: bool,
+    ) -> Result<ChunkReader, AccessClientError> {
         let query = ChunkQuery { grant: self.grant, stream: self.stream.clone(), next, follow };
         ChunkReader::open(self.gateway.clone(), self.device.id, query, self.notes).await
     }

@@ -23,9 +23,10 @@ use weft_market::{
     },
     seal,
 };
+use weft_text::format::time_span;
 
 use super::gateway::RemoteGateway;
-use crate::{Error, Notes, text::time_span};
+use crate::{Error, Notes};
 
 /// Pause before a new connection of a reader that follows.
 const RECONNECT_PAUSE: Duration = Duration::from_secs(1);

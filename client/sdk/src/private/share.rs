@@ -7,8 +7,9 @@ use std::{collections::BTreeMap, fmt, fs, path::PathBuf, str::FromStr};
 
 use serde::{Deserialize, Serialize};
 use weft_client::host::FixedPeer;
+use weft_text::{files::replace_private_file, ids::ShortId};
 
-use crate::{Error, account::default_key_file, argument::SHARE, files::private_file, ids::ShortId};
+use crate::{Error, account::default_key_file, argument::SHARE};
 
 /// The way to a private stream, written `[GRANT@]ID@HOST:PORT`. It is no secret.
 #[derive(Clone, Debug)]
@@ -60,7 +61,7 @@ impl SavedShare {
         let file = file()?;
         shares.insert(name.to_owned(), self);
         file.parent().map(fs::create_dir_all).transpose().map_err(Error::failed)?;
-        private_file::replace(&file, &toml::to_string(&shares).map_err(Error::failed)?)
+        Ok(replace_private_file(&file, &toml::to_string(&shares).map_err(Error::failed)?)?)
     }
 }
 

@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 
 use weft_client::host::{SignerCache, TimePage};
+use weft_text::labels::labelled;
 
 use super::{
     RETRY_PAUSE, Selector,
     selector::{ambiguity, selection_advice},
 };
-use crate::{Error, Notes, files::labels::labelled};
+use crate::{Error, Notes};
 
 /// Maximum number of further issuers that get a note.
 const NOTES_MAX: usize = 16;

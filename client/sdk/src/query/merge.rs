@@ -10,6 +10,7 @@ use weft_client::host::{
     time_text::{self, TimeZone},
 };
 use weft_core::{time::Time, tx::StreamName};
+use weft_text::parse::wildcard_filter;
 
 use super::{PAGE_READINGS, Query};
 use crate::{Error, ErrorKind, Notes};
@@ -145,11 +146,6 @@ impl MergedQuery {
         self.unread.push(number);
         Ok(Some(reading))
     }
-}
-
-/// The filter of a name with wildcards.
-pub fn wildcard_filter(name: &str) -> Option<StreamFilter> {
-    name.parse().ok().filter(StreamFilter::has_wildcard)
 }
 
 /// Lists at least one stream, and each once. Also returns the `pruned_before` of the node.

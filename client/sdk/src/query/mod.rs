@@ -4,14 +4,14 @@ pub mod issuers;
 mod merge;
 pub(crate) mod newest;
 mod options;
-pub mod proof;
+pub(crate) mod proof;
 mod search;
 mod selector;
 mod shared;
 mod summaries;
 
 use std::{
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -27,18 +27,19 @@ use weft_core::{
     time::Time,
     tx::{ContentType, StreamName},
 };
+use weft_text::{labels::labelled, parse::time_zone};
 
 use crate::{
     Error, ErrorKind, Notes,
     argument::{AT, Argument, ISSUER, KEY, SHARE, SINCE, UNTIL, parse_optional},
     counts::QueryProver,
-    files::{committee_file, labels::labelled},
+    files::committee_file,
     market::DIRECTORY_DEFAULT,
     private::page::PrivateAccess,
 };
 
 pub use self::{
-    merge::{MergedQuery, STREAMS_MAX, wildcard_filter},
+    merge::{MergedQuery, STREAMS_MAX},
     options::{ALL_ISSUERS, ReadOptions},
     selector::Selector,
     shared::NewestTimes,
@@ -130,8 +131,9 @@ impl Query {
 
     /// Checks each page against proofs of the committee in `file`. The last page gives a note with
     /// the statement that is proved.
-    pub async fn with_proofs(mut self, file: PathBuf) -> Result<Self, Error> {
-        self.selector.node = self.selector.node.with_committee_file(Some(file));
+    pub async fn with_proofs(mut self, file: Option<&Path>) -> Result<Self, Error> {
+        let Some(file) = file else { return Ok(self) };
+        self.selector.node = self.selector.node.with_committee_file(Some(file.to_owned()));
         let trust = committee_file::select_or_genesis(&self.selector.node, None).await?;
         self.private.requires_proofs = true;
         Ok(Self { prover: Some(Box::new(QueryProver::new(trust))), ..self })
@@ -338,14 +340,4 @@ pub const fn is_sealed(decoded: &Decoded) -> bool {
 /// The next step after sealed batches.
 pub(crate) fn sealed_advice() -> String {
     format!("`read` opens a private stream with {KEY} and {SHARE}; `buy` opens a paid stream")
-}
-
-pub fn time_zone(local: bool) -> Result<TimeZone, Error> {
-    if !local {
-        return Ok(TimeZone::UTC);
-    }
-    TimeZone::try_system().map_err(|error| {
-        Error::usage(format!("cannot find the local time zone: {error}"))
-            .next("set the variable TZ, such as TZ=Europe/Berlin")
-    })
 }

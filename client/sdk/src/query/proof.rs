@@ -4,25 +4,11 @@ use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
 use weft_client::host::{ClientError, NodeClient, codes};
-use weft_core::{codec::Encode as _, digest::TxId, epoch::InclusionProof};
+use weft_core::{digest::TxId, epoch::InclusionProof};
 
-use crate::{
-    Error, ErrorKind,
-    ids::{IdKind, ShortId},
-};
+use crate::{Error, ErrorKind};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
-
-/// The encoded proof for a verifier that trusts the committee of `epoch`.
-pub async fn download(
-    node: &NodeClient,
-    id: &ShortId,
-    epoch: u32,
-    patience: Duration,
-) -> Result<Vec<u8>, Error> {
-    let id = id.resolve(node, IdKind::Transaction).await?;
-    Ok(fetch(node, id, epoch, patience).await?.to_bytes())
-}
 
 /// The proof that claims to be that of `id`. It is not verified.
 pub(crate) async fn fetch(

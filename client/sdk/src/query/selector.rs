@@ -17,8 +17,13 @@ use weft_core::{
     address::{Address, NetworkKind},
     time::Time,
 };
+use weft_text::{
+    format::date,
+    labels::{self, labelled},
+    parse::wildcard_filter,
+};
 
-use super::{ALL_ISSUERS, retry, wildcard_filter};
+use super::{ALL_ISSUERS, retry};
 use crate::{
     Error, Notes,
     account::address_of,
@@ -27,11 +32,7 @@ use crate::{
         names::{DeviceNames, default_registry, gateway_account},
         resolver::{self, Issuer},
     },
-    files::{
-        contexts,
-        labels::{self, labelled},
-    },
-    text::date,
+    files::contexts,
 };
 
 /// A stream name or pattern, and the sensors that it may select.

@@ -1,18 +1,25 @@
-//! `weft agree build`: creates the Rust project of a module, or compiles one for the ledger.
+//! `weft agree build` and `publish`: create and compile a module, and store it on the ledger.
 //!
 //! Invariant: a new project contains the SDK, so that it builds without a registry.
 
 use std::{
-    fs,
+    fs::{self, File},
+    io::Read as _,
     path::{Path, PathBuf},
     process::{Command, Stdio},
 };
 
 use serde::Deserialize;
 use serde_json::json;
-use weft_sdk::{agreements::rules::Rules, files::text_file};
+use weft_core::{agreement::LONG_CODE_BYTES_MAX, time::Time};
+use weft_sdk::agreements::rules::Rules;
+use weft_text::{
+    files::replace_file,
+    format::{grouped, minute},
+    parse::parse_expiry,
+};
 
-use crate::{failure::Failure, output::Output};
+use crate::{devices::SignerArgs, failure::Failure, output::Output};
 
 /// Targets in the order of preference, with their flags. The first has WebAssembly 1.0 only.
 const TARGETS: [(&str, &str); 2] =
@@ -65,7 +72,7 @@ const SDK: &[(&str, &str)] = &sdk_files!(
 const EXAMPLE: &str = include_str!("../../../../modules/sdk/examples/frost.rs");
 
 #[derive(Debug, clap::Args)]
-pub(super) struct Args {
+pub(super) struct BuildArgs {
     /// Folder of the project to compile; the module is written there as NAME.wasm
     #[arg(default_value = ".")]
     dir: PathBuf,
@@ -80,7 +87,7 @@ struct Artifact {
     filenames: Vec<PathBuf>,
 }
 
-pub(super) fn run(args: &Args, output: Output) -> Result<(), Failure> {
+pub(super) fn run(args: &BuildArgs, output: Output) -> Result<(), Failure> {
     let Some(name) = &args.new else { return build(&args.dir, output) };
     create(name)?;
     output.show(&json!({ "dir": name }), || {
@@ -129,7 +136,7 @@ fn build(dir: &Path, output: Output) -> Result<(), Failure> {
     let id = Rules::compile(&code)?.id;
     let bytes = code.len();
     let file = dir.join(compiled.file_name().unwrap_or_default());
-    text_file::replace(&file, &code)?;
+    replace_file(&file, &code)?;
     let file = file.display().to_string();
     let value = json!({ "file": file, "module": id.to_string(), "bytes": bytes, "target": target });
     output.show(&value, || format!("built      {file}, {bytes} bytes, module {id}"))
@@ -174,4 +181,43 @@ fn compile(dir: &Path, target: &str, flags: &str) -> Result<PathBuf, Failure> {
 
 fn missing_tool(name: &str, error: &std::io::Error) -> Failure {
     Failure::failed(format!("cannot run {name}: {error}")).next("install Rust: https://rustup.rs")
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct PublishArgs {
+    /// File of `weft agree build`
+    file: PathBuf,
+    /// Time until which your bond keeps the module; each agreement extends that time
+    #[arg(long, value_name = "TIME", default_value = "30d", value_parser = parse_expiry)]
+    until: Time,
+}
+
+pub(super) async fn publish(
+    args: &PublishArgs,
+    signer: &SignerArgs,
+    output: Output,
+) -> Result<(), Failure> {
+    let code = read_code(&args.file)?;
+    let id = Rules::compile(&code).map_err(|failure| failure.during(args.file.display()))?.id;
+    let published = signer.client(output)?.internal().publish_module(code, args.until).await?;
+    let mut text = format!("module {id}");
+    let mut fields = vec![("module", id.to_string())];
+    if let Some((expiry, bond)) = published.stored {
+        text += &format!(" until {}, your bond {}", minute(expiry), grouped(bond));
+        fields.push(("bond", bond.to_string()));
+    }
+    output.applied(&published.applied, "published", &text, &fields)
+}
+
+/// Reads a compiled module.
+pub(super) fn read_code(file: &Path) -> Result<Vec<u8>, Failure> {
+    let name = file.display();
+    let limit = LONG_CODE_BYTES_MAX as u64 + 1;
+    let mut code = Vec::new();
+    let cause = match File::open(file).and_then(|file| file.take(limit).read_to_end(&mut code)) {
+        Ok(..=LONG_CODE_BYTES_MAX) => return Ok(code),
+        Ok(_) => format!("{name} has more than {LONG_CODE_BYTES_MAX} bytes"),
+        Err(error) => format!("cannot read {name}: {error}"),
+    };
+    Err(Failure::usage(cause).next("select the file that `weft agree build` wrote"))
 }

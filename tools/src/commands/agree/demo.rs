@@ -5,9 +5,9 @@
 use std::path::PathBuf;
 
 use clap::{FromArgMatches as _, Subcommand as _};
-use weft_sdk::ids::prefix::short;
+use weft_text::ids::short;
 
-use super::{Action, execute, propose, session::connect};
+use super::{Action, execute, propose};
 use crate::{devices::SignerArgs, failure::Failure, output::Output};
 
 /// Temperatures of the trip in °C. The last one is above the limit.
@@ -26,7 +26,7 @@ pub(super) struct Args {
 }
 
 pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Result<(), Failure> {
-    let kind = connect(signer, output).await?.kind;
+    let kind = signer.client(output)?.internal().agreement_network().await?;
     let signer_of = |key: &str| signer.with_key(args.dir.join(key));
     let address = |key| {
         let next = "run this command beside the folder of `weft dev`, or pass --dir";

@@ -1,32 +1,19 @@
 //! `weft agree`: agreements, whose module decides about deposits and devices by sensor data.
 //!
-//! The rules are in `weft_sdk::agreements`. The commands parse their arguments, and print.
+//! The rules are in `weft-sdk`. The commands parse their arguments, and print.
 
-mod accept;
 mod build;
-mod consent;
+mod change;
 mod demo;
-mod door_code;
-mod evidence;
-mod field;
-mod lock;
-mod module_terms;
-mod partner;
 mod propose;
-mod publish;
 mod reading_file;
 mod report;
-mod save;
-mod say;
-mod session;
-mod settle;
 mod show;
 mod terms;
-mod top_up;
 mod trial;
 mod watch;
 
-use weft_sdk::ids::prefix::parse_prefix;
+use weft_text::ids::parse_prefix;
 
 use crate::{
     args::once::{Once, tracked},
@@ -59,13 +46,13 @@ enum Action {
     /// Run an agreement on old readings and let its time pass; posts nothing
     Try(Box<trial::Args>),
     /// Show a proposal, and accept it after a confirmation
-    Accept(accept::Args),
+    Accept(change::AcceptArgs),
     /// Withdraw your proposal before it is accepted; your deposit returns
     Cancel(AgreementId),
     /// Refuse a proposal that invites you; the deposit of the proposer returns
     Decline(AgreementId),
     /// Show parties, sources, terms, state and alerts of an agreement
-    Show(show::Args),
+    Show(show::ShowArgs),
     /// List the agreements that name an account
     List {
         /// Address or label [default: the account of the key]
@@ -74,23 +61,23 @@ enum Action {
     /// Follow the steps of an agreement or of an account, and post them to a webhook
     Watch(watch::Args),
     /// As a sensor with its own key, send readings to an agreement
-    Report(Box<report::Args>),
+    Report(Box<report::ReportArgs>),
     /// Make a statement, such as `arrived`
-    Say(say::Args),
+    Say(change::SayArgs),
     /// Present readings that a source posted without naming the agreement
-    Evidence(evidence::Args),
+    Evidence(report::EvidenceArgs),
     /// As a party or an arbiter, vote to end an agreement
-    Settle(settle::Args),
+    Settle(change::SettleArgs),
     /// As a party, add to your deposit
-    TopUp(Once<top_up::Args>),
+    TopUp(Once<change::TopUpArgs>),
     /// As a tenant, decrypt the door code with the key that the landlord stated
-    DoorCode(door_code::Args),
+    DoorCode(show::DoorCodeArgs),
     /// Download all steps with their proof, for `weft verify`
-    Save(save::Args),
+    Save(show::SaveArgs),
     /// Create or compile the Rust project of an own module
-    Build(build::Args),
+    Build(build::BuildArgs),
     /// Store a compiled module on the ledger
-    Publish(publish::Args),
+    Publish(build::PublishArgs),
     /// Play a cold-chain trip on `weft dev`
     Demo(demo::Args),
 }
@@ -114,22 +101,22 @@ async fn execute(action: Action, signer: &SignerArgs, output: Output) -> Result<
             args.run(async |args| propose::run(&args, signer, output).await.map(drop)).await
         }
         Action::Try(args) => trial::run(&args, signer, output).await,
-        Action::Accept(args) => tracked(accept::run(&args, signer, output)).await,
-        Action::Cancel(id) | Action::Decline(id) => settle::cancel(&id, signer, output).await,
-        Action::Show(args) => show::run(&args, signer, output).await,
+        Action::Accept(args) => tracked(change::accept(&args, signer, output)).await,
+        Action::Cancel(id) | Action::Decline(id) => change::cancel(&id, signer, output).await,
+        Action::Show(args) => show::show(&args, signer, output).await,
         Action::List { account } => show::list(account.as_deref(), signer, output).await,
         Action::Watch(args) => watch::run(&args, signer, output).await,
-        Action::Report(args) => report::run(&args, signer, output).await,
-        Action::Say(args) => say::run(&args, signer, output).await,
-        Action::Evidence(args) => evidence::run(&args, signer, output).await,
-        Action::Settle(args) => settle::run(&args, signer, output).await,
+        Action::Report(args) => report::report(&args, signer, output).await,
+        Action::Say(args) => change::say(&args, signer, output).await,
+        Action::Evidence(args) => report::evidence(&args, signer, output).await,
+        Action::Settle(args) => change::settle(&args, signer, output).await,
         Action::TopUp(args) => {
-            args.run(async |args| top_up::run(&args, signer, output).await).await
+            args.run(async |args| change::top_up(&args, signer, output).await).await
         }
-        Action::DoorCode(args) => door_code::run(&args, signer, output).await,
-        Action::Save(args) => save::run(&args, signer, output).await,
+        Action::DoorCode(args) => show::door_code(&args, signer, output).await,
+        Action::Save(args) => show::save(&args, signer, output).await,
         Action::Build(args) => build::run(&args, output),
-        Action::Publish(args) => publish::run(&args, signer, output).await,
+        Action::Publish(args) => build::publish(&args, signer, output).await,
         Action::Demo(args) => demo::run(&args, signer, output).await,
     }
 }

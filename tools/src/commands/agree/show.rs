@@ -1,28 +1,32 @@
-//! `weft agree templates`, `list` and `show`.
+//! `weft agree templates`, `list`, `show`, `save` and `door-code`: read agreements.
 
+use std::path::PathBuf;
+
+use data_encoding::HEXLOWER_PERMISSIVE;
 use serde_json::json;
-use weft_client::host::NodeClient;
-use weft_core::{agreement::Agreement, digest::ModuleId};
-use weft_sdk::{
-    ListedAgreement,
-    agreements::{
-        rules::Rules,
-        session::{apply, missing_step},
-        step_text::StepLine,
-        stored_steps::{self, Stored},
-        summary::{self, summarize},
-    },
+use weft_client::host::{codes, content::foreign};
+use weft_core::{
+    codec::{Decode as _, Encode as _},
+    digest::ModuleId,
+    market::batch::SealedBatch,
 };
+use weft_market::seal;
+use weft_sdk::ListedAgreement;
 use weft_templates::TEMPLATES;
-
-use super::{
-    AgreementId,
-    session::{connect, find},
+use weft_text::{
+    files::{create_file, load_file},
+    format::missing_text,
 };
-use crate::{devices::SignerArgs, failure::Failure, output::Output};
+
+use super::AgreementId;
+use crate::{
+    devices::SignerArgs,
+    failure::{Exit, Failure},
+    output::Output,
+};
 
 #[derive(Debug, clap::Args)]
-pub(super) struct Args {
+pub(super) struct ShowArgs {
     #[command(flatten)]
     agreement: AgreementId,
     /// List all steps instead: events, payments and notifications
@@ -53,11 +57,9 @@ pub(super) async fn list(
     signer: &SignerArgs,
     output: Output,
 ) -> Result<(), Failure> {
-    let ledger = connect(signer, output).await?;
-    let account = account.map_or_else(|| signer.address(), |text| Ok(ledger.address(text)?))?;
-    let agreements = summary::list(&account, &ledger).await?;
+    let (account, agreements) = signer.client(output)?.internal().agreements(account).await?;
     if agreements.is_empty() {
-        output.note(&format!("no agreement names {}", ledger.named(&account)));
+        output.note(&format!("no agreement names {account}"));
     }
     for agreement in &agreements {
         let ListedAgreement { id, status, template, role, .. } = agreement;
@@ -67,44 +69,83 @@ pub(super) async fn list(
     Ok(())
 }
 
-pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Result<(), Failure> {
-    let ledger = connect(signer, output).await?;
-    let agreement = find(&args.agreement.id, signer, &ledger).await?;
+pub(super) async fn show(
+    args: &ShowArgs,
+    signer: &SignerArgs,
+    output: Output,
+) -> Result<(), Failure> {
+    let client = signer.client(output)?;
+    let id = &args.agreement.id;
     if args.steps {
-        let rules = Rules::fetch(&ledger.node, &agreement.spec.module).await?;
-        return show_steps(&ledger.node, &rules, &agreement, output).await;
+        return client.internal().steps(id, |line| output.show(line, || line.dated())).await;
     }
-    let summary = summarize(&agreement, &ledger).await?;
+    let summary = client.agreement(id).await?;
     output.show(&summary, || format!("agreement  {}\n{}", summary.id, summary.text))
 }
 
-/// Prints the steps that the node has, and one line for each range of pruned steps.
-async fn show_steps(
-    node: &NodeClient,
-    rules: &Rules,
-    agreement: &Agreement,
+#[derive(Debug, clap::Args)]
+pub(super) struct SaveArgs {
+    #[command(flatten)]
+    agreement: AgreementId,
+    /// New file for the proof
+    file: PathBuf,
+}
+
+pub(super) async fn save(
+    args: &SaveArgs,
+    signer: &SignerArgs,
     output: Output,
 ) -> Result<(), Failure> {
-    let mut replayed = None;
-    stored_steps::visit(node, agreement, |entry| {
-        let lines = match (entry, &mut replayed) {
-            (Stored::Pruned(numbers), _) => {
-                replayed = None;
-                vec![StepLine::pruned(&numbers, agreement)]
-            }
-            (Stored::Step(0, step), _) => {
-                let proposal = Agreement::proposed(&step).ok_or_else(|| missing_step(0))?;
-                rules.lines(&step, &[], replayed.insert(proposal))
-            }
-            (Stored::Step(number, step), Some(state)) => {
-                let effects = apply(state, number, &step)?;
-                rules.lines(&step, &effects, state)
-            }
-            (Stored::Step(number, step), None) => {
-                rules.lines_without_replay(&step, agreement, number + 1 == agreement.steps)
-            }
+    let client = signer.client(output)?;
+    let id = client.internal().find_agreement(&args.agreement.id).await?.id;
+    let (bytes, steps, missing) = match client.node().agreement_proof(&id).await {
+        Err(error) if error.has_code(codes::PRUNED) => {
+            let (proof, missing) = client.node().partial_agreement_proof(&id).await?;
+            (proof.to_bytes(), proof.steps.len(), missing)
+        }
+        proof => proof.map(|proof| (proof.to_bytes(), proof.steps.len(), 0))?,
+    };
+    let file = args.file.display();
+    create_file(&args.file, &bytes)?;
+    let value = json!({
+        "agreement": id.to_string(), "file": file.to_string(), "bytes": bytes.len(), "steps": steps,
+        "missing_steps": missing,
+    });
+    output.show(&value, || {
+        let content = match missing {
+            0 => format!("{steps} steps"),
+            _ => format!("the certified state and {steps} steps; {}", missing_text(&(0..missing))),
         };
-        lines.iter().try_for_each(|line| output.show(line, || line.dated()))
+        format!("saved      {content}; run `weft verify {file} --committee GENESIS`")
     })
-    .await
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct DoorCodeArgs {
+    #[command(flatten)]
+    agreement: AgreementId,
+    /// The file FILE.sealed, from the landlord
+    file: PathBuf,
+}
+
+pub(super) async fn door_code(
+    args: &DoorCodeArgs,
+    signer: &SignerArgs,
+    output: Output,
+) -> Result<(), Failure> {
+    let (batch, ciphertext) = load_file(&args.file, "a sealed door code", |text| {
+        let bytes = HEXLOWER_PERMISSIVE.decode(text.trim().as_bytes()).unwrap_or_default();
+        let parts = bytes.split_at_checked(SealedBatch::BYTES).and_then(|(batch, ciphertext)| {
+            Some((SealedBatch::from_bytes(batch).ok()?, ciphertext.to_vec()))
+        });
+        parts.ok_or("ask the landlord for the file whose name ends with .sealed")
+    })?;
+    let key = signer.client(output)?.internal().door_key(&args.agreement.id).await?;
+    let chunk = seal::open(&batch, &key, &ciphertext).map_err(|error| {
+        Failure::new(Exit::Refused, format!("cannot decrypt {}: {error}", args.file.display()))
+            .next("check the file; `weft agree say ID object` stops the payment")
+    })?;
+    let code = chunk.readings().first().map(|first| String::from_utf8_lossy(&first.bytes));
+    let code = code.unwrap_or_default();
+    output.show(&json!({ "door_code": code }), || format!("door code  {}", foreign::line(&code)))
 }

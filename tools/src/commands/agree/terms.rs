@@ -1,25 +1,34 @@
-//! Terms from flags: the flags of each template, which have the names of its terms.
+//! Terms from flags: those of each template and of an own module, and the fields of the sources.
 
 use std::path::{Path, PathBuf};
 
 use clap::ArgGroup;
+use data_encoding::HEXLOWER_PERMISSIVE;
 use serde::Serialize;
 use weft_core::{
-    address::{Address, NetworkKind},
+    address::NetworkKind,
+    agreement::{STATE_BYTES_MAX, TIMERS_MAX},
+    digest::ModuleId,
     time::Time,
 };
 use weft_sdk::{
-    Terms,
+    Error, Terms,
     agreements::{
         draft::Draft,
-        term_values::{parse_band, parse_degrees, parse_percent, parse_seconds, parse_thousandths},
+        field::Fields,
+        rules::Rules,
+        session::AGREEMENTS,
+        term_values::{
+            parse_band, parse_degrees, parse_percent, parse_seconds, parse_thousandths, parse_time,
+        },
     },
-    text::parse_amount,
 };
 use weft_templates::cold_chain::Profile;
+use weft_text::parse::parse_amount;
 
-use super::module_terms::ModuleArgs;
+use super::build::read_code;
 use crate::{
+    args::checked,
     devices::{SignerArgs, address_list::read_entries},
     failure::Failure,
     output::Output,
@@ -229,42 +238,123 @@ struct DisputeArgs {
     decide_by: Option<String>,
 }
 
-impl TermsArgs {
-    /// The terms of a template, without the voters of a ballot.
-    pub(super) fn template(&self) -> Result<Option<Terms>, Failure> {
-        let Self::Template(args) = self else { return Ok(None) };
-        let terms = serde_json::to_value(args).and_then(serde_json::from_value);
-        terms.map(Some).map_err(Failure::usage)
+impl TemplateArgs {
+    /// The terms, with the voters of a ballot on a network of `kind`.
+    pub(super) fn terms(&self, kind: NetworkKind) -> Result<Terms, Failure> {
+        let terms = serde_json::to_value(self).and_then(serde_json::from_value);
+        let terms: Terms = terms.map_err(Failure::usage)?;
+        let Self::Ballot(args) = self else { return Ok(terms) };
+        let voters = read_voters(&args.voters, kind)?;
+        Ok(voters.into_iter().fold(terms, |terms, voter| terms.with("voters", voter)))
     }
-
-    /// The draft at `now`, with `goods` devices. Only a module id needs the node of `signer`.
-    pub(super) async fn draft(
-        &self,
-        now: Time,
-        goods: usize,
-        kind: NetworkKind,
-        signer: &SignerArgs,
-        output: Output,
-    ) -> Result<Draft, Failure> {
-        let voters = match self {
-            Self::Module(args) => return args.draft(now, signer, output).await,
-            Self::Template(TemplateArgs::Ballot(args)) => read_voters(&args.voters, kind)?,
-            Self::Template(_) => Vec::new(),
-        };
-        let terms = self.template()?.expect("the arguments are those of a template");
-        let terms = voters.iter().fold(terms, |terms, one| terms.with("voters", one.text(kind)));
-        Ok(Draft::of_template(terms, now, goods, kind)?)
-    }
-}
-
-/// Keeps the text of a value that `parse` accepts, so that an error names its flag.
-pub(super) fn checked<T, E>(
-    parse: fn(&str) -> Result<T, E>,
-) -> impl Fn(&str) -> Result<String, E> + Clone {
-    move |text| parse(text).map(|_| text.to_owned())
 }
 
 /// Reads a list of voters.
-pub(super) fn read_voters(file: &Path, kind: NetworkKind) -> Result<Vec<Address>, Failure> {
-    Ok(read_entries(file, kind)?.into_iter().map(|entry| entry.device).collect())
+pub(super) fn read_voters(file: &Path, kind: NetworkKind) -> Result<Vec<String>, Failure> {
+    Ok(read_entries(file, kind)?.into_iter().map(|entry| entry.device.text(kind)).collect())
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct ModuleArgs {
+    /// Id of a published module, or a file of `weft agree build`
+    #[arg(value_name = "ID|FILE")]
+    module: String,
+    /// Fields of the terms in their order, such as i32=-200,u32=10800. Types: u8 to u64, i8 to
+    /// i64, bool, time (ms in a u64), hex (bytes)
+    #[arg(long, value_name = "TYPE=VALUE,..", value_delimiter = ',')]
+    terms: Vec<String>,
+    /// Deposits of the parties in their order, yours first [default: 0]
+    #[arg(long, value_name = "AMOUNT")]
+    deposit: Vec<u64>,
+    /// Time at which all remaining deposits return: 2027-06-30, or a span such as 90d
+    #[arg(long, value_name = "TIME")]
+    end: String,
+    /// Maximum number of timer events
+    #[arg(long, value_name = "COUNT", default_value_t = TIMERS_MAX)]
+    timers: u8,
+    /// Maximum length of the state [default: its length after the start]
+    #[arg(long, value_name = "BYTES")]
+    #[arg(value_parser = clap::value_parser!(u16).range(..=STATE_BYTES_MAX as i64))]
+    state_limit: Option<u16>,
+}
+
+impl ModuleArgs {
+    /// Returns the function that drafts the agreement for a time. Only a module id needs the node.
+    pub(super) async fn load(
+        &self,
+        signer: &SignerArgs,
+        output: Output,
+    ) -> Result<impl FnOnce(Time) -> Result<Draft, Error>, Failure> {
+        let mut code = None;
+        let rules = match self.module.parse::<ModuleId>() {
+            Ok(id) => {
+                Rules::fetch(&signer.connect(AGREEMENTS, None, output).await?.node, &id).await?
+            }
+            Err(_) => Rules::compile(code.insert(read_code(Path::new(&self.module))?))?,
+        };
+        Ok(move |now| {
+            let terms = self.encode(now)?;
+            let end = Time::from_millis(parse_time(&self.end, now)?);
+            let mut draft = Draft::of_module(rules, terms, now, end);
+            draft.code = code;
+            draft.deposits.clone_from(&self.deposit);
+            draft.state_limit = self.state_limit;
+            draft.timers = self.timers;
+            Ok(draft)
+        })
+    }
+
+    /// The terms, encoded as `record!` does.
+    fn encode(&self, now: Time) -> Result<Vec<u8>, Error> {
+        let mut bytes = Vec::new();
+        for field in &self.terms {
+            let encoded = match field.trim().split_once('=') {
+                Some(("time", text)) => Some(parse_time(text, now)?.to_le_bytes().to_vec()),
+                Some(("bool", text)) => text.parse::<bool>().ok().map(|flag| vec![flag.into()]),
+                Some(("hex", text)) => HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok(),
+                Some((name, text)) => encode_integer(name, text),
+                None => None,
+            };
+            bytes.extend(encoded.ok_or_else(|| {
+                Error::usage(format!("invalid field {field:?} in --terms")).next(
+                    "write TYPE=VALUE with a value in the range of the type, such as i32=-200",
+                )
+            })?);
+        }
+        Ok(bytes)
+    }
+}
+
+fn encode_integer(type_name: &str, text: &str) -> Option<Vec<u8>> {
+    let (sign, bits) = type_name.split_at_checked(1)?;
+    let bits = bits.parse().ok().filter(|bits: &usize| [8, 16, 32, 64].contains(bits))?;
+    let range = match sign {
+        "u" => 0..1 << bits,
+        "i" => -(1 << (bits - 1))..1 << (bits - 1),
+        _ => return None,
+    };
+    let value = text.parse().ok().filter(|value: &i128| range.contains(value))?;
+    value.to_le_bytes().get(..bits / 8).map(<[u8]>::to_vec)
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct FieldArgs {
+    /// The only value of a payload that counts, such as temp or aenergy.total; once for all
+    /// sources, or for each
+    #[arg(long, global = true, value_name = "PATH")]
+    pub(super) field: Vec<String>,
+    /// Unit of values that state none, such as degF or Wh; once for all sources, or for each
+    /// [default: the unit of the terms, or of the Shelly or Tasmota counter]
+    #[arg(long, global = true, value_name = "UNIT")]
+    pub(super) field_unit: Vec<String>,
+    /// Only the sensor with this tag, such as room=cellar; for several sources once for all, or for
+    /// each [default: the tags of the newest readings at a gateway]
+    #[arg(long, global = true, value_name = "NAME=VALUE")]
+    pub(super) tag: Vec<String>,
+}
+
+impl FieldArgs {
+    pub(super) fn fields(&self) -> Fields<'_> {
+        Fields { paths: &self.field, units: &self.field_unit, tags: &self.tag }
+    }
 }

@@ -17,25 +17,22 @@ use weft_core::{
 };
 use weft_gateway::derived::Field;
 use weft_sdk::{
+    StepLine, Tally,
     agreements::{
         draft::{Accounts, Draft},
         field::Selection,
         rules::{LocalStep, Rules},
-        session::require_open,
+        session::{AGREEMENTS, find, require_open},
         source::DefinedSource,
-        step_text::StepLine,
-        tally::Tally,
         view::table,
     },
-    ids::prefix::parse_prefix,
 };
 use weft_templates::IgnoreCause;
+use weft_text::ids::parse_prefix;
 
 use super::{
-    field::FieldArgs,
     reading_file::{FileFormat, has_tickets},
-    session::{connect, find},
-    terms::{TemplateArgs, TermsArgs},
+    terms::{FieldArgs, TemplateArgs, TermsArgs},
 };
 use crate::{devices::SignerArgs, failure::Failure, output::Output};
 
@@ -96,8 +93,8 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
                 .next("omit --device"));
         }
         (Some(id), None) => {
-            let ledger = connect(signer, output).await?;
-            let agreement = find(id, signer, &ledger).await?;
+            let ledger = signer.connect(AGREEMENTS, None, output).await?;
+            let agreement = find(id, signer.key.as_deref(), &ledger).await?;
             let rules = Rules::fetch(&ledger.node, &agreement.spec.module).await?;
             require_open(&rules, &agreement)?;
             let sources = DefinedSource::all(&agreement.spec, &ledger.node).await?;
@@ -106,14 +103,23 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
             (rules, agreement, ledger.time, files)
         }
         (None, Some(terms)) => {
-            let named = terms.template()?;
+            let kind = NetworkKind::Test;
+            let named = match terms {
+                TermsArgs::Template(template) => Some(template.terms(kind)?),
+                TermsArgs::Module(_) => None,
+            };
             let field = |index| Field::new("", None, named.as_ref().and_then(|it| it.unit(index)));
             let is_haul = matches!(terms, TermsArgs::Template(TemplateArgs::Haul(_)));
             let selection = |index| Selection { field: field(index), origin: None };
             let files = args.read(selection, is_haul, output)?;
             let now = first(&files).unwrap_or_else(machine_time);
             let devices = args.device.len();
-            let draft = terms.draft(now, devices, NetworkKind::Test, signer, output).await?;
+            let draft = match terms {
+                TermsArgs::Template(_) => {
+                    Draft::of_template(named.expect("a template has terms"), now, devices, kind)?
+                }
+                TermsArgs::Module(module) => module.load(signer, output).await?(now)?,
+            };
             let (proposal, _) = draft.propose(placeholders(&draft, files.len(), devices))?;
             (draft.rules, proposal, now, files)
         }

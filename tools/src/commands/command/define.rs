@@ -5,16 +5,14 @@ use std::path::PathBuf;
 use serde_json::json;
 use weft_core::time::Span;
 use weft_gateway::device::DeviceName;
-use weft_sdk::devices::registry::{
-    CommandChange, CommandDefinition, CommandName, Decimal, RegistryAccess, ValueRange,
-};
+use weft_registry::{CommandChange, CommandDefinition, CommandName, Decimal, ValueRange};
+use weft_text::format::span;
 
 use super::parse_duration;
 use crate::{
     devices::ManageArgs,
     failure::{Exit, Failure},
     output::Output,
-    time::span,
 };
 
 /// Arguments that select a device of the registry.
@@ -75,18 +73,13 @@ pub(super) struct SetArgs {
     max_age: Span,
 }
 
-impl DeviceArgs {
-    fn open(&self, registry: &ManageArgs, output: Output) -> Result<RegistryAccess, Failure> {
-        registry.open(self.ca.as_deref(), output)
-    }
-}
-
 pub(super) async fn define(
     registry: &ManageArgs,
     args: DefineArgs,
     output: Output,
 ) -> Result<(), Failure> {
-    let registry = args.device.open(registry, output)?;
+    let client = registry.client(args.device.ca.as_deref(), output)?;
+    let gateway = client.internal();
     let device = &args.device.device;
     let name = &args.name;
     let mut definition = CommandDefinition::default();
@@ -99,7 +92,7 @@ pub(super) async fn define(
     definition.tenants = args.tenants;
     let mut change = CommandChange::default();
     change.commands.insert(name.clone(), Some(definition.clone()));
-    registry.change_commands(device, change).await?;
+    gateway.change_commands(device, change).await?;
 
     let topic = definition.topic(device, name);
     let allowed = definition.allowed();
@@ -114,7 +107,7 @@ pub(super) async fn define(
         format!("{}\ntry      weft command send {device} {name}{value}", lines.join("\n"))
     })?;
     let is_reading = definition.answer.is_some_and(|topic| !topic.starts_with("ctl/"));
-    if is_reading && !registry.is_private(device).await.unwrap_or(true) {
+    if is_reading && gateway.device_record(device).await.is_ok_and(|record| !record.private) {
         output.note(&format!(
             "note: the answers of {device} are public readings, which show when it was switched; \
              a device of `weft device new --private` keeps them at the gateway"
@@ -128,10 +121,11 @@ pub(super) async fn remove(
     args: RemoveArgs,
     output: Output,
 ) -> Result<(), Failure> {
-    let registry = args.device.open(registry, output)?;
+    let client = registry.client(args.device.ca.as_deref(), output)?;
+    let gateway = client.internal();
     let device = &args.device.device;
     let name = &args.name;
-    let record = registry.record(device).await?.ok_or_else(|| registry.unknown(device))?;
+    let record = gateway.device_record(device).await?;
     // A typing error must not pass for the end of an access.
     if !record.commands.is_some_and(|set| set.commands.contains_key(name)) {
         return Err(Failure::new(Exit::NotFound, format!("{device} has no command {name}"))
@@ -139,7 +133,7 @@ pub(super) async fn remove(
     }
     let mut change = CommandChange::default();
     change.commands.insert(name.clone(), None);
-    registry.change_commands(device, change).await?;
+    gateway.change_commands(device, change).await?;
     output
         .show(&json!({ "device": device, "name": name }), || format!("removed  {name} of {device}"))
 }
@@ -153,7 +147,8 @@ pub(super) async fn set(
     let max_age_ms = args.max_age.as_millis();
     let mut change = CommandChange::default();
     change.max_age_ms = Some(max_age_ms);
-    args.device.open(registry, output)?.change_commands(device, change).await?;
+    let client = registry.client(args.device.ca.as_deref(), output)?;
+    client.internal().change_commands(device, change).await?;
     output.show(&json!({ "device": device, "max_age_ms": max_age_ms }), || {
         format!("{device} takes commands for {} after the newest known commit", span(max_age_ms))
     })

@@ -2,17 +2,19 @@
 
 mod recover;
 mod recovery_file;
-mod reports;
-mod save;
-mod standstill;
 mod trust;
 
 use std::path::PathBuf;
 
 use clap::value_parser;
 use weft_client::host::NodeClient;
-use weft_core::{committee::Validator, digest::NodeId, epoch::ConfigChange};
-use weft_sdk::ids::prefix::{find_validator, parse_prefix};
+use weft_core::{
+    committee::{Committee, Validator},
+    digest::NodeId,
+    epoch::ConfigChange,
+};
+use weft_sdk::{Error, ErrorKind};
+use weft_text::ids::{find_by_prefix, parse_prefix};
 
 use crate::{
     failure::{Exit, Failure},
@@ -71,7 +73,7 @@ enum Action {
         governor: GovernorArgs,
     },
     /// Write the newest committee to a file, for `weft verify` and for buyers
-    Save(save::Args),
+    Save(trust::SaveArgs),
     /// Set the committee against which this machine verifies proofs, as after a recovery
     Trust(trust::Args),
     /// Start a new epoch in a network whose finality has stopped
@@ -111,7 +113,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Action::Approve { id, governor } => {
             GovernorSession::open(client, governor, output).await?.approve(&id).await?.show(output)
         }
-        Action::Save(args) => save::run(&args, &client, output).await,
+        Action::Save(args) => trust::save(&args, &client, output).await,
         Action::Trust(args) => trust::run(&args, &client, output).await,
         Action::Recover(args) => recover::run(&args, client, output).await,
     }
@@ -137,4 +139,12 @@ impl ValidatorArgs {
         };
         self.proposal.run(node, output, change).await
     }
+}
+
+/// The validator whose id begins with `prefix`.
+fn find_validator(prefix: &str, committee: &Committee) -> Result<NodeId, Error> {
+    find_by_prefix(prefix, committee.nodes())?.copied().ok_or_else(|| {
+        Error::new(ErrorKind::NotFound, format!("node {prefix} is not a validator"))
+            .next("`weft committee` lists the validators and a pending change")
+    })
 }

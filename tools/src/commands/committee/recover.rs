@@ -1,14 +1,22 @@
 //! `weft committee recover`: signs a recovery, or creates or applies a recovery file.
 //!
 //! Invariant: a node receives exactly the commit or the file whose id the operator confirmed.
+//!
+//! The node signs only after a standstill. The command waits for that too, so that the
+//! operator confirms the commit that the node will accept.
+//!
+//! Invariant: `--dismiss` sends exactly the reporters that the operator has seen.
 
-use std::path::{Path, PathBuf};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use clap::ArgGroup;
 use serde_json::json;
 use weft_client::host::{
     NodeClient,
-    network::{NetworkInfo, RecoveryCommand},
+    network::{DismissReports, NetworkInfo, RecoveryCommand},
 };
 use weft_core::{
     address::NetworkKind,
@@ -19,26 +27,29 @@ use weft_core::{
     keys::PublicKey,
     units::CommitIndex,
 };
-use weft_node::Config;
-use weft_sdk::{
-    ids::prefix::{find_validator, parse_prefix, short},
-    network::{fetch, watch},
+use weft_keys::Key;
+use weft_node::NodeSettings;
+use weft_sdk::network::{fetch, watch};
+use weft_text::{
+    format::span,
+    ids::{parse_prefix, short},
 };
 
-use super::{recovery_file, reports, standstill};
+use super::{find_validator, recovery_file};
 use crate::{
     args::environment,
     failure::{Exit, Failure},
     files::public_key_file,
     governance::{
         DialogArgs,
-        effect::{differences, dominance, rows},
-        obstacles,
+        effect::{differences, dominance, list, rows},
+        obstacles::{self, state},
         operator::node_key,
-        progress::{describe_epoch, wait_for_epoch},
+        overview::{describe_epoch, wait_for_epoch},
     },
     output::Output,
     target::local_client,
+    time::now_ms,
 };
 
 /// Last paragraph of `weft committee recover --help`.
@@ -79,15 +90,16 @@ pub(super) struct Args {
 }
 
 pub(super) async fn run(args: &Args, node: NodeClient, output: Output) -> Result<(), Failure> {
-    let config = args.config.as_deref().map(|file| Config::load(Some(file), environment(), &[]));
-    let config = config.transpose()?;
+    let config =
+        args.config.as_deref().map(|file| NodeSettings::load(Some(file), environment(), &[]));
+    let config = config.transpose()?.map(|settings| settings.released);
     let node = config.as_ref().map_or(Ok(node), local_client)?;
     if let Some(out) = &args.out {
         return create_file(args, out, &node, output).await;
     }
     let key = node_key(args.key.clone().or(config.map(|one| one.node.key_file)), &node).await?;
     if args.dismiss {
-        return reports::dismiss(&node, &key, args.dialog, output).await;
+        return dismiss(&node, &key, args.dialog, output).await;
     }
     let (command, number) = match &args.file {
         Some(file) => confirm_file(args, file, &node, output).await?,
@@ -120,11 +132,11 @@ async fn confirm_commit(
 ) -> Result<(RecoveryCommand, u32), Failure> {
     // A node with an empty disk learns the committee only during the wait.
     let is_excluded = |id: &NodeId| args.without.iter().any(|one| id.to_string().starts_with(one));
-    let info = standstill::wait(node, is_excluded, args.dialog.patience(), output).await?;
+    let info = wait_for_standstill(node, is_excluded, args.dialog.patience(), output).await?;
     let committee = &info.config.decoded().committee;
     let without = args.without.iter().map(|prefix| find_validator(prefix, committee));
     let without = without.collect::<Result<Vec<_>, _>>()?;
-    let preview = standstill::describe(&info) + &describe_signing(&info, &without);
+    let preview = describe_standstill(&info) + &describe_signing(&info, &without);
     args.dialog.confirm(&preview, "Compare the id with the other operators. Sign?", output)?;
     let commit = Vote { index: CommitIndex(info.last_commit.index), id: info.last_commit.id };
     Ok((RecoveryCommand::Sign { commit, without }, info.epoch.saturating_add(1)))
@@ -189,7 +201,7 @@ async fn create_file(
     let keys = args.committee.iter().map(|file| public_key_file::load(file));
     let keys = keys.collect::<Result<Vec<_>, _>>()?;
     let is_excluded = |id: &NodeId| keys.iter().all(|key| *id != key.id().into());
-    let info = standstill::wait(node, is_excluded, args.dialog.patience(), output).await?;
+    let info = wait_for_standstill(node, is_excluded, args.dialog.patience(), output).await?;
     let last = info.last_commit.record().cloned().ok_or_else(|| {
         Failure::new(Exit::Refused, format!("the node at {} has no commit", node.url()))
             .next("select a node with data, or restore a backup")
@@ -206,7 +218,7 @@ async fn create_file(
         "next:      weft committee recover {file} --config FILE, on every node\n\
          then:      weft committee trust {file}, on each machine with a gateway, reader or buyer"
     );
-    output.show(&value, || standstill::describe(&info) + &described + &next)
+    output.show(&value, || describe_standstill(&info) + &described + &next)
 }
 
 /// The config in force with the committee of `keys`. Validators that stay keep their weights.
@@ -249,4 +261,107 @@ fn describe_file(
         rows("warning", dominance(&old.committee, &new.committee)),
         rows("retire", retire),
     )
+}
+
+/// Waits for the rest of the required standstill, and up to `patience` longer for the validators.
+async fn wait_for_standstill(
+    node: &NodeClient,
+    is_excluded: impl Fn(&NodeId) -> bool,
+    patience: Duration,
+    output: Output,
+) -> Result<NetworkInfo, Failure> {
+    let first = fetch(node).await?;
+    let start_ms = now_ms();
+    // The commits that a node fetches after a disk failure are older than the command.
+    let is_live = |NetworkInfo { last_commit, .. }: &NetworkInfo| {
+        last_commit.index > first.last_commit.index && last_commit.time > start_ms
+    };
+    let rest = Duration::from_millis(first.recovery_after_ms.saturating_sub(first.standstill_ms));
+    let mut shown = None;
+    let info = watch(node, rest + patience, |info| {
+        let Some(obstacle) = standstill_obstacles(info, &is_excluded).into_iter().next() else {
+            return true;
+        };
+        if shown.as_ref() != Some(&obstacle) {
+            output.note(&format!("waiting    {}", shown.insert(obstacle)));
+        }
+        is_live(info)
+    });
+    let info = info.await?;
+    let obstacles = standstill_obstacles(&info, &is_excluded);
+    if obstacles.is_empty() {
+        return Ok(info);
+    }
+    if is_live(&info) {
+        let epoch = info.epoch;
+        let commit = info.last_commit.index;
+        let cause = format!("finality has not stopped: epoch {epoch} just made commit {commit}");
+        return Err(Failure::new(Exit::Refused, cause)
+            .next("no recovery is needed; `weft committee replace` replaces a failed validator"));
+    }
+    Err(Failure::new(Exit::Refused, format!("cannot recover: {}", obstacles.join("; "))).next(
+        "start and upgrade the validators; exclude a lost one with --without NODE, or omit it from \
+         --committee",
+    ))
+}
+
+fn standstill_obstacles(info: &NetworkInfo, is_excluded: impl Fn(&NodeId) -> bool) -> Vec<String> {
+    let mut lines = Vec::new();
+    if info.standstill_ms < info.recovery_after_ms {
+        lines.push(format!("a recovery needs {} without a commit", span(info.recovery_after_ms)));
+    }
+    for one in info.validators.iter().filter(|one| !is_excluded(&one.node)) {
+        let cause = match &one.commit {
+            None => "does not answer".to_owned(),
+            Some(_) if one.state == "syncing" => state(one),
+            Some(commit) if commit.id == info.last_commit.id => continue,
+            Some(commit) => format!("has another newest commit, number {}", commit.index),
+        };
+        lines.push(format!("validator {} {cause}", short(one.node)));
+    }
+    lines
+}
+
+/// The lines `state` and `newest`.
+fn describe_standstill(info: &NetworkInfo) -> String {
+    let last = &info.last_commit;
+    let all = &info.validators;
+    let states = all.iter().map(|one| format!("validator {} {}", short(one.node), state(one)));
+    let same = all.iter().filter_map(|one| one.commit.as_ref()).filter(|one| one.id == last.id);
+    format!(
+        "state      no commit for {}\n{}\
+         newest     commit {}, id {}, the same on {} of {} validators\n",
+        span(info.standstill_ms),
+        rows("", states),
+        last.index,
+        last.id,
+        same.count(),
+        all.len(),
+    )
+}
+
+async fn dismiss(
+    node: &NodeClient,
+    key: &Key,
+    dialog: DialogArgs,
+    output: Output,
+) -> Result<(), Failure> {
+    let reports = fetch(node).await?.recovery_reports;
+    let reporters = Vec::from_iter(reports.iter().map(|report| report.reporter));
+    let value = json!({ "dismissed": Vec::from_iter(reporters.iter().map(ToString::to_string)) });
+    if reports.is_empty() {
+        return output.show(&value, || "no report of a recovery is open".to_owned());
+    }
+    let lines = reports.iter().map(|one| {
+        let epoch = one.epoch;
+        let commit = one.commit;
+        format!("node {}: epoch {epoch} after commit {commit}, file id {}", one.reporter, one.file)
+    });
+    let risk = "if a report is true, this node continues a replaced chain, and payments that it \
+                calls final do not count";
+    let question = "Have the other operators confirmed that there was no recovery?";
+    dialog.confirm(&(rows("report", lines) + &rows("risk", [risk])), question, output)?;
+    let text = format!("dismissed  the reports of {}", list(reporters.iter().map(short)));
+    node.dismiss_reports(key, &DismissReports(reporters)).await?;
+    output.show(&value, || text)
 }

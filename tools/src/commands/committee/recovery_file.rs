@@ -13,7 +13,10 @@ use weft_core::{
     epoch::{Handover, Trust},
     tx::NetworkId,
 };
-use weft_sdk::{files::text_file, text::hex};
+use weft_text::{
+    files::{create_file, load_file},
+    format::hex,
+};
 
 use crate::failure::Failure;
 
@@ -37,7 +40,7 @@ pub(super) fn store(handover: &Handover, file: &Path) -> Result<(), Failure> {
         id(handover),
         hex(&handover.to_bytes()),
     );
-    Ok(text_file::create(file, &text)?)
+    Ok(create_file(file, &text)?)
 }
 
 /// Whether the node has started an epoch with `handover`.
@@ -69,7 +72,7 @@ pub(super) async fn check_next(
 
 /// Whether `file` has the fields of a recovery file.
 pub(super) fn is_one(file: &Path) -> bool {
-    text_file::load(file, "a recovery file", toml_fields).is_ok()
+    load_file(file, "a recovery file", toml_fields).is_ok()
 }
 
 fn toml_fields(text: &str) -> Result<Fields, String> {
@@ -78,7 +81,7 @@ fn toml_fields(text: &str) -> Result<Fields, String> {
 
 /// Reads a recovery file of `network`.
 pub(super) fn load(file: &Path, network: NetworkId) -> Result<Handover, Failure> {
-    let loaded = text_file::load(file, "a valid recovery file", |text| parse(text, network));
+    let loaded = load_file(file, "a valid recovery file", |text| parse(text, network));
     Ok(loaded
         .map_err(|failure| failure.next("use the file of `weft committee recover --out FILE`"))?)
 }

@@ -1,7 +1,10 @@
-//! `weft committee trust`: sets the committee against which a machine verifies proofs.
+//! `weft committee trust` and `save`: the files with the committee that verifies proofs.
 //!
-//! Invariant: the committee comes from a file that the user has named and confirmed. A node only
+//! Invariant: `trust` takes only a file that the user has named and confirmed. A node only
 //! checks that the file belongs to its chain.
+//!
+//! Invariant: `save` replaces only a committee file of the same network, and never by an
+//! older committee.
 
 use std::{
     fs,
@@ -9,14 +12,17 @@ use std::{
 };
 
 use serde_json::{Map, Value, json};
-use weft_client::host::NodeClient;
+use weft_client::host::{NodeClient, network::TrustError};
 use weft_core::epoch::{Handover, Trust};
 use weft_keys::committee_file::VARIABLE;
 use weft_sdk::{
-    account::is_taken,
     devices::names::is_url,
-    files::{committee_file, contexts, text_file},
-    ids::prefix::short,
+    files::{committee_file, contexts},
+    network::fetch,
+};
+use weft_text::{
+    files::{create_file, is_taken, replace_file},
+    ids::short,
 };
 
 use super::recovery_file;
@@ -198,7 +204,7 @@ fn check_successor(file: &Path, old: &Trust, new: &Trust) -> Result<(), Failure>
 fn store(file: &Path, trust: &Trust) -> Result<(), Failure> {
     // A failure shows when the file is written.
     let _ = file.parent().map(fs::create_dir_all);
-    let stored = text_file::replace(file, &trust.to_string());
+    let stored = replace_file(file, &trust.to_string());
     Ok(stored.map_err(|error| error.next("repeat this as a user who may write that folder"))?)
 }
 
@@ -237,4 +243,69 @@ fn describe(trust: &Trust) -> String {
         + &rows("committee", [format!("epoch {}: {validators}", config.number)])
         + &rows("config", [config.id(trust.network())])
         + &rows("replaced", replaced)
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct SaveArgs {
+    /// New file, or a committee file to update
+    file: PathBuf,
+    /// Trusted genesis or committee file, from which the handovers are verified [default: the file
+    /// to update, or that of `weft committee trust` if it is newer; else the genesis of the node]
+    #[arg(long, value_name = "FILE")]
+    committee: Option<PathBuf>,
+    /// Trust the committee of this recovery file, to which no signatures lead
+    #[arg(long, value_name = "FILE")]
+    recovery: Option<PathBuf>,
+}
+
+pub(super) async fn save(
+    args: &SaveArgs,
+    node: &NodeClient,
+    output: Output,
+) -> Result<(), Failure> {
+    let file = args.file.display().to_string();
+    let taken = |kind: &str| Failure::usage(format!("{file} is {kind}")).next("select a new file");
+    let load = || committee_file::load_saved(&args.file)?.ok_or_else(|| taken("no committee file"));
+    let old = is_taken(&args.file).then(load).transpose()?;
+    // Names the cause if the node has no epochs.
+    fetch(node).await?;
+    let mut trust = match (&args.committee, &old) {
+        (Some(trusted), _) => committee_file::load(trusted)?,
+        (None, Some(old)) => committee_file::newer_than(old.clone())?,
+        (None, None) => committee_file::select_or_genesis(node, None).await?,
+    };
+    if let Some(recovery) = &args.recovery {
+        let handover = recovery_file::load(recovery, trust.network())?;
+        if recovery_file::check_next(&trust, &handover, node).await.is_ok() {
+            trust.recover(&handover);
+        } else if handover.config.number > trust.config.number {
+            trust.assume(&handover);
+        }
+    }
+    let from = trust.config.number;
+    node.advance_trust(&mut trust).await.map_err(|error| match error {
+        TrustError::Client(error) => error.into(),
+        TrustError::Unsigned(_) => Failure::new(Exit::NotProven, error)
+            .next("--recovery FILE trusts it only for this file"),
+        _ => Failure::new(Exit::NotProven, error),
+    })?;
+    let epoch = trust.config.number;
+    let genesis = trust.genesis.to_string();
+    match old {
+        None => create_file(&args.file, &trust.to_string())?,
+        Some(old) if old.genesis == trust.genesis && old.config.number <= epoch => {
+            replace_file(&args.file, &trust.to_string())?;
+        }
+        Some(_) => return Err(taken("the committee of another network or a later epoch")),
+    }
+    let config = trust.config.id(trust.network()).to_string();
+    let value = json!({
+        "file": file, "epoch": epoch, "config": config, "genesis": genesis, "verified_from": from,
+    });
+    output.show(&value, || {
+        format!(
+            "saved      committee of epoch {epoch} in {file}\nconfig     {config}\n\
+             verified   from epoch {from} of genesis {genesis}"
+        )
+    })
 }

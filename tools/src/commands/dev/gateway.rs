@@ -13,10 +13,8 @@ use weft_gateway::{
     Addresses, Config, Gateway,
     device::{Device, Registrar, Token},
 };
-use weft_sdk::{
-    devices::names::{GATEWAY_FILE, READER_KEYS},
-    files::private_file,
-};
+use weft_registry::{ACCOUNT_FILE, READER_KEYS_FOLDER};
+use weft_text::files::replace_private_file;
 
 use crate::{
     failure::Failure,
@@ -31,7 +29,7 @@ use crate::{
 pub(super) const NAMES: [&str; 20] = [
     "gateway",
     "gateway.key",
-    GATEWAY_FILE,
+    ACCOUNT_FILE,
     "gateway.url",
     weft_gateway::GatewayFiles::LIST,
     "devices.toml",
@@ -47,7 +45,7 @@ pub(super) const NAMES: [&str; 20] = [
     "private.toml.new",
     "trace.toml",
     "trace.toml.new",
-    READER_KEYS,
+    READER_KEYS_FOLDER,
     TOKEN_FILE,
 ];
 
@@ -90,7 +88,11 @@ impl DemoGateway {
         }
         let token = register(&config.gateway.devices_file, &network.dir().join(TOKEN_FILE))?;
         let page = format!("{}/#/stream/{DEVICE}%2Ftemp", node.url());
-        Ok(Self { server: gateway::open(config, Arc::default(), output).await?, token, page })
+        Ok(Self {
+            server: gateway::open(config.into(), Arc::default(), output).await?,
+            token,
+            page,
+        })
     }
 
     /// Commands to copy into another terminal.
@@ -137,7 +139,7 @@ fn register(devices_file: &Path, token_file: &Path) -> Result<String, Failure> {
     let token = token.ok_or_else(|| Failure::failed("cannot get random bytes from the system"))?;
     registrar.registry.devices.insert(name, Device::new(token.hash()));
     registrar.store()?;
-    private_file::replace(token_file, &format!("{}\n", token.as_str()))?;
+    replace_private_file(token_file, &format!("{}\n", token.as_str()))?;
     Ok(token.as_str().to_owned())
 }
 

@@ -7,14 +7,11 @@
 //! Invariant: a run continues the network of the run before; only files that this command created
 //! are removed.
 
-mod faucet;
+mod demo;
 mod folder;
 mod gateway;
-mod seller;
-mod sensor;
 mod show;
 mod start;
-mod upgrade;
 
 use std::{path::PathBuf, pin::pin, time::Duration};
 
@@ -29,19 +26,19 @@ use tokio::{
 };
 use weft_client::host::{EventFilter, EventKinds, NodeClient, NodeEvent};
 use weft_core::{epoch::PROTOCOL_NEWEST, keys::Scheme};
-use weft_node::{Config, Node, Setting, StopCause, config::LogConfig, genesis_file};
-use weft_sdk::account::{address_of, is_taken};
+use weft_node::{Node, NodeSettings, Setting, StopCause, config::LogConfig, genesis_file};
+use weft_text::files::is_taken;
 
 use self::{
+    demo::{DemoEvent, Sensor},
     folder::Folder,
     gateway::DemoGateway,
-    sensor::{DemoEvent, Sensor},
-    show::{Arrivals, Banner, FINAL_TIME, is_sealed, offered},
+    show::{Arrivals, Banner, FINAL_TIME, accounts, is_sealed, offered},
 };
 use crate::{
     args::parse_setting,
     failure::Failure,
-    network::{ACCOUNTS, Network, Plan, key_file},
+    network::{Network, Plan, key_file},
     output::Output,
     ports::{self, BASE_MAX, NODES_MAX},
     service::logs,
@@ -168,7 +165,7 @@ fn open_network(args: &Args, count: u16, output: Output) -> Result<Network, Fail
 
 /// Validates `--set` before the folder changes.
 fn check_settings(args: &Args) -> Result<(), Failure> {
-    Config::load(None, [], &args.set)?;
+    NodeSettings::load(None, [], &args.set)?;
     match args.set.iter().find(|setting| OWN_SETTINGS.contains(&setting.key.as_str())) {
         None => Ok(()),
         Some(Setting { key, .. }) => {
@@ -183,7 +180,7 @@ fn configure(
     network: &Network,
     protocol_max: Option<u16>,
     set: &[Setting],
-) -> Result<Vec<Config>, Failure> {
+) -> Result<Vec<NodeSettings>, Failure> {
     let shared = SHARED_MEMORY.map(|(key, bytes)| Setting::new(key, bytes.to_string()));
     let protocol = protocol_max.map(|max| Setting::new("machine.protocol_max", max.to_string()));
     let set = [&shared, protocol.as_slice(), set].concat();
@@ -206,7 +203,7 @@ async fn run_sensor(
     };
     let first = client(nodes.first())?;
     let last = client(nodes.last())?;
-    upgrade::run(args.protocol, network, &first, output).await?;
+    start::upgrade(args.protocol, network, &first, output).await?;
     // Subscribes before the sensor starts, so no reading is missed.
     let kinds = EventKinds { certified: false, ..EventKinds::ALL };
     let after = Some(last.status().await?.position);
@@ -219,8 +216,8 @@ async fn run_sensor(
     let took = started.elapsed();
     Banner { network, nodes, sensor: &sensor, gateway: &gateway, took, accounts }
         .show(args.quiet, output)?;
-    let seller = seller::DemoSeller::new(network, home, &sensor)?;
-    faucet::open(network, nodes, &first);
+    let seller = demo::DemoSeller::new(network, home, &sensor)?;
+    demo::open_faucet(network, nodes, &first);
     let mut beat = interval(FINAL_TIME / 6);
 
     let (stop, stopping) = watch::channel(false);
@@ -261,25 +258,6 @@ async fn run_sensor(
     // The seller claims its payments, which needs running nodes.
     let _ = timeout(DRAIN_TIME, seller).await;
     arrivals.summary()
-}
-
-/// Key file, address and balance of each account that the genesis funds and whose key is in the
-/// folder.
-async fn accounts(
-    network: &Network,
-    node: &NodeClient,
-) -> Result<Vec<(String, String, String)>, Failure> {
-    let mut accounts = Vec::new();
-    for (name, _) in ACCOUNTS {
-        let file = network.dir().join(name);
-        if !is_taken(&file) {
-            continue;
-        }
-        let address = address_of(Some(&file))?.text(network.genesis.kind);
-        let balance = node.account(&address).await?.ledger.balance;
-        accounts.push((file.display().to_string(), address, balance));
-    }
-    Ok(accounts)
 }
 
 /// Stops the sensor. Returns the time until which its readings may still arrive.

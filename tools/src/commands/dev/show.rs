@@ -12,16 +12,20 @@ use serde_json::json;
 use weft_client::host::{Committed, NodeClient, Reading};
 use weft_core::{digest::BodyId, tx::ContentType};
 use weft_node::Node;
-use weft_sdk::{devices::names::gateway_account, files::private_file, text::clock};
+use weft_sdk::{account::address_of, devices::names::gateway_account};
+use weft_text::{
+    files::{is_taken, replace_private_file},
+    format::clock,
+};
 
 use super::{
+    demo::{STREAM, Sensor},
     folder::BANNER,
     gateway::DemoGateway,
-    sensor::{STREAM, Sensor},
 };
 use crate::{
     failure::Failure,
-    network::{Network, SENSOR_KEY},
+    network::{ACCOUNTS, Network, SENSOR_KEY},
     output::Output,
     print::describe::summary,
     time::{ms, now_ms},
@@ -62,7 +66,7 @@ impl Banner<'_> {
         });
         let file = self.network.dir().join(BANNER);
         let mut text = self.text();
-        private_file::replace(&file, &text)?;
+        replace_private_file(&file, &text)?;
         text.push_str(&format!("This text is also in {}.\n", file.display()));
         if !is_quiet {
             let last = self.nodes.len().saturating_sub(1);
@@ -332,6 +336,25 @@ fn line(reading: &Reading, arrived: u64, took: Option<u64>) -> String {
 fn quantile(sorted: &[u64], percent: usize) -> Option<u64> {
     let rank = (sorted.len() * percent).div_ceil(100).max(1);
     sorted.get(rank - 1).copied()
+}
+
+/// Key file, address and balance of each account that the genesis funds and whose key is in the
+/// folder.
+pub(super) async fn accounts(
+    network: &Network,
+    node: &NodeClient,
+) -> Result<Vec<(String, String, String)>, Failure> {
+    let mut accounts = Vec::new();
+    for (name, _) in ACCOUNTS {
+        let file = network.dir().join(name);
+        if !is_taken(&file) {
+            continue;
+        }
+        let address = address_of(Some(&file))?.text(network.genesis.kind);
+        let balance = node.account(&address).await?.ledger.balance;
+        accounts.push((file.display().to_string(), address, balance));
+    }
+    Ok(accounts)
 }
 
 #[cfg(test)]

@@ -1,21 +1,34 @@
-//! Entries of the registry: `weft device new` and `token`.
+//! `weft device new`, `set` and `token`: the entry of a device or a company at its gateway.
 
-use std::net::SocketAddr;
+use std::{net::SocketAddr, path::Path};
 
-use clap::ArgGroup;
-use weft_gateway::device::DeviceName;
+use clap::{ArgGroup, builder::NonEmptyStringValueParser};
+use jiff::tz::TimeZone;
+use serde_json::json;
+use weft_client::host::NodeClient;
+use weft_core::address::NetworkKind;
+use weft_gateway::device::{DeviceName, InputSettings, TopicPattern, TopicRule};
 use weft_sdk::{
-    DeviceToken, NewDevice,
-    devices::{names::DEV_REGISTRY, registry::RegistryAccess},
+    Client, DeviceToken, NewDevice, Notes,
+    addresses::remembered_kind,
+    advertise::Advertiser,
+    devices::{
+        names::{DEV_REGISTRY, is_url},
+        registry::RegistryAccess,
+    },
+    files::contexts::{self, Context, Contexts, VARIABLE},
 };
 
 use super::{
-    company::{self, CompanyArgs},
-    input::InputArgs,
-    name::SignedBy,
+    change::SignedBy,
+    pairing::{gateway_failure, gateway_url},
 };
 use crate::{
-    devices::SignerArgs, failure::Failure, files::platform::canonical_path, output::Output,
+    devices::{ManageArgs, SignerArgs},
+    failure::Failure,
+    files::platform::canonical_path,
+    import::timestamp::parse_zone,
+    output::Output,
 };
 
 #[derive(Debug, clap::Args)]
@@ -66,11 +79,12 @@ pub(super) fn parse_listen(text: &str) -> Result<SocketAddr, &'static str> {
 }
 
 pub(super) async fn add(
-    registry: &RegistryAccess,
+    gateway: &ManageArgs,
     args: NewArgs,
     output: Output,
 ) -> Result<(), Failure> {
-    let context = args.company.context(registry, &args.name, &args.signer)?;
+    let client = args.signer.managing(gateway, output)?;
+    let context = args.company.context(&client, &args.name, &args.signer)?;
     let is_company = context.is_some();
     let mut device = NewDevice::new(args.name.as_str());
     device.claim = args.claim || is_company;
@@ -83,27 +97,28 @@ pub(super) async fn add(
     quota.messages_per_day = args.messages.unwrap_or(quota.messages_per_day);
     quota.bytes_per_day = args.bytes.unwrap_or(quota.bytes_per_day);
     quota.work_per_day = args.work.unwrap_or(quota.work_per_day);
-    let advertiser = args.signer.target.advertiser(output)?;
-    let token = args.signer.manager(registry)?.add(&device, advertiser.clone()).await?;
+    let location = client.internal().gateway_location()?;
+    let token = client.add_device(&device).await?;
     let epcis = context.as_ref().and_then(|context| context.company.as_deref());
-    show_token(registry, &token, epcis, output)?;
+    show_token(&location, &token, epcis, output)?;
+    let advertiser = Advertiser::offline(NetworkKind::Test, output.notes())?;
     if let Some(url) = epcis.and_then(|url| advertiser.url(url)) {
         output
             .note(&format!("other machines use {url}, if http.listen of the gateway admits them"));
     }
-    context.map_or(Ok(()), |context| company::save(&args.name, context, &token.token, output))
+    context.map_or(Ok(()), |context| save_company(&args.name, context, &token.token, output))
 }
 
 /// Prints a new token. `epcis` is the address of a company.
 pub(super) fn show_token(
-    registry: &RegistryAccess,
+    location: &Path,
     DeviceToken { name, token, address, endpoint, .. }: &DeviceToken,
     epcis: Option<&str>,
     output: Output,
 ) -> Result<(), Failure> {
     let [address, endpoint] = [address, endpoint].map(Option::as_deref);
-    let file = canonical_path(registry.location()).ok();
-    let path = file.as_deref().unwrap_or(registry.location()).display().to_string();
+    let file = canonical_path(location).ok();
+    let path = file.as_deref().unwrap_or(location).display().to_string();
     let is_dev = canonical_path(DEV_REGISTRY).ok().zip(file).map(|(dev, file)| dev == file);
     let mut fields = vec![("device", name.as_str()), ("token", token), ("file", &path)];
     fields.extend(endpoint.map(|endpoint| ("gateway", endpoint)));
@@ -127,7 +142,7 @@ pub(super) fn show_token(
         });
         lines.extend(endpoint.map(|endpoint| format!("readers use --gateway {endpoint}")));
         lines.push(match is_dev {
-            _ if registry.is_remote() => format!("stored  at the gateway {path}"),
+            _ if is_url(location) => format!("stored  at the gateway {path}"),
             Some(true) => format!("file    {path}, read by the gateway of `weft dev`"),
             _ => format!("file    {path}, read by `weft gateway --devices {path}`"),
         });
@@ -139,4 +154,146 @@ pub(super) fn show_token(
         ));
     }
     Ok(())
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct CompanyArgs {
+    /// The device is a company for `weft trace`: implies --claim, --private and --batch, and saves
+    /// its address and token as the context NAME
+    #[arg(long)]
+    company: bool,
+    /// With --company: HTTP address of the gateway [default: that of the registry's running
+    /// gateway, or `http://127.0.0.1:4880`]
+    #[arg(long, value_name = "URL", requires = "company")]
+    gateway: Option<String>,
+}
+
+impl CompanyArgs {
+    /// The context of the company, without its token; `None` for another device.
+    fn context(
+        &self,
+        client: &Client,
+        name: &DeviceName,
+        signer: &SignerArgs,
+    ) -> Result<Option<Context>, Failure> {
+        if !self.company {
+            return Ok(None);
+        }
+        // The addition of the device gives the notes on this selection.
+        let registry = &RegistryAccess::open(client.settings(), Notes::NONE)?;
+        let url = gateway_url(self.gateway.as_deref(), registry);
+        let gateway = NodeClient::new(&url).map_err(|error| gateway_failure(&url, error))?;
+        let company = Some(format!("{}/epcis/{name}", gateway.url()));
+        let node = signer.target.job()?;
+        if Contexts::load()?.contexts.get(name.as_str()).is_some_and(|old| old.company != company) {
+            return Err(Failure::usage(format!("the context {name} already exists"))
+                .next(format!("select another name, or run `weft context remove {name}`")));
+        }
+        let key = signer.key.clone();
+        let devices = Some(registry.location().to_owned());
+        let context = Context {
+            node: Some(node.url),
+            key,
+            devices,
+            ca: node.ca,
+            company,
+            company_token: None,
+            advertise: contexts::active()?.advertise.clone(),
+            network: remembered_kind(&signer.target.settings()),
+            operator_token: registry.remote_token().map(str::to_owned),
+        };
+        Ok(context.absolute().map(Some)?)
+    }
+}
+
+/// Saves and selects the context of a company.
+fn save_company(
+    name: &DeviceName,
+    context: Context,
+    token: &str,
+    output: Output,
+) -> Result<(), Failure> {
+    let context = Context { company_token: Some(token.to_owned()), ..context };
+    let is_active = Contexts::update(|all| {
+        all.contexts.insert(name.to_string(), context);
+        all.selected = Some(name.to_string());
+        Ok(all.active_name() == all.selected)
+    })?;
+    output.note(&if is_active {
+        format!("the context {name} is in use from now on")
+    } else {
+        format!("saved the context {name}; {VARIABLE} selects another one in this terminal")
+    });
+    Ok(())
+}
+
+/// Options for the messages of one device.
+#[derive(Debug, clap::Args)]
+pub(super) struct InputArgs {
+    /// Member with the time of each reading, such as ts or rxInfo.0.time [default: the time of
+    /// arrival]
+    #[arg(long, value_name = "PATH", value_parser = NonEmptyStringValueParser::new())]
+    time_field: Option<String>,
+    /// Time zone of times without one, such as Europe/Berlin, UTC or +01:00
+    #[arg(long, value_name = "ZONE", allow_hyphen_values = true, value_parser = parse_zone)]
+    zone: Option<TimeZone>,
+    /// Body of each HTTP and CoAP response, such as `[]` or `success` [default: the delivery
+    /// receipt]
+    #[arg(long, value_name = "TEXT")]
+    reply: Option<String>,
+    /// Map topics to streams, as in `tele/+/SENSOR=energy` for the stream DEVICE/energy, or
+    /// `tele/{name}/SENSOR` for DEVICE/{name}. Can be repeated; the first matching rule applies
+    #[arg(long, value_name = "RULE")]
+    topic: Vec<TopicRule>,
+    /// Acknowledge, but do not store, the topics of a filter such as `homeassistant/#`. Can be
+    /// repeated
+    #[arg(long, value_name = "FILTER")]
+    ignore: Vec<TopicPattern>,
+    /// Never let a reading wait for a bundle; --immediate=false ends this
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
+    #[arg(default_missing_value = "true")]
+    immediate: Option<bool>,
+    /// Store equal messages once if they state a time, for a device that sends old readings again;
+    /// --deduplicate=false ends this
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
+    #[arg(default_missing_value = "true")]
+    deduplicate: Option<bool>,
+}
+
+/// Arguments of `weft device set`.
+#[derive(Debug, clap::Args)]
+pub(super) struct SetArgs {
+    /// Name of the device
+    name: DeviceName,
+    /// Remove the settings that this command does not repeat
+    #[arg(long)]
+    reset: bool,
+    #[command(flatten)]
+    input: InputArgs,
+}
+
+impl InputArgs {
+    fn into_settings(self) -> InputSettings {
+        let mut settings = InputSettings::default();
+        settings.time_field = self.time_field;
+        settings.zone = self.zone;
+        settings.reply = self.reply;
+        settings.topics = self.topic;
+        settings.ignore = self.ignore;
+        settings.immediate = self.immediate;
+        settings.deduplicate = self.deduplicate;
+        settings
+    }
+}
+
+/// Changes and prints the settings of a device.
+pub(super) async fn set(client: &Client, args: SetArgs, output: Output) -> Result<(), Failure> {
+    let SetArgs { name, reset, input } = args;
+    let settings = client.internal().set_device_input(&name, input.into_settings(), reset).await?;
+    let settings = json!(settings);
+    output.show(&json!({ "device": name, "settings": settings }), || {
+        let set = settings.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
+        let lines = set.map(|(key, value)| format!("\n{key:<12}{value}"));
+        format!("{:<12}{name}{}", "device", String::from_iter(lines))
+    })
 }

@@ -6,14 +6,11 @@ use std::collections::BTreeMap;
 use serde_json::json;
 use weft_client::host::{Authorities, ClientError, NodeClient};
 use weft_gateway::device::{DeviceName, NAME_BYTES_MAX, Quota};
-use weft_sdk::{
-    ListedDevice,
-    devices::{manage::UNKNOWN_STATE, registry::RegistryAccess},
-    text::date,
-};
+use weft_sdk::ListedDevice;
+use weft_text::format::{UNKNOWN_STATE, date};
 
 use crate::{
-    devices::SignerArgs,
+    devices::{ManageArgs, SignerArgs},
     failure::{Exit, Failure},
     output::Output,
 };
@@ -36,16 +33,13 @@ pub(super) struct Args {
 /// Enabled devices of a gateway, with their last message in ms since the Unix epoch.
 type LastMessages = BTreeMap<DeviceName, Option<u64>>;
 
-pub(super) async fn run(
-    registry: &RegistryAccess,
-    args: Args,
-    output: Output,
-) -> Result<(), Failure> {
+pub(super) async fn run(registry: &ManageArgs, args: Args, output: Output) -> Result<(), Failure> {
+    let client = args.signer.managing(registry, output)?;
     let gateway = match &args.gateway {
         Some(url) => Some(fetch_last_messages(url, args.signer.authorities()?).await?),
         None => None,
     };
-    let listed = args.signer.manager(registry)?.list().await?.into_iter();
+    let listed = client.devices().await?.into_iter();
     let mut devices = BTreeMap::from_iter(listed.map(|device| (device.name.clone(), device)));
     // Programs expect the devices of the gateway, which is a released interface.
     let is_at_gateway = |name: &str| {
@@ -60,7 +54,7 @@ pub(super) async fn run(
         devices.entry(name.clone()).or_insert_with(|| ListedDevice::named(name));
     }
     if devices.is_empty() {
-        let place = registry.location().display();
+        let place = client.internal().gateway_location()?.display().to_string();
         output.note(&format!("no devices in {place}; add one with `weft device new NAME`"));
     }
     let width = devices.keys().map(String::len).filter(|bytes| *bytes <= NAME_BYTES_MAX).max();

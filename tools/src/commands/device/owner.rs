@@ -1,9 +1,9 @@
-//! `weft device key`, `sell` and `buy`: changes of the key and the owner of a device.
+//! `weft device key`, `sell`, `buy` and `batch`: the key, the owner and the maker of a device.
 
 use std::path::PathBuf;
 
 use weft_core::{
-    device::Sale,
+    device::{Actions, Sale, Scope},
     keys::Sign as _,
     time::Time,
     tx::{DeviceOperation, DevicePurchase, KeyRotate, Payload},
@@ -17,14 +17,18 @@ use weft_sdk::{
             ChangedDevice, Holdings,
             update::{next_key, set_key, update},
         },
-        parse_expiry,
         registry::RegistryAccess,
     },
-    ids::{IdKind, ShortId},
+    ids::IdKind,
+};
+use weft_text::{
+    format::until_text,
+    ids::ShortId,
+    parse::{parse_expiry, parse_scope},
 };
 
 use crate::{
-    devices::{SignerArgs, view},
+    devices::{SignerArgs, address_list::AddressList},
     failure::{Exit, Failure},
     output::Output,
 };
@@ -90,8 +94,7 @@ pub(super) async fn key(
     let mut session = args.signer.manager(registry)?.session().await?;
     let device = session.ledger.device(&args.device).await?;
     let next = next_key(&session, &device, &args.to).await?;
-    let grant =
-        ShortId::resolve_some(args.grant.as_ref(), &session.ledger.node, IdKind::Grant).await?;
+    let grant = IdKind::Grant.resolve_some(args.grant.as_ref(), &session.ledger.node).await?;
     let applied = set_key(&mut session, &device, grant, next.key()).await?;
     let key = next.key().public_key().id();
     let ledger = &session.ledger;
@@ -127,7 +130,7 @@ pub(super) async fn sell(
     let ledger = &session.ledger;
     let buyer = buyer.map_or("anyone".to_owned(), |buyer| ledger.named(&buyer));
     let name = ledger.named(&device.id);
-    let until = view::until(Some(args.until));
+    let until = until_text(Some(args.until));
     let fields = [("device", device.id.text(ledger.kind)), ("price", price.to_string())];
     output.applied(&applied, "offered", &format!("{name} for {price} to {buyer}, {until}"), &fields)
 }
@@ -181,4 +184,28 @@ pub(super) async fn buy(
     let Some(name) = &args.name else { return Ok(()) };
     let claim = Claim::new(address, device.generation.saturating_add(1));
     Ok(registry.link(name, claim, &session.ledger.names).await?)
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct BatchArgs {
+    /// CSV file with up to 65,536 lines, each beginning with the address of a device; a first line
+    /// that begins with `address` is skipped
+    file: PathBuf,
+    /// Model of the devices, such as acme/t100
+    #[arg(long, value_parser = parse_scope)]
+    model: Scope,
+    /// New CSV file with address and proof of each device, for `weft device claim --proof`
+    #[arg(long, value_name = "FILE")]
+    out: PathBuf,
+    #[command(flatten)]
+    signer: SignerArgs,
+}
+
+pub(super) async fn batch(args: BatchArgs, output: Output) -> Result<(), Failure> {
+    let mut session = args.signer.open(None, output).await?;
+    let file = &args.file;
+    let out = &args.out;
+    let actions = Actions::MANUFACTURED;
+    let batch = AddressList { file, out, actions, scope: args.model, expiry: None };
+    batch.publish("batch", &mut session, output).await
 }

@@ -18,14 +18,15 @@ use weft_core::{
     tx::StreamName,
 };
 use weft_gateway::device::{Claim, DeviceName, Report};
+use weft_registry::DeviceChange;
 use weft_sdk::{
     agreements::source::{DefinedSource, carries},
-    devices::registry::{DeviceChange, RegistryAccess},
-    ids::{IdKind, ShortId},
+    devices::registry::RegistryAccess,
+    ids::IdKind,
     key_source,
     network::fetch,
-    text::date,
 };
+use weft_text::{format::date, ids::ShortId};
 
 use crate::{
     failure::{Exit, Failure},
@@ -90,7 +91,7 @@ pub(super) async fn run(
     let stream = args.stream.name.as_str();
     let Some(id) = args.id.clone() else { return stop(registry, &args, output).await };
     let node = args.target.client()?;
-    let id: BodyId = id.resolve(&node, IdKind::Agreement).await?;
+    let id: BodyId = IdKind::Agreement.resolve(&id, &node).await?;
     let kind = node.tips().await?.kind;
     let agreement = node.agreement(&id).await?;
     let now = Time::from_millis(fetch(&node).await?.last_commit.time);

@@ -1,31 +1,45 @@
-//! `weft device show`: the state of claimed devices.
+//! `weft device show` and `history`: the state of claimed devices, their changes and their keys.
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
 
-use serde_json::json;
-use weft_client::host::{machine_time, names::PublishedName};
+use serde_json::{Value, json};
+use weft_client::{
+    host::{
+        BodyView, ClientError, Cursor, NodeClient, Page, devices::DeviceEvent, machine_time,
+        names::PublishedName,
+    },
+    views::DeviceView,
+};
 use weft_core::{
     address::Address,
+    codec::Decode as _,
     device::Device,
     epoch::PROTOCOL_BUNDLES,
     keys::HostVerifier,
     object::{Object, ObjectKey},
+    time::Time,
+    tx::{DeviceOperation, Payload, Transaction},
 };
 use weft_sdk::{
     devices::{Ledger, PAGE, await_proof, registry::RegistryAccess, try_for_each},
     files::committee_file,
-    text::minute,
+};
+use weft_text::{
+    format::{date, device_state, minute, span, until_text},
+    labels::labelled,
 };
 
 use crate::{
-    devices::{SignerArgs, view},
+    devices::SignerArgs,
     failure::{Exit, Failure},
     output::Output,
-    time::span,
 };
 
 #[derive(Debug, clap::Args)]
-pub(super) struct Args {
+pub(super) struct ShowArgs {
     /// Name or address of the device, or OWNER/NAME [default: list the devices of your account]
     device: Option<String>,
     /// Verify the state against this genesis or committee file, instead of trusting the node
@@ -35,9 +49,9 @@ pub(super) struct Args {
     signer: SignerArgs,
 }
 
-pub(super) async fn run(
+pub(super) async fn show(
     registry: &RegistryAccess,
-    args: Args,
+    args: ShowArgs,
     output: Output,
 ) -> Result<(), Failure> {
     let ledger = args.signer.manager(registry)?.ledger().await?;
@@ -46,13 +60,13 @@ pub(super) async fn run(
         (Some(device), Some(file)) => {
             show_proven(&ledger, ledger.account(device).await?, file, output).await
         }
-        (Some(device), None) => show(&ledger, &ledger.device(device).await?, output).await,
+        (Some(device), None) => show_device(&ledger, &ledger.device(device).await?, output).await,
     }
 }
 
-async fn show(ledger: &Ledger, device: &Device, output: Output) -> Result<(), Failure> {
-    let mut value = view::device_value(ledger, device, ledger.time);
-    let mut lines = vec![view::device_text(ledger, device, ledger.time)];
+async fn show_device(ledger: &Ledger, device: &Device, output: Output) -> Result<(), Failure> {
+    let mut value = device_value(ledger, device, ledger.time);
+    let mut lines = vec![device_text(ledger, device, ledger.time)];
     let address = device.id.text(ledger.kind);
     if let Some(published) = ledger.node.name_of(&address).await?
         && let Some(fields) = value.as_object_mut()
@@ -82,8 +96,8 @@ async fn list(ledger: &Ledger, owner: &str, output: Output) -> Result<(), Failur
         async |after: Option<String>| ledger.node.devices(owner, after.as_deref(), PAGE).await;
     try_for_each::<_, _, Failure>(fetch, |device| {
         is_empty = false;
-        let line = || format!("{}  {}", ledger.named(&device.id), view::state(&device));
-        output.show(&view::device_value(ledger, &device, ledger.time), line)
+        let line = || format!("{}  {}", ledger.named(&device.id), device_state(&device));
+        output.show(&device_value(ledger, &device, ledger.time), line)
     })
     .await?;
     if is_empty {
@@ -110,15 +124,182 @@ async fn show_proven(
     let Some(Object::Device(device)) = state.object(&ObjectKey::device(&address)) else {
         return Err(invalid("the proof does not contain the device".to_owned()));
     };
-    let mut value = view::device_value(ledger, device, state.time);
+    let mut value = device_value(ledger, device, state.time);
     if let Some(fields) = value.as_object_mut() {
         let proven = json!({ "commit": state.commit.0, "time": state.time.as_millis() });
         fields.insert("proven".to_owned(), proven);
     }
     output.show(&value, || {
         let age = span(machine_time().since(state.time).as_millis());
-        let text = view::device_text(ledger, device, state.time);
+        let text = device_text(ledger, device, state.time);
         let commit = state.commit;
         format!("{text}\nverified   state of commit {commit}, {age} ago")
     })
+}
+
+/// The fields of a device at the ledger time `now`, with the names of the node API.
+fn device_value(ledger: &Ledger, device: &Device, now: Time) -> Value {
+    let mut fields = DeviceView::brief(device, ledger.kind, now);
+    fields.insert("name".to_owned(), json!(ledger.names.name(&device.id.text(ledger.kind))));
+    fields.into()
+}
+
+/// One line per field of a device at the ledger time `now`.
+fn device_text(ledger: &Ledger, device: &Device, now: Time) -> String {
+    let made = device.origin.as_ref().map_or("not proved".to_owned(), |origin| {
+        let manufacturer = ledger.named(&origin.manufacturer);
+        let made = minute(origin.made);
+        format!("{}, batch of {made} by {manufacturer}", origin.model)
+    });
+    let sale = device.open_sale(now).map_or("not for sale".to_owned(), |sale| {
+        let buyer = sale.buyer.map_or("anyone".to_owned(), |buyer| ledger.named(&buyer));
+        format!("for {} to {buyer}, {}", sale.price, until_text(Some(sale.expiry)))
+    });
+    format!(
+        "device     {}\nstate      {}\nowner      {}\ngeneration {}, since {}\nkey        {}\n\
+             model      {made}\nsale       {sale}\nbond       {}, returned at retirement",
+        ledger.named(&device.id),
+        device_state(device),
+        ledger.named(&device.owner),
+        device.generation,
+        minute(device.since),
+        device.key.map_or("none".to_owned(), |key| key.to_string()),
+        device.bond,
+    )
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct HistoryArgs {
+    /// Name or address of the device
+    device: String,
+    /// List each key of the device with its period; reads all transactions of the device
+    #[arg(long)]
+    keys: bool,
+    #[command(flatten)]
+    signer: SignerArgs,
+}
+
+/// The start of a key, or of a period without a key.
+struct KeyChange {
+    time_ms: u64,
+    key: Option<String>,
+}
+
+pub(super) async fn history(
+    registry: &RegistryAccess,
+    args: HistoryArgs,
+    output: Output,
+) -> Result<(), Failure> {
+    let ledger = args.signer.manager(registry)?.ledger().await?;
+    let address = ledger.account(&args.device).await?.text(ledger.kind);
+    let fetch = async |after| ledger.node.device_history(&address, after, PAGE).await;
+    let events = collect(fetch, Some).await?;
+    if events.is_empty() {
+        output.note("no changes found: the device was never claimed, or the node has pruned them");
+    }
+    if args.keys {
+        return show_keys(&address, &events, &ledger, output).await;
+    }
+    for event in &events {
+        output.show(event, || {
+            let what = event.content.summary.replace(&format!(" {address}"), "");
+            let time = minute(Time::from_millis(event.time));
+            let by = labelled(&event.issuer);
+            format!("{time}  commit {:<7} {what}, by {by}", event.commit)
+        })?;
+    }
+    if events.len() > 1 && !output.is_json() {
+        output.note("--keys lists the period of each key");
+    }
+    Ok(())
+}
+
+async fn show_keys(
+    address: &str,
+    events: &[DeviceEvent],
+    ledger: &Ledger,
+    output: Output,
+) -> Result<(), Failure> {
+    let node = &ledger.node;
+    let mut changes = rotations(address, node).await?;
+    for event in events {
+        changes
+            .extend(KeyChange::of(event, node).await?.map(|one| ((event.commit, event.leaf), one)));
+    }
+    // A transfer by an agreement ends the key, and is no event of the device.
+    let keyless = node.device(address).await.ok().filter(|device| device.key.is_none());
+    let last_end = keyless.map(|device| device.since.as_millis());
+    let ends = changes.values().skip(1).map(|next| Some(next.time_ms)).chain([last_end]);
+    for (((commit, _), KeyChange { time_ms, key }), until) in changes.iter().zip(ends) {
+        let Some(key) = key else { continue };
+        let value = json!({ "key": key, "commit": commit, "since": time_ms, "until": until });
+        output.show(&value, || {
+            format!(
+                "key {key}  from {} until {}",
+                date(*time_ms),
+                until.map_or("now".to_owned(), date)
+            )
+        })?;
+    }
+    if let Some(name) =
+        node.name_of(address).await?.filter(|name| name.signer != name.device.address)
+    {
+        let gateway = ledger.named(&name.signer);
+        output.note(&format!("each key stands for one sensor; gateway {gateway} signs for them"));
+    }
+    Ok(())
+}
+
+/// The key changes that the device made by itself, by commit and leaf.
+async fn rotations(
+    address: &str,
+    node: &NodeClient,
+) -> Result<BTreeMap<(u64, u32), KeyChange>, Failure> {
+    let found = collect(
+        async |after| node.history(address, after, PAGE).await,
+        |entry| {
+            let BodyView::KeyRotate { key, .. } = entry.content else { return None };
+            entry.fate.outcome?.is_applied().then_some((entry.fate.commit?, entry.fate.leaf?, key))
+        },
+    );
+    let mut changes = BTreeMap::new();
+    for (commit, leaf, key) in found.await? {
+        let time_ms = node.commit(Some(commit)).await?.time;
+        changes.insert((commit, leaf), KeyChange { time_ms, key: Some(key.to_string()) });
+    }
+    Ok(changes)
+}
+
+impl KeyChange {
+    async fn of(event: &DeviceEvent, node: &NodeClient) -> Result<Option<Self>, Failure> {
+        let bytes = node.transaction_bytes(event.id).await?;
+        let key = match Transaction::from_bytes(&bytes).map_err(Failure::failed)?.body.payload {
+            Payload::DeviceClaim(claim) => Some(claim.key),
+            Payload::DevicePurchase(purchase) => purchase.key.map(|new| new.key),
+            Payload::DeviceUpdate(update) => match update.operation {
+                DeviceOperation::SetKey(new) => Some(new.key),
+                DeviceOperation::Retire => None,
+                _ => return Ok(None),
+            },
+            _ => return Ok(None),
+        };
+        Ok(Some(Self { time_ms: event.time, key: key.map(|key| key.id().to_string()) }))
+    }
+}
+
+/// The items of all pages that `select` keeps.
+async fn collect<T, K>(
+    fetch: impl AsyncFn(Cursor) -> Result<Page<T>, ClientError>,
+    select: impl Fn(T) -> Option<K>,
+) -> Result<Vec<K>, Failure> {
+    let mut kept = Vec::new();
+    let mut after = Cursor::START;
+    loop {
+        let Page { items, next } = fetch(after).await?;
+        kept.extend(items.into_iter().filter_map(&select));
+        if next == after {
+            return Ok(kept);
+        }
+        after = next;
+    }
 }

@@ -7,10 +7,11 @@ use weft_client::host::{
 };
 use weft_core::time::Time;
 use weft_node::config::TlsConfig;
+use weft_text::format::span;
 use weft_tls::ServedCertificate;
 
 use super::Finding;
-use crate::{failure::Failure, time::span};
+use crate::failure::Failure;
 
 pub(super) const NAME: &str = "expiry";
 

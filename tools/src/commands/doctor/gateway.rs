@@ -1,9 +1,10 @@
 //! Check of a running gateway for `weft doctor`: its health check, its queue, and what expires.
 
 use weft_client::host::{Authorities, GatewayClient};
+use weft_text::format::span;
 
 use super::{Finding, expiry, running::from_node};
-use crate::{failure::Failure, time::span};
+use crate::failure::Failure;
 
 /// Age from which a waiting message shows that the gateway cannot post; as `WeftGatewayBacklog`.
 const WAIT_MAX_MS: u64 = 300_000;

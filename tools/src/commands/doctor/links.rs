@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 use weft_client::host::{NodeClient, Peer};
-use weft_sdk::ids::prefix::short;
+use weft_text::ids::short;
 
 use super::Finding;
 

@@ -5,7 +5,7 @@ use std::net::ToSocketAddrs as _;
 use tokio::task::spawn_blocking;
 use weft_client::host::NodeClient;
 use weft_node::config::FixedPeer;
-use weft_sdk::ids::prefix::short;
+use weft_text::ids::short;
 
 use super::Finding;
 use crate::failure::Failure;

@@ -3,14 +3,13 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use weft_client::host::{Finality, NodeClient};
-use weft_sdk::ids::prefix::short;
+use weft_text::{format::span, ids::short};
 
 use super::{Finding, expiry, links};
 use crate::{
     failure::Failure,
     governance::{effect::tolerance, obstacles},
     print::retention::RetentionStatus,
-    time::span,
 };
 
 /// Tolerated difference between two clocks, in ms.

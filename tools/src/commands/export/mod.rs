@@ -5,11 +5,9 @@
 //!
 //! Invariant: the output file appears only when the export is complete.
 
-mod download;
 mod parquet;
 mod source;
 mod summaries;
-mod tables;
 
 use std::{io::Write, path::PathBuf};
 
@@ -18,7 +16,11 @@ use weft_client::host::content::table::{self, CellStyle};
 use weft_job::ExportedReading;
 use weft_sdk::query::{MergedQuery, Query, is_sealed};
 
-use self::{download::NodeTable, parquet::Parquet, summaries::SummaryTable, tables::TableArgs};
+use self::{
+    parquet::Parquet,
+    source::{NodeTable, TableArgs},
+    summaries::SummaryTable,
+};
 use crate::{
     args::query::QueryArgs,
     data::{RemoteArgs, SourceArgs},
@@ -157,7 +159,10 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 
 async fn write_file(stream: &str, args: &Args, output: Output) -> Result<(), Failure> {
     let format = Format::select(args, output)?;
-    let query = args.query.query(stream, None, args.source.key.clone()).await?;
+    let options = args.query.options()?;
+    let node = args.query.target.client()?;
+    let query = Query::new(node, stream, &options, args.source.key.clone()).await?;
+    let query = query.with_proofs(args.query.committee.as_deref()).await?;
     let (destination, writer) = Destination::open(args.out.clone())?;
     let export = FileExport { args, query: &query, destination: &destination, output };
     let summary = if args.query.summary.statistics().is_empty() {

@@ -1,17 +1,42 @@
 //! Sources of an export: the table or the pages of a node, or the tables of `--history`.
+//!
+//! Invariant: the export has the same bytes as one from pages. The table goes to a temporary file
+//! first, so after any failure or doubt the export starts again with pages.
 
+use std::{
+    collections::BTreeSet,
+    fs::File,
+    io::{self, BufRead as _, BufReader, BufWriter, Seek as _, Write},
+};
+
+use clap::value_parser;
+use csv::{ByteRecord, Reader, Writer};
 use weft_client::host::{
     FinalReading,
-    series::{RunningSeries, SeriesPage},
+    content::table::CellStyle,
+    series::{RunningSeries, Selector, SeriesPage},
+    time_text::parse_span,
 };
-use weft_job::ExportedReading;
+use weft_core::time::Time;
+use weft_job::{Export, ExportedReading, Options, ReadingQuery, Remote, Source, Task};
 use weft_sdk::query::{MergedQuery, Query};
+use weft_text::parse::wildcard_filter;
 
-use super::{Args, tables};
+use super::{Args, Summary};
 use crate::{
+    data::{self, DataProcess},
     failure::{Exit, Failure},
     output::Output,
+    print::table::{
+        rows::{CellFormat, io_error},
+        wide::report_missing,
+    },
 };
+
+const TIME: &str = "time";
+
+/// The column of binary content. Only pages tell a sealed batch from other binary content.
+const BINARY: &str = "data (hex)";
 
 /// Passes each selected reading in the tables at `url` to `write`.
 pub(super) fn read_history(
@@ -22,7 +47,7 @@ pub(super) fn read_history(
     mut write: impl FnMut(&ExportedReading) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
     let history = args.remote.remote(url, &args.query.target)?;
-    tables::read(query, history, output, |reading| {
+    read_tables(query, history, output, |reading| {
         if query.selects(&reading.decoded) { write(reading) } else { Ok(()) }
     })
 }
@@ -112,6 +137,222 @@ async fn check_pruning(
             return Err(Failure::new(Exit::NotFound, cause).next(next));
         }
         Some(_) | None => output.note(&format!("note: {pruning}")),
+    }
+    Ok(())
+}
+
+/// A complete table of the node.
+pub(super) struct NodeTable {
+    spool: File,
+    /// Columns of `--columns`; empty for all columns.
+    selected: Vec<String>,
+    /// Position in the table of each column of the export.
+    sources: Vec<usize>,
+    /// Whether each column of the table has a value.
+    is_used: Vec<bool>,
+    summary: Summary,
+}
+
+impl NodeTable {
+    /// `None` if the export needs pages.
+    pub(super) async fn download(
+        query: &Query,
+        selected: &[String],
+        style: CellStyle,
+        spool: File,
+    ) -> Option<Self> {
+        // The table of a node without an index of series costs more than its pages.
+        let newest = query.newest_times().await?;
+        let mut columns = Vec::new();
+        if !selected.is_empty() {
+            for name in [TIME, BINARY].into_iter().chain(selected.iter().map(String::as_str)) {
+                if !columns.iter().any(|known| known == name) {
+                    columns.push(name.to_owned());
+                }
+            }
+        }
+        let mut download = query.download(&columns, style).await.ok()?;
+        let mut writer = BufWriter::new(&spool);
+        let mut is_whole_row = false;
+        while let Some(bytes) = download.next_bytes().await.ok()? {
+            writer.write_all(&bytes).ok()?;
+            is_whole_row = bytes.last().map_or(is_whole_row, |last| *last == b'\n');
+        }
+        writer.into_inner().ok().filter(|_| is_whole_row)?;
+        let sources = selected.iter().filter_map(|name| columns.iter().position(|it| it == name));
+        let mut table = Self {
+            spool,
+            selected: selected.to_vec(),
+            sources: sources.collect(),
+            is_used: Vec::new(),
+            summary: Summary::default(),
+        };
+        let (last_time, last_rows) = table.scan()?;
+        // A proxy that speaks HTTP/1.0 to the node passes an aborted table on as a complete one.
+        let end = newest.values().flatten().max().map_or(&[][..], String::as_bytes);
+        let streams = newest.values().filter(|times| times.iter().any(|it| it.as_bytes() == end));
+        ((last_time.as_slice(), last_rows) >= (end, streams.count())).then_some(table)
+    }
+
+    /// Checks all rows. Returns the time of the last row, and the number of rows with that time.
+    fn scan(&mut self) -> Option<(Vec<u8>, usize)> {
+        let mut reader = rows_of(&self.spool).ok()?;
+        let header = reader.byte_headers().ok()?;
+        let binary = header.iter().position(|name| name == BINARY.as_bytes());
+        self.is_used = vec![false; header.len()];
+        let mut row = ByteRecord::new();
+        let mut last_time = Vec::new();
+        let mut last_rows = 0;
+        let mut time_ms = 0;
+        while reader.read_byte_record(&mut row).ok()? {
+            let time = row.get(0)?;
+            if time != last_time {
+                time_ms = parse_time(time)?;
+                last_time = time.to_vec();
+                last_rows = 0;
+            }
+            last_rows += 1;
+            self.summary.add(time_ms, 1);
+            self.is_used.iter_mut().zip(&row).for_each(|(used, cell)| *used |= !cell.is_empty());
+        }
+        let has_binary = binary.is_some_and(|at| self.is_used.get(at) == Some(&true));
+        (!has_binary).then_some((last_time, last_rows))
+    }
+
+    /// Writes the selected columns, with times in the selected zone.
+    pub(super) fn write(
+        self,
+        mut writer: Box<dyn Write>,
+        format: &CellFormat,
+        output: Output,
+    ) -> io::Result<Summary> {
+        let Self { spool, selected, mut sources, is_used, summary } = self;
+        let unused =
+            selected.iter().zip(&sources).filter(|(_, at)| is_used.get(**at) != Some(&true));
+        report_missing(unused.map(|(name, _)| name), output);
+        if selected.is_empty() {
+            sources.extend(0..is_used.len());
+        }
+        writer.write_all(format.style.preamble())?;
+        let mut writer = Writer::from_writer(writer);
+        let mut reader = rows_of(&spool)?;
+        let mut row = reader.byte_headers().map_err(io_error)?.clone();
+        let mut time = TIME.to_owned();
+        loop {
+            let cell = |at: &usize| {
+                if *at == 0 { time.as_bytes() } else { row.get(*at).unwrap_or_default() }
+            };
+            writer.write_record(sources.iter().map(cell)).map_err(io_error)?;
+            if !reader.read_byte_record(&mut row).map_err(io_error)? {
+                return writer.flush().map(|()| summary);
+            }
+            time =
+                format.time(row.get(0).and_then(parse_time).expect("the scan has read each time"));
+        }
+    }
+}
+
+/// The first cell of each row is its time.
+fn rows_of(mut spool: &File) -> io::Result<Reader<&File>> {
+    spool.rewind()?;
+    Ok(Reader::from_reader(spool))
+}
+
+fn parse_time(cell: &[u8]) -> Option<u64> {
+    let time: jiff::Timestamp = str::from_utf8(cell).ok()?.parse().ok()?;
+    time.as_millisecond().try_into().ok()
+}
+
+/// Arguments for the tables of `--to`.
+#[derive(Debug, clap::Args)]
+pub(super) struct TableArgs {
+    /// Time that one file of a new table covers, 5m to 1d [default: 1h]
+    #[arg(long, value_name = "SPAN", value_parser = parse_file_span, requires = "to")]
+    span: Option<u64>,
+    /// Rows at which a file of a new table ends [default: 4000000]
+    #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=4_000_000))]
+    #[arg(requires = "to")]
+    file_rows: Option<u32>,
+    /// Omit the tables for proofs, which take 2.6 kB per transaction
+    #[arg(long, requires = "to")]
+    no_proofs: bool,
+    /// Allow a store that ignores conditional writes; then only one exporter may run
+    #[arg(long, requires = "to")]
+    single_writer: bool,
+    /// Compare the existing tables with the ledger, as far as the node has it, and write nothing;
+    /// missing rows give exit code 5, and so do gaps without --accept-gap
+    #[arg(long, requires = "to", conflicts_with_all = ["span", "file_rows"])]
+    check: bool,
+    /// Add the rows that --check finds missing; rows that another engine has deleted stay deleted
+    #[arg(long, requires = "check")]
+    repair: bool,
+}
+
+impl TableArgs {
+    /// Replaces this process by the exporter.
+    pub(super) fn run(
+        &self,
+        source: Source,
+        history: Remote,
+        output: Output,
+    ) -> Result<(), Failure> {
+        let Self { span: span_ms, file_rows, no_proofs, single_writer, check, repair } = *self;
+        let source = Source { once: source.once || check, ..source };
+        let proofs = !no_proofs;
+        let job = Export { source, history, span_ms, file_rows, proofs, single_writer };
+        let mut options = Options::default();
+        options.check = check;
+        options.repair = repair;
+        data::run_with(Task::Export(job), Selector::default(), options, output)
+    }
+}
+
+/// A span divides a day, so that no file has commits of two days.
+fn parse_file_span(text: &str) -> Result<u64, &'static str> {
+    let ms = parse_span(text).map(|span| span.as_millis());
+    let ms = ms.filter(|ms| *ms >= 300_000 && 86_400_000_u64.is_multiple_of(*ms));
+    ms.ok_or("expected a span from 5m to 1d that divides a day, such as 15m or 6h")
+}
+
+/// Passes each reading of `query` in the tables of `history` to `write`.
+fn read_tables(
+    query: &Query,
+    history: Remote,
+    output: Output,
+    mut write: impl FnMut(&ExportedReading) -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    let selection = &query.selection;
+    let mut process = DataProcess::start(Task::Readings(ReadingQuery {
+        history,
+        stream: query.stream.to_string(),
+        since: selection.since.map(Time::as_millis),
+        until: selection.until.map(Time::as_millis),
+        issuer: selection.issuer.clone().filter(|issuer| issuer != "all"),
+    }))?;
+    let mut issuers = BTreeSet::new();
+    for line in process.0.stdout.take().into_iter().flat_map(|out| BufReader::new(out).lines()) {
+        let line = line.map_err(Failure::failed)?;
+        let Ok(reading) = serde_json::from_str::<ExportedReading>(&line) else {
+            return process.finish().and(Err(Failure::failed("invalid output of weft-data")));
+        };
+        write(&reading)?;
+        if issuers.len() < 2 {
+            issuers.insert(reading.issuer);
+        }
+    }
+    process.finish()?.iter().for_each(|note| output.note(note));
+    if issuers.is_empty() && wildcard_filter(query.stream.as_str()).is_some() {
+        let cause =
+            format!("no readings of a stream named '{}'; --history takes no pattern", query.stream);
+        if selection.since.is_none() && selection.until.is_none() {
+            let next = "use `weft sql --csv` with `where stream like 'hall/%'`";
+            return Err(Failure::usage(cause).next(next));
+        }
+        // A stream can have this name, and readings at other times.
+        output.note(&format!("note: {cause}"));
+    }
+    if issuers.len() > 1 && selection.issuer.is_none() {
+        output.note("note: the rows are of several accounts; select one with --issuer ADDRESS");
     }
     Ok(())
 }

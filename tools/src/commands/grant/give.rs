@@ -2,38 +2,28 @@
 
 use std::path::Path;
 
-use clap::builder::{PossibleValuesParser, TypedValueParser as _};
-use weft_core::{
-    device::{Actions, Purpose, Scope},
-    digest::BodyId,
-    time::Time,
-    tx::{GrantIssuance, GrantRequest, Payload},
-};
-use weft_sdk::{
-    Settings,
-    devices::{parse_expiry, parse_pattern, parse_start},
-    grants::{
-        GrantDraft,
-        advice::{note_history, shared_streams, warn_of_no_match},
-        limit_scope, parse_digest, select_actions,
-    },
-    ids::{IdKind, ShortId},
-    session::Applied,
+use clap::builder::PossibleValuesParser;
+use serde_json::json;
+use weft_core::{device::Purpose, time::Time};
+use weft_sdk::{Client, GivenGrant, NewGrant};
+use weft_text::{
+    ids::ShortId,
+    parse::{parse_digest, parse_expiry, parse_pattern, parse_start},
 };
 
-use super::advice::reader_line;
-use crate::{devices::SignerArgs, failure::Failure, output::Output};
+use crate::{args::checked, devices::SignerArgs, failure::Failure, output::Output};
 
 /// The actions of a Grant.
 #[derive(Debug, clap::Args)]
 #[group(required = true, multiple = true)]
 struct ActionArgs {
     /// Read the streams with this name; a final `*` or `/#` matches any suffix
-    #[arg(long, value_name = "PATTERN", value_parser = parse_pattern, conflicts_with = "command")]
-    read: Option<Scope>,
+    #[arg(long, value_name = "PATTERN", value_parser = checked(parse_pattern))]
+    #[arg(conflicts_with = "command")]
+    read: Option<String>,
     /// Send the commands with this name; a final `*` or `/#` matches any suffix
-    #[arg(long, value_name = "PATTERN", value_parser = parse_pattern)]
-    command: Option<Scope>,
+    #[arg(long, value_name = "PATTERN", value_parser = checked(parse_pattern))]
+    command: Option<String>,
     /// Disable the device
     #[arg(long)]
     disable: bool,
@@ -48,23 +38,19 @@ struct TermArgs {
     #[command(flatten)]
     actions: ActionArgs,
     /// Purpose of the access [default: service, or that of the parent grant]
-    #[arg(
-        long,
-        value_parser = PossibleValuesParser::new(Purpose::NAMES)
-            .try_map(|name| Purpose::from_name(&name).ok_or("unknown purpose")),
-    )]
-    purpose: Option<Purpose>,
+    #[arg(long, value_parser = PossibleValuesParser::new(Purpose::NAMES))]
+    purpose: Option<String>,
     /// Digest of a contract, such as its SHA-256: 64 hexadecimal digits
-    #[arg(long, value_name = "DIGEST", value_parser = parse_digest)]
-    terms: Option<[u8; 32]>,
+    #[arg(long, value_name = "DIGEST", value_parser = checked(parse_digest))]
+    terms: Option<String>,
     /// Open only readings from this time on: a date or time in UTC, `now`, or a span before now
     /// (7d) [default: all history, or the start of the parent grant]
-    #[arg(long, value_name = "TIME", value_parser = parse_start)]
-    since: Option<Time>,
+    #[arg(long, value_name = "TIME", value_parser = checked(parse_start))]
+    since: Option<String>,
     /// Expiry: a span from now (30d), or a date or time in UTC [default: until revoked, or that of
     /// the parent grant]
-    #[arg(long, value_name = "TIME", value_parser = parse_expiry)]
-    until: Option<Time>,
+    #[arg(long, value_name = "TIME", value_parser = checked(parse_expiry))]
+    until: Option<String>,
 }
 
 #[derive(Debug, clap::Args)]
@@ -112,34 +98,20 @@ pub(super) struct CreateArgs {
     signer: SignerArgs,
 }
 
-impl ActionArgs {
-    fn into_parts(self) -> Result<(Actions, Scope), Failure> {
-        Ok(select_actions(self.read, self.command, self.disable, self.manage)?)
+impl TermArgs {
+    fn into_grant(self, device: Option<String>, to: String) -> NewGrant {
+        let mut grant = NewGrant::new("", to);
+        grant.device = device;
+        grant.read = self.actions.read;
+        grant.command = self.actions.command;
+        grant.disable = self.actions.disable;
+        grant.manage = self.actions.manage;
+        grant.purpose = self.purpose;
+        grant.terms = self.terms;
+        grant.since = self.since;
+        grant.until = self.until;
+        grant
     }
-}
-
-/// Prints a Grant, with the command for the receiver.
-fn show_shared(
-    mut applied: Applied,
-    verb: &str,
-    grant: BodyId,
-    expiry: Option<Time>,
-    line: Option<String>,
-    output: Output,
-) -> Result<(), Failure> {
-    if let Some(fields) = applied.value.as_object_mut() {
-        fields.insert("read".to_owned(), line.clone().into());
-    }
-    output.changed_grant(&applied, verb, grant, expiry)?;
-    let Some(line) = line.filter(|_| !output.is_json()) else { return Ok(()) };
-    output.line(&format!("send this line to the receiver; it is no secret:\n  {line}"))
-}
-
-/// The settings that select the gateway of `registry`, which may be a URL.
-fn gateway_settings(registry: &Path, signer: &SignerArgs) -> Result<Settings, Failure> {
-    let mut settings = signer.target.settings();
-    settings.devices = Some(registry.to_owned());
-    Ok(settings.complete()?)
 }
 
 pub(super) async fn request(
@@ -147,20 +119,11 @@ pub(super) async fn request(
     args: RequestArgs,
     output: Output,
 ) -> Result<(), Failure> {
-    let TermArgs { actions, purpose, terms, since, until: expiry } = args.content;
-    let (actions, scope) = actions.into_parts()?;
-    let mut session = args.signer.open(Some(registry), output).await?;
-    let device = session.ledger.device(&args.device).await?;
-    warn_of_no_match(&session.ledger, Some(device.id), actions, &scope).await;
-    let scope = limit_scope(actions, scope, since)?;
-    let giver = device.owner;
-    let device = Some(device.id);
-    let purpose = purpose.unwrap_or(Purpose::SERVICE);
-    let terms = terms.unwrap_or_default();
-    let request = GrantRequest { giver, device, actions, scope, purpose, terms, expiry };
-    let applied = session.apply(Payload::GrantRequest(Box::new(request))).await?;
-    let grant = applied.body;
-    output.changed_grant(&applied, "requested", grant, expiry)
+    let client = args.signer.client_for(Some(registry), output)?;
+    // The signer of a request is its receiver.
+    let grant = args.content.into_grant(Some(args.device), String::new());
+    let (applied, expiry) = client.internal().request_grant(&grant).await?;
+    output.changed_grant(&applied, "requested", applied.body, expiry)
 }
 
 pub(super) async fn approve(
@@ -168,19 +131,9 @@ pub(super) async fn approve(
     args: ApproveArgs,
     output: Output,
 ) -> Result<(), Failure> {
-    let mut session = args.signer.open(Some(registry), output).await?;
-    let advertiser = session.ledger.advertiser()?;
-    let settings = gateway_settings(registry, &args.signer)?;
-    let request = args.request.resolve(&session.ledger.node, IdKind::Grant).await?;
-    let requested = session.ledger.node.grant(request).await?;
-    let expiry = args.until.or(requested.decoded().expiry);
-    let approval = GrantIssuance::Approval { request, expiry };
-    let applied = session.apply(Payload::GrantIssuance(Box::new(approval))).await?;
-    let rights = &requested.decoded().rights;
-    note_history(&session.ledger, rights);
-    let shared = shared_streams(&session.ledger, &settings, &advertiser, request, rights).await;
-    let line = reader_line(&session.ledger.node, &advertiser, shared).await;
-    show_shared(applied, "approved", request, expiry, line, output)
+    let client = args.signer.client_for(Some(registry), output)?;
+    let given = client.internal().approve_grant(&args.request, args.until).await?;
+    show_given(&client, given, "approved", output).await
 }
 
 pub(super) async fn create(
@@ -188,25 +141,27 @@ pub(super) async fn create(
     args: CreateArgs,
     output: Output,
 ) -> Result<(), Failure> {
-    let TermArgs { actions, purpose, terms, since, until } = args.content;
-    let (actions, scope) = actions.into_parts()?;
-    let mut session = args.signer.open(Some(registry), output).await?;
-    let settings = gateway_settings(registry, &args.signer)?;
-    let CreateArgs { device, to, delegate: may_delegate, parent, .. } = args;
-    let draft = GrantDraft {
-        to,
-        device,
-        actions,
-        scope,
-        purpose,
-        terms,
-        since,
-        until,
-        may_delegate,
-        parent,
-    };
-    let advertiser = session.ledger.advertiser()?;
-    let given = draft.give(&mut session, &settings, &advertiser).await?;
-    let line = reader_line(&session.ledger.node, &advertiser, given.shared).await;
-    show_shared(given.applied, "granted", given.id, given.expiry, line, output)
+    let client = args.signer.client_for(Some(registry), output)?;
+    let mut grant = args.content.into_grant(args.device, args.to);
+    grant.delegate = args.delegate;
+    grant.parent = args.parent.map(|id| id.to_string());
+    show_given(&client, client.grant(&grant).await?, "granted", output).await
+}
+
+/// Prints a Grant, with the command for the receiver.
+async fn show_given(
+    client: &Client,
+    mut given: GivenGrant,
+    verb: &str,
+    output: Output,
+) -> Result<(), Failure> {
+    let line = client.internal().reader_line(&given).await;
+    given.applied.describe(json!({ "read": line }));
+    output.changed_grant(&given.applied, verb, given.id, given.expiry)?;
+    match line {
+        Some(line) if !output.is_json() => {
+            output.line(&format!("send this line to the receiver; it is no secret:\n  {line}"))
+        }
+        _ => Ok(()),
+    }
 }

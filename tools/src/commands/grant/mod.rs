@@ -1,19 +1,13 @@
 //! `weft grant`: requests, gives, lists and revokes access rights to devices.
 
-mod advice;
+mod access;
 mod give;
-mod read;
-mod receipts;
-mod token;
 
-use std::path::Path;
-
-use weft_core::address::Address;
-use weft_sdk::{devices::Ledger, grants, ids::ShortId};
+use weft_text::ids::ShortId;
 
 use crate::{
     args::once::Once,
-    devices::{RegistryArgs, SignerArgs, revoke, view},
+    devices::{RegistryArgs, SignerArgs},
     failure::Failure,
     output::Output,
 };
@@ -45,11 +39,11 @@ enum Action {
         signer: SignerArgs,
     },
     /// Get a reader token for a grant from a node, or for private streams from a gateway
-    Token(token::Args),
+    Token(access::TokenArgs),
     /// Read or follow a private stream by chunks; `weft read` and `weft export` select by time
-    Read(read::Args),
+    Read(access::ReadArgs),
     /// Show who read the private streams of your device, and prove it against the ledger
-    Receipts(receipts::Args),
+    Receipts(access::ReceiptsArgs),
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
@@ -62,29 +56,13 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Action::Create(args) => {
             args.run(async |args| give::create(registry, args, output).await).await
         }
-        Action::Read(args) => read::run(registry, args, output).await,
-        Action::Receipts(args) => receipts::run(registry, args, output).await,
-        Action::List(signer) => list(registry, &signer, output).await,
+        Action::Read(args) => access::read(registry, args, output).await,
+        Action::Receipts(args) => access::receipts(registry, args, output).await,
+        Action::List(signer) => access::list(registry, &signer, output).await,
         Action::Revoke { grants, signer } => {
-            let mut session = signer.open(None, output).await?;
-            let ids = grants::find_all(&session.ledger, &grants).await?;
-            revoke(&mut session, ids, output).await
+            let client = signer.client(output)?;
+            client.internal().revoke(&grants, |applied, id| output.revoked(applied, id)).await
         }
-        Action::Token(args) => token::run(registry, args, output).await,
+        Action::Token(args) => access::token(registry, args, output).await,
     }
-}
-
-/// Resolves a device, also by its name before a sale: an earlier owner keeps its access receipts.
-async fn known_device(ledger: &Ledger, text: &str) -> Result<Address, Failure> {
-    Ok(ledger.account(ledger.names.address(text).unwrap_or(text)).await?)
-}
-
-async fn list(registry: &Path, signer: &SignerArgs, output: Output) -> Result<(), Failure> {
-    let ledger = signer.read(Some(registry), output).await?;
-    let own = signer.address()?;
-    let grants = grants::list(&ledger, own).await?;
-    if grants.is_empty() {
-        output.note(&format!("no grants or requests from or to {}", own.text(ledger.kind)));
-    }
-    grants.iter().try_for_each(|info| view::show_grant(&ledger, info, output))
 }

@@ -15,8 +15,8 @@ use weft_core::{
     keys::PublicKey,
     units::Amount,
 };
-use weft_node::{Config, config::FixedPeer};
-use weft_sdk::{files::labels, text::parse_amount};
+use weft_node::{NodeSettings, config::FixedPeer};
+use weft_text::{labels, parse::parse_amount};
 
 use super::host::Host;
 use crate::{
@@ -142,7 +142,7 @@ impl FounderArgs {
 
 impl Founder<'_> {
     /// Adds the addresses of this node and of its peers.
-    fn config(&self, mut config: Config, all: &[Self]) -> Config {
+    fn config(&self, mut config: NodeSettings, all: &[Self]) -> NodeSettings {
         let peer = |one: &Self| FixedPeer {
             id: NodeId::from(one.key.id()),
             host: one.host.name.to_string(),

@@ -14,8 +14,8 @@ use weft_core::{
     keys::{Scheme, Sign as _},
 };
 use weft_keys::Seed;
-use weft_node::{Config, Setting, config::FixedPeer, genesis_file};
-use weft_sdk::files::contexts;
+use weft_node::{NodeSettings, Setting, config::FixedPeer, genesis_file};
+use weft_sdk::Settings;
 
 use crate::{
     args::parse_setting,
@@ -61,7 +61,7 @@ pub(super) async fn run(
         return Err(Failure::usage(format!("cannot set {key}: the file is created in --out"))
             .next("move the file afterwards, and change node.toml"));
     }
-    let mut config = Config::load(None, [], &args.set)?;
+    let mut config = NodeSettings::load(None, [], &args.set)?;
     let genesis = load_genesis(args, source, output).await?;
     let seed = Seed::generate(genesis.params.schemes.first().copied().unwrap_or(Scheme::MlDsa44))?;
     let key = seed.key()?.public_key().clone();
@@ -107,7 +107,7 @@ async fn load_genesis(args: &JoinArgs, source: &str, output: Output) -> Result<G
         return genesis_file::load(Path::new(source))
             .map_err(|error| Failure::from(error).next(next));
     }
-    let ca = args.ca.clone().or_else(|| contexts::path("WEFT_CA_FILE"));
+    let ca = args.ca.clone().or(Settings::default().complete()?.ca_file);
     let trusted = ca.as_deref().map(Authorities::load).transpose().map_err(Failure::usage)?;
     let fetched =
         NodeClient::with_authorities(source, trusted.unwrap_or_default())?.genesis().await;

@@ -21,10 +21,10 @@ use tokio::{
 use weft_core::{codec::Encode as _, keys::Sign as _};
 use weft_keys::agent::MESSAGE_BYTES_MAX;
 use weft_sdk::{
-    account::{address_for, beside, default_key_file},
+    account::{address_for, default_key_file},
     key_source,
-    text::parse_amount,
 };
+use weft_text::{files::beside, parse::parse_amount};
 
 use super::{
     agent::Agent,

@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, fs::File, io::ErrorKind, path::PathBuf};
 
 use weft_keys::agent::Reason;
-use weft_sdk::{account::beside, files::private_file};
+use weft_text::files::{beside, replace_private_file};
 
 use crate::failure::Failure;
 
@@ -72,7 +72,7 @@ impl Spending {
         let sum = hours.entry(now_ms / HOUR_MS).or_default();
         *sum = sum.saturating_add(amount);
         let text = serde_json::to_string_pretty(&hours).map_err(Failure::failed)?;
-        private_file::replace(&self.file, &text)?;
+        replace_private_file(&self.file, &text)?;
         self.hours = hours;
         Ok(())
     }

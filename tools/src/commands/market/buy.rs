@@ -1,37 +1,55 @@
-//! `weft market buy`: buys a stream or a period, and prints each verified reading.
+//! `weft market buy` and `sample`: print the verified readings of a stream, a period or a sample.
 //!
 //! Invariant: a reading is printed before it is recorded as received. A crash in between prints it
 //! again, without a new payment. Notes go to standard error, so standard output has readings only.
 
 use std::{
     fs::{File, OpenOptions},
+    ops::Range,
     path::{Path, PathBuf},
     pin::pin,
     time::Duration,
 };
 
 use clap::value_parser;
+use serde::Serialize;
+use serde_json::json;
 use tokio::time::{Instant, sleep_until};
-use weft_client::host::market::{Budget, PurchasedReading};
+use weft_client::host::{
+    content::{decode, foreign},
+    machine_time,
+    market::{Budget, PurchasedReading},
+    time_text::TimeZone,
+};
 use weft_core::{
+    address::NetworkKind,
     market::batch::{Reading, SealLevel},
+    time::Time,
+    tx::ContentType,
     units::Amount,
 };
+use weft_job::ExportedReading;
 use weft_market::buyer::Exposure;
 use weft_sdk::{
-    ids::ShortId,
+    PeriodPrice,
     market::{
-        period::parse_period,
-        purchase::{OfferBuyer, Purchase, parse_level},
+        period::{KeptReading, parse_period},
+        purchase::{OfferBuyer, Purchase},
+        trust::BatchTrust,
     },
-    query::time_zone,
+};
+use weft_text::{
+    format::{grouped, hex},
+    ids::ShortId,
+    parse::{parse_level, time_zone},
 };
 
-use super::{ReadingRow, period};
 use crate::{
-    args::market::{ContextArgs, TrustArgs},
+    args::market::ContextArgs,
     failure::Failure,
-    output::Output,
+    files::destination::Destination,
+    output::{Output, text_or_hex},
+    print::table::wide::write_table,
     signals::shutdown_signal,
 };
 
@@ -85,14 +103,20 @@ pub(crate) struct Args {
     /// of `weft export`, and prints no readings
     #[arg(long, value_name = "FILE")]
     csv: Option<PathBuf>,
-    #[command(flatten)]
-    trust: TrustArgs,
+    /// Genesis or committee file; that committee or a successor must certify each batch before its
+    /// payment [default: that of `weft committee trust`, or else the genesis that the node reported
+    /// at the first run]
+    #[arg(long, value_name = "FILE", conflicts_with = "trust_node")]
+    committee: Option<PathBuf>,
+    /// Trust the node: do not verify the proofs of batches
+    #[arg(long)]
+    trust_node: bool,
     #[command(flatten)]
     context: ContextArgs,
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let market = args.context.check()?;
+    let client = args.context.client(output)?;
     let zone = time_zone(args.local)?;
     let times = parse_period(args.since.as_deref(), args.until.as_deref(), &zone)?;
     let table = args.csv.as_deref().filter(|_| times.is_none()).map(Table::open).transpose()?;
@@ -103,13 +127,14 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         readings: args.limit,
         ..Budget::of(args.max.unwrap_or_default())
     };
-    let buyer = OfferBuyer::open(&args.offer, &market, &args.trust.into(), output.notes()).await?;
+    let trust = BatchTrust { committee: args.committee, trust_node: args.trust_node };
+    let buyer = client.internal().buyer(&args.offer, &args.context.dir, &trust).await?;
     if args.quote {
-        return period::quote(&buyer, times, output).await;
+        return quote(&buyer, times, output).await;
     }
     if let Some(times) = times {
-        let kind = market.node.tips().await?.kind;
-        return period::buy(&buyer, times, budget, args.csv, zone, kind, output).await;
+        let kind = client.node().tips().await?.kind;
+        return buy_period(&buyer, times, budget, args.csv, zone, kind, output).await;
     }
     let bought = async { follow(buyer.buy(budget, None).await?, args.limit, table, output).await };
     let bought = bought.await;
@@ -202,5 +227,182 @@ async fn wait_for(deadline: Option<Instant>) {
     match deadline {
         Some(deadline) => sleep_until(deadline).await,
         None => std::future::pending().await,
+    }
+}
+
+/// Prints the price of `times`, or else of all stored readings.
+async fn quote(
+    buyer: &OfferBuyer,
+    times: Option<Range<Time>>,
+    output: Output,
+) -> Result<(), Failure> {
+    let price = buyer.quote(times.unwrap_or(Time::ZERO..machine_time())).await?;
+    let value = json!({ "offer": buyer.offer.to_string(), "readings": price.readings,
+        "new_readings": price.new_readings, "pruned_readings": price.pruned_readings,
+        "price": price.price.to_string(),
+        "spent": price.spent.to_string() });
+    output.show(&value, || describe(&price))
+}
+
+async fn buy_period(
+    buyer: &OfferBuyer,
+    times: Range<Time>,
+    budget: Budget,
+    csv: Option<PathBuf>,
+    zone: TimeZone,
+    kind: NetworkKind,
+    output: Output,
+) -> Result<(), Failure> {
+    // A file that cannot be written costs nothing.
+    let table = csv.map(|path| Destination::open(Some(path))).transpose()?;
+    let offer = buyer.listing().await?.offer;
+    let price = buyer.quote(times.clone()).await?;
+    output.note(&describe(&price));
+    let stream = offer.stream.as_str();
+    let kept = buyer.buy_period(times, price, budget).await?;
+    let Some((destination, writer)) = table else {
+        return kept.iter().try_for_each(|KeptReading { chunk, place, batch, reading }| {
+            output.value(&ReadingRow::new(stream, *chunk, *place, reading, batch.to_string()))
+        });
+    };
+    let issuer = offer.source.text(kind);
+    let decoded = kept.iter().flat_map(|KeptReading { reading, .. }| {
+        decode(stream, reading.content_type, &reading.bytes, reading.time.as_millis())
+    });
+    // The wide table has no place on the ledger.
+    let readings = decoded.map(|decoded| {
+        let stream = stream.to_owned();
+        let issuer = issuer.clone();
+        ExportedReading { decoded, stream, issuer, commit: 0, leaf: 0, committed: 0 }
+    });
+    let rows = write_table(readings, &destination, writer, zone, output)?;
+    let Some(file) = destination.complete()? else { return Ok(()) };
+    let file = file.display().to_string();
+    output.show(&json!({ "file": file, "rows": rows }), || format!("wrote {file}: {rows} rows"))
+}
+
+fn describe(price: &PeriodPrice) -> String {
+    let all = price.readings;
+    let new = price.new_readings;
+    let amount = grouped(price.price);
+    match (all, new) {
+        (0, _) => "the seller has no readings in this period".to_owned(),
+        (_, 0) => format!("this directory has bought all {all} readings before; the price is 0"),
+        _ if new == all => format!("{all} readings, in whole chunks, cost {amount}"),
+        _ => format!("{new} of {all} readings, in whole chunks, are new, and cost {amount}"),
+    }
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct SampleArgs {
+    /// Id of the offer, as shown by `weft market list`
+    offer: ShortId,
+    #[command(flatten)]
+    context: ContextArgs,
+}
+
+pub(crate) async fn sample(args: SampleArgs, output: Output) -> Result<(), Failure> {
+    let client = args.context.client(output)?;
+    let (stream, terms) = client.internal().sample(&args.offer).await?;
+    for sample in &terms.chunks {
+        let blinding = sample.chunk.readings().get(sample.chunk.without_blinding().len());
+        for (place, reading) in sample.chunk.without_blinding().iter().enumerate() {
+            let row =
+                ReadingRow::new(&stream, sample.sequence, place, reading, sample.batch.to_string());
+            output.value(&row.with_blinding(blinding))?;
+        }
+    }
+    let count = terms.chunks.len();
+    let quote = terms.quote;
+    let price = quote.price;
+    let unit = quote.unit.name();
+    let chunks = match quote.next.checked_sub(1) {
+        Some(last) if quote.first <= last => format!("chunks {} to {last}", quote.first),
+        _ => "no chunks yet".to_owned(),
+    };
+    output.note(&format!("{count} sample chunks; price: {price} per {unit}; for sale: {chunks}"));
+    Ok(())
+}
+
+/// Reading with its position in the stream. The names of the fields are part of the interface.
+#[derive(Debug, Serialize)]
+pub(super) struct ReadingRow {
+    /// Name of the stream.
+    stream: String,
+    /// Sequence of the chunk.
+    chunk: u64,
+    /// Position in the chunk, from 0.
+    place: usize,
+    /// Time of the measurement, in ms since the Unix epoch.
+    time: u64,
+    /// Name or number of the content type.
+    content_type: String,
+    /// Content, if it is valid UTF-8.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    text: Option<String>,
+    /// Other content, in hexadecimal.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    data: Option<String>,
+    /// Body that contains the chunk's batch, for `weft proof`.
+    batch: String,
+    /// Total number of ticks paid, including this chunk; absent for a sample.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ticks: Option<u32>,
+    /// Whether the committee's proof of the batch was verified; absent for a sample.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    proved: Option<bool>,
+    /// Random bytes that end the chunk, in hexadecimal, for `weft agree evidence`; only at place 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    blinding: Option<String>,
+}
+
+impl ReadingRow {
+    /// Column names of [`Self::columns`].
+    const COLUMNS: [&'static str; 6] =
+        ["time", "stream", "chunk", "place", "content_type", "value"];
+
+    /// Creates the row of a sample reading at `place` in `chunk`.
+    pub(super) fn new(
+        stream: &str,
+        chunk: u64,
+        place: usize,
+        reading: &Reading,
+        batch: String,
+    ) -> Self {
+        let ContentType(number) = reading.content_type;
+        let name = reading.content_type.name();
+        let (text, data) = text_or_hex(&reading.bytes);
+        Self {
+            stream: stream.to_owned(),
+            chunk,
+            place,
+            time: reading.time.as_millis(),
+            content_type: name.map_or_else(|| number.to_string(), str::to_owned),
+            text,
+            data,
+            batch,
+            ticks: None,
+            proved: None,
+            blinding: None,
+        }
+    }
+
+    /// Adds the fields of a bought reading.
+    fn with_payment(self, ticks: u32, proved: bool) -> Self {
+        Self { ticks: Some(ticks), proved: Some(proved), ..self }
+    }
+
+    fn with_blinding(self, blinding: Option<&Reading>) -> Self {
+        Self { blinding: blinding.filter(|_| self.place == 0).map(|it| hex(&it.bytes)), ..self }
+    }
+
+    /// Values for a CSV file.
+    fn columns(&self) -> [String; 6] {
+        let value = self.text.as_ref().or(self.data.as_ref()).cloned().unwrap_or_default();
+        let chunk = self.chunk.to_string();
+        let place = self.place.to_string();
+        let stream = self.stream.clone();
+        [self.time.to_string(), stream, chunk, place, self.content_type.clone(), value]
+            .map(|text| foreign::cell(&text).into())
     }
 }

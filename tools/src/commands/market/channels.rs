@@ -1,25 +1,28 @@
-//! `weft market channels`: lists the payment channels of an account with deposit and claims.
+//! `weft market channels`, `claim`, `close`, `withdraw` and `top-up`: list and change channels.
+//!
+//! Each change returns after its transaction is final.
 
-use weft_client::host::{ChannelState, LedgerChannel, NodeClient};
-use weft_sdk::{files::labels::labelled, text::date};
+use clap::value_parser;
+use serde_json::json;
+use weft_client::host::{ChannelState, LedgerChannel};
+use weft_core::{time::Span, units::Amount};
+use weft_sdk::market::sell_options::DAYS_MAX;
+use weft_text::{format::date, ids::ShortId, labels::labelled};
 
-use crate::{account::AccountArgs, failure::Failure, output::Output};
-
-/// Number of channels per request.
-const PAGE: u16 = 200;
+use crate::{account::AccountArgs, args::market::ContextArgs, failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
-pub(crate) struct Args {
+pub(crate) struct ListArgs {
     #[command(flatten)]
     whose: AccountArgs,
     #[command(flatten)]
     target: crate::target::Target,
 }
 
-pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let node = args.target.client()?;
-    let address = args.whose.address(&node).await?;
-    let channels = list_all(&node, &address).await?;
+pub(crate) async fn list(args: ListArgs, output: Output) -> Result<(), Failure> {
+    let client = args.target.library(None, output)?;
+    let address = args.whose.address(client.node()).await?;
+    let channels = client.internal().channels(&address).await?;
     for channel in &channels {
         output.show(channel, || describe(channel, &address))?;
     }
@@ -27,23 +30,6 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         output.note(&format!("{address} has no open channel"));
     }
     Ok(())
-}
-
-/// Lists all channels of an account that have not ended.
-pub(super) async fn list_all(
-    node: &NodeClient,
-    address: &str,
-) -> Result<Vec<LedgerChannel>, Failure> {
-    let mut channels = Vec::new();
-    let mut after = None;
-    loop {
-        let page = node.channels(address, after.as_deref(), PAGE).await?;
-        channels.extend(page.items);
-        if after.as_ref() == Some(&page.next) || (after.is_none() && page.next == "0") {
-            return Ok(channels);
-        }
-        after = Some(page.next);
-    }
 }
 
 fn describe(channel: &LedgerChannel, address: &str) -> String {
@@ -66,4 +52,106 @@ fn describe(channel: &LedgerChannel, address: &str) -> String {
         "{id}  {state}, {other}\n  {claimed} paid units of {price} collected: paid out {paid_out} \
          of {deposit}, rest {rest}, expires {expiry}"
     )
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct ClaimArgs {
+    /// Id of the channel [default: all channels]
+    channel: Option<ShortId>,
+    #[command(flatten)]
+    context: ContextArgs,
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct CloseArgs {
+    /// Id of the channel, as shown by `weft market channels`
+    channel: ShortId,
+    #[command(flatten)]
+    context: ContextArgs,
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct WithdrawArgs {
+    /// Id of the channel, as shown by `weft market channels`
+    channel: ShortId,
+    #[command(flatten)]
+    context: ContextArgs,
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct TopUpArgs {
+    /// Id of the channel, as shown by `weft market channels`
+    channel: ShortId,
+    /// Amount to add, in base units
+    amount: u64,
+    /// Time until the new expiry, in hours. An earlier expiry than the current one has no effect
+    #[arg(
+        long,
+        value_name = "HOURS",
+        default_value_t = 24,
+        value_parser = value_parser!(u32).range(..=i64::from(DAYS_MAX) * 24),
+    )]
+    hours: u32,
+    #[command(flatten)]
+    context: ContextArgs,
+}
+
+pub(crate) async fn claim(args: ClaimArgs, output: Output) -> Result<(), Failure> {
+    let client = args.context.client(output)?;
+    let mut all = Vec::new();
+    let result = client.internal().claim(&args.context.dir, args.channel.as_ref(), &mut all).await;
+    for claimed in &all {
+        let channel = claimed.channel;
+        let index = claimed.index;
+        let paid_out = claimed.paid_out.map(|amount| amount.to_string());
+        let value = json!({ "channel": channel.to_string(), "ticks": index,
+                "paid_out": paid_out });
+        output.show(&value, || match paid_out {
+            Some(paid_out) => {
+                format!("{channel}  {index} paid units collected, {paid_out} paid out")
+            }
+            None => format!("{channel}  already settled"),
+        })?;
+    }
+    result?;
+    if all.is_empty() {
+        output.note("no payments found in this directory; --dir DIR selects another");
+    }
+    Ok(())
+}
+
+pub(crate) async fn close(args: CloseArgs, output: Output) -> Result<(), Failure> {
+    let client = args.context.client(output)?;
+    let closed = client.internal().close_channel(&args.context.dir, &args.channel).await?;
+    output.show(&closed, || {
+        let id = closed.id;
+        let paid_out = closed.paid_out;
+        let rest = closed.rest;
+        format!("{id}  closed: {paid_out} paid out, {rest} refunded to {}", labelled(&closed.payer))
+    })
+}
+
+pub(crate) async fn withdraw(args: WithdrawArgs, output: Output) -> Result<(), Failure> {
+    let client = args.context.client(output)?;
+    show_rest(&client.internal().withdraw_channel(&args.context.dir, &args.channel).await?, output)
+}
+
+pub(crate) async fn top_up(args: TopUpArgs, output: Output) -> Result<(), Failure> {
+    let client = args.context.client(output)?;
+    let amount = Amount(args.amount);
+    let lifetime = Span::from_secs(u64::from(args.hours) * 3_600);
+    show_rest(&client.internal().top_up_channel(&args.channel, amount, lifetime).await?, output)
+}
+
+fn show_rest(channel: &LedgerChannel, output: Output) -> Result<(), Failure> {
+    output.show(channel, || {
+        let id = channel.id;
+        let deposit = channel.terms.deposit;
+        let rest = channel.rest;
+        if channel.state == ChannelState::Closed {
+            return format!("{id}  rest: {rest} of {deposit}, refunded to the payer");
+        }
+        let due = date(channel.due);
+        format!("{id}  rest: {rest} of {deposit}, refunded to the payer after {due}")
+    })
 }

@@ -6,14 +6,9 @@
 //! Invariant: all runs of a buyer in one directory together spend at most `--max` on an offer.
 
 mod buy;
-mod channel_actions;
 mod channels;
-mod end;
-mod list;
-mod period;
-mod reading_row;
+mod offers;
 mod revenue;
-mod sample;
 mod sell;
 
 use clap::Subcommand;
@@ -25,8 +20,6 @@ use crate::{
     failure::Failure,
     output::Output,
 };
-
-use reading_row::ReadingRow;
 
 /// Last paragraph of `weft market --help`.
 const AFTER_HELP: &str = "\
@@ -51,25 +44,25 @@ enum Command {
     /// Seller: sell private streams, standard input, a CSV file, or this machine's telemetry
     Sell(Box<sell::Args>),
     /// Seller: end an offer; its bond returns, and its running seller stops
-    End(end::Args),
+    End(offers::EndArgs),
     /// Search the offers by words, unit and area
-    List(list::Args),
+    List(offers::ListArgs),
     /// Buyer: show free sample readings of an offer
-    Sample(sample::Args),
+    Sample(buy::SampleArgs),
     /// Buyer: buy a stream or a period, and print each reading as a JSON line
     Buy(buy::Args),
     /// List the payment channels of an account, as buyer and as seller
-    Channels(channels::Args),
+    Channels(channels::ListArgs),
     /// Seller: show the revenue of an account from its channels, and unclaimed payments
     Revenue(revenue::Args),
     /// Seller: collect the payments of buyers; `sell` does this by itself while it runs
-    Claim(channel_actions::ClaimArgs),
+    Claim(channels::ClaimArgs),
     /// Seller: close a channel, which collects its payments and refunds the rest to the buyer
-    Close(channel_actions::CloseArgs),
+    Close(channels::CloseArgs),
     #[command(about = withdraw_about())]
-    Withdraw(channel_actions::WithdrawArgs),
+    Withdraw(channels::WithdrawArgs),
     /// Buyer: increase the deposit of a channel
-    TopUp(Once<channel_actions::TopUpArgs>),
+    TopUp(Once<channels::TopUpArgs>),
 }
 
 /// Description of `withdraw`, with the delay for channels that `buy` opens.
@@ -84,17 +77,15 @@ fn withdraw_about() -> String {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     match args.command {
         Command::Sell(args) => sell::run(*args, output).await,
-        Command::End(args) => end::run(args, output).await,
-        Command::List(args) => list::run(args, output).await,
-        Command::Sample(args) => sample::run(args, output).await,
+        Command::End(args) => offers::end(args, output).await,
+        Command::List(args) => offers::list(args, output).await,
+        Command::Sample(args) => buy::sample(args, output).await,
         Command::Buy(args) => buy::run(args, output).await,
-        Command::Channels(args) => channels::run(args, output).await,
+        Command::Channels(args) => channels::list(args, output).await,
         Command::Revenue(args) => revenue::run(args, output).await,
-        Command::Claim(args) => tracked(channel_actions::claim(args, output)).await,
-        Command::Close(args) => tracked(channel_actions::close(args, output)).await,
-        Command::Withdraw(args) => tracked(channel_actions::withdraw(args, output)).await,
-        Command::TopUp(args) => {
-            args.run(async |args| channel_actions::top_up(args, output).await).await
-        }
+        Command::Claim(args) => tracked(channels::claim(args, output)).await,
+        Command::Close(args) => tracked(channels::close(args, output)).await,
+        Command::Withdraw(args) => tracked(channels::withdraw(args, output)).await,
+        Command::TopUp(args) => args.run(async |args| channels::top_up(args, output).await).await,
     }
 }

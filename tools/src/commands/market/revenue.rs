@@ -3,15 +3,11 @@
 use std::{collections::BTreeSet, path::PathBuf};
 
 use serde_json::json;
-use weft_client::host::{LedgerChannel, NodeClient, codes, statement::StatementQuery};
+use weft_client::host::{LedgerChannel, codes, statement::StatementQuery};
 use weft_core::statement::{Cause, EntryKind};
-use weft_sdk::{
-    market::{context::MarketContext, payments_file},
-    statement::scan,
-    text::date,
-};
+use weft_sdk::{Client, StatementEntry};
+use weft_text::format::date;
 
-use super::channels::list_all;
 use crate::{account::AccountArgs, failure::Failure, output::Output, target::Target};
 
 #[derive(Debug, clap::Args)]
@@ -34,9 +30,9 @@ struct Ended {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let node = args.target.client()?;
-    let address = args.whose.address(&node).await?;
-    let channels = list_all(&node, &address).await?;
+    let client = args.target.library(None, output)?;
+    let address = args.whose.address(client.node()).await?;
+    let channels = client.internal().channels(&address).await?;
     let sold: Vec<_> = channels.iter().filter(|one| one.terms.payee == address).collect();
     let sum = |amount: &dyn Fn(&LedgerChannel) -> u64| {
         sold.iter().map(|channel| u128::from(amount(channel))).sum::<u128>()
@@ -45,8 +41,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let locked = sum(&|channel| channel.rest);
     let ticks = sum(&|channel| channel.claimed.into());
     let open = sold.iter().map(|channel| channel.id.to_string()).collect();
-    let ended = ended(&node, &address, &open, output).await?;
-    let paid = payments_file::read(&MarketContext { node, key: None, dir: args.dir });
+    let ended = ended(&client, &address, &open, output).await?;
+    let paid = client.internal().paid_units(&args.dir);
     let unclaimed = sum(&|channel| {
         let ticks =
             paid.get(&channel.id.to_string()).map_or(0, |it| it.saturating_sub(channel.claimed));
@@ -73,7 +69,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 }
 
 async fn ended(
-    node: &NodeClient,
+    client: &Client,
     address: &str,
     open: &BTreeSet<String>,
     output: Output,
@@ -81,14 +77,14 @@ async fn ended(
     let mut ended = Ended::default();
     let mut query = StatementQuery::default();
     query.cause = Some(Cause::Channel.name().to_owned());
-    let scanned = scan(node, address, query, |entry| {
+    let add = |entry: StatementEntry| {
         if entry.kind == EntryKind::Credit.name() && !open.contains(&entry.id) {
             ended.paid_out += u128::from(entry.amount);
             ended.channels.insert(entry.id);
         }
         Ok::<_, Failure>(())
-    });
-    match scanned.await {
+    };
+    match client.internal().scan_statement(address, query, add).await {
         Err(error) if error.code() == Some(codes::NOT_FOUND) => {
             output.note("note: closed channels are missing, because this node has no statements");
         }

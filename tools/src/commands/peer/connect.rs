@@ -8,7 +8,7 @@ use weft_client::{
     peer::{Policy, Request, Session},
 };
 use weft_core::device::{Actions, Scope};
-use weft_sdk::files::labels::labelled;
+use weft_text::{format::span, labels::labelled};
 
 use super::{HandshakeArgs, mdns};
 use crate::{
@@ -21,7 +21,6 @@ use crate::{
         uri,
     },
     target::Target,
-    time::span,
 };
 
 #[derive(Debug, clap::Args)]

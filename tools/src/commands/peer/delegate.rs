@@ -12,15 +12,16 @@ use weft_core::{
     device::{AccountRef, Actions, Receiver, Rights, Scope},
     time::Span,
 };
-use weft_sdk::{
-    devices::parse_pattern,
-    files::{labels::labelled, text_file},
-    ids::prefix::{self, parse_prefix},
+use weft_text::{
+    files::create_file,
+    format::until_text,
+    ids::{find_by_prefix, parse_prefix},
+    labels::labelled,
+    parse::parse_pattern,
 };
 
 use super::{DeviceArgs, parse_positive_span};
 use crate::{
-    devices::view,
     failure::{Exit, Failure},
     output::Output,
     peers::{files::TokenFile, uri},
@@ -67,7 +68,7 @@ pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let kind = file.trust.kind;
     let grants = file.proved_grants()?;
     let is_own = |to: AccountRef| to.address == file.address;
-    let id = prefix::find(&args.grant, grants.iter().map(|(grant, _)| grant.id))?;
+    let id = find_by_prefix(&args.grant, grants.iter().map(|(grant, _)| grant.id))?;
     let found = grants.iter().find(|(grant, _)| {
         Some(grant.id) == id && grant.rights.receiver.account().is_some_and(is_own)
     });
@@ -100,14 +101,14 @@ pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     })?;
     let expiry = token.grant().expiry;
     let scope = token.grant().rights.scope.clone();
-    text_file::create(&args.out, &TokenFile { token, parent: (*proof).clone() }.to_bytes())?;
+    create_file(&args.out, &TokenFile { token, parent: (*proof).clone() }.to_bytes())?;
 
     let value = json!({
         "file": args.out.display().to_string(), "parent": parent.id.to_string(), "receiver": to,
         "expiry": expiry.map(|expiry| expiry.as_millis()),
     });
     output.show(&value, || {
-        format!("delegated  {actions} {scope} to {}, {}", labelled(&to), view::until(expiry))
+        format!("delegated  {actions} {scope} to {}, {}", labelled(&to), until_text(expiry))
     })
 }
 

@@ -13,7 +13,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 use weft_core::digest::Hasher;
-use weft_sdk::text::hex;
+use weft_text::format::hex;
 
 use crate::peers::frames::{Reply, ReplyKind};
 

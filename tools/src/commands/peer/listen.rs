@@ -22,9 +22,8 @@ use weft_core::{
     address::{Address, NetworkKind},
     device::{Actions, Scope},
 };
-use weft_sdk::{
-    account::beside, advertise::Advertiser, devices::parse_pattern, files::labels::labelled,
-};
+use weft_sdk::advertise::Advertiser;
+use weft_text::{files::beside, labels::labelled, parse::parse_pattern};
 
 use super::{
     HandshakeArgs, handler,

@@ -4,13 +4,13 @@ use std::path::PathBuf;
 
 use serde_json::json;
 use weft_client::host::machine_time;
-use weft_sdk::ids::ShortId;
+use weft_text::{
+    format::{device_state, span},
+    ids::ShortId,
+};
 
 use super::DeviceArgs;
-use crate::{
-    devices::view, failure::Failure, output::Output, peers::proofs::Refresh, target::Target,
-    time::span,
-};
+use crate::{failure::Failure, output::Output, peers::proofs::Refresh, target::Target};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
@@ -39,7 +39,7 @@ pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let name = path.display();
     let count = file.grants.len();
     let genesis = file.trust.genesis;
-    let state = device.as_ref().map(view::state);
+    let state = device.as_ref().map(device_state);
     let value = json!({
         "file": name.to_string(), "address": text, "state": state,
         "time": time.as_millis(), "grants": count, "genesis": genesis.to_string(),

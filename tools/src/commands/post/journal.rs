@@ -15,7 +15,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 use siphasher::sip128::{Hasher128 as _, SipHasher24};
 use weft_client::host::NewReading;
-use weft_sdk::account::beside;
+use weft_text::files::beside;
 
 /// Maximum number of imports in the journal. Beyond it, the oldest one is dropped.
 const IMPORTS_MAX: usize = 64;

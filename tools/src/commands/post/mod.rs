@@ -1,53 +1,59 @@
 //! `weft post`: posts a reading, lines, the readings of a file, or the digests of files.
 //!
-//! `import` and `journal` post a file, and resume after an interruption. `overlap` finds rows that
-//! the stream has.
+//! `import` posts a file without the rows that the stream has, and resumes from its `journal`.
 //!
 //! Invariant: ids are printed in the order of the readings, each after the node has stored its
 //! reading. The first error ends the command, and so does a reading that the ledger refused.
+//!
+//! Invariant: `--digest` hashes all files, and stores their salts, before the first one is posted.
 
-mod batching;
-mod counted;
-mod digests;
 mod import;
 mod journal;
-mod overlap;
 
-use std::{fs, path::PathBuf, time::Duration};
+use std::{fs, iter, path::PathBuf, time::Duration};
 
 use clap::ArgGroup;
-use futures_util::StreamExt as _;
+use futures_util::{
+    FutureExt as _, StreamExt as _,
+    stream::{self, FusedStream},
+};
 use serde_json::json;
-use weft_client::host::{Attach, Posted, Poster};
+use tokio::time::{Instant, timeout_at};
+use weft_client::host::{Attach, Posted, Poster, content::batch::READINGS_MAX};
 use weft_core::{
     digest::KeyId,
     keys::Sign as _,
     tx::{ContentType, StreamName},
 };
 use weft_sdk::{
+    CountOptions,
     account::Account,
     clock::clock_correction,
-    content::{Destination, parse_content_type},
+    content::Destination,
     session::{
         key_check,
         sender::{Member, Sender},
     },
 };
+use weft_text::{
+    format::hex,
+    parse::{Item, parse_content_type},
+};
 
 use self::{
-    digests::DigestArgs,
-    import::Importer,
+    import::{Importer, Overlap},
     journal::{Import, Journal},
-    overlap::Overlap,
 };
 use crate::{
     failure::Failure,
+    files::digest::{FileDigest, hash_all},
     import::{
         file::Form,
         options::FormatOptions,
         source::{self, Items, Source},
     },
     output::Output,
+    signals::shutdown_signal,
     target::Target,
 };
 
@@ -56,6 +62,15 @@ const CHUNK_MAX: usize = 64;
 
 /// Default time to wait for the outcomes, at the end.
 const OUTCOME_TIME: Duration = Duration::from_secs(5);
+
+/// Longest time for which a row of a pipe waits for further rows.
+const GATHER_TIME: Duration = Duration::from_secs(1);
+
+/// Maximum number of rows that are read already, and are still posted after a signal.
+const WAITING_MAX: usize = 4_096;
+
+/// Number of new rows from which a file counts as large.
+const LARGE_ROWS: u64 = 10_000;
 
 #[derive(Debug, clap::Args)]
 #[command(
@@ -124,7 +139,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let destination = Destination { stream: &args.stream, content_type: args.content_type, clock };
     let source = open_source(&args, destination, output)?;
     if args.counted {
-        counted::start(&args, output).await?;
+        start_count(&args, output).await?;
     }
     if matches!(&source, Source::File(file) if file.count == 0) {
         return Ok(());
@@ -245,12 +260,12 @@ async fn post_all(
     sender: &mut Sender<'_>,
     output: Output,
 ) -> Result<(), Failure> {
-    let items = if is_batched { batching::until_signal(items) } else { items };
+    let items = if is_batched { until_signal(items) } else { items };
     let mut chunks = items.ready_chunks(if is_batched { 1 } else { CHUNK_MAX });
     let mut skipped = 0;
     while let Some(mut chunk) = chunks.next().await {
         if is_batched {
-            batching::gather(&mut chunk, &mut chunks).await;
+            gather(&mut chunk, &mut chunks).await;
         }
         destination.clock.follow_step(sender.node, output.notes()).await;
         let mut members = Vec::new();
@@ -296,5 +311,90 @@ fn show(posted: &Posted, readings: usize, args: &Args, output: Output) -> Result
 fn note_skipped(count: u64, output: Output) {
     if count > 0 {
         output.note(&format!("rows skipped: {count}; the stream has their time and content"));
+    }
+}
+
+/// Changes nothing if the stream of this account is counted already.
+async fn start_count(args: &Args, output: Output) -> Result<(), Failure> {
+    let client = args.target.library(args.key.as_deref(), output)?;
+    let mut options = CountOptions::default();
+    options.issuer = Some(client.address().await?);
+    client.count_streams(&[&args.stream], &options).await?;
+    Ok(())
+}
+
+/// Adds further rows to `rows`, until a batch is full or [`GATHER_TIME`] has passed.
+async fn gather<T>(rows: &mut Vec<T>, further: &mut (impl FusedStream<Item = Vec<T>> + Unpin)) {
+    let until = Instant::now() + GATHER_TIME;
+    while rows.len() < READINGS_MAX
+        && let Ok(Some(more)) = timeout_at(until, further.next()).await
+    {
+        rows.extend(more);
+    }
+}
+
+/// Ends `rows` at a shutdown signal, so that the gathered ones are posted. The last item is then an
+/// error, because the input may have had more.
+fn until_signal(rows: Items) -> Items {
+    let signal = Box::pin(shutdown_signal());
+    let items = stream::unfold(Some((rows, signal)), async |state| {
+        let (mut rows, mut signal) = state?;
+        tokio::select! {
+            biased;
+            asked = &mut signal => {
+                let ended = Failure::failed("a signal has ended the input");
+                let waiting = iter::from_fn(|| rows.next().now_or_never()?).take(WAITING_MAX);
+                Some((waiting.chain([Err(asked.err().unwrap_or(ended))]).collect(), None))
+            }
+            row = rows.next() => Some((vec![row?], Some((rows, signal)))),
+        }
+    });
+    items.flat_map(stream::iter).boxed()
+}
+
+fn suggest(rows: u64, output: Output) {
+    if rows >= LARGE_ROWS {
+        output.note(&format!(
+            "each of the {rows} rows becomes a transaction; --batch is faster, takes a fraction of \
+             the space at each node, and prints one id per batch"
+        ));
+    }
+}
+
+#[derive(Debug, clap::Args)]
+struct DigestArgs {
+    /// Post size and SHA-256 of each file, and of each file in a folder, without its content.
+    /// `weft verify PROOF --content FILE` checks a file later
+    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with = "content_type")]
+    digest: Vec<PathBuf>,
+    /// With --digest: also post the name of each file
+    #[arg(long, requires = "digest", alias = "name")]
+    names: bool,
+    /// With --digest: hide a document that others could guess. Keep the new FILE.salt: no check
+    /// works without it
+    #[arg(long, requires = "digest")]
+    blind: bool,
+}
+
+impl DigestArgs {
+    fn items(&self) -> Result<Items, Failure> {
+        let mut items = Vec::new();
+        for file in hash_all(&self.digest)? {
+            let mut digest = match self.blind {
+                true => FileDigest { sha256_blinded: Some(file.blind()?), ..FileDigest::default() },
+                false => FileDigest {
+                    size: Some(file.size),
+                    sha256: Some(hex(&file.sha256)),
+                    ..FileDigest::default()
+                },
+            };
+            digest.name = self.names.then_some(file.name);
+            let bytes = serde_json::to_vec(&digest).map_err(Failure::failed)?;
+            items.push(Ok(Item { place: file.path.display().to_string(), bytes, time: None }));
+        }
+        if items.is_empty() {
+            return Err(Failure::usage("--digest found no file").next("check the folder"));
+        }
+        Ok(stream::iter(items).boxed())
     }
 }

@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use weft_node::Config;
+use weft_node::NodeSettings;
 
 use crate::{args::environment, failure::Failure};
 
@@ -30,7 +30,9 @@ impl NodeSelection {
     /// Returns the data directories of the selected nodes; at least one.
     pub(super) fn data_dirs(&self) -> Result<Vec<PathBuf>, Failure> {
         let dirs = match (&self.config, &self.data_dir) {
-            (Some(file), _) => vec![Config::load(Some(file), environment(), &[])?.node.data_dir],
+            (Some(file), _) => {
+                vec![NodeSettings::load(Some(file), environment(), &[])?.released.node.data_dir]
+            }
             (None, Some(dir)) => vec![dir.clone()],
             (None, None) => network_dirs(&self.dir)?,
         };
@@ -54,7 +56,7 @@ fn network_dirs(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
         let name = entry.file_name();
         let index = name.to_str().and_then(|name| name.strip_prefix("node")?.strip_suffix(".toml"));
         if index.is_some_and(|index| index.bytes().all(|byte| byte.is_ascii_digit())) {
-            dirs.push(Config::load(Some(&entry.path()), [], &[])?.node.data_dir);
+            dirs.push(NodeSettings::load(Some(&entry.path()), [], &[])?.released.node.data_dir);
         }
     }
     dirs.sort();

@@ -9,7 +9,6 @@ use std::{
 
 use serde_json::json;
 use weft_client::host::{CaptureJob, EpcisClient, EpcisCompany, EventState};
-use weft_sdk::devices::Resolver;
 use weft_trace::{Event, Record};
 
 use super::{
@@ -22,6 +21,7 @@ use crate::{
     failure::{Exit, Failure},
     output::Output,
     print::trace::counted,
+    target::open_client,
     time::now_ms,
 };
 
@@ -150,11 +150,9 @@ async fn logger_uri(own: &CompanyArgs, name: &str) -> Result<String, Failure> {
     if name.starts_with("weft:") {
         return Ok(name.to_owned());
     }
-    let node = own.target.client()?;
-    let kind = node.tips().await?.kind;
-    let source =
-        Resolver::new(&node, kind, own.registry.devices.as_deref(), None).source(name).await?;
-    Ok(format!("weft:{}/{}", source.issuer.text(kind), source.stream))
+    let mut settings = own.target.settings();
+    settings.devices.clone_from(&own.registry.devices);
+    Ok(open_client(settings, Output::selected())?.internal().source_uri(name).await?)
 }
 
 /// Refuses an id with other content, and notes the events on which the command has no effect.

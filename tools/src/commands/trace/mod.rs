@@ -4,18 +4,17 @@
 //! capture, withdraw   send events; input: reads a file; sheet: converts its rows
 //! preview             the events of a capture that are new, known or withdrawn
 //! show                the trace; sensors: its logger readings; recall: its recall list
-//! share, follow       partners; sources, at the machine of the gateway
+//! partners            share and follow, at the machine of the gateway
 //! company             the connection to the gateway
 //! ```
 
 mod capture;
 mod company;
-mod follow;
 mod input;
+mod partners;
 mod preview;
 mod recall;
 mod sensors;
-mod share;
 mod sheet;
 mod show;
 mod withdraw;
@@ -48,9 +47,9 @@ enum Action {
     #[command(after_help = "`weft trace capture FILE --withdraw` withdraws all events of a file.")]
     Withdraw(withdraw::Args),
     /// Add a partner, which then reads the events that you capture for it
-    Share(share::Args),
+    Share(partners::ShareArgs),
     /// Let your gateway receive the events that another company shares
-    Follow(follow::Args),
+    Follow(partners::FollowArgs),
     /// End the following of another company; the received events stay
     Unfollow {
         /// Name of your company
@@ -67,12 +66,12 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         (Some(item), None) => show::run(own, &item, &args.show, output).await,
         (None, Some(Action::Capture(args))) => capture::run(own, &args, output).await,
         (None, Some(Action::Withdraw(args))) => withdraw::run(own, &args, output).await,
-        (None, Some(Action::Share(args))) => share::run(&registry()?, &args, output).await,
+        (None, Some(Action::Share(args))) => partners::share(&registry()?, &args, output).await,
         (None, Some(Action::Follow(args))) => {
-            follow::run(&registry()?, &own.target, &args, output).await
+            partners::follow(&registry()?, &own.target, &args, output).await
         }
         (None, Some(Action::Unfollow { company, source })) => {
-            follow::end(&registry()?, &company, &source, output).await
+            partners::unfollow(&registry()?, &company, &source, output).await
         }
         _ => {
             Err(Failure::usage("expected either an item or a command")

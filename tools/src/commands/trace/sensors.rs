@@ -8,17 +8,15 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use weft_client::host::{NodeClient, TimeQuery, content::Decoded};
 use weft_core::{time::Time, tx::ContentType};
-use weft_sdk::{
-    query::{PAGE_READINGS, retry},
-    text::date,
-};
+use weft_sdk::query::{PAGE_READINGS, retry};
+use weft_text::format::{date, span};
 use weft_trace::{LoggerSpan, Trace};
 
 use crate::{
     failure::Failure,
     output::Output,
     print::trace::{TraceText, counted},
-    time::{now_ms, span},
+    time::now_ms,
 };
 
 /// Fields of one logger in a summary. Further fields are left out.

@@ -13,7 +13,7 @@ use weft_client::host::{
     machine_time,
     time_text::{self, TimeZone},
 };
-use weft_sdk::query::time_zone;
+use weft_text::parse::time_zone;
 use weft_trace::{Assessment, Trace, TraceFile, format_time};
 
 use super::{

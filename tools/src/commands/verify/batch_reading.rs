@@ -10,7 +10,7 @@ use weft_core::{
     tx::{Data, Payload},
 };
 use weft_market::access::{FleetReading, ProvenReading};
-use weft_sdk::text::date;
+use weft_text::format::date;
 
 use crate::{
     failure::{Exit, Failure},

@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 use weft_core::{outcome::Outcome, time::Time, tx::Body};
-use weft_sdk::{VerifiedRange, text::date};
+use weft_sdk::VerifiedRange;
+use weft_text::format::date;
 
 use super::matching::{Anchor, Finding, State, compare};
 use crate::{

@@ -5,7 +5,7 @@
 use std::collections::HashMap;
 
 use serde::Serialize;
-use weft_sdk::text::hex;
+use weft_text::format::hex;
 
 use crate::files::digest::{FileDigest, HashedFile};
 

@@ -5,14 +5,14 @@ use std::path::Path;
 use serde::Serialize;
 use weft_client::host::time_text::{self, TimeZone};
 use weft_core::time::Time;
-use weft_sdk::{
-    Period, RangeCheck, RangeReading, VerifiedRange,
-    files::labels::labelled,
-    text::{date, values},
+use weft_sdk::{Period, RangeCheck, RangeReading, VerifiedRange};
+use weft_text::{
+    format::{date, span, values},
+    labels::labelled,
 };
 
 use super::content::Comparison;
-use crate::{failure::Failure, output::Output, time::span};
+use crate::{failure::Failure, output::Output};
 
 /// Size of the lines that are printed together, in bytes.
 const PRINTED_BYTES: usize = 1 << 16;

@@ -15,15 +15,15 @@ use weft_core::{
     keys::HostVerifier,
     state_proof::StateProof,
 };
-use weft_sdk::agreements::source::DefinedSource;
 use weft_sdk::{
+    StepLine,
     agreements::{
         rules::Rules,
-        step_text::{StepLine, missing_text},
+        source::DefinedSource,
         view::{Overview, table},
     },
-    text::minute,
 };
+use weft_text::format::{minute, missing_text};
 use weft_vm::Entry;
 
 use crate::{

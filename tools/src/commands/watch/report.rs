@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 use weft_client::host::content::foreign;
-use weft_sdk::{Tags, text::date};
+use weft_sdk::Tags;
+use weft_text::format::date;
 
 use super::alarms::{NAME_BYTES_MAX, SERIES_MAX};
 

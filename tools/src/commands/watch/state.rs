@@ -8,7 +8,8 @@ use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
 use serde_json::{Value, json};
 use siphasher::sip::SipHasher24;
 use weft_job::{CommitMark, CursorFile};
-use weft_sdk::{FollowCursor, Tags, text::hex};
+use weft_sdk::{FollowCursor, Tags};
+use weft_text::format::hex;
 
 use super::{
     alarms::{Alarms, Input, Rules},

@@ -118,19 +118,6 @@ pub async fn replace_token(
     Ok(DeviceToken::describe(registry, name, &token, None).await)
 }
 
-/// Replaces each setting that has a value in `input`, or with `reset` all. Returns the result.
-pub async fn set_input(
-    registry: &RegistryAccess,
-    name: &DeviceName,
-    input: InputSettings,
-    reset: bool,
-) -> Result<InputSettings, Error> {
-    let change = DeviceChange { input: Some(input), reset_input: reset, ..DeviceChange::default() };
-    registry.change(name, change).await?;
-    let record = registry.record(name).await.map_err(|error| error.during("changed, but"))?;
-    Ok(record.map(|record| record.input).unwrap_or_default())
-}
-
 impl DeviceToken {
     /// The token is in force already, so no failure may hide it.
     pub(super) async fn describe(

@@ -11,6 +11,7 @@ use weft_core::{
     device::{Device, DeviceState},
 };
 use weft_registry::{Claim, DeviceRecord, InputSettings, Quota};
+use weft_text::format::{UNKNOWN_STATE, device_state};
 
 use super::Manager;
 use crate::{
@@ -18,9 +19,6 @@ use crate::{
     account::address_of,
     devices::{Ledger, PAGE, for_each, names::DeviceNames},
 };
-
-/// The state of a claimed device while no node answers.
-pub const UNKNOWN_STATE: &str = "unknown";
 
 /// A device of [`Client::devices`](crate::Client::devices).
 #[derive(Clone, Debug, Serialize)]
@@ -126,7 +124,7 @@ impl Ownership {
         match device.state {
             _ if device.generation > claim.generation => Self::new(claim, "sold", true),
             DeviceState::Enabled => Self::new(claim, "claimed", false),
-            DeviceState::Disabled(_) => Self::new(claim, &super::update::state(device), true),
+            DeviceState::Disabled(_) => Self::new(claim, &device_state(device), true),
         }
     }
 

@@ -9,13 +9,12 @@ use weft_core::{
     tx::DeviceOperation,
     units::Amount,
 };
+use weft_text::{format::grouped, ids::short};
 
 use super::{ChangedDevice, Manager, naming::withdraw, update::update};
 use crate::{
     Error, ErrorKind,
     devices::{Ledger, PAGE, Session, for_each},
-    ids::prefix::short,
-    text::grouped,
 };
 
 /// A retirement that has passed its checks.

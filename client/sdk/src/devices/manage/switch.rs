@@ -8,15 +8,10 @@ use weft_core::{
     tx::DeviceOperation,
 };
 use weft_registry::{DeviceChange, DeviceName};
+use weft_text::{ids::ShortId, labels};
 
 use super::{ChangedDevice, Manager, parse_name, update::update};
-use crate::{
-    Error, ErrorKind,
-    account::address_of,
-    devices::Session,
-    files::labels,
-    ids::{IdKind, ShortId},
-};
+use crate::{Error, ErrorKind, account::address_of, devices::Session, ids::IdKind};
 
 /// The places at which a device is known.
 struct Presence {
@@ -115,7 +110,7 @@ async fn apply(
     grant: Option<&ShortId>,
     operation: DeviceOperation,
 ) -> Result<ChangedDevice, Error> {
-    let grant = ShortId::resolve_some(grant, &session.ledger.node, IdKind::Grant).await?;
+    let grant = IdKind::Grant.resolve_some(grant, &session.ledger.node).await?;
     let applied = session.apply(update(device, grant, operation)).await?;
     Ok(ChangedDevice::new(applied, &session.ledger, device))
 }

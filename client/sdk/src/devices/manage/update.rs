@@ -5,16 +5,17 @@
 use std::path::Path;
 
 use weft_core::{
-    device::{Device, DeviceState},
+    device::Device,
     digest::BodyId,
     keys::{HostKey, Scheme, Sign},
     tx::{DeviceOperation, DeviceUpdate, KeyRotate, Payload},
 };
 use weft_keys::Seed;
+use weft_text::files::is_taken;
 
 use crate::{
     Error,
-    account::{Account, is_taken},
+    account::Account,
     devices::Session,
     key_source,
     session::{Applied, key_check::OwnAccount},
@@ -22,14 +23,6 @@ use crate::{
 
 pub fn update(device: &Device, grant: Option<BodyId>, operation: DeviceOperation) -> Payload {
     Payload::DeviceUpdate(Box::new(DeviceUpdate { device: device.id, grant, operation }))
-}
-
-/// `enabled`, or `disabled` with the reason.
-pub fn state(device: &Device) -> String {
-    match device.state {
-        DeviceState::Enabled => "enabled".to_owned(),
-        DeviceState::Disabled(reason) => format!("disabled ({reason})"),
-    }
 }
 
 /// Makes `key` the key of `device`.

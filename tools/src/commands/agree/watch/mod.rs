@@ -4,34 +4,51 @@
 //! node -> step -> webhook, until it is accepted -> output -> cursor
 //! ```
 //! Invariant: the cursor on disk never passes a step that the receiver has not accepted.
+//!
+//! Invariant: a missing text never stops a watcher. The step then has one line with its number.
+//!
+//! Invariant: with `--json`, the output has only steps, and an alert is a note.
 
-mod alerts;
 mod cursor;
-mod narrator;
 
-use std::{path::PathBuf, pin::pin, time::Duration};
+use std::{
+    collections::{BTreeSet, HashMap, hash_map::Entry},
+    path::PathBuf,
+    pin::pin,
+    time::Duration,
+};
 
 use clap::ArgGroup;
 use futures_util::TryStreamExt as _;
+use serde_json::json;
 use tokio::time::sleep;
 use weft_client::host::{
     ClientError, NodeClient,
     agreements::{FinalStep, StepCursor},
     codes,
 };
-use weft_core::digest::BodyId;
+use weft_core::{
+    address::Address,
+    agreement::{Agreement, Member, Status},
+    digest::{BodyId, ModuleId},
+    time::Time,
+};
 use weft_sdk::{
-    agreements::step_text::missing_text,
+    Alert, StepLine,
+    agreements::{
+        alerts::current as current_alerts,
+        rules::Rules,
+        session::{AGREEMENTS, fetch, fetch_proposal, find, replay},
+    },
+    clock::clock_correction,
     devices::Ledger,
-    ids::prefix::{parse_prefix, short},
+};
+use weft_text::{
+    format::missing_text,
+    ids::{parse_prefix, short},
 };
 
-use self::{
-    alerts::{AlertWatcher, Subject},
-    cursor::{Cursor, Position},
-    narrator::{Narrator, brief},
-};
-use super::session::{connect, find};
+use self::cursor::{Cursor, Position};
 use crate::{
     devices::SignerArgs,
     failure::{Exit, Failure},
@@ -45,6 +62,15 @@ const POLL: Duration = Duration::from_secs(20);
 
 /// Pause after a failed request to the node.
 const PAUSE: Duration = Duration::from_millis(500);
+
+/// Cached agreements and modules. A full cache is emptied.
+const AGREEMENTS_MAX: usize = 16_384;
+const MODULES_MAX: usize = 64;
+
+/// Checks within the shortest permitted gap, so that one falls into its last quarter.
+const CHECKS_PER_GAP: u64 = 8;
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+const PAUSE_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Debug, clap::Args)]
 #[command(group = ArgGroup::new("subject").required(true).args(["id", "account"]))]
@@ -98,7 +124,7 @@ impl From<Failure> for Interruption {
 pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Result<(), Failure> {
     let open = |url| Webhook::open(url, args.secret_file.as_deref(), signer.authorities()?, output);
     let webhook = args.post.as_deref().map(open).transpose()?;
-    let ledger = connect(signer, output).await?;
+    let ledger = signer.connect(AGREEMENTS, None, output).await?;
     let (start, name) = start(args, signer, &ledger).await?;
     let subject = match &start {
         Position::Agreement { id, .. } => Subject::Agreement(id.parse().map_err(Failure::failed)?),
@@ -130,7 +156,7 @@ async fn start(
         // The steps of an agreement can outlast its object.
         let id = match id.parse::<BodyId>() {
             Ok(id) => id,
-            Err(_) => find(id, signer, ledger).await?.id,
+            Err(_) => find(id, signer.key.as_deref(), ledger).await?.id,
         };
         return Ok((Position::Agreement { id: id.to_string(), next: 0, ended: false }, short(id)));
     }
@@ -266,5 +292,183 @@ impl Watcher {
             }
         }
         self.cursor.advance(position)
+    }
+}
+
+#[derive(Default)]
+struct Narrator {
+    /// Each open agreement after its last watched step.
+    agreements: HashMap<BodyId, Agreement>,
+    modules: HashMap<ModuleId, Rules>,
+}
+
+impl Narrator {
+    async fn lines(&mut self, step: &FinalStep, node: &NodeClient) -> Vec<StepLine> {
+        self.describe(step, node).await.unwrap_or_else(|failure| {
+            vec![brief(step, &format!(", without details: {}", failure.cause()))]
+        })
+    }
+
+    /// Whether the lines of `step` need no earlier steps from the node.
+    fn knows(&self, step: &FinalStep) -> bool {
+        step.number == 0 || self.agreements.contains_key(&step.agreement)
+    }
+
+    async fn describe(
+        &mut self,
+        FinalStep { agreement: id, number, ends, step, .. }: &FinalStep,
+        node: &NodeClient,
+    ) -> Result<Vec<StepLine>, Failure> {
+        let mut agreement = match self.agreements.remove(id).or_else(|| Agreement::proposed(step)) {
+            Some(known) => known,
+            None if node.next_stored_step(id, 0).await? > 0 => {
+                let current = fetch(node, id).await?;
+                let rules = self.rules(current.spec.module, node).await?;
+                return Ok(rules.lines_without_replay(step, &current, *ends));
+            }
+            None => fetch_proposal(node, id).await?.0,
+        };
+        replay(node, &mut agreement, *number, &mut |_, _, _| Ok(())).await?;
+        let effects = if *number == 0 { Ok(Vec::new()) } else { agreement.apply(step) };
+        let effects = effects.map_err(Failure::failed)?;
+        let rules = self.rules(agreement.spec.module, node).await?;
+        let lines = rules.lines(step, &effects, &agreement);
+        if self.agreements.len() >= AGREEMENTS_MAX {
+            self.agreements.clear();
+        }
+        if !agreement.has_ended() {
+            self.agreements.insert(*id, agreement);
+        }
+        Ok(lines)
+    }
+
+    async fn rules(&mut self, module: ModuleId, node: &NodeClient) -> Result<&Rules, Failure> {
+        if self.modules.len() > MODULES_MAX {
+            self.modules.clear();
+        }
+        Ok(match self.modules.entry(module) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(new) => new.insert(Rules::fetch(node, &module).await?),
+        })
+    }
+}
+
+/// A line with the number of a step, and `more`.
+fn brief(step: &FinalStep, more: &str) -> StepLine {
+    let text = format!("number {}{more}", step.number);
+    StepLine { time: step.step.time.as_millis(), kind: "step", text }
+}
+
+enum Subject {
+    Agreement(BodyId),
+    Account(Address),
+}
+
+/// An alert without its text, which changes with the time.
+type AlertKey = (BodyId, &'static str, Option<usize>);
+
+struct AlertWatcher {
+    subject: Subject,
+    ledger: Ledger,
+    webhook: Option<Webhook>,
+    output: Output,
+    announced: BTreeSet<AlertKey>,
+    /// The modules of the last check.
+    modules: HashMap<ModuleId, Rules>,
+}
+
+impl AlertWatcher {
+    fn new(subject: Subject, ledger: Ledger, webhook: Option<Webhook>, output: Output) -> Self {
+        Self {
+            subject,
+            ledger,
+            webhook,
+            output,
+            announced: BTreeSet::new(),
+            modules: HashMap::new(),
+        }
+    }
+
+    /// Runs until the output or the webhook fails. The follower of the steps reports outages.
+    async fn run(mut self) -> Failure {
+        let clock = clock_correction(&self.ledger.node, self.ledger.notes).await;
+        let mut pause = PAUSE_MIN;
+        loop {
+            sleep(pause).await;
+            let now = clock.now();
+            let Ok((found, next_pause)) = self.check(now).await else { continue };
+            let key = |(id, alert): &(BodyId, Alert)| (*id, alert.kind, alert.source);
+            for (id, alert) in found.iter().filter(|one| !self.announced.contains(&key(one))) {
+                if let Err(failure) = self.announce(id, alert, now).await {
+                    return failure;
+                }
+            }
+            self.announced = found.iter().map(key).collect();
+            pause = next_pause;
+        }
+    }
+
+    /// Returns the alerts, and the pause until the next check.
+    async fn check(&mut self, now: Time) -> Result<(Vec<(BodyId, Alert)>, Duration), Failure> {
+        let agreements = self.agreements().await?;
+        self.modules.retain(|id, _| agreements.iter().any(|one| one.spec.module == *id));
+        let mut found = Vec::new();
+        let mut pause = PAUSE_MAX;
+        for agreement @ Agreement { id, spec, .. } in &agreements {
+            let rules = match self.modules.entry(spec.module) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(new) => {
+                    new.insert(Rules::fetch(&self.ledger.node, &spec.module).await?)
+                }
+            };
+            if let Some(gap_ms) = rules.template.and_then(|it| it.gap_max_ms(&spec.terms, 0)) {
+                pause = pause.min(Duration::from_millis(gap_ms / CHECKS_PER_GAP));
+            }
+            if agreement.status == Status::Active {
+                let current = current_alerts(rules, agreement, now, &self.ledger).await?;
+                found.extend(current.into_iter().map(|alert| (*id, alert)));
+            }
+        }
+        Ok((found, pause.max(PAUSE_MIN)))
+    }
+
+    /// Any account can name another one, so only the agreements that it has accepted are checked.
+    async fn agreements(&self) -> Result<Vec<Agreement>, Failure> {
+        let node = &self.ledger.node;
+        let account = match &self.subject {
+            Subject::Agreement(id) => return Ok(Vec::from_iter(node.agreement(id).await?)),
+            Subject::Account(account) => account,
+        };
+        let mut all = node.agreements_of(account).await?;
+        all.retain(|one| {
+            !one.has_ended()
+                && matches!(one.spec.member(account), Member::Party(it) if one.has_accepted(it))
+        });
+        Ok(all)
+    }
+
+    async fn announce(&self, id: &BodyId, alert: &Alert, now: Time) -> Result<(), Failure> {
+        let time_ms = now.as_millis();
+        let line = StepLine { time: time_ms, kind: "alert", text: alert.text.clone() }.dated();
+        let line = match self.subject {
+            Subject::Agreement(_) => line,
+            Subject::Account(_) => format!("{}  {line}", short(id)),
+        };
+        if self.output.is_json() {
+            self.output.note(&line);
+        } else {
+            self.output.line(&line)?;
+        }
+        let Some(webhook) = &self.webhook else { return Ok(()) };
+        let Alert { kind, source, text, .. } = alert;
+        let agreement = id.to_string();
+        let message = Message {
+            id: format!("alert_{id}_{kind}_{}_{time_ms}", source.unwrap_or(0)),
+            name: format!("alert {kind}"),
+            kind: "agreement.alert",
+            time_ms,
+            data: json!({ "agreement": agreement, "kind": kind, "source": source, "text": text }),
+        };
+        webhook.deliver(message).await
     }
 }

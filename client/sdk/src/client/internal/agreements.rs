@@ -1,0 +1,233 @@
+//! Internal operations on agreements: own modules, reviewed acceptances, and stored steps.
+
+use data_encoding::HEXLOWER_PERMISSIVE;
+use tokio::sync::MutexGuard;
+use weft_client::host::codes;
+use weft_core::{
+    address::{Address, NetworkKind},
+    agreement::{Action, Agreement, Event},
+    digest::ModuleId,
+    time::Time,
+    units::Amount,
+};
+use weft_text::format::missing_text;
+
+use super::Internal;
+use crate::{
+    AgreementChange, AgreementSummary, Applied, Error, ErrorKind, ListedAgreement, Proposal,
+    ProposedAgreement, StepLine, Terms,
+    account::address_of,
+    agreements::{
+        accept::Acceptance,
+        draft::Draft,
+        propose::{next_commit_time, publish},
+        rules::Rules,
+        session::{AgreementSession, apply, find, missing_step},
+        stored_steps::{self, Stored},
+        summary::list,
+    },
+    argument::parse_required,
+    client::post::PostState,
+    devices::Session,
+    session::once::tracked,
+};
+
+/// A checked acceptance that is not signed yet. It holds the lock of the key.
+pub struct Review<'a> {
+    pub acceptance: Acceptance,
+    pub template: Option<&'static str>,
+    /// The addresses of the pledged devices.
+    pub devices: Vec<String>,
+    open: AgreementSession,
+    _turn: MutexGuard<'a, PostState>,
+}
+
+/// A module on the ledger.
+pub struct PublishedModule {
+    pub applied: Applied,
+    /// The expiry, and the bond of the own account; `None` if the node does not show the module.
+    pub stored: Option<(Time, Amount)>,
+}
+
+impl<'a> Internal<'a> {
+    /// The kind of a network with agreements. Waits while a new network starts.
+    pub async fn agreement_network(&self) -> Result<NetworkKind, Error> {
+        Ok(self.client.agreement_ledger().await?.kind)
+    }
+
+    /// Proposes the agreement that `draft` creates for the time of the next commit.
+    pub async fn propose(
+        &self,
+        proposal: &Proposal,
+        draft: impl FnOnce(Time, NetworkKind) -> Result<Draft, Error>,
+    ) -> Result<ProposedAgreement, Error> {
+        let client = self.client;
+        let (_turn, mut session) = self.agreement_account().await?;
+        let draft = draft(next_commit_time(&session.ledger).await, session.ledger.kind)?;
+        tracked(async {
+            let prepared = proposal.prepare(draft, &session).await?;
+            if let Some(consent) = client.consent {
+                let (overview, question) = prepared.preview(&session.ledger).await?;
+                client.notes.note(overview.trim_end());
+                consent(&question)?;
+            }
+            prepared.post(&mut session).await
+        })
+        .await
+    }
+
+    /// As the second role, returns the proposal that the first one must sign. Posts nothing.
+    pub async fn prepare_for_partner(
+        &self,
+        terms: Terms,
+        proposal: &Proposal,
+    ) -> Result<(Proposal, AgreementSummary), Error> {
+        let (_turn, session) = self.agreement_account().await?;
+        let now = next_commit_time(&session.ledger).await;
+        let draft = Draft::of_template(terms, now, proposal.devices.len(), session.ledger.kind)?;
+        proposal.for_partner(draft, &session).await
+    }
+
+    /// Checks a proposal, and reports its terms, warnings and costs as notes.
+    pub async fn review(&self, id: &str, is_unchecked: bool) -> Result<Review<'a>, Error> {
+        let _turn = self.client.posts.lock().await;
+        let open = self.client.open_agreement(id).await?;
+        let acceptance = open.review(is_unchecked).await?;
+        let template = open.rules.template.map(|template| template.name);
+        let pledges = open.agreement.spec.devices.iter();
+        let devices = pledges.map(|one| one.device.text(open.session.ledger.kind)).collect();
+        Ok(Review { acceptance, template, devices, open, _turn })
+    }
+
+    /// Makes a statement. `voters` has the addresses of a ballot, which give the proof of a vote.
+    pub async fn say(
+        &self,
+        id: &str,
+        text: &str,
+        voters: Option<&[String]>,
+    ) -> Result<AgreementChange, Error> {
+        let _turn = self.client.posts.lock().await;
+        let mut open = self.client.open_agreement(id).await?;
+        let kind = open.session.ledger.kind;
+        let parse = |text: &String| parse_required("voters", text, |it| Address::parse(it, kind));
+        let voters = voters.map(|all| all.iter().map(parse).collect()).transpose()?;
+        let statement = open.statement(text.to_owned(), voters).await?;
+        if statement.is_binding {
+            self.client.ask(&format!("Say `{text}`?"))?;
+        }
+        open.call(statement.input, statement.fuel).await
+    }
+
+    /// Stores a module on the ledger until `expiry`, or extends its time.
+    pub async fn publish_module(
+        &self,
+        code: Vec<u8>,
+        expiry: Time,
+    ) -> Result<PublishedModule, Error> {
+        let id = ModuleId::of(&code);
+        let (_turn, mut session) = self.agreement_account().await?;
+        let applied = publish(code, expiry, &mut session).await?;
+        let stored = self.client.node.module(&id).await?.map(|stored| {
+            // Another account holds the bond if it needs the module longer.
+            let is_own = stored.holder == session.account.address();
+            (stored.expiry, if is_own { stored.bond } else { Amount::ZERO })
+        });
+        Ok(PublishedModule { applied, stored })
+    }
+
+    /// Finds an agreement by its id, or by its first digits. Those of the key come first.
+    pub async fn find_agreement(&self, id: &str) -> Result<Agreement, Error> {
+        find(id, self.client.key(), &self.client.agreement_ledger().await?).await
+    }
+
+    /// The account of `named` or of the key, as a text for people, and the agreements that name it.
+    pub async fn agreements(
+        &self,
+        named: Option<&str>,
+    ) -> Result<(String, Vec<ListedAgreement>), Error> {
+        let ledger = self.client.agreement_ledger().await?;
+        let account =
+            named.map_or_else(|| address_of(self.client.key()), |it| ledger.address(it))?;
+        Ok((ledger.named(&account), list(&account, &ledger).await?))
+    }
+
+    /// Passes the lines of the stored steps to `visit`, and one for each range of pruned steps.
+    pub async fn steps<E: From<Error>>(
+        &self,
+        id: &str,
+        mut visit: impl FnMut(&StepLine) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let node = &self.client.node;
+        let agreement = &self.find_agreement(id).await?;
+        let rules = Rules::fetch(node, &agreement.spec.module).await?;
+        let mut replayed = None;
+        stored_steps::visit(node, agreement, |entry| {
+            let lines = match (entry, &mut replayed) {
+                (Stored::Pruned(numbers), _) => {
+                    replayed = None;
+                    vec![StepLine::pruned(&numbers, agreement)]
+                }
+                (Stored::Step(0, step), _) => {
+                    let proposal = Agreement::proposed(&step).ok_or_else(|| missing_step(0))?;
+                    rules.lines(&step, &[], replayed.insert(proposal))
+                }
+                (Stored::Step(number, step), Some(state)) => {
+                    let effects = apply(state, number, &step)?;
+                    rules.lines(&step, &effects, state)
+                }
+                (Stored::Step(number, step), None) => {
+                    rules.lines_without_replay(&step, agreement, number + 1 == agreement.steps)
+                }
+            };
+            lines.iter().try_for_each(&mut visit)
+        })
+        .await
+    }
+
+    /// The key of a door code, which the landlord has stated.
+    pub async fn door_key(&self, id: &str) -> Result<[u8; 32], Error> {
+        let agreement = self.find_agreement(id).await?;
+        let mut key = None;
+        let mut pruned = None;
+        stored_steps::visit(&self.client.node, &agreement, |entry| {
+            match entry {
+                Stored::Pruned(numbers) => pruned = Some(numbers),
+                Stored::Step(_, step) => {
+                    if let Action::Run { event: Event::Statement { text, .. }, .. } = &step.action {
+                        key = key.or_else(|| stated_key(text));
+                    }
+                }
+            }
+            Ok::<_, Error>(())
+        })
+        .await?;
+        key.ok_or_else(|| {
+            if let Some(numbers) = &pruned {
+                let cause = format!("no stored step states the key, and {}", missing_text(numbers));
+                return Error::new(ErrorKind::NotFound, cause)
+                    .with_code(codes::PRUNED)
+                    .next("ask an archive node, or retry at the start of the lease");
+            }
+            Error::new(ErrorKind::NotFound, "the landlord has not stated the key")
+                .next("retry at the start of the lease; `weft agree show` has the deadline")
+        })
+    }
+
+    async fn agreement_account(&self) -> Result<(MutexGuard<'a, PostState>, Session), Error> {
+        let ledger = self.client.agreement_ledger().await?;
+        let turn = self.client.posts.lock().await;
+        Ok((turn, Session::open(ledger, self.client.key()).await?))
+    }
+}
+
+impl Review<'_> {
+    pub async fn accept(mut self) -> Result<AgreementChange, Error> {
+        tracked(self.open.post(self.acceptance.payload)).await
+    }
+}
+
+/// The argument of the statement `key HEX`. The module has compared the key with the terms.
+fn stated_key(statement: &[u8]) -> Option<[u8; 32]> {
+    let digits = statement.trim_ascii().rsplit(u8::is_ascii_whitespace).next()?;
+    HEXLOWER_PERMISSIVE.decode(digits).ok()?.try_into().ok()
+}

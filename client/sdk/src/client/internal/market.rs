@@ -1,0 +1,184 @@
+//! Internal operations of sellers and buyers. Each `directory` has their records.
+
+use std::path::Path;
+
+use weft_client::host::{
+    LedgerChannel, ListedOffer, machine_time,
+    market::{ClaimResult, claim, close, post, sample},
+};
+use weft_core::{
+    time::Span,
+    tx::{ChannelTopUp, OfferEnd, Payload, StreamName},
+    units::Amount,
+};
+use weft_market::drive::SellerTerms;
+use weft_text::ids::ShortId;
+
+use super::Internal;
+use crate::{
+    Error, ErrorKind, Sale, SellOptions,
+    argument::DIRECTORY,
+    devices::for_each,
+    ids::IdKind,
+    market::{
+        context::AccountContext,
+        offers,
+        payments_file::{self, PaidTicks},
+        period,
+        purchase::OfferBuyer,
+        source_choice::SaleSource,
+        trust::BatchTrust,
+    },
+};
+
+/// Number of channels per request.
+const CHANNELS_PER_PAGE: u16 = 200;
+
+impl Internal<'_> {
+    /// Without `has_input`, the name of a private stream sells that stream.
+    pub async fn sell(
+        &self,
+        stream: &str,
+        options: &SellOptions,
+        has_input: bool,
+    ) -> Result<Sale, Error> {
+        let client = self.client;
+        let market = client.market(&options.directory);
+        let host = client.settings.advertise.as_deref();
+        let _turn = client.posts.lock().await;
+        let registry = client.registry_path();
+        let source = SaleSource { registry: &registry, has_input };
+        Sale::open(stream, options, source, &market, host, client.notes).await
+    }
+
+    /// Ends an offer by its id, or all own offers of a stream. Adds each ended offer to `ended`,
+    /// also before an error.
+    pub async fn end_offers(&self, offer: &str, ended: &mut Vec<ListedOffer>) -> Result<(), Error> {
+        let _turn = self.client.posts.lock().await;
+        let context = self.market_account().await?;
+        let seller = context.ledger.poster().address();
+        for offer in offers::select(&context.node, &seller, offer).await? {
+            post(&context.ledger, Payload::OfferEnd(OfferEnd { offer: offer.id })).await?;
+            ended.push(offer);
+        }
+        Ok(())
+    }
+
+    /// Claims the stored payments of one channel, or of all. Adds the results to `claimed`, also
+    /// before an error.
+    pub async fn claim(
+        &self,
+        directory: &Path,
+        channel: Option<&ShortId>,
+        claimed: &mut Vec<ClaimResult>,
+    ) -> Result<(), Error> {
+        let _turn = self.client.posts.lock().await;
+        let context = self.market_account().await?;
+        let only = IdKind::Channel.resolve_some(channel, &context.node).await?;
+        for dir in self.client.market(directory).seller_dirs() {
+            claimed.extend(claim(&dir, only, &context.ledger).await?);
+        }
+        Ok(())
+    }
+
+    /// The units that buyers have paid by the notes of a seller, by the id of their channel.
+    pub fn paid_units(&self, directory: &Path) -> PaidTicks {
+        payments_file::read(&self.client.market(directory))
+    }
+
+    /// The channels of an account that have not ended.
+    pub async fn channels(&self, address: &str) -> Result<Vec<LedgerChannel>, Error> {
+        let mut channels = Vec::new();
+        let page = async |after: Option<String>| {
+            self.client.node.channels(address, after.as_deref(), CHANNELS_PER_PAGE).await
+        };
+        let keep = |channel| {
+            channels.push(channel);
+            Ok(())
+        };
+        for_each(page, keep).await?;
+        Ok(channels)
+    }
+
+    /// As the seller, collects the payments of a channel and refunds its rest.
+    pub async fn close_channel(
+        &self,
+        directory: &Path,
+        channel: &ShortId,
+    ) -> Result<LedgerChannel, Error> {
+        let market = self.client.market(directory);
+        let node = &market.node;
+        let channel = node.channel(IdKind::Channel.resolve(channel, node).await?).await?;
+        // The payments are in one directory of the seller. A close without them would lose them.
+        let offer = node.offer(channel.terms.offer).await;
+        let stream = offer.ok().and_then(|offer| StreamName::parse(&offer.offer.stream).ok());
+        let dir = match stream {
+            Some(name) if market.seller_dir(&name).exists() => Some(market.seller_dir(&name)),
+            Some(name) => market.shared_mark(&name).exists().then(|| market.shared_seller_dir()),
+            None => market.seller_dir_of(&channel)?,
+        };
+        let Some(dir) = dir.filter(|dir| dir.exists()) else {
+            let cause = "the payments of this channel are not in this directory";
+
+            let next = format!(
+                "name the seller's directory with {DIRECTORY:#}; otherwise its payments are lost"
+            );
+            return Err(Error::new(ErrorKind::NotFound, cause).next(next));
+        };
+        let _turn = self.client.posts.lock().await;
+        close(&dir, channel.id, &self.market_account().await?.ledger).await?;
+        Ok(node.channel(channel.id).await?)
+    }
+
+    /// As the buyer, ends a channel: within a day, and at once if its seller answers.
+    pub async fn withdraw_channel(
+        &self,
+        directory: &Path,
+        channel: &ShortId,
+    ) -> Result<LedgerChannel, Error> {
+        let market = self.client.market(directory);
+        let channel = IdKind::Channel.resolve(channel, &market.node).await?;
+        let _turn = self.client.posts.lock().await;
+        period::withdraw(&market, channel, self.client.notes).await?;
+        Ok(market.node.channel(channel).await?)
+    }
+
+    /// Adds to the deposit of a channel, which then lasts for at least `lifetime`.
+    pub async fn top_up_channel(
+        &self,
+        channel: &ShortId,
+        amount: Amount,
+        lifetime: Span,
+    ) -> Result<LedgerChannel, Error> {
+        let _turn = self.client.posts.lock().await;
+        let context = self.market_account().await?;
+        let channel = IdKind::Channel.resolve(channel, &context.node).await?;
+        let top_up = ChannelTopUp { channel, amount, expiry: machine_time() + lifetime };
+        post(&context.ledger, Payload::ChannelTopUp(top_up)).await?;
+        Ok(context.node.channel(channel).await?)
+    }
+
+    /// The stream of an offer, and the terms of its seller with the free chunks.
+    pub async fn sample(&self, offer: &ShortId) -> Result<(String, SellerTerms), Error> {
+        let offer = IdKind::Offer.resolve(offer, &self.client.node).await?;
+        let context = self.market_account().await?;
+        let stream = context.node.offer(offer).await?.offer.stream;
+        context.lock.share().await?;
+        Ok((stream, sample(offer, &context.ledger).await?))
+    }
+
+    /// Locks the key and the records for quotes, purchases and refunds of one offer.
+    pub async fn buyer(
+        &self,
+        offer: &ShortId,
+        directory: &Path,
+        trust: &BatchTrust,
+    ) -> Result<OfferBuyer, Error> {
+        OfferBuyer::open(offer, &self.client.market(directory), trust, self.client.notes).await
+    }
+
+    async fn market_account(&self) -> Result<AccountContext, Error> {
+        // The account needs no records.
+        self.client.market(Path::new("")).open(self.client.notes).await
+    }
+}

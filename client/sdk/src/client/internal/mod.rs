@@ -1,0 +1,52 @@
+//! Internal interface: the operations that only the program `weft` needs.
+//!
+//! Some have no public method. Others are the full form of a public method, which calls them with
+//! its defaults. A released signature cannot grow, and these can change in each release.
+//!
+//! Invariant: an operation prints nothing. It returns values, and passes warnings to the notes of
+//! its client.
+
+pub mod agreements;
+mod devices;
+mod grants;
+mod market;
+pub mod read;
+pub mod wallet;
+
+use std::sync::OnceLock;
+
+use weft_client::host::{DEFAULT_NODES, NodeClient};
+
+use crate::{Client, Error, Settings, advertise::saved_host, devices::registry::RegistryAccess};
+
+/// Asks a person a question. An error ends the call before anything is signed.
+pub type Consent = fn(&str) -> Result<(), Error>;
+
+/// The internal operations of a client, for one command or request.
+pub struct Internal<'a> {
+    client: &'a Client,
+    /// Selected once, so that a check and the change after it reach the same gateway.
+    registry: OnceLock<RegistryAccess>,
+}
+
+impl Client {
+    /// The operations that are no released interface.
+    #[doc(hidden)]
+    pub const fn internal(&self) -> Internal<'_> {
+        Internal { client: self, registry: OnceLock::new() }
+    }
+
+    /// Asks `consent` before a proposal, a binding statement, a top-up, a vote or a retirement.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_consent(self, consent: Consent) -> Self {
+        Self { consent: Some(consent), ..self }
+    }
+
+    /// A client that only asks a gateway, and so cannot fail over the settings of a node.
+    #[doc(hidden)]
+    pub fn of_gateway(mut settings: Settings) -> Result<Self, Error> {
+        settings.advertise = saved_host()?;
+        Ok(Self::with_node(settings, NodeClient::new(DEFAULT_NODES)?))
+    }
+}

@@ -1,0 +1,141 @@
+//! Internal queries: readings, series, streams and range proofs, with the details for their tables.
+//!
+//! A `committee` is a file against which the query verifies each reading.
+
+use std::{path::Path, time::Duration};
+
+use weft_client::host::{FinalReading, StreamFilter, StreamPage, TimeQuery, series::SeriesPage};
+use weft_text::parse::wildcard_filter;
+
+use super::Internal;
+use crate::{
+    Error, ErrorKind, Notes, ReadOptions, VerifiedRange,
+    argument::{SINCE, parse_positional},
+    counts::download,
+    files::committee_file,
+    query::{MergedQuery, Query, Selector},
+};
+
+/// The rows of a query, oldest first. A sealed batch that the key cannot open is a row too.
+pub struct Rows {
+    pub(in crate::client) query: Query,
+    pub(in crate::client) merged: MergedQuery,
+    pub(in crate::client) notes: Notes,
+    oldest_ms: Option<u64>,
+    count: usize,
+}
+
+/// The series of a stream or a pattern.
+pub struct SeriesTable {
+    pub page: SeriesPage,
+    pub is_pattern: bool,
+}
+
+/// A range proof, with its statement.
+pub struct RangeFile {
+    pub bytes: Vec<u8>,
+    pub range: VerifiedRange,
+    /// The epoch of the committee that a verifier must trust.
+    pub epoch: u32,
+}
+
+impl Internal<'_> {
+    /// Passes each page of the streams with `pattern` to `visit`.
+    pub async fn streams<E: From<Error>>(
+        &self,
+        pattern: &str,
+        mut visit: impl FnMut(StreamPage) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let client = self.client;
+        let selector = Selector::new(&client.node, pattern, None, client.key()).await?;
+        let pattern = parse_positional("pattern", &selector.name, str::parse::<StreamFilter>)?;
+        let mut after = None::<String>;
+        loop {
+            let page = selector.streams(&pattern, after.as_deref(), client.notes).await?;
+            after = page.more.then(|| page.next.clone());
+            visit(page)?;
+            if after.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    pub async fn read(
+        &self,
+        stream: &str,
+        options: &ReadOptions,
+        committee: Option<&Path>,
+    ) -> Result<Rows, Error> {
+        let notes = self.client.notes;
+        let mut query = self.client.query(stream, options).await?.with_proofs(committee).await?;
+        if options.at.is_some() {
+            query.selection.last.get_or_insert(1);
+        }
+        let merged = MergedQuery::open(&query, notes).await?;
+        Ok(Rows { query, merged, notes, oldest_ms: None, count: 0 })
+    }
+
+    pub async fn series(
+        &self,
+        stream: &str,
+        every: Option<&str>,
+        options: &ReadOptions,
+        committee: Option<&Path>,
+    ) -> Result<SeriesTable, Error> {
+        let notes = self.client.notes;
+        let query = self.client.query(stream, options).await?.with_proofs(committee).await?;
+        let page = query.summarise(every, notes).await?;
+        query.report_pruning(page.pruned_before, notes);
+        Ok(SeriesTable { page, is_pattern: wildcard_filter(query.stream.as_str()).is_some() })
+    }
+
+    pub async fn range_proof(
+        &self,
+        stream: &str,
+        options: &ReadOptions,
+        committee: Option<&Path>,
+        patience: Duration,
+    ) -> Result<RangeFile, Error> {
+        let mut client = self.client.clone();
+        if let Some(file) = committee {
+            client.node = client.node.with_committee_file(Some(file.to_owned()));
+        }
+        let query = client.query(stream, options).await?;
+        let trust = committee_file::select_or_genesis(&client.node, None).await?;
+        let (bytes, range) = download::file(&query, &trust, patience, client.notes).await?;
+        Ok(RangeFile { bytes, range, epoch: trust.config.number })
+    }
+}
+
+impl Rows {
+    pub const fn is_pattern(&self) -> bool {
+        self.merged.is_pattern
+    }
+
+    pub async fn next(&mut self) -> Result<Option<FinalReading>, Error> {
+        let Some(row) = self.merged.next_reading(self.notes).await? else { return Ok(None) };
+        self.oldest_ms.get_or_insert(row.decoded.time);
+        self.count += 1;
+        Ok(Some(row))
+    }
+
+    /// Returns the number of rows, after a note on pruned ones. Fails if none precedes `at`.
+    pub fn finish(self) -> Result<usize, Error> {
+        let Self { query, merged, notes, oldest_ms, count } = self;
+        let TimeQuery { at, since, last, .. } = query.selection;
+        let has_all = last.is_some_and(|last| last as usize <= count / merged.stream_count());
+        let start = match oldest_ms {
+            Some(oldest) if has_all => oldest,
+            _ => since.unwrap_or_default().as_millis(),
+        };
+        if let Some(before) = merged.pruned_before.filter(|before| start < *before) {
+            notes.note(&format!("note: {}", query.describe_pruning(before)));
+        }
+        if let (0, Some(at)) = (count, at) {
+            let cause = format!("no reading at or before {}", query.format(at.as_millis()));
+            return Err(Error::new(ErrorKind::NotFound, cause)
+                .next(format!("select later readings with {SINCE}")));
+        }
+        Ok(count)
+    }
+}

@@ -1,0 +1,177 @@
+//! Texts for people: amounts, locks, times in UTC, and readings.
+
+use std::ops::Range;
+
+use weft_client::host::{
+    content::{Decoded, NamedValue, foreign},
+    locks::LockKind,
+    series::Selector,
+};
+use weft_core::{
+    device::{Device, DeviceState},
+    time::Time,
+    tx::ContentType,
+    units::Amount,
+};
+
+/// The state of a claimed device while no node answers.
+pub const UNKNOWN_STATE: &str = "unknown";
+
+/// An amount with commas between the thousands.
+pub fn grouped(amount: Amount) -> String {
+    match amount.0 {
+        small @ ..1_000 => small.to_string(),
+        large => format!("{},{:03}", grouped(Amount(large / 1_000)), large % 1_000),
+    }
+}
+
+/// The purpose of a lock, and the event that ends the lock.
+pub const fn lock_text(kind: LockKind) -> (&'static str, &'static str) {
+    match kind {
+        LockKind::Device => ("bond of the device", "it is retired"),
+        LockKind::Name => ("bond of the name", "it is revoked"),
+        LockKind::Grant => ("bond of the grant", "it ends"),
+        LockKind::Recovery => ("bond of the recovery policy", "it ends"),
+        LockKind::Offer => ("bond of the offer", "it ends"),
+        LockKind::Channel => ("deposit of the channel", "it is spent or the channel ends"),
+        LockKind::Module => ("bond of the module", "it expires or another account needs it longer"),
+        LockKind::AgreementBond => ("bond of the agreement", "30 days after its end"),
+        LockKind::AgreementDeposit => ("deposit of the agreement", "it is paid or returned"),
+        LockKind::Count => ("bond of the counted streams", "366 days after their counts end"),
+        LockKind::Selector => ("bond of the selector", "30 days after the end of the agreement"),
+        _ => ("lock", "it ends"),
+    }
+}
+
+/// A duration in the largest unit that gives at least 2.
+pub fn span(ms: u64) -> String {
+    let seconds = ms / 1_000;
+    let (unit, name) = match seconds {
+        0..120 => (1, "s"),
+        120..7_200 => (60, "minutes"),
+        7_200..172_800 => (3_600, "hours"),
+        _ => (86_400, "days"),
+    };
+    format!("{} {name}", (seconds + unit / 2) / unit)
+}
+
+/// Lower-case hexadecimal digits.
+pub fn hex(bytes: &[u8]) -> String {
+    data_encoding::HEXLOWER.encode(bytes)
+}
+/// A date with hour and minute, in UTC.
+pub fn minute(time: Time) -> String {
+    let date = date(time.as_millis());
+    format!("{} UTC", date.rsplit_once(':').map_or("", |(minute, _)| minute))
+}
+
+/// Describes the content of a reading, such as `hum=48  temp=21.4 Cel`.
+pub fn values(decoded: &Decoded) -> String {
+    let text = decoded.text.as_deref().unwrap_or_default().trim();
+    foreign::line(&match (&decoded.data, decoded.values.as_slice()) {
+        _ if decoded.content_type == ContentType::SEALED_BATCH.0 => {
+            "sealed; see `weft market list` or `weft grant read`".to_owned()
+        }
+        (Some(data), _) => format!("0x{data}"),
+        (None, []) => text.to_owned(),
+        (None, [bare]) if bare.to_string().trim() == text => text.to_owned(),
+        (None, _) => named_values(decoded, decoded.leaves()),
+    })
+    .into()
+}
+
+/// A span of time, such as `before 2026-11-26 09:02:03.045 UTC`. Its end is not part of it.
+pub fn time_span(span: &Range<Time>) -> String {
+    match (span.start.as_millis(), date(span.end.as_millis())) {
+        (0, end) => format!("before {end}"),
+        (start, end) => format!("from {} until {end}", date(start)),
+    }
+}
+
+/// As [`values`], with only the tags and the fields that `selector` names.
+pub fn selected_values(decoded: &Decoded, selector: &Selector) -> String {
+    if selector.fields.is_empty() || decoded.values.is_empty() {
+        return values(decoded);
+    }
+    foreign::line(&named_values(decoded, selector.values(decoded))).into()
+}
+
+fn named_values<'a>(decoded: &Decoded, values: impl IntoIterator<Item = &'a NamedValue>) -> String {
+    let named = |value: &NamedValue| match decoded.separate_unit(value) {
+        Some(unit) => format!("{}={value} {unit}", value.name),
+        None => format!("{}={value}", value.name),
+    };
+    Vec::from_iter(values.into_iter().map(named)).join("  ")
+}
+
+/// Time of day, such as `09:02:03.045`.
+pub fn clock(time_ms: u64) -> String {
+    let day = time_ms % 86_400_000;
+    let seconds = day / 1_000;
+    let millis = day % 1_000;
+    let hour = seconds / 3_600;
+    let minute = seconds / 60 % 60;
+    let second = seconds % 60;
+    format!("{hour:02}:{minute:02}:{second:02}.{millis:03}")
+}
+
+/// Date and time of day, such as `2026-11-26 09:02:03.045 UTC`.
+pub fn date(time_ms: u64) -> String {
+    // Howard Hinnant's `civil_from_days`: years begin in March, so the leap day comes last.
+    let days = time_ms / 86_400_000 + 719_468;
+    let era = days / 146_097;
+    let day_of_era = days % 146_097;
+    let year = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
+    let day_of_year = day_of_era - (365 * year + year / 4 - year / 100);
+    let from_march = (5 * day_of_year + 2) / 153;
+    let day = day_of_year - (153 * from_march + 2) / 5 + 1;
+    let month = if from_march < 10 { from_march + 3 } else { from_march - 9 };
+    let year = year + era * 400 + u64::from(month <= 2);
+    format!("{year:04}-{month:02}-{day:02} {} UTC", clock(time_ms))
+}
+
+/// Writes `word` as one argument of a shell.
+pub fn quote(word: impl ToString) -> String {
+    let word = word.to_string();
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:@".contains(c);
+    if word.chars().all(is_plain) { word } else { format!("'{}'", word.replace('\'', r"'\''")) }
+}
+
+/// Names missing steps.
+pub fn missing_text(numbers: &Range<u64>) -> String {
+    match (numbers.start, numbers.end.saturating_sub(1)) {
+        (first, last) if first == last => format!("step {first} is missing"),
+        (first, last) => format!("steps {first} to {last} are missing"),
+    }
+}
+
+/// `enabled`, or `disabled` with the reason.
+pub fn device_state(device: &Device) -> String {
+    match device.state {
+        DeviceState::Enabled => "enabled".to_owned(),
+        DeviceState::Disabled(reason) => format!("disabled ({reason})"),
+    }
+}
+
+/// The end of a Grant.
+pub fn until_text(expiry: Option<Time>) -> String {
+    format!("until {}", expiry.map_or_else(|| "revoked".to_owned(), minute))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn clock_formats_utc_time_of_day() {
+        assert_eq!(clock(0), "00:00:00.000");
+        assert_eq!(clock(1_794_819_723_045), "09:02:03.045");
+    }
+
+    #[test]
+    fn date_matches_the_gregorian_calendar() {
+        assert_eq!(date(0), "1970-01-01 00:00:00.000 UTC");
+        assert_eq!(date(951_782_400_000), "2000-02-29 00:00:00.000 UTC");
+        assert_eq!(date(1_794_819_723_045), "2026-11-16 09:02:03.045 UTC");
+    }
+}

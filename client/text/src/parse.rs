@@ -1,0 +1,124 @@
+//! Parsers for the values of flags and parameters. An error states the expected form.
+
+use data_encoding::HEXLOWER_PERMISSIVE;
+use weft_client::host::{
+    StreamFilter, machine_time,
+    time_text::{self, TimeZone},
+};
+use weft_core::{
+    device::Scope,
+    market::{batch::SealLevel, terms::may_expire},
+    time::Time,
+    tx::ContentType,
+};
+
+use crate::error::TextError;
+
+/// A reading with its place in the input, for error messages.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Item {
+    pub place: String,
+    pub bytes: Vec<u8>,
+    /// Time of the reading. `None`: the time of posting.
+    pub time: Option<Time>,
+}
+
+/// Parses an amount. Refuses separators: a comma or a point has another meaning in other countries.
+pub fn parse_amount(text: &str) -> Result<u64, String> {
+    let digits = text.bytes().all(|byte| byte.is_ascii_digit());
+    let amount = text.parse().ok().filter(|amount| digits && *amount > 0);
+    amount.ok_or_else(|| "expected a whole number of base units above 0, such as 1500".into())
+}
+
+/// Parses the end of a Grant or a sale.
+pub fn parse_expiry(text: &str) -> Result<Time, String> {
+    let now = machine_time();
+    let expiry = time_text::parse_future(text, now, &TimeZone::UTC);
+    let expiry = expiry.map_err(|error| error.to_string())?;
+    if !may_expire(expiry, now) {
+        return Err("expected a time within the next 366 days, or a span such as 30d".to_owned());
+    }
+    Ok(expiry)
+}
+
+/// Parses a time in UTC, or a span before now.
+pub fn parse_start(text: &str) -> Result<Time, String> {
+    time_text::parse_past(text, machine_time(), &TimeZone::UTC).map_err(|error| error.to_string())
+}
+
+/// Parses a stream pattern, command, role or model.
+pub fn parse_scope(text: &str) -> Result<Scope, String> {
+    if text.is_empty() || text.strip_suffix('*').unwrap_or(text).contains('*') {
+        return Err("expected a name with at most one `*`, at its end, such as hall/*".to_owned());
+    }
+    Scope::parse(text).map_err(|error| error.to_string())
+}
+
+/// Parses a pattern of streams or commands, in which a last level `#` means `*`, as in MQTT.
+pub fn parse_pattern(text: &str) -> Result<Scope, String> {
+    match text.strip_suffix('#').filter(|rest| rest.is_empty() || rest.ends_with('/')) {
+        Some(prefix) => parse_scope(&format!("{prefix}*")),
+        None => parse_scope(text),
+    }
+}
+
+pub fn time_zone(local: bool) -> Result<TimeZone, TextError> {
+    if !local {
+        return Ok(TimeZone::UTC);
+    }
+    TimeZone::try_system().map_err(|error| {
+        TextError::usage(format!("cannot find the local time zone: {error}"))
+            .next("set the variable TZ, such as TZ=Europe/Berlin")
+    })
+}
+
+/// The filter of a name with wildcards.
+pub fn wildcard_filter(name: &str) -> Option<StreamFilter> {
+    name.parse().ok().filter(StreamFilter::has_wildcard)
+}
+
+/// Parses the name or the number of a content type.
+pub fn parse_content_type(text: &str) -> Result<ContentType, String> {
+    let named = ContentType::from_name(text).or_else(|| text.parse().ok().map(ContentType));
+    named.ok_or_else(|| {
+        "expected text, raw, json, cbor, senml-json, senml-cbor or a number below 65536".to_owned()
+    })
+}
+
+/// Parses the digest of a contract.
+pub fn parse_digest(text: &str) -> Result<[u8; 32], &'static str> {
+    let bytes = HEXLOWER_PERMISSIVE.decode(text.as_bytes()).unwrap_or_default();
+    bytes.try_into().map_err(|_| "expected 64 hexadecimal digits")
+}
+
+pub fn parse_level(text: &str) -> Result<SealLevel, String> {
+    match text {
+        "gateway" => Ok(SealLevel::Gateway),
+        "batch" => Ok(SealLevel::Batch),
+        "message" => Ok(SealLevel::Message),
+        _ => Err("expected gateway, batch or message".to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn accepts_only_whole_amounts_without_separators() {
+        assert_eq!(parse_amount("1500"), Ok(1_500));
+        for text in
+            ["", "0", "-5", "+5", "1,5", "1.5", "1e3", "1 000", "1_000", "99999999999999999999"]
+        {
+            let refused = parse_amount(text).unwrap_err();
+            assert!(refused.contains("whole number of base units"), "{text}: {refused}");
+        }
+    }
+
+    #[test]
+    fn parses_content_types_by_name_and_number() {
+        assert_eq!(parse_content_type("senml-cbor"), Ok(ContentType::SENML_CBOR));
+        assert_eq!(parse_content_type("40000"), Ok(ContentType(40_000)));
+        assert!(parse_content_type("xml").is_err() && parse_content_type("70000").is_err());
+    }
+}

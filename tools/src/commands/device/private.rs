@@ -1,0 +1,157 @@
+//! `weft device erase`, `retention` and `endpoint`: the readings that stay at a gateway.
+
+use std::net::SocketAddr;
+
+use serde_json::json;
+use weft_client::host::{machine_time, time_text};
+use weft_core::time::Time;
+use weft_gateway::device::DeviceName;
+use weft_registry::{ErasedSpan, RetentionChange};
+use weft_sdk::Client;
+use weft_text::{
+    format::{date, time_span},
+    parse::parse_start,
+};
+
+use super::entry::parse_listen;
+use crate::{
+    devices::ManageArgs,
+    failure::Failure,
+    output::Output,
+    target::{Target, open_client},
+};
+
+#[derive(Debug, clap::Args)]
+#[command(group = clap::ArgGroup::new("span").required(true).multiple(true))]
+pub(super) struct EraseArgs {
+    /// Name of a private device, or one of its streams as DEVICE/STREAM
+    #[arg(value_name = "NAME")]
+    target: String,
+    /// First time of the span: a date or time in UTC, or a span before now (2h) [default: the
+    /// first reading]
+    #[arg(long, value_name = "TIME", group = "span", value_parser = parse_start)]
+    since: Option<Time>,
+    /// First time after the span, in the same forms [default: now]
+    #[arg(long, value_name = "TIME", group = "span", value_parser = parse_end)]
+    until: Option<Time>,
+    /// Do not ask for a confirmation
+    #[arg(long)]
+    yes: bool,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct RetentionArgs {
+    /// Name of a private device
+    name: DeviceName,
+    /// Age from which readings are deleted, such as 90d; or `forever` [default: show the retention
+    /// and the erased spans]
+    #[arg(value_name = "SPAN", value_parser = parse_retention)]
+    keep_ms: Option<u64>,
+    /// Do not ask for a confirmation
+    #[arg(long)]
+    yes: bool,
+}
+
+/// Refuses a span such as `84m`. Meant as months, it would delete nearly all readings.
+fn refuse_bare_m(text: &str) -> Result<(), &'static str> {
+    let number = text.trim().trim_end_matches(" ago").strip_suffix('m');
+    match number.is_some_and(|number| number.trim().parse::<f64>().is_ok()) {
+        true => Err("m can mean minutes or months; write min for minutes, or days such as 180d"),
+        false => Ok(()),
+    }
+}
+
+fn parse_end(text: &str) -> Result<Time, String> {
+    refuse_bare_m(text)?;
+    parse_start(text)
+}
+
+/// Returns the span in ms; 0 for `forever`.
+fn parse_retention(text: &str) -> Result<u64, &'static str> {
+    refuse_bare_m(text)?;
+    match time_text::parse_span(text).map(|span| span.as_millis()) {
+        Some(ms @ 1..) if !text.trim().starts_with('-') => Ok(ms),
+        _ if text == "forever" => Ok(0),
+        _ => Err("expected a span in hours, days or weeks, such as 90d, or the word forever"),
+    }
+}
+
+pub(super) async fn erase(client: &Client, args: EraseArgs, output: Output) -> Result<(), Failure> {
+    let EraseArgs { target, since, until, yes } = args;
+    let name = target.split('/').next().unwrap_or_default().parse().map_err(Failure::usage)?;
+    let gateway = client.internal();
+    // A public device fails before the question.
+    gateway.retention(&name).await?;
+    let stream = target.contains('/').then_some(target);
+    let span =
+        ErasedSpan::new(stream, since.unwrap_or_default(), until.unwrap_or_else(machine_time));
+    let described = describe(&name, &span);
+    let preview = format!(
+        "erase      {described}\n\
+         with them  all other readings of their messages, such as those of one SenML pack\n\
+         kept by    backups, trace stores, sellers of the stream, and readers who have a copy"
+    );
+    output.require_consent(yes, &preview, "Erase these readings for good?")?;
+    gateway.change_retention(&name, RetentionChange::erasing(span.clone())).await?;
+    output.show(&json!({ "device": name, "erased": span }), || format!("erased     {described}"))
+}
+
+pub(super) async fn retention(
+    client: &Client,
+    args: RetentionArgs,
+    output: Output,
+) -> Result<(), Failure> {
+    let RetentionArgs { name, keep_ms, yes } = args;
+    let gateway = client.internal();
+    let mut rules = gateway.retention(&name).await?;
+    if let Some(ms @ 1..) = keep_ms {
+        let limit = date(machine_time().as_millis().saturating_sub(ms));
+        let preview = format!(
+            "delete     the readings of {name} before {limit}, and so on\n\
+             later      old readings that share a batch with younger ones; `device erase` is exact"
+        );
+        output.require_consent(yes, &preview, "Delete old readings for good?")?;
+    }
+    if let Some(keep_ms) = keep_ms {
+        gateway.change_retention(&name, RetentionChange::keeping(keep_ms)).await?;
+        rules = gateway.retention(&name).await?;
+    }
+    let (keep_ms, erased) = rules.map(|rules| (rules.keep_ms, rules.erased)).unwrap_or_default();
+    output.show(&json!({ "device": name, "keep_ms": keep_ms, "erased": erased }), || {
+        let keep = match keep_ms.map(|ms| (ms / 86_400_000, ms % 86_400_000 / 60_000)) {
+            None => "forever".to_owned(),
+            Some((days, 0)) => format!("{days}d"),
+            Some((days, minutes)) => format!("{days}d {}h {}m", minutes / 60, minutes % 60),
+        };
+        let spans = erased.iter().map(|span| format!("\nerased     {}", describe(&name, span)));
+        format!("device     {name}\nretention  {keep}{}", String::from_iter(spans))
+    })
+}
+
+fn describe(name: &DeviceName, span: &ErasedSpan) -> String {
+    let streams = span.stream.clone().unwrap_or_else(|| format!("all streams of {name}"));
+    let times = Time::from_millis(span.since)..Time::from_millis(span.until);
+    format!("{streams} {}", time_span(&times))
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct EndpointArgs {
+    /// New UDP address, such as 0.0.0.0:4884 for all interfaces; shares with another port stop
+    /// working
+    #[arg(long, value_name = "ADDRESS:PORT", value_parser = parse_listen)]
+    listen: Option<SocketAddr>,
+    #[command(flatten)]
+    target: Target,
+}
+
+pub(super) async fn endpoint(
+    gateway: &ManageArgs,
+    args: &EndpointArgs,
+    output: Output,
+) -> Result<(), Failure> {
+    let client = open_client(gateway.add_to(args.target.settings()), output)?;
+    let (endpoint, listen) = client.internal().reader_endpoint(args.listen).await?;
+    output.show(&json!({ "gateway": endpoint, "listen": listen }), || {
+        format!("listens {listen}\nreaders use --gateway {endpoint}")
+    })
+}

@@ -1,0 +1,641 @@
+//! `weft market sell`: sells a stream, or all with a pattern, until the command is interrupted.
+//!
+//! Invariant: the command claims all payments before it exits. After a crash, the next run resumes
+//! all channels and claims their payments.
+//!
+//! Invariant: the failure of one stream stops no other sale. The next search starts it again,
+//! unless its offer was ended.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    future::pending,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    pin::pin,
+    sync::Arc,
+    time::Duration,
+};
+
+use clap::{ArgGroup, value_parser};
+use futures_util::{
+    FutureExt as _, StreamExt as _,
+    future::{LocalBoxFuture, join_all},
+    stream::FuturesUnordered,
+};
+use serde_json::json;
+use tokio::time::{Instant, MissedTickBehavior, interval};
+use weft_client::host::{
+    NodeClient, StreamFilter,
+    time_text::{self, TimeZone},
+};
+use weft_core::{
+    market::terms::{Unit, offer_bond},
+    tx::{ContentType, StreamName},
+    units::Amount,
+};
+use weft_sdk::{
+    Client, Error, Measurement, Place, Sale, SaleEvent, SaleSummary, SellOptions, Seller, Share,
+    market::{
+        pattern_sale::{PatternSource, STREAMS_MAX},
+        row_cursor::FileRows,
+        sell_options::{DAYS_MAX, parse_unit},
+    },
+};
+use weft_text::parse::{Item, parse_content_type, wildcard_filter};
+
+use crate::{
+    args::market::ContextArgs,
+    devices::RegistryArgs,
+    failure::{Exit, Failure},
+    files::platform::has_input,
+    import::{
+        file::{Form, ReadingFile},
+        options::FormatOptions,
+        source::{self, Items, Source},
+        telemetry::Gauges,
+    },
+    output::Output,
+    signals::shutdown_signal,
+    target::open_client,
+};
+
+/// Interval between two telemetry readings.
+const TELEMETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Number of chunks of one reading, and the time within which they cause a note on `--count`.
+const BURST_CHUNKS: u32 = 100;
+const BURST_TIME: Duration = Duration::from_secs(30);
+
+/// Code of the failure of a pattern without streams.
+const NO_MATCH: &str = "no_match";
+
+/// Time between two searches for new streams.
+const SEARCH_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Number of sales that start at the same time.
+const STARTS_MAX: usize = 32;
+
+// The help of `--once` states the bond.
+const _: () = assert!(offer_bond(Amount(1)).0 == 10);
+
+#[derive(Debug, clap::Args)]
+#[command(group = ArgGroup::new("source").args(["csv", "telemetry", "stdin", "from_stream"]))]
+#[command(group = ArgGroup::new("rows").args(["csv"]))]
+pub(crate) struct Args {
+    /// A private stream of your device, such as box-7/temp, a pattern for many of them, such as
+    /// 'box-7/#', or a new name of 1 to 64 bytes
+    stream: String,
+    /// Price of one reading, or of what --per names, in base units (the smallest amount)
+    #[arg(long, value_name = "AMOUNT", value_parser = value_parser!(u64).range(1..))]
+    price: u64,
+    /// Unit that the price is for: reading, net-reading, 24-bytes, chunk or minute. A net reading
+    /// costs the same in a chunk of any size, so stored readings get large chunks. With --count 1,
+    /// a price per reading is listed per chunk [default: net-reading for a new offer of stored
+    /// readings, or else reading]
+    #[arg(long, value_name = "UNIT", value_parser = parse_unit)]
+    per: Option<(Unit, bool)>,
+    /// Title of the offer [default: the name of the stream]
+    #[arg(long, value_name = "TEXT")]
+    title: Option<String>,
+    /// Description of the offer, up to 1,024 bytes. Each 256 bytes add a tenth to the bond
+    #[arg(long, value_name = "TEXT")]
+    description: Option<String>,
+    /// Place of the sensor, for searches by area; it is public
+    #[arg(long, value_name = "LAT,LON", allow_hyphen_values = true)]
+    place: Option<Place>,
+    /// Licence of the readings, such as CC-BY-4.0
+    #[arg(long, value_name = "NAME", alias = "license")]
+    licence: Option<String>,
+    /// Do not publish the fields, units, rate and start of the readings in the offer
+    #[arg(long)]
+    no_describe: bool,
+    /// Sell the stored and new readings of this private stream of your device [default: STREAM, if
+    /// it is private and standard input is no pipe or file]
+    #[arg(long, value_name = "NAME", value_parser = StreamName::parse)]
+    #[arg(conflicts_with = "content_type")]
+    from_stream: Option<StreamName>,
+    /// Endpoint of the gateway of the private stream, if it runs on another machine
+    #[arg(long, value_name = "ID@HOST:PORT")]
+    gateway: Option<Share>,
+    #[command(flatten)]
+    registry: RegistryArgs,
+    /// Sell each row of a CSV file as a JSON object, with names from the first row; `-` = standard
+    /// input
+    #[arg(long, value_name = "FILE")]
+    csv: Option<PathBuf>,
+    /// Sell this machine's telemetry, one reading per second
+    #[arg(long)]
+    telemetry: bool,
+    /// `-`: sell each line of standard input (default for a new name)
+    #[arg(value_name = "-", value_parser = ["-"])]
+    stdin: Option<String>,
+    /// Content type: text, raw, json, cbor, senml-json, senml-cbor or a number [default: detected
+    /// from the content]
+    #[arg(long, value_name = "TYPE", value_parser = parse_content_type)]
+    content_type: Option<ContentType>,
+    /// Readings per paid delivery (chunk). Buyers pay for a chunk before they can read it, so a
+    /// larger one increases their risk, but needs fewer transactions
+    #[arg(
+        long,
+        value_name = "COUNT",
+        default_value_t = 1,
+        value_parser = value_parser!(u16).range(1..=4096),
+    )]
+    count: u16,
+    /// Maximum time to fill a chunk, in seconds
+    #[arg(long, value_name = "SECONDS", default_value_t = 1)]
+    every: u32,
+    /// Maximum number of readings in a free sample; 0 = no sample [default: 10, and 0 for a private
+    /// stream]
+    #[arg(long, value_name = "COUNT")]
+    sample: Option<u16>,
+    /// Minimum age of sample readings, in seconds
+    #[arg(long, value_name = "SECONDS", default_value_t = 60)]
+    sample_delay: u32,
+    /// UDP address for connections from buyers [default: 127.0.0.1:4812, and all interfaces with an
+    /// advertised host]
+    #[arg(long, value_name = "HOST:PORT")]
+    listen: Option<SocketAddr>,
+    /// Public addresses of this seller; up to four, comma-separated [default: the advertised host
+    /// of the context, or --listen]
+    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',')]
+    advertise: Vec<SocketAddr>,
+    /// Take no payments over HTTP, with which browsers and TypeScript buy. They use the TCP port
+    /// with the number of the UDP port
+    #[arg(long, conflicts_with_all = ["tls_cert", "url"])]
+    no_http: bool,
+    /// PEM file with the certificate chain for HTTPS on that port; a page with https needs it
+    #[arg(long, value_name = "FILE", requires = "tls_key")]
+    tls_cert: Option<PathBuf>,
+    /// PEM file with the key of that certificate
+    #[arg(long, value_name = "FILE", requires = "tls_cert")]
+    tls_key: Option<PathBuf>,
+    /// URL of that port for buyers, such as that of a reverse proxy [default: from the advertised
+    /// host]
+    #[arg(long, value_name = "URL")]
+    url: Option<String>,
+    /// Lifetime of the offer, in days: 1 to 365. The command renews the offer while it runs; below
+    /// protocol 8 it ends with the offer
+    #[arg(
+        long,
+        value_name = "DAYS",
+        default_value_t = 30,
+        value_parser = value_parser!(u16).range(1..=i64::from(DAYS_MAX)),
+    )]
+    days: u16,
+    /// Maximum size of stored chunks for buyers of older readings, in MiB. At most the newest
+    /// 65,536 chunks are kept
+    #[arg(long, value_name = "MIB", default_value_t = 1024)]
+    keep: u32,
+    /// End the offer when the command exits, instead of after --days. The end of an offer refunds
+    /// its bond, a deposit of ten times the minimum balance of an account
+    #[arg(long)]
+    once: bool,
+    #[command(flatten)]
+    context: ContextArgs,
+    #[command(flatten)]
+    format: FormatOptions,
+}
+
+pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
+    let mut settings = args.context.target.settings();
+    settings.key.clone_from(&args.context.key);
+    settings.devices = Some(args.registry.devices.clone());
+    let client = open_client(settings, output)?;
+    let names_input = args.csv.is_some() || args.telemetry || args.stdin.is_some();
+    let is_named = names_input || args.from_stream.is_some();
+    if let Some(filter) = wildcard_filter(&args.stream).filter(|_| !is_named) {
+        let sold = sell_pattern(filter, &args, &client, output).await;
+        // A new name can have the characters of a pattern.
+        if !(has_input() && sold.as_ref().is_err_and(|it| it.code() == Some(NO_MATCH))) {
+            return sold;
+        }
+    }
+    // An invalid file fails before an offer is listed.
+    let file = args.csv.as_deref().filter(|path| path.is_file());
+    let file = file.map(|path| TableFile::open(path, &args.format, output)).transpose()?;
+    let sale =
+        client.internal().sell(&args.stream, &args.options(), names_input || has_input()).await?;
+    if !sale.is_private() && !names_input {
+        output.note("reading standard input; --from-stream NAME sells a private stream");
+    }
+    show_offer(&sale, client.node(), output).await?;
+    let publishing = async {
+        if !sale.is_private() {
+            publish(&args, file.flatten(), &sale, output).await?;
+            output.note("end of input: stored chunks stay for sale; stop with Ctrl-C");
+        }
+        pending().await
+    };
+    let mut burst = (args.count == 1 && !sale.is_net()).then(Burst::default);
+    let serving = sale.serve(|event| {
+        let is_chunk = matches!(event, SaleEvent::Published { .. });
+        if burst.take_if(|burst| is_chunk && burst.add(Instant::now())).is_some() {
+            output.note(
+                "note: each reading takes one transaction; for stored data, --per net-reading or \
+                 --count 256 is about 70 times as fast. That lists a new offer",
+            );
+        }
+        show_event(event, None, output).map_err(|failure| failure.0)
+    });
+    let served = tokio::select! {
+        biased;
+        served = serving => served.map_err(Failure::from),
+        asked = shutdown_signal() => asked,
+        failed = publishing => failed,
+    };
+    if args.once {
+        sale.end_offer().await?;
+    }
+    show_summary(&[sale.stop().await?], output)?;
+    served
+}
+
+/// Recent chunks: the time of the first one, and their number.
+#[derive(Default)]
+struct Burst(Option<(Instant, u32)>);
+
+impl Burst {
+    /// Counts a chunk. Returns whether chunks come as fast as those of stored data.
+    fn add(&mut self, now: Instant) -> bool {
+        self.0.take_if(|(start, _)| now - *start > BURST_TIME);
+        let (_, count) = self.0.get_or_insert((now, 0));
+        *count += 1;
+        *count >= BURST_CHUNKS
+    }
+}
+
+impl Args {
+    fn options(&self) -> SellOptions {
+        let mut options = SellOptions::new(self.price);
+        options.per = self.per.map_or(Unit::Reading, |(unit, _)| unit);
+        options.net = self.per.map(|(_, is_net)| is_net);
+        options.has_history = self.count == 1 && self.csv.as_ref().is_some_and(|it| it.is_file());
+        options.directory.clone_from(&self.context.dir);
+        options.place = self.place;
+        options.licence.clone_from(&self.licence);
+        options.describe = !self.no_describe;
+        options.http = !self.no_http;
+        options.tls = self.tls_cert.clone().zip(self.tls_key.clone());
+        options.url.clone_from(&self.url);
+        options.title.clone_from(&self.title);
+        options.description.clone_from(&self.description);
+        options.from_stream = self.from_stream.as_ref().map(ToString::to_string);
+        options.gateway.clone_from(&self.gateway);
+        options.count = self.count;
+        options.every_s = self.every;
+        options.sample = self.sample;
+        options.sample_delay_s = self.sample_delay;
+        options.listen = self.listen;
+        options.advertise.clone_from(&self.advertise);
+        options.days = self.days;
+        options.keep_mib = self.keep;
+        options
+    }
+
+    fn reading(&self, bytes: Vec<u8>) -> Measurement {
+        let mut reading = Measurement::new(bytes);
+        reading.content_type = self.content_type;
+        reading
+    }
+}
+
+/// Publishes all readings of the source.
+async fn publish(
+    args: &Args,
+    file: Option<TableFile>,
+    sale: &Sale,
+    output: Output,
+) -> Result<(), Failure> {
+    if args.telemetry {
+        let mut ticks = interval(TELEMETRY_INTERVAL);
+        let mut gauges = Gauges::new();
+        loop {
+            ticks.tick().await;
+            let text = serde_json::to_vec(&gauges.read()).map_err(Failure::failed)?;
+            sale.publish(args.reading(text)).await?;
+        }
+    }
+    let mut items = match (file, &args.csv) {
+        (Some(file), _) => file.new_rows(sale, output)?,
+        (None, Some(path)) => source::table(path, &args.format, output)?,
+        (None, None) => source::standard_input(),
+    };
+    while let Some(item) = items.next().await {
+        let Item { bytes, time, .. } = item?;
+        let mut reading = args.reading(bytes);
+        reading.time = time.map(|time| time_text::format(time, &TimeZone::UTC));
+        sale.publish(reading).await?;
+    }
+    Ok(())
+}
+
+/// A regular file with valid rows.
+struct TableFile {
+    file: Box<ReadingFile>,
+    rows: FileRows,
+}
+
+impl TableFile {
+    /// Reads the whole file; `None` if it is no regular file.
+    fn open(path: &Path, options: &FormatOptions, output: Output) -> Result<Option<Self>, Failure> {
+        let Source::File(file) = source::readings(path, Form::Table, options, |_| Ok(()), output)?
+        else {
+            return Ok(None);
+        };
+        let mut rows = FileRows::default();
+        for item in file.items()? {
+            rows.add(&item?.bytes, file.has_times());
+        }
+        Ok(Some(Self { file, rows }))
+    }
+
+    /// The rows that no earlier sale has sold. The caller publishes all of them.
+    fn new_rows(self, sale: &Sale, output: Output) -> Result<Items, Failure> {
+        let Self { file, rows } = self;
+        let are_new = sale.select_rows(&rows)?;
+        let all = are_new.len();
+        let new = are_new.iter().filter(|is_new| **is_new).count();
+        if new < all {
+            output.note(&format!("{} of {all} rows are for sale already", all - new));
+        }
+        let check = move |index, item: Item| match rows.has(index, &item.bytes) {
+            true => Ok(item),
+            false => Err(Failure::usage(format!("{} has changed during the sale", item.place))
+                .next("repeat the command, which continues with the new rows")),
+        };
+        let selected = file.items()?.zip(are_new).enumerate().filter(|(_, (_, is_new))| *is_new);
+        let checked = selected.map(move |(index, (item, _))| check(index, item?));
+        Ok(source::read_ahead(checked).boxed())
+    }
+}
+
+/// The end of a step of the seller.
+enum Step {
+    Searched(Result<BTreeSet<String>, Error>),
+    Started(String, Result<Option<Arc<Sale>>, Error>),
+    Served(String, Result<(), Error>),
+    /// With `true`, the stream can start again.
+    Stopped(String, bool, Result<SaleSummary, Error>),
+}
+
+/// The sales of a seller, by their streams.
+struct Sales<'a> {
+    source: &'a PatternSource<'a>,
+    seller: &'a Seller,
+    client: &'a Client,
+    output: Output,
+    steps: FuturesUnordered<LocalBoxFuture<'a, Step>>,
+    /// Streams that a search must not start: they wait, start, run or stop, or their offer ended.
+    known: BTreeSet<String>,
+    waiting: Vec<String>,
+    starting: usize,
+    running: BTreeMap<String, Arc<Sale>>,
+    summaries: Vec<SaleSummary>,
+    /// The failure of the command, until the first sale runs.
+    failure: Option<Failure>,
+}
+
+async fn sell_pattern(
+    pattern: StreamFilter,
+    args: &Args,
+    client: &Client,
+    output: Output,
+) -> Result<(), Failure> {
+    let options = args.options();
+    let notes = output.notes();
+    let source = PatternSource::new(pattern, client, &args.registry.devices, &options, notes);
+    let names = source.names().await?;
+    let cause = format!("no private stream of your devices matches {:?}", args.stream);
+    let failure = Failure::new(Exit::NotFound, cause)
+        .with_code(NO_MATCH)
+        .next("check the pattern with `weft streams`, and --devices or --gateway");
+    if names.is_empty() {
+        return Err(failure);
+    }
+    let mut options = options.clone();
+    options.streams = names.len();
+    let kept = options.shared_chunks_max();
+    output.note(&format!("{} streams match; each keeps its newest {kept} chunks", names.len()));
+    let source = &source;
+    let seller = &client.seller(&options).await?;
+    let mut sales = Sales {
+        source,
+        seller,
+        client,
+        output,
+        steps: FuturesUnordered::new(),
+        known: BTreeSet::new(),
+        waiting: Vec::new(),
+        starting: 0,
+        running: BTreeMap::new(),
+        summaries: Vec::new(),
+        failure: Some(failure),
+    };
+    let served = sales.serve(names).await;
+    let Sales { steps, running, mut summaries, .. } = sales;
+    drop(steps);
+    let stops = running.into_values().filter_map(Arc::into_inner).map(async |sale| {
+        let ended = if args.once { sale.end_offer().await } else { Ok(()) };
+        let summary = sale.stop().await?;
+        ended.map(|()| summary)
+    });
+    let stopped: Result<Vec<_>, Error> = join_all(stops).await.into_iter().collect();
+    summaries.extend(stopped?);
+    show_summary(&summaries, output)?;
+    served
+}
+
+impl Sales<'_> {
+    /// Returns at a signal. Fails if none of `names` starts.
+    async fn serve(&mut self, names: BTreeSet<String>) -> Result<(), Failure> {
+        let mut asked = pin!(shutdown_signal());
+        let mut searches = interval(SEARCH_INTERVAL);
+        searches.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        searches.reset();
+        self.handle(Step::Searched(Ok(names))).await?;
+        loop {
+            tokio::select! {
+                asked = &mut asked => return asked,
+                _ = searches.tick() => {
+                    self.steps.push(self.source.names().map(Step::Searched).boxed_local());
+                }
+                Some(step) = self.steps.next() => self.handle(step).await?,
+            }
+            if let Some(failure) = self.failure.take_if(|_| self.starting == 0) {
+                return Err(failure);
+            }
+        }
+    }
+
+    async fn handle(&mut self, step: Step) -> Result<(), Failure> {
+        let Self { source, seller, output, .. } = *self;
+        match step {
+            Step::Searched(Ok(names)) => {
+                // Each search has the limit, but two searches can find different streams.
+                let taken = self.waiting.len() + self.starting + self.running.len();
+                let new = names.into_iter().filter(|name| self.known.insert(name.clone()));
+                let new: Vec<_> = new.take(STREAMS_MAX.saturating_sub(taken)).collect();
+                self.waiting.extend(new.into_iter().rev());
+            }
+            Step::Searched(Err(error)) => {
+                output.note(&format!("warning: cannot search for new streams: {error}"));
+            }
+            Step::Started(name, started) => self.handle_start(name, started).await?,
+            Step::Served(name, served) => {
+                let has_failed = served.inspect_err(|error| warn(&name, error, output)).is_err();
+                if let Some(sale) = self.running.remove(&name).and_then(Arc::into_inner) {
+                    let stop = sale.stop().map(move |it| Step::Stopped(name, has_failed, it));
+                    self.steps.push(stop.boxed_local());
+                }
+            }
+            Step::Stopped(name, repeats, stopped) => {
+                self.summaries.extend(stopped.inspect_err(|error| warn(&name, error, output)));
+                if repeats {
+                    self.known.remove(&name);
+                }
+            }
+        }
+        while self.starting < STARTS_MAX
+            && let Some(name) = self.waiting.pop()
+        {
+            self.starting += 1;
+            self.steps.push(Box::pin(async move {
+                let started = source.sell(&name, seller).await;
+                Step::Started(name, started.map(|sale| sale.map(Arc::new)))
+            }));
+        }
+        Ok(())
+    }
+
+    async fn handle_start(
+        &mut self,
+        name: String,
+        started: Result<Option<Arc<Sale>>, Error>,
+    ) -> Result<(), Failure> {
+        let output = self.output;
+        self.starting -= 1;
+        match started {
+            Ok(Some(sale)) => {
+                self.failure = None;
+                self.running.insert(name.clone(), sale.clone());
+                show_offer(&sale, self.client.node(), output).await?;
+                self.steps.push(Box::pin(async move {
+                    let report = |event| show_event(event, Some(&name), output).map_err(|it| it.0);
+                    let served = sale.serve(report).await;
+                    Step::Served(name, served)
+                }));
+            }
+            Ok(None) => drop(self.known.remove(&name)),
+            Err(error) => {
+                warn(&name, &error, output);
+                self.known.remove(&name);
+                self.failure = self.failure.take().map(|_| error.into());
+            }
+        }
+        Ok(())
+    }
+}
+
+fn warn(stream: &str, error: &Error, output: Output) {
+    output.note(&format!("warning: the sale of {stream:?} has failed: {error}"));
+}
+
+async fn show_offer(sale: &Sale, node: &NodeClient, output: Output) -> Result<(), Failure> {
+    let id = sale.offer();
+    let offer = &sale.listing().offer;
+    let has_history = sale.is_private();
+    // The path of this program is valid only on this machine.
+    let path = std::env::args().next().filter(|_| !sale.advertiser().is_real());
+    let weft = path.unwrap_or_else(|| "weft".to_owned());
+    let max = offer.price.0.saturating_mul(10).max(1_000);
+    let from = if has_history { " --from 0" } else { "" };
+    let buy = format!("{weft} market buy {id} --max {max}{from}");
+    let buy = sale.advertiser().with_node(node, &buy).await;
+    let stream = offer.stream.as_str();
+    let price = offer.price;
+    let unit = sale.unit();
+    let value = json!({ "event": "open", "offer": id.to_string(), "stream": stream,
+        "price": price.to_string(), "unit": unit, "endpoint": offer.endpoint.to_string(),
+        "addresses": offer.addresses, "url": sale.url(), "buy": buy });
+    output.show(&value, || {
+        format!("selling {stream:?} for {price} per {unit}; command for buyers:\n  {buy}")
+    })
+}
+
+/// `stream` names the sale in a seller of many, whose text has no line per chunk or payment.
+fn show_event(event: SaleEvent, stream: Option<&str>, output: Output) -> Result<(), Failure> {
+    let (mut value, text) = match event {
+        SaleEvent::Published { chunk, readings, batch, .. } => (
+            json!({ "event": "published", "chunk": chunk, "readings": readings,
+                "batch": batch.to_string() }),
+            format!("chunk {chunk}: {readings} readings for sale"),
+        ),
+        SaleEvent::Paid { channel, ticks, .. } => (
+            json!({ "event": "paid", "channel": channel.to_string(), "ticks": ticks }),
+            format!("paid: {ticks} units in total by channel {channel}"),
+        ),
+        SaleEvent::Claimed { channel, ticks, amount, .. } => (
+            json!({ "event": "claimed", "channel": channel.to_string(), "ticks": ticks,
+                "paid_out": amount.to_string() }),
+            format!("collected: {ticks} paid units of channel {channel}, {amount} paid out"),
+        ),
+        _ => return Ok(()),
+    };
+    let Some((stream, fields)) = stream.zip(value.as_object_mut()) else {
+        return output.show(&value, || text);
+    };
+    if !output.is_json() && !matches!(event, SaleEvent::Claimed { .. }) {
+        return Ok(());
+    }
+    fields.insert("stream".to_owned(), stream.into());
+    output.show(&value, || format!("{stream:?}: {text}"))
+}
+
+fn show_summary(sales: &[SaleSummary], output: Output) -> Result<(), Failure> {
+    let channels: usize = sales.iter().map(|sale| sale.channels).sum();
+    let ticks: u64 = sales.iter().map(|sale| sale.ticks).sum();
+    let unclaimed: u64 = sales.iter().map(|sale| sale.unclaimed).sum();
+    let value = json!({ "event": "summary", "channels": channels, "ticks": ticks.to_string(),
+        "unclaimed": unclaimed.to_string() });
+    output.show(&value, || {
+        let ticks = ticks.saturating_sub(unclaimed);
+        format!("stopped: payments for {ticks} units from {channels} channels collected")
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Parser, error::ErrorKind};
+
+    use super::*;
+
+    #[derive(Debug, Parser)]
+    struct Cli {
+        #[command(flatten)]
+        args: Args,
+    }
+
+    #[test]
+    fn only_fast_chunks_are_a_burst() {
+        for (pause_ms, expected) in [(10, true), (1_000, false)] {
+            let (start, mut burst) = (Instant::now(), Burst::default());
+            let mut times = (0..1_000).map(|index| start + Duration::from_millis(index * pause_ms));
+            assert_eq!(times.any(|time| burst.add(time)), expected);
+        }
+    }
+
+    #[test]
+    fn an_offer_beyond_the_ledgers_limit_is_rejected_at_once() {
+        let parse = |days| {
+            let line = ["sell", "hall/temp", "--price", "1", "--days", days];
+            Cli::try_parse_from(line).map(|cli| cli.args.days)
+        };
+        assert_eq!(parse("365").unwrap(), DAYS_MAX);
+        for days in ["0", "366"] {
+            let error = parse(days).unwrap_err();
+            assert_eq!(error.kind(), ErrorKind::ValueValidation);
+            assert!(error.to_string().contains("1..=365"), "{error}");
+        }
+    }
+}
