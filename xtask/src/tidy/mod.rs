@@ -14,6 +14,7 @@ use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
 mod commits;
+mod hidden;
 mod language;
 mod layers;
 mod limits;
@@ -40,6 +41,7 @@ const RULES: &[Rule] = &[
     words::machine_paths,
     layers::machine,
     layers::commands,
+    hidden::imports,
     packages::directions,
     packages::folders,
     packages::versions,

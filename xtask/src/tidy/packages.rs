@@ -34,6 +34,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("data/series", &["weft-formats"]),
     ("data/influxql", &["weft-series"]),
     ("data/trace", &["weft-core"]),
+    ("client/delivery", &["weft-core"]),
     ("client/keys", &["weft-core", "weft-durable"]),
     ("net", &["weft-core"]),
     ("storage/durable", &[]),
@@ -42,7 +43,15 @@ const ALLOWED: &[(&str, &[&str])] = &[
     // Its feature `market` puts sockets and sessions together; devices build it without.
     (
         "client",
-        &["weft-core", "weft-formats", "weft-market", "weft-net", "weft-series", "weft-tls"],
+        &[
+            "weft-core",
+            "weft-delivery",
+            "weft-formats",
+            "weft-market",
+            "weft-net",
+            "weft-series",
+            "weft-tls",
+        ],
     ),
     // Only the module `offline` of the client, which devices run too, and the numbers of modules.
     ("client/verifier", &["weft-core", "weft-client", "weft-module", "weft-trace"]),
@@ -51,28 +60,43 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "client/sdk",
         &[
             "weft-core",
+            "weft-delivery",
             "weft-client",
             "weft-durable",
             "weft-keys",
             "weft-market",
             "weft-registry",
             "weft-templates",
+            "weft-text",
             "weft-vm",
         ],
     ),
     (
         "client/embed",
-        &["weft-core", "weft-client", "weft-durable", "weft-keys", "weft-sdk", "weft-verifier"],
+        &[
+            "weft-core",
+            "weft-client",
+            "weft-durable",
+            "weft-keys",
+            "weft-sdk",
+            "weft-text",
+            "weft-verifier",
+        ],
     ),
+    ("client/text", &["weft-core", "weft-client", "weft-durable", "weft-keys"]),
     ("client/python", &["weft-embed", "weft-ffi"]),
     ("client/ffi", &["weft-core", "weft-client", "weft-signer"]),
     ("client/signer", &["weft-core"]),
-    ("client/js/wasm", &["weft-core", "weft-client", "weft-formats", "weft-market"]),
+    (
+        "client/js/wasm",
+        &["weft-core", "weft-delivery", "weft-client", "weft-formats", "weft-market"],
+    ),
     ("net/tls", &["weft-durable"]),
     (
         "node",
         &[
             "weft-core",
+            "weft-delivery",
             "weft-formats",
             "weft-influxql",
             "weft-keys",
@@ -91,6 +115,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "gateway",
         &[
             "weft-core",
+            "weft-delivery",
             "weft-durable",
             "weft-client",
             "weft-formats",
