@@ -9,6 +9,7 @@
 //! `device` holds the devices and their files, which `management` changes for the operator.
 //! `admission` blocks devices and logs them in. `signed` checks the bodies that devices sign.
 //! `commands` passes the commands of owners and of holders of Grants to devices.
+//! `follow` is the loop with which these modules keep their state of the ledger current.
 //! `epcis` keeps the supply-chain events of private devices, and traces goods through them.
 //!
 //! Each step has a module of its own. The steps before the queue answer a device within
@@ -33,6 +34,7 @@ mod decode;
 pub mod device;
 mod epcis;
 mod files;
+mod follow;
 mod front;
 mod ingest;
 mod lock;

@@ -1,27 +1,27 @@
 //! Ledger follower: blocks claimed devices that are disabled, sold or retired, and ends logins.
 //!
-//! Invariant: the event stream begins at a commit before the reads of all devices, so no change is
-//! missed. A block ends only by an answer of the node, or by a change of `claimed.toml`.
+//! Invariant: a block ends only by an answer of the node, or by a change of `claimed.toml`.
 //!
 //! Blocks are stored with the queue, so they hold after a restart without a node. A block takes
 //! effect before its write, because a slow disk must not keep a session open.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    convert::Infallible,
-    pin::pin,
     sync::Arc,
     time::Duration,
 };
 
-use futures_util::TryStreamExt as _;
-use tokio::{task::spawn_blocking, time::sleep};
-use weft_client::host::{ClientError, NodeClient, codes};
-use weft_core::device::DeviceState;
+use tokio::{
+    task::spawn_blocking,
+    time::{Instant, sleep, sleep_until},
+};
+use weft_client::host::{ClientError, NodeClient, codes, devices::DeviceEvent};
+use weft_core::{address::Address, device::DeviceState};
 
 use super::login::LoginService;
 use crate::{
     device::{Claims, DeviceDirectory, DeviceName, parse_address},
+    follow::{Interruption, LedgerFollower, follow_until},
     queue::{CurrentStore, StoreError},
 };
 
@@ -68,14 +68,12 @@ pub(crate) async fn follow(
     blocks: &Blocks,
     logins: &LoginService,
     node: &NodeClient,
-
     mut claims: Claims,
 ) {
     loop {
-        let next = tokio::select! {
-            never = LedgerFollower::new(blocks, logins, node, &claims).run() => match never {},
-            next = blocks.devices.claims_other_than(&claims) => next,
-        };
+        let mut follower = DeviceFollower::new(blocks, logins, node, &claims);
+        let changed = blocks.devices.claims_other_than(&claims);
+        let next = follow_until(&mut follower, node, changed).await;
         for name in claims.devices.keys().filter(|name| !next.devices.contains_key(name)) {
             blocks.set(name, false).await;
         }
@@ -83,7 +81,7 @@ pub(crate) async fn follow(
     }
 }
 
-struct LedgerFollower<'a> {
+struct DeviceFollower<'a> {
     blocks: &'a Blocks,
     logins: &'a LoginService,
     node: &'a NodeClient,
@@ -91,9 +89,57 @@ struct LedgerFollower<'a> {
     names: BTreeMap<&'a str, Vec<(&'a DeviceName, u32)>>,
     /// Cleared after the first read of all devices, so that polling does not repeat warnings.
     warns: bool,
+    /// Changed devices, with the commit of the change. A read can reach a node that is behind the
+    /// node of the events, so each device is read again once the answers include that commit.
+    unconfirmed: BTreeMap<String, u64>,
+    next_confirmation: Instant,
 }
 
-impl<'a> LedgerFollower<'a> {
+impl LedgerFollower<DeviceEvent> for DeviceFollower<'_> {
+    type Error = ClientError;
+
+    async fn read_all(&mut self) -> Result<Option<u64>, ClientError> {
+        if self.names.is_empty() && !self.logins.is_on() {
+            return std::future::pending().await;
+        }
+        let commit = self.node.network().await?.last_commit.index;
+        let mut addresses = BTreeSet::from_iter(self.names.keys().map(|&text| text.to_owned()));
+        addresses.extend(self.blocks.devices.logins().iter().map(|(_, one)| one.address.clone()));
+        for address in addresses {
+            self.refresh(&address).await;
+        }
+        self.warns = false;
+        Ok(Some(commit))
+    }
+
+    async fn update(&mut self, events: Vec<DeviceEvent>) -> Result<(), ClientError> {
+        if events.is_empty() {
+            return self.confirm_changes().await;
+        }
+        for event in events {
+            if let Some(address) = event.content.device
+                && self.is_followed(&address)
+            {
+                self.refresh(&address).await;
+                self.unconfirmed.insert(address, event.commit);
+            }
+        }
+        Ok(())
+    }
+
+    async fn wait_until_due(&mut self) {
+        if self.unconfirmed.is_empty() {
+            return std::future::pending().await;
+        }
+        sleep_until(self.next_confirmation).await;
+    }
+
+    fn handle_interruption(&mut self, _: Interruption<ClientError>) -> Duration {
+        PAUSE
+    }
+}
+
+impl<'a> DeviceFollower<'a> {
     fn new(
         blocks: &'a Blocks,
         logins: &'a LoginService,
@@ -104,46 +150,40 @@ impl<'a> LedgerFollower<'a> {
         for (name, claim) in &claims.devices {
             names.entry(claim.address.as_str()).or_default().push((name, claim.generation));
         }
-        Self { blocks, logins, node, names, warns: true }
-    }
-
-    async fn run(mut self) -> Infallible {
-        if self.names.is_empty() && !self.logins.is_on() {
-            return std::future::pending().await;
-        }
-        loop {
-            if let Err(error) = self.follow_once().await {
-                tracing::debug!(%error, "no events of devices; reading all devices again");
-            }
-            sleep(PAUSE).await;
+        Self {
+            blocks,
+            logins,
+            node,
+            names,
+            warns: true,
+            unconfirmed: BTreeMap::new(),
+            next_confirmation: Instant::now(),
         }
     }
 
-    /// Reads all devices, and then each changed one until the event stream fails.
-    async fn follow_once(&mut self) -> Result<(), ClientError> {
-        let commit = self.node.network().await?.last_commit.index;
-        let mut addresses = BTreeSet::from_iter(self.names.keys().map(|&text| text.to_owned()));
-        addresses.extend(self.blocks.devices.logins().iter().map(|(_, one)| one.address.clone()));
-        for address in addresses {
-            self.refresh(&address).await;
-        }
-        self.warns = false;
-        let mut events = pin!(self.node.device_events(commit).await?);
-        while let Some(event) = events.try_next().await? {
-            if let Some(address) = event.content.device {
-                self.refresh(&address).await;
+    async fn confirm_changes(&mut self) -> Result<(), ClientError> {
+        self.next_confirmation = Instant::now() + PAUSE;
+        let newest = self.node.network().await?.last_commit.index;
+        for (address, commit) in &self.unconfirmed {
+            if *commit <= newest {
+                self.refresh(address).await;
             }
         }
+        self.unconfirmed.retain(|_, commit| *commit > newest);
         Ok(())
+    }
+
+    fn is_followed(&self, address: &str) -> bool {
+        self.names.contains_key(address) || self.logged_in(address).is_some()
+    }
+
+    fn logged_in(&self, address: &str) -> Option<Address> {
+        parse_address(address).ok().filter(|it| self.blocks.devices.logins().get(it).is_some())
     }
 
     async fn refresh(&self, address: &str) {
         let names = self.names.get(address).map_or(&[][..], Vec::as_slice);
-        let login = parse_address(address).ok();
-        let login = login.filter(|address| self.blocks.devices.logins().get(address).is_some());
-        if names.is_empty() && login.is_none() {
-            return;
-        }
+        let login = self.logged_in(address);
         let device = loop {
             match self.node.device(address).await {
                 Ok(device) => break Some(device),

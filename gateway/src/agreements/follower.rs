@@ -1,26 +1,21 @@
 //! Step follower: publishes the steps of agreements to devices, and starts and ends reports.
 //!
-//! Invariant: the event stream begins at a commit before the reads of the reported agreements, so
-//! no start and no end is missed.
-//!
 //! Left out on purpose: storage. Steps are sent like receipts, to connected devices only.
 
 use std::{
     collections::{BTreeSet, HashMap},
-    pin::pin,
     time::Duration,
 };
 
 use bytes::Bytes;
-use futures_util::{TryStreamExt as _, future::try_join_all};
-use tokio::time::sleep;
+use futures_util::future::try_join_all;
 use weft_client::host::{
     ClientError, NodeClient,
-    agreements::{FinalStep, StepCursor},
+    agreements::{FinalStep, StepCursor, StepEvent},
     codes,
 };
 use weft_core::{
-    address::Address,
+    address::{Address, NetworkKind},
     agreement::{Action, Agreement, Event, Spec},
     digest::BodyId,
     epoch::PROTOCOL_AGREEMENTS,
@@ -33,6 +28,7 @@ use super::{
 };
 use crate::{
     device::{DeviceDirectory, DeviceName},
+    follow::{Interruption, LedgerFollower, follow_until},
     receipt::Downlink,
 };
 
@@ -58,29 +54,20 @@ pub(crate) async fn follow(
     devices: &DeviceDirectory,
     downlink: &dyn Downlink,
 ) {
-    let follower = StepFollower { node, reported, devices, downlink };
-    let mut cursor = None;
+    let mut follower = StepFollower {
+        node,
+        reported,
+        devices,
+        downlink,
+        kind: NetworkKind::Test,
+        cursor: None,
+        read_commit: 0,
+        audiences: HashMap::new(),
+    };
     loop {
-        let mut pause = PAUSE;
+        // The claims decide who can consent to a report.
         let claims = devices.claims();
-        let followed = tokio::select! {
-            followed = follower.follow_once(&mut cursor) => followed,
-            _ = devices.claims_other_than(&claims) => continue,
-        };
-        if let Err(error) = followed {
-            tracing::debug!(%error, "no events of agreements");
-            if error.is_transient() {
-                pause = OUTAGE_PAUSE;
-            } else {
-                // The node has pruned the commits after the cursor, or has not reached them.
-                cursor = None;
-                let is_refusal = error.problem().is_some_and(|problem| problem.status < 500);
-                if is_refusal && !error.has_code(codes::PRUNED) {
-                    reported.followed.send_replace(NO_AGREEMENTS);
-                }
-            }
-        }
-        sleep(pause).await;
+        follow_until(&mut follower, node, devices.claims_other_than(&claims)).await;
     }
 }
 
@@ -89,6 +76,13 @@ struct StepFollower<'a> {
     reported: &'a ReportedStreams,
     devices: &'a DeviceDirectory,
     downlink: &'a dyn Downlink,
+    /// Set by each read of all agreements, before its first use.
+    kind: NetworkKind,
+    /// The place after the last handled step. It outlasts an outage, so devices miss no step.
+    cursor: Option<StepCursor>,
+    /// A commit that the last read of all agreements includes.
+    read_commit: u64,
+    audiences: HashMap<BodyId, Audience>,
 }
 
 /// The devices that an agreement names.
@@ -100,35 +94,63 @@ struct Audience {
     accounts: Vec<Address>,
 }
 
-impl StepFollower<'_> {
-    async fn follow_once(&self, cursor: &mut Option<StepCursor>) -> Result<(), ClientError> {
+impl LedgerFollower<StepEvent> for StepFollower<'_> {
+    type Error = ClientError;
+
+    async fn read_all(&mut self) -> Result<Option<StepCursor>, ClientError> {
         let network = self.node.network().await?;
         let newest = StepCursor::after_commit(network.last_commit.index);
         if network.config.protocol < PROTOCOL_AGREEMENTS {
-            *cursor = Some(newest);
+            self.cursor = Some(newest);
             self.reported.followed.send_replace(NO_AGREEMENTS);
-            return Ok(());
+            return Ok(None);
         }
-        let after = *cursor.get_or_insert(newest);
-        let kind = self.node.tips().await?.kind;
-        let account = self.reported.account;
-        let owners = Owners { node: self.node, kind, devices: self.devices, account };
-        self.read_agreements(&owners, Time::from_millis(network.last_commit.time)).await?;
+        self.cursor.get_or_insert(newest);
+        self.kind = self.node.tips().await?.kind;
+        self.read_agreements(Time::from_millis(network.last_commit.time)).await?;
+        self.read_commit = newest.commit;
         self.reported.followed.send_replace(Some(newest.commit));
-        let mut audiences = HashMap::new();
-        let mut events = pin!(self.node.agreement_events(None, after).await?);
-        while let Some(event) = events.try_next().await? {
+        self.audiences.clear();
+        Ok(self.cursor)
+    }
+
+    async fn update(&mut self, events: Vec<StepEvent>) -> Result<(), ClientError> {
+        for event in events {
             if let Some(step) = event.step {
-                self.handle_step(step, &owners, &mut audiences).await?;
+                self.handle_step(step).await?;
             }
-            *cursor = Some(event.cursor);
-            self.reported.followed.send_replace(Some(event.cursor.commit.max(newest.commit)));
+            self.cursor = Some(event.cursor);
+            self.reported.followed.send_replace(Some(event.cursor.commit.max(self.read_commit)));
         }
         Ok(())
     }
 
+    fn handle_interruption(&mut self, cause: Interruption<ClientError>) -> Duration {
+        let (Interruption::Follower(error) | Interruption::Stream(error)) = cause else {
+            return PAUSE;
+        };
+        if error.is_transient() {
+            return OUTAGE_PAUSE;
+        }
+        // The node has pruned the commits after the cursor, or has not reached them.
+        self.cursor = None;
+        let is_refusal = error.problem().is_some_and(|problem| problem.status < 500);
+        if is_refusal && !error.has_code(codes::PRUNED) {
+            self.reported.followed.send_replace(NO_AGREEMENTS);
+        }
+        PAUSE
+    }
+}
+
+impl<'a> StepFollower<'a> {
+    const fn owners(&self) -> Owners<'a> {
+        let account = self.reported.account;
+        Owners { node: self.node, kind: self.kind, devices: self.devices, account }
+    }
+
     /// Compares the reports with the state of the ledger at `now`.
-    async fn read_agreements(&self, owners: &Owners<'_>, now: Time) -> Result<(), ClientError> {
+    async fn read_agreements(&self, now: Time) -> Result<(), ClientError> {
+        let owners = &self.owners();
         let open = self.reported.open_reports();
         // Devices need no reader token, so this part works at each node.
         for (stream, report) in &open {
@@ -156,12 +178,9 @@ impl StepFollower<'_> {
         Ok(())
     }
 
-    async fn handle_step(
-        &self,
-        FinalStep { agreement, ends, step, mut json, .. }: FinalStep,
-        owners: &Owners<'_>,
-        audiences: &mut HashMap<BodyId, Audience>,
-    ) -> Result<(), ClientError> {
+    async fn handle_step(&mut self, step: FinalStep) -> Result<(), ClientError> {
+        let FinalStep { agreement, ends, step, mut json, .. } = step;
+        let owners = &self.owners();
         if ends {
             self.reported.stop(agreement, None).await;
         }
@@ -171,7 +190,7 @@ impl StepFollower<'_> {
         {
             self.reported.extend(&extended);
         }
-        let audience = match (audiences.remove(&agreement), &step.action) {
+        let audience = match (self.audiences.remove(&agreement), &step.action) {
             (Some(cached), _) => cached,
             (None, Action::Propose { spec, .. }) => audience(spec, owners).await?,
             (None, _) => match self.node.agreement(&agreement).await? {
@@ -188,7 +207,9 @@ impl StepFollower<'_> {
         let claimed = audience.accounts.iter().filter_map(|address| self.devices.name_of(address));
         let mut devices = BTreeSet::from_iter(claimed.chain(audience.by_stream.iter().cloned()));
         devices.retain(|device| self.downlink.has_subscriber(device));
-        if let Some(fields) = json.as_object_mut().filter(|_| !devices.is_empty()) {
+        if !devices.is_empty()
+            && let Some(fields) = json.as_object_mut()
+        {
             // Small devices cannot receive the encoded step, which has up to 40 KiB.
             fields.remove("bytes");
             let payload = Bytes::from(json.to_string());
@@ -197,11 +218,11 @@ impl StepFollower<'_> {
                 self.downlink.publish(device, &topic, payload.clone());
             }
         }
-        if audiences.len() >= CACHED_MAX {
-            audiences.clear();
+        if self.audiences.len() >= CACHED_MAX {
+            self.audiences.clear();
         }
         if !ends {
-            audiences.insert(agreement, audience);
+            self.audiences.insert(agreement, audience);
         }
         Ok(())
     }

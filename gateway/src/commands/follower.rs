@@ -11,16 +11,16 @@ mod reads;
 use std::{
     collections::{BTreeMap, BTreeSet},
     convert::Infallible,
-    pin::pin,
+    future::pending,
     sync::{Arc, Mutex},
     time::Duration,
 };
 
-use futures_util::{FutureExt as _, TryStreamExt as _};
+use futures_util::FutureExt as _;
 use tokio::{
     sync::{Notify, OnceCell, Semaphore, watch},
     task::spawn_blocking,
-    time::{Instant, sleep, sleep_until, timeout},
+    time::{Instant, sleep_until, timeout},
 };
 use weft_client::host::{ClientError, NodeClient, devices::DeviceEvent};
 use weft_core::{
@@ -34,7 +34,8 @@ use self::reads::Outdated;
 use super::{CommandRefusal, Sender, rights::Rights};
 use crate::{
     clock::Clock,
-    device::{DeviceDirectory, parse_address},
+    device::{CommandSets, DeviceDirectory, parse_address},
+    follow::{Interruption, LedgerFollower, follow_until},
     lock::lock,
     queue::{CurrentStore, StoreError},
 };
@@ -88,6 +89,16 @@ pub(super) struct Follower {
     /// Notified by a sender that waits for a new read.
     asked: Notify,
     key_reads: Semaphore,
+}
+
+/// The task that renews the state of a [`Follower`].
+struct RightsRenewal<'a> {
+    follower: &'a Follower,
+    files: watch::Receiver<CommandSets>,
+    last_read: Instant,
+    /// The accounts of events, and their newest commit, until a read includes that commit.
+    named: BTreeSet<Address>,
+    awaited: Option<u64>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -206,56 +217,15 @@ impl Follower {
 
     /// Follows the ledger while any device has commands.
     pub(super) async fn run(&self) -> Infallible {
-        let mut files = self.devices.command_changes();
-        loop {
-            // The directory has the sender.
-            let _ = files.wait_for(|all| !all.is_empty()).await;
-            if let Err(error) = self.follow().await {
-                if !self.state().is_offline {
-                    tracing::warn!(%error, "commands follow the last known state of the ledger");
-                }
-                self.set_offline();
-            }
-            sleep(PAUSE).await;
-        }
-    }
-
-    /// Reads all, and then each change. Returns `Ok` when the node ends or refuses its events.
-    async fn follow(&self) -> Result<(), FollowError> {
-        let mut files = self.devices.command_changes();
-        let commit = self.refresh(&Outdated::All).await?;
-        let Ok(events) = self.node.device_events(commit).await else { return Ok(()) };
-        let mut events = pin!(events);
-        let mut last = Instant::now();
-        // The accounts of events, and their newest commit, until a read includes that commit.
-        let mut named = BTreeSet::new();
-        let mut awaited = None;
-        loop {
-            tokio::select! {
-                event = events.try_next() => {
-                    let mut next = Some(event);
-                    let mut is_relevant = false;
-                    while let Some(event) = next {
-                        let Ok(Some(event)) = event else { return Ok(()) };
-                        if self.is_relevant(&event, &mut named) {
-                            (is_relevant, awaited) = (true, Some(event.commit));
-                        }
-                        next = events.try_next().now_or_never();
-                    }
-                    if !is_relevant {
-                        continue;
-                    }
-                }
-                _ = files.changed() => {}
-                () = sleep_until(last + ASKED_PAUSE).then(|()| self.asked.notified()) => {}
-                () = sleep_until(last + if awaited.is_some() { ASKED_PAUSE } else { PERIOD }) => {}
-            }
-            // The reads can go to another node than the events.
-            if Some(self.refresh(&Outdated::Accounts(named.clone())).await?) >= awaited {
-                (named, awaited) = Default::default();
-            }
-            last = Instant::now();
-        }
+        let mut renewal = RightsRenewal {
+            follower: self,
+            files: self.devices.command_changes(),
+            last_read: Instant::now(),
+            named: BTreeSet::new(),
+            awaited: None,
+        };
+        // No change of a file stops the loop: after a cancelled write, `stored` would be wrong.
+        follow_until(&mut renewal, &self.node, pending()).await
     }
 
     /// Whether `event` can change the rights. Adds its device to `named` if the rights have it.
@@ -288,5 +258,64 @@ impl Follower {
             }
         }
         Ok(commit)
+    }
+}
+
+impl LedgerFollower<DeviceEvent> for RightsRenewal<'_> {
+    type Error = FollowError;
+
+    async fn read_all(&mut self) -> Result<Option<u64>, FollowError> {
+        // The wait cannot fail, because the directory has the sender.
+        let _ = self.files.wait_for(|all| !all.is_empty()).await;
+        let commit = self.follower.refresh(&Outdated::All).await?;
+        self.handle_read(commit);
+        Ok(Some(commit))
+    }
+
+    async fn update(&mut self, events: Vec<DeviceEvent>) -> Result<(), FollowError> {
+        let mut is_due = events.is_empty();
+        for event in events {
+            if self.follower.is_relevant(&event, &mut self.named) {
+                is_due = true;
+                self.awaited = Some(event.commit);
+            }
+        }
+        if is_due {
+            let commit = self.follower.refresh(&Outdated::Accounts(self.named.clone())).await?;
+            self.handle_read(commit);
+        }
+        Ok(())
+    }
+
+    async fn wait_until_due(&mut self) {
+        let asked = &self.follower.asked;
+        let period = if self.awaited.is_some() { ASKED_PAUSE } else { PERIOD };
+        tokio::select! {
+            _ = self.files.changed() => {}
+            () = sleep_until(self.last_read + ASKED_PAUSE).then(|()| asked.notified()) => {}
+            () = sleep_until(self.last_read + period) => {}
+        }
+    }
+
+    fn handle_interruption(&mut self, cause: Interruption<FollowError>) -> Duration {
+        // A node that only refuses its events is polled, so the state stays current.
+        if let Interruption::Follower(error) = cause {
+            if !self.follower.state().is_offline {
+                tracing::warn!(%error, "commands follow the last known state of the ledger");
+            }
+            self.follower.set_offline();
+        }
+        PAUSE
+    }
+}
+
+impl RightsRenewal<'_> {
+    fn handle_read(&mut self, commit: u64) {
+        // The reads can go to another node than the events.
+        if Some(commit) >= self.awaited {
+            self.named.clear();
+            self.awaited = None;
+        }
+        self.last_read = Instant::now();
     }
 }

@@ -29,7 +29,7 @@ use crate::{clock::Clock, lock::lock};
 pub(crate) const REGISTRY_POLL_PERIOD: Duration = Duration::from_secs(1);
 
 /// Content of `commands.toml`.
-type CommandSets = Arc<BTreeMap<DeviceName, Arc<DeviceCommands>>>;
+pub(crate) type CommandSets = Arc<BTreeMap<DeviceName, Arc<DeviceCommands>>>;
 
 /// The devices of a gateway.
 pub(crate) struct DeviceDirectory {

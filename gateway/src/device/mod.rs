@@ -4,7 +4,7 @@ mod directory;
 mod file_watch;
 mod logins;
 
-pub(crate) use directory::{DeviceDirectory, REGISTRY_POLL_PERIOD};
+pub(crate) use directory::{CommandSets, DeviceDirectory, REGISTRY_POLL_PERIOD};
 pub(crate) use file_watch::FileWatch;
 pub(crate) use logins::{Login, Logins};
 pub(crate) use weft_registry::{

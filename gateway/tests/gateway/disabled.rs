@@ -1,5 +1,18 @@
 //! Disabled devices: held bodies, and blocks that survive a restart.
 
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+};
+
+use axum::{
+    Router,
+    body::{Body, Bytes},
+    extract::State,
+    http::request::Parts,
+    response::Response,
+};
+use tokio::net::TcpListener;
 use weft_client::host::TimeQuery;
 use weft_core::{
     device::DisableReason,
@@ -9,7 +22,7 @@ use weft_gateway::Gateway;
 use weft_node::config::Readers;
 
 use crate::{
-    fleet::{Fleet, key, until, write_claims},
+    fleet::{Fleet, address_text, key, until, write_claims},
     support::{final_receipt, get, post, unreachable_node},
 };
 
@@ -108,5 +121,56 @@ async fn a_disabled_device_stays_refused_after_a_restart_without_a_node() {
     }
     network.forget("claimed.toml");
     assert_eq!(offline_status().await, 201, "the name is no longer linked to the ledger");
+    fleet.node.shutdown().await;
+}
+
+/// A proxy with the current events of a node, and with old answers for some paths.
+#[derive(Default)]
+struct LaggingNode {
+    url: String,
+    old_answers: Mutex<BTreeMap<String, Bytes>>,
+    requests: Mutex<Vec<String>>,
+}
+
+async fn forward(State(node): State<Arc<LaggingNode>>, head: Parts, body: Bytes) -> Response {
+    let old = node.old_answers.lock().unwrap().get(head.uri.path()).cloned();
+    node.requests.lock().unwrap().push(head.uri.to_string());
+    if let Some(answer) = old {
+        return Response::new(answer.into());
+    }
+    let url = format!("{}{}", node.url, head.uri);
+    let request = weft_testing::http_client().request(head.method, url).headers(head.headers);
+    Response::from(request.body(body).send().await.unwrap()).map(Body::new)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_disabled_device_is_blocked_although_its_first_read_reaches_a_lagging_node() {
+    let fleet = Fleet::start(Readers::Open, &[20]).await;
+    let token = fleet.network.device("a");
+    write_claims(&fleet.network, &[("a", 20)]);
+    let url = format!("http://{}", fleet.node.api_addr());
+    let proxy = Arc::new(LaggingNode { url, ..LaggingNode::default() });
+    let device = format!("/v1/devices/{}", address_text(20));
+    for path in ["/v1/network", &device] {
+        let answer = weft_testing::http_client().get(format!("{}{path}", proxy.url)).send().await;
+        let answer = answer.unwrap().bytes().await.unwrap();
+        proxy.old_answers.lock().unwrap().insert(path.to_owned(), answer);
+    }
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let routes = Router::new().fallback(forward).with_state(proxy.clone());
+    tokio::spawn(axum::serve(listener, routes).into_future());
+    let gateway = fleet.network.gateway(&url).await;
+    let has_asked = |end: &str| proxy.requests.lock().unwrap().iter().any(|it| it.ends_with(end));
+    let status = async || post(&gateway, "/up/a/t", &token, &[], "1").await.0;
+
+    until(async || has_asked("kinds=devices")).await;
+    proxy.requests.lock().unwrap().clear();
+    fleet.update(20, DISABLE).await;
+    until(async || has_asked(&device)).await;
+    assert_eq!(status().await, 201, "the answers do not show the change yet");
+    proxy.old_answers.lock().unwrap().clear();
+    until(async || status().await == 401).await;
+    gateway.shutdown().await;
     fleet.node.shutdown().await;
 }
