@@ -22,7 +22,7 @@ use serde::Deserialize;
 use tokio::time::{sleep, timeout};
 use weft_core::time::Backoff;
 
-pub use self::final_feed::{FeedEvent, FinalFeed, FinalReadings};
+pub use self::final_feed::{FeedEvent, FinalFeed, FinalReadings, LedgerCursor};
 use self::{connect::unreachable, handover::Handover};
 use super::{
     ClientError, Committed, Cursor, NodeClient, Reading,

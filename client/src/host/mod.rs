@@ -45,6 +45,7 @@ mod clock;
 pub mod codes;
 pub mod commands;
 mod counts;
+mod delivery;
 pub mod derived;
 pub mod devices;
 mod error;
@@ -84,7 +85,11 @@ pub use clock::{
     CLOCK_DIFFERENCE_MAX, ClockComparison, clock_problem, machine_time, machine_uptime,
 };
 pub use counts::StreamCount;
+#[doc(hidden)]
+pub use delivery::Finding;
 pub use error::{ClientError, Problem};
+#[doc(hidden)]
+pub use events::LedgerCursor;
 pub use events::{EventFilter, EventKinds, FeedEvent, FinalFeed, FinalReadings, NodeEvent};
 pub use final_answers::{
     Commit, CommitLeaf, Committed, Finality, HistoryEntry, IncomingTransfer, LedgerAccount,

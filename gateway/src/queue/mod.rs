@@ -48,9 +48,7 @@ pub(crate) use entry::{Content, Entry, Outgoing};
 pub(crate) use free_space::FreeSpace;
 pub(crate) use held::HeldRecord;
 pub(crate) use network::NetworkBinding;
-pub(crate) use reader_sessions::{
-    LedgerCursor, ReaderKey, ReaderProgress, ReaderRecord, SubscriptionRecord,
-};
+pub(crate) use reader_sessions::{ReaderKey, ReaderProgress, ReaderRecord, SubscriptionRecord};
 pub(crate) use restored::NextChunk;
 pub(crate) use sessions::MqttSession;
 pub(crate) use store::{Store, StoreError};

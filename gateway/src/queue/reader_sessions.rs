@@ -4,6 +4,7 @@
 
 use std::num::NonZeroU16;
 
+use weft_client::host::LedgerCursor;
 use weft_core::{
     codec::{Decode, DecodeError, Encode, Reader, encode_blob},
     time::Time,
@@ -29,16 +30,6 @@ pub(crate) struct ReaderKey {
     pub(crate) login: [u8; 32],
     /// Hash of the client identifier.
     pub(crate) client: [u8; 32],
-}
-
-/// Place of a reading in the ledger, which is the same at every node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct LedgerCursor {
-    pub(crate) commit: u64,
-    /// Index of the transaction in the commit, where each member of a bundle counts as one.
-    pub(crate) number: u32,
-    /// Index of the reading in the transaction.
-    pub(crate) row: u32,
 }
 
 /// First message that a reader may lack.
@@ -71,13 +62,6 @@ pub(crate) struct ReaderRecord {
     pub(crate) used: Time,
     pub(crate) progress: ReaderProgress,
     pub(crate) subscriptions: Vec<SubscriptionRecord>,
-}
-
-impl LedgerCursor {
-    /// Returns the place of the first reading after `commit`.
-    pub(crate) const fn after_commit(commit: u64) -> Self {
-        Self { commit: commit.saturating_add(1), number: 0, row: 0 }
-    }
 }
 
 impl ReaderKey {

@@ -14,6 +14,7 @@ use weft_core::{
     digest::{BodyId, TxId},
     time::Backoff,
     tx::{Body, BodyReading},
+    units::CommitIndex,
 };
 use weft_formats::{Decoded, history::HistoryPosition};
 
@@ -86,6 +87,36 @@ impl FinalReadings {
             sequence: body.sequence.0,
             decoded,
         }
+    }
+}
+
+/// Place of a reading in the ledger, which is the same at every node.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LedgerCursor {
+    pub commit: u64,
+    /// Index of the transaction in the commit, where each member of a bundle counts as one.
+    pub number: u32,
+    /// Index of the reading in the transaction.
+    pub row: u32,
+}
+
+impl LedgerCursor {
+    /// Returns the place of the first of `readings`.
+    pub fn first_of(readings: &FinalReadings) -> Self {
+        Self { commit: readings.commit, number: readings.number.unwrap_or(readings.leaf), row: 0 }
+    }
+
+    /// Returns the place of the first reading after `commit`.
+    pub const fn after_commit(commit: u64) -> Self {
+        Self { commit: commit.saturating_add(1), number: 0, row: 0 }
+    }
+
+    /// Returns the start of a feed that includes this place. The caller skips earlier readings.
+    pub fn feed_position(self) -> HistoryPosition {
+        let commit = CommitIndex(self.commit);
+        // A commit with bundles can have more members than positions.
+        HistoryPosition::new(commit, self.number).min(HistoryPosition::end_of(commit))
     }
 }
 

@@ -7,13 +7,11 @@ use std::{convert::Infallible, sync::Arc};
 
 use tokio::sync::mpsc;
 use weft_client::host::{
-    ClientError, FeedEvent, FinalFeed, FinalReadings, NodeClient, SignerCache,
+    ClientError, FeedEvent, FinalFeed, FinalReadings, LedgerCursor, NodeClient, SignerCache,
 };
-use weft_core::units::CommitIndex;
-use weft_formats::history::HistoryPosition;
 
 use super::{ReadingMessage, feed::Feed, issuers::Origin, message, subscriber::Subscriber};
-use crate::{front::mqtt::packets::DisconnectReason, queue::LedgerCursor};
+use crate::front::mqtt::packets::DisconnectReason;
 
 /// Maximum steps that wait for the session.
 const STEPS_MAX: usize = 64;
@@ -38,10 +36,7 @@ impl Follower {
         node: &NodeClient,
         start: LedgerCursor,
     ) -> Result<(Self, mpsc::Receiver<Step>), ClientError> {
-        let commit = CommitIndex(start.commit);
-        // A commit with bundles can have more members than positions.
-        let first = HistoryPosition::new(commit, start.number).min(HistoryPosition::end_of(commit));
-        let events = node.final_feed(None, None, first).await?;
+        let events = node.final_feed(None, None, start.feed_position()).await?;
         let (steps, receiver) = mpsc::channel(STEPS_MAX);
         Ok((Self { events, start, issuers: SignerCache::default(), steps }, receiver))
     }
@@ -74,13 +69,13 @@ impl Follower {
         feed: &Feed,
         subscriber: &Subscriber,
     ) -> Result<(), DisconnectReason> {
-        let FinalReadings { commit, leaf, number, committed, stream, issuer, decoded, .. } =
-            readings;
+        let first = LedgerCursor::first_of(&readings);
+        let FinalReadings { committed, stream, issuer, decoded, .. } = readings;
         let origin = Origin { stream: &stream, issuer: &issuer, committed_ms: committed };
         let wanted = subscriber.forms(&message::topic(&stream));
         let forms = feed.admitted(origin, wanted, &mut self.issuers).await?;
         for (row, reading) in (0..).zip(decoded) {
-            let at = LedgerCursor { commit, number: number.unwrap_or(leaf), row };
+            let at = LedgerCursor { row, ..first };
             if at < self.start || forms.is_empty() {
                 continue;
             }

@@ -5,7 +5,9 @@
 
 use std::{collections::VecDeque, num::NonZeroU16};
 
-use crate::queue::{LedgerCursor, ReaderProgress};
+use weft_client::host::LedgerCursor;
+
+use crate::queue::ReaderProgress;
 
 /// Maximum messages from the oldest unacknowledged one on.
 const IN_FLIGHT_MAX: u16 = 64;

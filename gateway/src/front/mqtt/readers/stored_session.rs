@@ -14,7 +14,7 @@ use tokio::{
     sync::{SemaphorePermit, mpsc},
     time::{Instant, sleep_until},
 };
-use weft_client::host::{NodeClient, codes};
+use weft_client::host::{LedgerCursor, NodeClient, codes};
 use weft_core::time::Time;
 
 use super::{
@@ -30,7 +30,7 @@ use crate::{
         packets::{Connect, Subscription},
         state::blocking,
     },
-    queue::{LedgerCursor, ReaderKey, ReaderProgress, ReaderRecord, SubscriptionRecord},
+    queue::{ReaderKey, ReaderProgress, ReaderRecord, SubscriptionRecord},
     upload::Refusal,
 };
 
