@@ -75,6 +75,8 @@ pub(crate) struct Ingest {
     wrong_times: Mutex<BTreeSet<DeviceName>>,
     /// Devices whose dropped management topic was logged.
     bridges: Mutex<BTreeSet<DeviceName>>,
+    /// For each device, the streams whose masked values were logged.
+    masked_streams: Mutex<BTreeMap<DeviceName, BTreeSet<String>>>,
     /// For each device, its last body that a node refused with `unknown_key`.
     unknown_keys: Mutex<BTreeMap<DeviceName, BodyId>>,
     lookup: Arc<Lookup>,
@@ -156,6 +158,7 @@ impl Ingest {
             network: OnceLock::new(),
             wrong_times: Mutex::default(),
             bridges: Mutex::default(),
+            masked_streams: Mutex::default(),
             unknown_keys: Mutex::default(),
             lookup: Arc::new(lookup),
             metrics,

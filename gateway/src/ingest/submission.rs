@@ -16,6 +16,9 @@ use crate::{
     upload::{Delivery, PacketDelivery, Refusal, Upload, UploadKind, delivery_key},
 };
 
+/// Maximum streams of a device with a warning about masked values. Further streams get none.
+const MASKED_STREAMS_MAX: usize = 32;
+
 impl Ingest {
     /// Validates and decodes a message, independently of the queue. `None` if its topic is ignored.
     pub(crate) fn decode(&self, upload: Upload<'_>) -> Result<Option<Submission>, Refusal> {
@@ -28,8 +31,7 @@ impl Ingest {
         let settings = settings.ok_or(Refusal::Login)?;
         let is_bulk = matches!(upload.kind, UploadKind::Point { is_bulk: true, .. });
         let input = self.devices.input(&upload.device);
-        let stream = input.as_ref().map_or(Some(upload.topic.into()), |it| it.stream(upload.topic));
-        let Some(stream) = stream else {
+        let Some(stream) = stream_of(&upload, input.as_deref()) else {
             self.metrics.ignored();
             return Ok(None);
         };
@@ -37,7 +39,6 @@ impl Ingest {
             self.note_withheld(&upload);
             return Ok(None);
         }
-        let stream = stream_name(&upload.device, &secrets::mask_text(&stream, upload.token));
         let (content, delivery, sealed) = self.content(&upload, stream, input.as_deref())?;
         let device = upload.device;
         let payload_bytes = upload.payload.len() as u64;
@@ -73,6 +74,26 @@ impl Ingest {
                 topic = &*secrets::mask_text(upload.topic, upload.token),
                 "dropping topics that can contain keys or PINs, such as the log of a bridge; \
                  to keep one topic, run `weft device set DEVICE --topic TOPIC=STREAM`"
+            );
+        }
+    }
+
+    /// Notes that a front end has removed a credential from the payload of `upload`.
+    pub(crate) fn note_removed_credential(&self, upload: &Upload<'_>) {
+        if let Some(stream) = stream_of(upload, self.devices.input(&upload.device).as_deref()) {
+            self.note_masked(&upload.device, &stream);
+        }
+    }
+
+    fn note_masked(&self, device: &DeviceName, stream: &str) {
+        let mut devices = lock(&self.masked_streams);
+        let streams = devices.entry(device.clone()).or_default();
+        if streams.len() < MASKED_STREAMS_MAX && streams.insert(stream.to_owned()) {
+            tracing::warn!(
+                %device,
+                stream,
+                "masking or removing values that are named like a PIN or a password, such as \
+                 user_code or api_key; to keep an ordinary value, rename its field at the device"
             );
         }
     }
@@ -133,7 +154,9 @@ impl Ingest {
                     return Ok((Content::Sealed(payload.to_vec()), delivery, Some(sealed)));
                 }
             };
-        secrets::remove(&stream, content_type, &mut bytes, token);
+        if secrets::remove(&stream, content_type, &mut bytes, token) {
+            self.note_masked(&upload.device, &stream);
+        }
         let stated = match (kind, time_error, input) {
             (UploadKind::Point { time, .. }, ..) => Ok(time),
             (_, Some(error), _) => Err(*error),
@@ -157,6 +180,12 @@ impl Ingest {
         let time = time.unwrap_or(Time::ZERO);
         Ok((Content::Reading { stream, content_type, time, bytes }, delivery, None))
     }
+}
+
+/// Returns the stream of a message; `None` if its topic is ignored.
+fn stream_of(upload: &Upload<'_>, input: Option<&InputSettings>) -> Option<String> {
+    let name = input.map_or(Some(upload.topic.into()), |input| input.stream(upload.topic))?;
+    Some(stream_name(&upload.device, &secrets::mask_text(&name, upload.token)))
 }
 
 /// Returns the key that identifies the repeats of a reading with the stored form `bytes`.

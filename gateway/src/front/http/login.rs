@@ -59,6 +59,12 @@ pub(super) fn split_query(query: &str) -> (String, String) {
     (token.to_owned(), Vec::from_iter(rest.iter().map(|field| field.raw)).join("&"))
 }
 
+/// Whether [`split_query`] removes a credential other than `token`.
+pub(super) fn has_other_credential(query: &str, token: &[u8]) -> bool {
+    let mut fields = query.split('?').flat_map(form::fields);
+    fields.any(|field| is_credential(&field) && !field.raw.as_bytes().ends_with(token))
+}
+
 /// Whether a web page sent the request.
 pub(super) fn is_from_page(headers: &HeaderMap) -> bool {
     let site = headers.get("sec-fetch-site").is_some_and(|site| site != "none");

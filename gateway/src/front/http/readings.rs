@@ -30,7 +30,8 @@ pub(super) async fn post(
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Response> {
-    let (in_url, values) = login::split_query(&query.unwrap_or_default());
+    let query = query.unwrap_or_default();
+    let (in_url, values) = login::split_query(&query);
     let in_header = login::header_token(&headers, &name);
     let token = if in_header.is_empty() { in_url.as_bytes() } else { in_header.as_bytes() };
     // Authenticates before the body is read, so that strangers cannot send one.
@@ -54,7 +55,11 @@ pub(super) async fn post(
     });
     let topic = &topic;
     let kind = UploadKind::Answered;
-    store(&http, Upload { device, token, topic, payload, declared, delivery, kind }).await
+    let upload = Upload { device, token, topic, payload, declared, delivery, kind };
+    if body.is_empty() && login::has_other_credential(&query, token) {
+        http.ingest.note_removed_credential(&upload);
+    }
+    store(&http, upload).await
 }
 
 /// Stores the query of a GET request, without its credentials.
@@ -68,7 +73,8 @@ pub(super) async fn get(
         let detail = "web pages cannot send readings with GET; use POST";
         return Err(problem_text(StatusCode::FORBIDDEN, "not_allowed", detail, None));
     }
-    let (token, values) = login::split_query(&query.unwrap_or_default());
+    let query = query.unwrap_or_default();
+    let (token, values) = login::split_query(&query);
     let token = token.as_bytes();
     let topic = &topic;
     let payload = values.as_bytes();
@@ -81,6 +87,9 @@ pub(super) async fn get(
     let delivery = Delivery::Untracked;
     let kind = UploadKind::Answered;
     let upload = Upload { device, token, topic, payload, declared, delivery, kind };
+    if login::has_other_credential(&query, token) {
+        http.ingest.note_removed_credential(&upload);
+    }
     let stored = store(&http, upload).await?;
     Ok((StatusCode::OK, [(CACHE_CONTROL, "no-store")], stored).into_response())
 }

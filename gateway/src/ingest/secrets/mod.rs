@@ -38,8 +38,15 @@ const TOKEN_BYTES_MIN: usize = 8;
 /// Part of a payload, and its replacement.
 type Edit = (Range<usize>, Vec<u8>);
 
-/// Removes all secrets from the stored form of a reading. `stream` names a bare value.
-pub(super) fn remove(stream: &str, content_type: ContentType, bytes: &mut Vec<u8>, token: &[u8]) {
+/// Removes all secrets from the stored form of a reading. `stream` names a bare value. Returns
+/// whether it found a credential by its name, which can be that of an ordinary value.
+pub(super) fn remove(
+    stream: &str,
+    content_type: ContentType,
+    bytes: &mut Vec<u8>,
+    token: &[u8],
+) -> bool {
+    let length = bytes.len();
     let bare = Secrecy::of(stream.as_bytes());
     let edits = match content_type {
         ContentType::JSON | ContentType::SENML_JSON => json::edits(bytes, bare),
@@ -58,8 +65,10 @@ pub(super) fn remove(stream: &str, content_type: ContentType, bytes: &mut Vec<u8
         }
         _ => Vec::new(),
     };
+    let has_credential = !edits.is_empty() || bytes.len() < length;
     apply(edits, bytes);
     mask(bytes, token);
+    has_credential
 }
 
 /// Returns the answer of a device to a command without its credentials. The sender can be a guest.
