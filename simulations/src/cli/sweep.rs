@@ -9,10 +9,11 @@ use crate::{
         run::{Change, folder},
     },
     scenario::{
+        added,
         config::{Engine, FigureSpec, Scenario, View},
         overrides,
         plan::{Plan, Shard},
-        protocol, read, transport,
+        read,
     },
 };
 
@@ -37,8 +38,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let before = args.change.apply(&read::open(&args.scenario)?)?;
     let mut scenario = before.clone();
     if !args.grid.is_empty() {
-        let is_kept = |path: &str| protocol::is_path(path) || transport::is_path(path);
-        scenario.retain_swept(|path, values| is_kept(path) && values.len() == 1);
+        scenario.retain_swept(|path, values| added::is_path(path) && values.len() == 1);
     }
     let full = |path: &str| overrides::resolve(&before, path).map_err(Failure::usage);
     let sets = args.change.sets()?;

@@ -184,7 +184,8 @@ impl PlanSamples<'_> {
             let loss = fixed("net.loss", &net.loss);
             parts.push(format!("{delay}, jitter {jitter} ms, loss {loss}"));
             let uplink = Some(net.uplink_bytes_per_ms).filter(|rate| *rate > 0);
-            for (name, rate) in [("link", super::transport::of(scenario).0), ("uplink", uplink)] {
+            let link = super::added::AddedParameters::from(scenario).link_bytes_per_ms;
+            for (name, rate) in [("link", link), ("uplink", uplink)] {
                 let rate = rate.map(|rate| fixed(&format!("net.{name}_bytes_per_ms"), &rate));
                 parts.extend(rate.map(|rate| format!("{name}s of {rate} B/ms")));
             }

@@ -7,6 +7,7 @@
 //! Invariant: a scenario gives the same samples on any number of threads and machines. Left out on
 //! purpose: command line (`cli`) and formatting (`report`).
 
+pub(crate) mod added;
 pub mod campaign;
 pub mod chart;
 mod claims;
@@ -25,7 +26,7 @@ mod on_node;
 mod on_tangle;
 pub mod overrides;
 pub mod plan;
-pub(crate) mod protocol;
+mod protocol;
 pub mod read;
 pub mod sample;
 mod selector;
@@ -36,4 +37,3 @@ pub mod span;
 mod statistics;
 #[cfg(test)]
 mod tests;
-pub(crate) mod transport;

@@ -9,6 +9,7 @@ use weft_core::{epoch::PROTOCOL_BUNDLES, machine::Limits, time::Span, units::Amo
 use crate::{
     checkers::{RunOutcome, Violation},
     scenario::{
+        added::AddedParameters,
         campaign::{Extras, Stop, hex},
         config::Scenario,
         journal,
@@ -18,7 +19,6 @@ use crate::{
         setting::{
             self, Costs, FaultKind, FaultPlan, Fleet, Home, Load, Net, Nodes, Times, Topology,
         },
-        transport,
     },
     world::{
         Links, Settings, World,
@@ -29,7 +29,6 @@ use crate::{
         faults::Fault,
         load::{gateway::Sensors, schedule::Interval},
         operators::Change,
-        transport::Transport,
     },
 };
 
@@ -46,8 +45,7 @@ pub(super) struct Parts<'a> {
     pub(super) costs: &'a Costs,
     protocol: u16,
     faults: &'a [FaultPlan],
-    link_bytes_per_ms: Option<u64>,
-    transport: Transport,
+    added: AddedParameters,
 }
 
 /// Runs one seed. `moved` receives the progress in permille.
@@ -63,22 +61,11 @@ pub(super) fn run(
     else {
         return failed("the scenario lacks default tables".into());
     };
-    let (link_bytes_per_ms, transport) = transport::of(scenario);
+    let added = AddedParameters::from(scenario);
     let fleet = scenario.fleet();
     let protocol = protocol::of(scenario, nodes);
     let faults = &scenario.faults;
-    let parts = Parts {
-        time,
-        nodes,
-        net,
-        load,
-        fleet,
-        costs,
-        protocol,
-        faults,
-        link_bytes_per_ms,
-        transport,
-    };
+    let parts = Parts { time, nodes, net, load, fleet, costs, protocol, faults, added };
     let settings = match settings(&parts, seed) {
         Ok(settings) => settings,
         Err(what) => return failed(what),
@@ -134,7 +121,7 @@ fn settings(parts: &Parts<'_>, seed: u64) -> Result<Settings, String> {
     settings.links = Links {
         delay: net.delay_ms.map(ms),
         jitter: ms(net.jitter_ms),
-        bytes_per_ms: parts.link_bytes_per_ms,
+        bytes_per_ms: parts.added.link_bytes_per_ms,
         loss_ppm: per_million(net.loss),
         uplink_bytes_per_ms: (net.uplink_bytes_per_ms > 0).then_some(net.uplink_bytes_per_ms),
         regions: setting::regions(net)?,
@@ -187,7 +174,7 @@ fn populate(
     changes: Vec<Change>,
 ) -> Result<(World, IssuerGroups), Violation> {
     let Parts { nodes, load, .. } = parts;
-    let mut world = World::with_transport(settings, &parts.transport);
+    let mut world = World::with_transport(settings, &parts.added.transport);
     let validators = match nodes.topology {
         Topology::Mesh => world.mesh(count(nodes.validators)),
         Topology::Line => world.line(count(nodes.validators)),

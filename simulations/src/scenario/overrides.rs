@@ -8,13 +8,12 @@ use std::path::Path;
 use toml::{Table, Value};
 
 use crate::scenario::{
-    claims,
+    added, claims,
     config::Scenario,
-    expect, measured, protocol,
+    expect, measured,
     read::{BadScenario, check, meant, nearest},
     selector,
     setting::{Costs, Fleet},
-    transport,
 };
 
 /// Main parameters of tables, and newer names of parameters.
@@ -62,11 +61,8 @@ pub(crate) fn set_all(
 fn replace(scenario: &Scenario, path: &str, value: &Value) -> Result<Scenario, BadScenario> {
     let bad = |what: String| BadScenario::new(format!("{path}={value}"), what);
     let path = resolve(scenario, path).map_err(bad)?;
-    if path == protocol::PATH {
-        return protocol::select(scenario, value).map_err(bad);
-    }
-    if transport::is_path(&path) {
-        return Ok(transport::select(scenario, &path, value));
+    if added::is_path(&path) {
+        return Ok(added::select(scenario, &path, value));
     }
     let mut table = Table::try_from(scenario).map_err(|error| bad(error.to_string()))?;
     let slot = slot(&mut table, &path).ok_or_else(|| bad(format!("no parameter `{path}`")))?;
@@ -124,8 +120,8 @@ pub(crate) fn narrow(before: &Scenario, after: &mut Scenario) {
 /// An unknown or ambiguous path; the message names similar ones.
 pub(crate) fn resolve(scenario: &Scenario, path: &str) -> Result<String, String> {
     let table = Table::try_from(scenario).map_err(|error| error.to_string())?;
-    let mut paths = Vec::from_iter(scenario.nodes.as_ref().map(|_| protocol::PATH.to_owned()));
-    paths.extend(scenario.net.iter().flat_map(|_| transport::PATHS.map(str::to_owned)));
+    let has_table = |path: &&str| path.split('.').next().is_some_and(|it| table.contains_key(it));
+    let mut paths = Vec::from_iter(added::paths().filter(has_table).map(str::to_owned));
     paths.extend(self::paths(&table));
     let meant = MEANT.iter().find(|(table, _)| *table == path).map_or(path, |(_, path)| *path);
     if let Some(found) = paths.iter().find(|found| *found == meant) {

@@ -8,8 +8,9 @@ use serde::Deserialize as _;
 use toml::de::{DeTable, Deserializer};
 
 use crate::scenario::{
+    added,
     config::{Engine, Scenario, is_name},
-    expect, metrics, overrides, shipped, transport,
+    expect, metrics, overrides, shipped,
 };
 
 /// Error in a scenario.
@@ -54,7 +55,7 @@ pub fn open(name: &str) -> Result<Scenario, BadScenario> {
 /// The first mistake, with its line.
 pub fn parse(file: &str, text: &str) -> Result<Scenario, BadScenario> {
     let parsed = DeTable::parse(text).and_then(|mut file| {
-        transport::move_to_sweep(file.get_mut());
+        added::move_to_sweep(file.get_mut());
         Scenario::deserialize(Deserializer::from(file))
     });
     let mut scenario = parsed.map_err(|error| {
@@ -118,13 +119,16 @@ pub(crate) fn meant(message: &str) -> String {
     let (Some(key), true) = (quoted.next(), message.starts_with("unknown")) else {
         return message.to_owned();
     };
-    if super::protocol::is_path(key) {
-        return "select the protocol under [sweep], as \"nodes.protocol\" = [2]".to_owned();
+    if matches!(key, "protocol" | "nodes.protocol") {
+        return "select the protocol under [nodes], as protocol = 2".to_owned();
     }
     let kind = if message.starts_with("unknown variant") { "value" } else { "key" };
     let mut known: Vec<&str> = quoted.collect();
-    if known.contains(&"uplink_bytes_per_ms") {
-        transport::keys().for_each(|key| known.push(key));
+    // The parser names no table, so one released key identifies it.
+    for (table, released) in [("nodes", "round_min"), ("net", "uplink_bytes_per_ms")] {
+        if known.contains(&released) {
+            known.extend(added::keys(table));
+        }
     }
     match nearest(key, known.into_iter()) {
         Some(near) => format!("unknown {kind} `{key}`; did you mean `{near}`?"),

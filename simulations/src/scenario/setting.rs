@@ -342,7 +342,7 @@ pub(crate) fn check(scenario: &Scenario) -> Result<(), String> {
     let parties = nodes.validators + nodes.followers + nodes.byzantine;
     within("nodes in all", parties as f64, 1.0, PARTIES_MAX as f64)?;
     regions(net)?;
-    super::transport::check(scenario)?;
+    super::added::check(scenario)?;
     within("net.loss", net.loss, 0.0, 0.5)?;
     within("net.delay_ms", net.delay_ms.first().copied().unwrap_or(0) as f64, 0.0, 10_000.0)?;
     within("load.tps", load.tps, 0.001, 1e6)?;

@@ -1,6 +1,7 @@
 //! Tests of scenario errors, overrides and reproducibility.
 
 use super::{
+    added::AddedParameters,
     campaign::{self, Stop, Unwatched},
     chart,
     config::Scenario,
@@ -50,7 +51,8 @@ fn transport_keys_are_read_from_files_and_overrides() {
     let scenario = overrides::set(&scenario, "net.window", &overrides::value("false")).unwrap();
     let written = read::parse("again.toml", &scenario.text().unwrap()).unwrap();
     let plan = Plan::new(written).unwrap();
-    let (rate, transport) = super::transport::of(&plan.points[0].scenario);
+    let AddedParameters { link_bytes_per_ms: rate, transport, .. } =
+        (&plan.points[0].scenario).into();
     assert_eq!((rate, transport.queue.map(|queue| queue.as_millis())), (Some(250), Some(40)));
     assert_eq!((transport.loss_burst_permille, transport.window), (2_500, false));
     for (text, cause) in [
@@ -59,6 +61,23 @@ fn transport_keys_are_read_from_files_and_overrides() {
         ("queue_m = 1", "my.toml:4: unknown key `queue_m`; did you mean `queue_ms`?"),
     ] {
         let error = error(&node(&format!("[net]\n{text}\n")));
+        assert!(error.contains(cause), "{error}");
+    }
+}
+
+#[test]
+fn the_protocol_is_a_key_of_nodes_as_well_as_of_the_sweep() {
+    let parse = |text| read::parse("my.toml", &node(text)).unwrap();
+    let scenario = parse("[nodes]\nprotocol = 2\n");
+    assert_eq!(AddedParameters::from(&scenario).protocol, Some(2));
+    assert_eq!(scenario, parse("[sweep]\n'nodes.protocol' = [2]\n"));
+    assert_eq!(overrides::set(&parse(""), "protocol", &overrides::value("2")), Ok(scenario));
+    for (text, cause) in [
+        ("[nodes]\nprotocol = 0", "nodes.protocol is 0: write a whole number from 1 to"),
+        ("[nodes]\nprotocl = 2", "my.toml:4: unknown key `protocl`; did you mean `protocol`?"),
+        ("[load]\nprotocol = 2", "my.toml:4: select the protocol under [nodes]"),
+    ] {
+        let error = error(&node(text));
         assert!(error.contains(cause), "{error}");
     }
 }

@@ -9,7 +9,11 @@ use weft_research::tangle::{
 };
 
 use super::no_effect;
-use crate::scenario::{config::Scenario, overrides, protocol, transport};
+use crate::scenario::{
+    added::{self, AddedParameters},
+    config::Scenario,
+    overrides, protocol,
+};
 
 /// Fewest readings of a fleet that give a rate.
 const READINGS_MIN: f64 = 10.0;
@@ -60,7 +64,7 @@ fn changed_paths(scenario: &Scenario) -> Result<Vec<String>, String> {
     let mut default = table(&default)?;
     let mut paths = overrides::paths(&own);
     paths.retain(|path| overrides::slot(&mut own, path) != overrides::slot(&mut default, path));
-    paths.extend(transport::stated(scenario).map(str::to_owned));
+    paths.extend(added::stated(scenario).map(str::to_owned));
     Ok(paths)
 }
 
@@ -89,7 +93,8 @@ fn of_nodes(scenario: &Scenario) -> Vec<Ignored> {
     ];
     let is_alone = nodes.validators + nodes.followers + nodes.byzantine == 1;
     let has_other_round = protocol::ignores_round_min(scenario, nodes);
-    let is_unlimited = net.uplink_bytes_per_ms == 0 && transport::of(scenario).0.is_none();
+    let is_unlimited =
+        net.uplink_bytes_per_ms == 0 && AddedParameters::from(scenario).link_bytes_per_ms.is_none();
     let checks_are_free = costs.source.is_empty() && costs.verify_us == 0 && costs.hash_us == 0;
     vec![
         (scenario.fleet().is_some(), issuers, "[fleet] replaces these issuers"),
