@@ -2,6 +2,9 @@
 //!
 //! Sources in ascending order of priority, as for a node (`weft_node::config`): file, environment
 //! variables (`WEFT_GATEWAY_SECTION__KEY`), command-line flags.
+//!
+//! The released structs cannot grow, so a new setting is one field below the internal
+//! `AddedConfig`. The type of the field checks its value.
 
 use std::{net::SocketAddr, path::PathBuf};
 
@@ -15,7 +18,7 @@ use weft_tls::cors::Origin;
 
 use crate::device::parse_address;
 
-/// All settings of a gateway.
+/// The settings of a gateway, as of version 0.2.0.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Config {
@@ -33,6 +36,23 @@ pub struct Config {
     pub tls: TlsConfig,
     /// Message queue.
     pub queue: QueueConfig,
+}
+
+/// The settings that [`Config`] lacks, in its sections or in new ones.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct AddedConfig {
+    /// HTTP listener.
+    pub http: AddedHttpConfig,
+}
+
+/// Further keys of `[http]`.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct AddedHttpConfig {
+    /// Origins of web pages that may call the HTTP routes (CORS), such as `https://example.org`, or
+    /// `*` for all pages. Default none.
+    pub cors_origins: Vec<Origin>,
 }
 
 /// Files, and the connection to the node.
@@ -80,8 +100,7 @@ pub struct DevicesConfig {
     /// Addresses of owners. Each of their claimed devices gets a token for 24 h from `weft device
     /// login`. Default empty.
     pub owners: Vec<OwnerAddress>,
-    /// Origins of web pages that may call the HTTP routes (CORS), such as `https://example.org`, or
-    /// `*` for all pages. Default none.
+    /// The earlier name of `http.cors_origins`. The origins of both lists count. Default none.
     pub cors_origins: Vec<Origin>,
     /// Whether public readings share a transaction above 4 readings per second, from protocol 8 on:
     /// `on`, `off`, or `auto`, which is `off` for a queue that a program without bundles created.

@@ -18,7 +18,7 @@ use crate::{
     admission::ledger::{self, Blocks},
     agreements::{self, ReportedStreams},
     clock::Clock,
-    config::{Config, QueueConfig},
+    config::{AddedConfig, Config, QueueConfig},
     epcis::{Context, Epcis},
     files::GatewayFiles,
     preflight::{Tls, check_data_dir, node, not_whole},
@@ -70,20 +70,29 @@ impl Gateway {
         key: Arc<dyn Sign>,
         clock: Clock,
     ) -> Result<Self, StartError> {
-        Self::start_boxed(config, key, clock).await
+        Self::open_with(config, AddedConfig::default(), key, clock).await
     }
 
+    /// As [`Self::open_at`], with the added settings.
+    ///
     /// Boxed, so that this package compiles all listeners, and no caller compiles them again.
+    #[doc(hidden)]
     #[inline(never)]
-    fn start_boxed(
+    pub fn open_with(
         config: Config,
+        added: AddedConfig,
         key: Arc<dyn Sign>,
         clock: Clock,
     ) -> BoxFuture<'static, Result<Self, StartError>> {
-        Box::pin(Self::start(config, key, clock))
+        Box::pin(Self::start(config, added, key, clock))
     }
 
-    async fn start(config: Config, key: Arc<dyn Sign>, clock: Clock) -> Result<Self, StartError> {
+    async fn start(
+        config: Config,
+        added: AddedConfig,
+        key: Arc<dyn Sign>,
+        clock: Clock,
+    ) -> Result<Self, StartError> {
         check_data_dir(&config.gateway.data_dir)?;
         let files = GatewayFiles::of(&config);
         files.check_listed().map_err(|error| not_whole(&config, error))?;
@@ -128,7 +137,7 @@ impl Gateway {
         let epcis = epcis.map_err(|error| not_opened(&config, &error.into()))?;
         let mut listeners = JoinSet::new();
         let addresses =
-            shared.open_listeners(&config, tls, &epcis, &stopping, &mut listeners).await?;
+            shared.open_listeners(&config, &added, tls, &epcis, &stopping, &mut listeners).await?;
         let downlink = shared.connections.clone();
         let Shared { ingest, metrics, logins, current, backlog, clock, incoming, .. } = shared;
         let keep = config.queue.fleet_keep.span();

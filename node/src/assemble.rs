@@ -50,7 +50,7 @@ use crate::{
     clock::{Clock, WallClock},
     node::StartError,
     ops::{
-        config::Config,
+        config::{Config, added::NodeSettings},
         health::StopCause,
         metrics::Metrics,
         retention::{self, DiskMonitor},
@@ -82,7 +82,7 @@ const REGISTRATIONS_MAX: usize = 4_096;
 pub(crate) struct Components {
     pub(crate) id: NodeId,
     pub(crate) p2p: SocketAddr,
-    pub(crate) config: Config,
+    pub(crate) config: NodeSettings,
     pub(crate) genesis: Genesis,
     /// The protocol to which the validators upgrade epoch 0.
     pub(crate) start_protocol: u16,
@@ -103,7 +103,7 @@ pub(crate) struct Components {
 impl Components {
     /// Opens the store, the network and the API address.
     pub(crate) async fn open(
-        config: Config,
+        config: NodeSettings,
         genesis: Genesis,
         key: Key,
     ) -> Result<Self, StartError> {
@@ -319,7 +319,7 @@ impl Components {
             split: split.clone(),
             queue: shared.queue.clone(),
             activity: shared.activity.clone(),
-            disk: Arc::new(DiskMonitor::new(&self.config.node, &*self.store)),
+            disk: Arc::new(DiskMonitor::new(&self.config, &*self.store)),
             clock: shared.clock,
             wall: shared.wall.clone(),
             expiries: Expiries::new(&self.config, self.api.certificate.clone()),

@@ -30,6 +30,8 @@ mod supervise;
 pub use api::services::market::FaucetRequest;
 pub use clock::Clock;
 pub use node::{Node, StartError};
+#[doc(hidden)]
+pub use ops::config::added::NodeSettings;
 pub use ops::{
     chain_marker::ChainMarker,
     config::{self, Config, ConfigError, Setting},

@@ -21,7 +21,7 @@ use crate::{
     clock::Clock,
     genesis_file::{self, GenesisFileError},
     ops::{
-        config::{Config, ConfigError},
+        config::{Config, ConfigError, added::NodeSettings},
         health::StopCause,
     },
     pipeline::submit::Submitter,
@@ -112,6 +112,12 @@ impl Node {
     /// # Panics
     /// Outside a tokio runtime.
     pub async fn open(config: Config) -> Result<Self, StartError> {
+        Self::open_with(config.into()).await
+    }
+
+    /// As [`Self::open`], with the added settings.
+    #[doc(hidden)]
+    pub async fn open_with(config: NodeSettings) -> Result<Self, StartError> {
         let key = open_key(&config.node.key_file)?;
         let (genesis, start_protocol) =
             genesis_file::load_with_protocol(&config.node.genesis_file)?;
@@ -137,13 +143,13 @@ impl Node {
         seed: &Seed,
         clock: Clock,
     ) -> Result<Self, StartError> {
-        Self::start_with(config, genesis, PROTOCOL_GENESIS, derive_key(seed)?, clock).await
+        Self::start_with(config.into(), genesis, PROTOCOL_GENESIS, derive_key(seed)?, clock).await
     }
 
     /// Boxed, so that this package compiles all tasks of a node, and no caller compiles them again.
     #[inline(never)]
     fn start_with(
-        config: Config,
+        config: NodeSettings,
         genesis: Genesis,
         start_protocol: u16,
         key: Key,
@@ -153,7 +159,7 @@ impl Node {
     }
 
     async fn start_tasks(
-        config: Config,
+        config: NodeSettings,
         genesis: Genesis,
         start_protocol: u16,
         key: Key,

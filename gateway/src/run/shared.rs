@@ -22,7 +22,7 @@ use crate::{
     agreements::ReportedStreams,
     clock::Clock,
     commands::Commands,
-    config::Config,
+    config::{AddedConfig, Config},
     control::Control,
     device::{DeviceDirectory, OperatorToken},
     epcis::Epcis,
@@ -149,6 +149,7 @@ impl Shared {
     pub(super) async fn open_listeners(
         &self,
         config: &Config,
+        added: &AddedConfig,
         tls: Option<Tls>,
         epcis: &Arc<Epcis>,
         stop: &watch::Receiver<bool>,
@@ -174,7 +175,8 @@ impl Shared {
             certificate: tls.as_ref().map(|tls| tls.certificate.clone()),
             stop: stop.clone(),
         });
-        let http = Arc::new(http.allow_origins(&config.devices.cors_origins));
+        let origins = [added.http.cors_origins.as_slice(), &config.devices.cors_origins].concat();
+        let http = Arc::new(http.allow_origins(&origins));
         let for_mqtt = ConnectionLimits::new(mqtt_slots, usize::MAX, DRAIN_TIME);
         let slots = ConnectionSlots::new(config.http.connections_max);
         let for_http = ConnectionLimits::new(slots, config.http.connections_per_client, DRAIN_TIME);

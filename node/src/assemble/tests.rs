@@ -167,7 +167,7 @@ async fn default_queue_limits_are_those_of_the_simulator() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_peer_that_requests_damaged_data_does_not_stop_the_node() {
     let [dir, other_dir] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let mut parts = Components::open(config(&dir), genesis(), key(1)).await.unwrap();
+    let mut parts = Components::open(config(&dir).into(), genesis(), key(1)).await.unwrap();
     let store = Arc::new(Failing::default());
     parts.store = store.clone();
     let (url, id, p2p) = (format!("http://{}", parts.api.plain), parts.id, parts.p2p);
@@ -209,7 +209,7 @@ async fn a_failure_in_the_writer_thread_stops_the_node_too() {
 
 async fn fail_a_write(wake_bytes_min: usize) {
     let dir = tempfile::tempdir().unwrap();
-    let mut parts = Components::open(config(&dir), genesis(), key(1)).await.unwrap();
+    let mut parts = Components::open(config(&dir).into(), genesis(), key(1)).await.unwrap();
     parts.wake_bytes_min = wake_bytes_min;
     let store = Arc::new(Failing::default());
     parts.store = store.clone();

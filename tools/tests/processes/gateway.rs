@@ -1,7 +1,8 @@
 //! Tests of the gateway with Debian's mosquitto clients, curl and coap-client.
 
 use std::{
-    io::{BufRead as _, BufReader},
+    io::{BufRead as _, BufReader, Write as _},
+    net::TcpStream,
     path::Path,
     process::{Child, Command, Stdio},
 };
@@ -226,4 +227,67 @@ fn the_device_list_shows_the_last_messages_at_a_gateway() {
     }
     assert!(gateway.terminate().success());
     weft(&["device", "list", "--gateway", &url]).fails(3, &["cannot query the gateway", &url]);
+}
+
+/// Starts a gateway on free ports, and returns it with its HTTP address.
+fn start_gateway(nodes: &Nodes, more: &[&str]) -> (Process, String) {
+    let node = nodes.url(0);
+    let listeners = ["mqtt", "http", "coap"].map(|name| format!("--set={name}.listen=127.0.0.1:0"));
+    let mut args = vec!["gateway", "--json", "--node", &node];
+    args.extend(listeners.iter().map(String::as_str));
+    args.extend(more);
+    let gateway = Process::start(nodes.dir(), "gateway", &args);
+    let address = format!("127.0.0.1:{}", port(&gateway.json()["http"]));
+    (gateway, address)
+}
+
+#[test]
+fn masked_values_cause_one_warning_per_stream_up_to_a_limit_per_device() {
+    let nodes = Nodes::start_all(1);
+    let [flood, door] = ["flood", "door"].map(|name| {
+        let made = run(nodes.dir(), &["device", "new", name, "--json"]).ok();
+        serde_json::from_str::<Value>(&made).unwrap()["token"].as_str().unwrap().to_owned()
+    });
+    let (gateway, address) = start_gateway(&nodes, &[]);
+    let send = |method: &str, path: &str, token: &str, body: &str| {
+        let (status, answer) = http(&address, method, &format!("/up/{path}"), token, body).unwrap();
+        assert_eq!(status / 100, 2, "{path}: {answer}");
+    };
+    for number in 0..34 {
+        send("POST", &format!("flood/{number}"), &flood, r#"{"pincode":907856341}"#);
+    }
+    for _ in 0..2 {
+        send("POST", "door/json", &door, r#"{"action_code":907856341}"#);
+        send("POST", "door/form", &door, "user_code=907856341&t=1");
+        send("POST", "door/query?pincode=907856341&t=1", &door, "");
+        send("GET", &format!("door/get?token={door}&pincode=907856341&t=1"), "", "");
+        send("GET", &format!("door/login?password={door}&t=1"), "", "");
+        send("POST", "door/plain", &door, r#"{"transaction_code":7}"#);
+    }
+    assert!(gateway.terminate().success());
+
+    let log = std::fs::read_to_string(nodes.dir().join("gateway.log")).unwrap();
+    let warnings = Vec::from_iter(log.lines().filter(|line| line.contains("rename its field")));
+    let count = |stream: &str| warnings.iter().filter(|line| line.contains(stream)).count();
+    assert_eq!(count("flood/"), 32, "{log}");
+    assert_eq!(["door/json", "door/form", "door/query", "door/get"].map(count), [1; 4], "{log}");
+    assert_eq!(count("door/"), 4, "{log}");
+    assert!(!log.contains("907856341") && !log.contains(&door), "{log}");
+}
+
+#[test]
+fn web_origins_count_under_both_names_of_their_setting() {
+    let nodes = Nodes::start_all(1);
+    run(nodes.dir(), &["device", "new", "a"]).ok();
+    let settings =
+        ["--set=http.cors_origins=https://new.test", "--set=devices.cors_origins=https://old.test"];
+    let (gateway, address) = start_gateway(&nodes, &settings);
+    for (name, status) in [("new", "204"), ("old", "204"), ("other", "405")] {
+        let mut stream = TcpStream::connect(&address).unwrap();
+        let origin = format!("Origin: https://{name}.test");
+        write!(stream, "OPTIONS /up/a/t HTTP/1.1\r\nHost: gateway\r\n{origin}\r\n\r\n").unwrap();
+        let answer = BufReader::new(stream).lines().next().unwrap().unwrap();
+        assert!(answer.contains(status), "{name}: {answer}");
+    }
+    assert!(gateway.terminate().success());
 }

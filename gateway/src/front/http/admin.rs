@@ -88,7 +88,7 @@ pub(super) fn refuse_stranger(http: &Http, headers: &HeaderMap) -> Option<Respon
     Some(problem_text(StatusCode::UNAUTHORIZED, "login", detail, None))
 }
 
-/// `devices.cors_origins` is meant for devices, so no web page may use the operator token.
+/// `http.cors_origins` is meant for devices, so no web page may use the operator token.
 async fn authenticate(State(http): State<Arc<Http>>, request: Request, next: Next) -> Response {
     if let Some(refusal) = refuse_stranger(&http, request.headers()) {
         return refusal;

@@ -1,4 +1,4 @@
-//! Cross-origin resource sharing (CORS) for the origins of `devices.cors_origins`.
+//! Cross-origin resource sharing (CORS) for the origins of `http.cors_origins`.
 //!
 //! A listed page needs the same tokens as each other client. The management routes refuse pages.
 

@@ -15,7 +15,7 @@ async fn a_full_archive_signs_and_refuses_readings_until_it_has_space() {
     let (genesis, dir) = (Genesis { committee, ..genesis() }, tempfile::tempdir().unwrap());
     let mut config = config(&dir);
     config.node.archive = true;
-    let mut parts = Components::open(config, genesis.clone(), key(1)).await.unwrap();
+    let mut parts = Components::open(config.into(), genesis.clone(), key(1)).await.unwrap();
     let store = Arc::new(Failing { short: true.into(), ..Failing::default() });
     parts.store = store.clone();
     parts.wake_bytes_min = 0;

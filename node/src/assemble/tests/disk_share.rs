@@ -11,7 +11,9 @@ async fn unfunded_issuers_are_limited_once_they_would_displace_funded_readings()
     let [funded, poor] = [2, 3].map(|account| registration(account).body.issuer);
     let genesis = Genesis { committee, accounts: vec![(funded, Amount(1_000))], ..genesis() };
     let dir = tempfile::tempdir().unwrap();
-    let mut config = config(&dir);
+    let mut config = NodeSettings::from(config(&dir));
+    let listed = registration(4).body.issuer.text(genesis.kind);
+    config.added.node.exempt_accounts = vec![listed.try_into().unwrap()];
     // One key can then save up 9 kB.
     config.node.disk_max = Some(ByteSize(1_000_000));
     let exempt = config.node.data_dir.join("exempt-accounts");
@@ -52,6 +54,7 @@ async fn unfunded_issuers_are_limited_once_they_would_displace_funded_readings()
     assert!(problem["status"] == 503 && problem["code"] == "disk_share", "{problem}");
     assert!(problem["detail"].as_str().unwrap().contains("exempt-accounts"), "{problem}");
     assert!(metrics().await.contains("reason=\"disk_share\"} 1\n"));
+    assert_eq!(post_all(4, 0..8).await, None, "the settings exempt this account");
 
     std::fs::write(exempt, format!("mistake\n\n{} # gateway\n", poor.text(genesis.kind))).unwrap();
     while post_all(3, 16..24).await.is_some() {

@@ -15,7 +15,7 @@ use std::{
 use serde::{Serialize, de::DeserializeOwned};
 use toml::{Table, Value};
 
-use super::{Config, hint};
+use super::{Config, added::NodeSettings, hint};
 
 /// Prefix of the node's environment variables.
 const ENVIRONMENT_PREFIX: &str = "WEFT_";
@@ -154,11 +154,8 @@ impl Config {
         environment: impl IntoIterator<Item = (String, String)>,
         given: &[Setting],
     ) -> Result<Effective, ConfigError> {
-        let is_own =
-            |(name, _): &(String, String)| !OTHERS.iter().any(|other| name.starts_with(other));
-        let environment = environment.into_iter().filter(is_own);
         let Layers { config, origins, .. } =
-            Layers::<Self>::read(file, ENVIRONMENT_PREFIX, environment, given)?;
+            Layers::<Self>::read(file, ENVIRONMENT_PREFIX, own_variables(environment), given)?;
         config.check()?;
         Ok(Effective { config, origins })
     }
@@ -167,6 +164,40 @@ impl Config {
     pub fn to_toml(&self) -> String {
         toml::to_string_pretty(self).expect("settings are texts, numbers, flags and lists of texts")
     }
+}
+
+impl NodeSettings {
+    /// As [`Config::load`], with the added settings.
+    pub fn load(
+        file: Option<&Path>,
+        environment: impl IntoIterator<Item = (String, String)>,
+        given: &[Setting],
+    ) -> Result<Self, ConfigError> {
+        Self::explain(file, environment, given).map(|(_, settings)| settings)
+    }
+
+    /// As [`Self::load`], and also returns all settings with their origins.
+    pub fn explain(
+        file: Option<&Path>,
+        environment: impl IntoIterator<Item = (String, String)>,
+        given: &[Setting],
+    ) -> Result<(Vec<InForce>, Self), ConfigError> {
+        let environment = own_variables(environment);
+        let (in_force, settings) = explain::<Self>(file, ENVIRONMENT_PREFIX, environment, given)?;
+        settings.check()?;
+        Ok((in_force, settings))
+    }
+
+    /// Encodes the settings as a configuration file.
+    pub fn to_toml(&self) -> String {
+        toml::to_string_pretty(self).expect("settings are texts, numbers, flags and lists of texts")
+    }
+}
+
+fn own_variables(
+    environment: impl IntoIterator<Item = (String, String)>,
+) -> impl Iterator<Item = (String, String)> {
+    environment.into_iter().filter(|(name, _)| !OTHERS.iter().any(|other| name.starts_with(other)))
 }
 
 /// Loads any configuration with sections: `file` if there is one, then variables of `environment`

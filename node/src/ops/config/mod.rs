@@ -8,6 +8,8 @@
 //! Left out on purpose: parameters that all nodes share (`weft_core::params`, in the genesis), and
 //! timers of the machine (`weft_core::machine::Limits`, of which only the sizes are here).
 
+#[doc(hidden)]
+pub mod added;
 mod byte_size;
 mod hint;
 mod history_url;
@@ -36,7 +38,7 @@ pub(crate) use tls::unusable;
 pub use weft_client::host::Readers;
 pub use weft_client::host::{FixedPeer, ParsePeerError};
 
-/// All settings of a node.
+/// The settings of a node, as of version 0.2.0. Later settings have their defaults.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Config {

@@ -32,7 +32,7 @@ use self::{
     share::{ShareMonitor, UnfundedShare},
     target::StoredHistory,
 };
-use crate::{api::context::SharedApi, lock::lock, ops::config::NodeConfig};
+use crate::{api::context::SharedApi, lock::lock, ops::config::added::NodeSettings};
 
 /// Shortest pause between two measurements.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
@@ -83,12 +83,12 @@ pub(crate) struct DiskMonitor(Mutex<DiskUsage>, UnfundedShare);
 
 impl DiskMonitor {
     /// Measures once, so that a full node refuses readings from its first request on.
-    pub(crate) fn new(config: &NodeConfig, store: &dyn Store) -> Self {
-        let policy = Policy::of(config);
+    pub(crate) fn new(config: &NodeSettings, store: &dyn Store) -> Self {
+        let policy = Policy::of(&config.node);
         let space = store.space().unwrap_or_default();
         let state = Controller::new(policy).state(&space);
         let usage = DiskUsage { policy, space, state, ..DiskUsage::default() };
-        Self(Mutex::new(usage), UnfundedShare::new(&config.data_dir))
+        Self(Mutex::new(usage), UnfundedShare::new(config))
     }
 
     pub(crate) const fn share(&self) -> &UnfundedShare {

@@ -10,7 +10,7 @@
 use std::{
     collections::BTreeSet,
     io::ErrorKind,
-    path::{Path, PathBuf},
+    path::PathBuf,
     sync::Mutex,
     time::{Duration, Instant},
 };
@@ -26,7 +26,7 @@ use weft_core::{
 use weft_storage::Store;
 
 use super::{DiskUsage, RetentionState};
-use crate::{lock::lock, recent::Recent};
+use crate::{NodeSettings, lock::lock, recent::Recent};
 
 /// File in the data directory with the addresses that count as funded, one per line.
 pub(crate) const EXEMPT_FILE: &str = "exempt-accounts";
@@ -52,6 +52,8 @@ const PAGE: usize = 256;
 /// The share of unfunded issuers, as token buckets that store the time at which they are full.
 pub(crate) struct UnfundedShare {
     path: PathBuf,
+    /// The exempt accounts of the settings, and those of the file.
+    configured: BTreeSet<Address>,
     exempt: Mutex<BTreeSet<Address>>,
     common: Mutex<Instant>,
     by_key: Recent<KeyId, Instant>,
@@ -65,9 +67,10 @@ pub(crate) struct ShareCharge {
 }
 
 impl UnfundedShare {
-    pub(super) fn new(data_dir: &Path) -> Self {
+    pub(super) fn new(config: &NodeSettings) -> Self {
         Self {
-            path: data_dir.join(EXEMPT_FILE),
+            path: config.node.data_dir.join(EXEMPT_FILE),
+            configured: config.added.node.exempt_accounts.iter().map(|it| it.address).collect(),
             exempt: Mutex::default(),
             common: Mutex::new(Instant::now()),
             by_key: Recent::new(KEYS_MAX),
@@ -82,7 +85,8 @@ impl UnfundedShare {
         attachments: &[TxId],
     ) -> bool {
         let has_funds = |address: &Address| {
-            let is_exempt = lock(&self.exempt).contains(address);
+            let is_exempt =
+                self.configured.contains(address) || lock(&self.exempt).contains(address);
             is_exempt || archive.account(address).is_some_and(|it| it.balance >= FUNDED_MIN)
         };
         let has_owner = || archive.device(&body.issuer).is_some_and(|it| has_funds(&it.owner));
@@ -210,7 +214,9 @@ mod tests {
 
     /// Bytes that the keys get in a week, if each one tries to take all in every minute.
     fn flood(keys: u8) -> (u64, UnfundedShare, Instant) {
-        let (share, mut now, mut taken) = (UnfundedShare::new(Path::new("")), Instant::now(), 0);
+        let share = UnfundedShare::new(&NodeSettings::default());
+        let mut now = Instant::now();
+        let mut taken = 0;
         for _ in 0..7 * 24 * 60 {
             now += Duration::from_secs(60);
             for key in 0..keys {
@@ -235,7 +241,7 @@ mod tests {
 
     #[test]
     fn refunded_bodies_use_nothing() {
-        let share = UnfundedShare::new(Path::new(""));
+        let share = UnfundedShare::new(&NodeSettings::default());
         let now = Instant::now();
         for _ in 0..LIMIT / READING {
             share.refund(share.take(KeyId::ZERO, READING, LIMIT, now).unwrap());

@@ -1,0 +1,198 @@
+//! Added settings: the keys for which the released, exhaustive structs have no field.
+//!
+//! A new setting of the node is one field below [`AddedConfig`], in a section of [`Config`] or in a
+//! new one. The type of the field checks its value. All items are internal, so they can grow.
+
+use std::ops::{Deref, DerefMut};
+
+use serde::{
+    Deserialize, Deserializer, Serialize, Serializer,
+    de::{DeserializeOwned, Error as _},
+    ser::Error as _,
+};
+use toml::{Table, Value};
+use weft_core::address::{Address, AddressError, NetworkKind};
+
+use super::Config;
+
+/// All settings of a node.
+pub type NodeSettings = Extended<Config, AddedConfig>;
+
+/// The settings of a node that [`Config`] lacks.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct AddedConfig {
+    /// Files.
+    pub node: AddedNodeConfig,
+}
+
+/// Further keys of `[node]`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct AddedNodeConfig {
+    /// Addresses that count as funded near the disk limit, in addition to those in the file
+    /// `exempt-accounts` of the data directory. Default none.
+    pub exempt_accounts: Vec<AccountAddress>,
+}
+
+/// Address of an account, as text with a valid checksum.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "String")]
+pub struct AccountAddress {
+    text: String,
+    pub(crate) address: Address,
+}
+
+impl TryFrom<String> for AccountAddress {
+    type Error = AddressError;
+
+    fn try_from(text: String) -> Result<Self, AddressError> {
+        // Settings are read before the genesis, which has the kind of the network.
+        let parse = |kind| Address::parse(&text, kind);
+        let address = parse(NetworkKind::Test).or_else(|_| parse(NetworkKind::Public))?;
+        Ok(Self { text, address })
+    }
+}
+
+impl Serialize for AccountAddress {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(&self.text)
+    }
+}
+
+/// Released and added settings, which are read and written as one set of sections.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Extended<R, A> {
+    /// The released struct, whose fields this type also offers as its own.
+    pub released: R,
+    /// The further keys. Each needs a default that TOML can express, which excludes `None`.
+    pub added: A,
+}
+
+impl<R, A: Default> From<R> for Extended<R, A> {
+    fn from(released: R) -> Self {
+        Self { released, added: A::default() }
+    }
+}
+
+impl<R, A> Deref for Extended<R, A> {
+    type Target = R;
+
+    fn deref(&self) -> &R {
+        &self.released
+    }
+}
+
+impl<R, A> DerefMut for Extended<R, A> {
+    fn deref_mut(&mut self) -> &mut R {
+        &mut self.released
+    }
+}
+
+impl<R: Serialize, A: Serialize> Serialize for Extended<R, A> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut all = Table::try_from(&self.released).map_err(S::Error::custom)?;
+        for (name, added) in Table::try_from(&self.added).map_err(S::Error::custom)? {
+            match (all.get_mut(&name), added) {
+                (Some(Value::Table(section)), Value::Table(keys)) => section.extend(keys),
+                (_, section) => drop(all.insert(name, section)),
+            }
+        }
+        all.serialize(serializer)
+    }
+}
+
+impl<'de, R, A> Deserialize<'de> for Extended<R, A>
+where
+    R: DeserializeOwned,
+    A: Default + Serialize + DeserializeOwned,
+{
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let mut rest = Table::deserialize(deserializer)?;
+        let mut added = Table::try_from(A::default()).map_err(D::Error::custom)?;
+        // The released struct refuses unknown keys and sections, so it gets only the rest.
+        for (name, defaults) in &mut added {
+            let Some(Value::Table(section)) = rest.get_mut(name) else { continue };
+            for (key, value) in defaults.as_table_mut().into_iter().flatten() {
+                if let Some(given) = section.remove(key) {
+                    *value = given;
+                }
+            }
+            if section.is_empty() {
+                rest.remove(name);
+            }
+        }
+        let invalid = |error: toml::de::Error| D::Error::custom(error.message());
+        let released = rest.try_into().map_err(invalid)?;
+        Ok(Self { released, added: added.try_into().map_err(invalid)? })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use weft_core::digest::KeyId;
+
+    use super::*;
+    use crate::ops::config::{Setting, StoreConfig, load};
+
+    #[test]
+    fn each_layer_sets_an_added_key_beside_released_ones() {
+        let accounts = [1, 2, 3].map(|byte| Address::of(KeyId([byte; 32])));
+        let [first, second, third] = accounts.map(|account| account.text(NetworkKind::Test));
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("node.toml");
+        let text = format!("[node]\narchive = true\nexempt_accounts = ['{first}']");
+        std::fs::write(&file, text).unwrap();
+        let variable = ("WEFT_NODE__EXEMPT_ACCOUNTS".to_owned(), second);
+        let flag = Setting::new("node.exempt_accounts", third);
+        let loaded = [
+            NodeSettings::load(Some(&file), [], &[]),
+            NodeSettings::load(Some(&file), [variable.clone()], &[]),
+            NodeSettings::load(Some(&file), [variable], &[flag]),
+        ];
+        for (settings, account) in loaded.map(Result::unwrap).into_iter().zip(accounts) {
+            assert!(settings.node.archive);
+            assert_eq!(settings.added.node.exempt_accounts[0].address, account);
+            assert_eq!(toml::from_str(&settings.to_toml()), Ok(settings));
+        }
+        assert!(Config::load(Some(&file), [], &[]).is_err(), "no setting is dropped silently");
+    }
+
+    #[test]
+    fn errors_are_those_of_the_released_settings_and_name_added_keys() {
+        let error = |key: &str, value: &str| {
+            NodeSettings::load(None, [], &[Setting::new(key, value)]).unwrap_err().to_string()
+        };
+        for (key, value) in
+            [("api.listen", "x"), ("node.retention", "1"), ("p2p.peers_max", "0"), ("a.b", "1")]
+        {
+            let released = Config::load(None, [], &[Setting::new(key, value)]).unwrap_err();
+            assert_eq!(error(key, value), released.to_string());
+        }
+        assert!(error("node.exempt", "").contains("exempt_accounts"));
+        assert!(error("node.exempt_accounts", "x").starts_with("setting node.exempt_accounts in"));
+    }
+
+    #[test]
+    fn released_settings_keep_their_values_and_origins() {
+        let environment = [("WEFT_LOG__FILTER", "debug"), ("WEFT_GATEWAY_MQTT__LISTEN", "x")];
+        let environment = environment.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let given = [Setting::new("node.retention", "2m")];
+        let released = Config::explain(None, environment.clone(), &given).unwrap();
+        let (in_force, settings) = NodeSettings::explain(None, environment, &given).unwrap();
+        let listed = released.settings();
+        assert_eq!(listed.iter().filter(|setting| setting.origin.is_some()).count(), 2);
+        assert!(listed.iter().all(|setting| in_force.contains(setting)));
+        assert_eq!(settings, NodeSettings::from(released.config));
+    }
+
+    #[test]
+    fn a_whole_section_can_be_added() {
+        #[derive(Default, Serialize, Deserialize)]
+        struct Added {
+            index: StoreConfig,
+        }
+        let given = [Setting::new("index.cache_bytes", "7")];
+        let settings: Extended<Config, Added> = load(None, "WEFT_", [], &given).unwrap();
+        assert_eq!(settings.added.index.cache_bytes, 7);
+        assert_eq!(settings.released, Config::default());
+    }
+}
