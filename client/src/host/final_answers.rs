@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use weft_core::{
     codec::Decode as _,
     digest::{BodyId, TxId},
+    outcome::Outcome,
     tx::CommitRef,
     units::Sequence,
 };
@@ -68,7 +69,7 @@ impl TxStatus {
 
     /// Whether the body must be attached again.
     pub fn needs_attachment(&self) -> bool {
-        self.stale || self.outcome.as_ref().is_some_and(|told| !told.is_settled())
+        self.stale || self.typed().needs_attachment()
     }
 }
 
@@ -90,7 +91,7 @@ pub struct TxOutcome {
 impl TxOutcome {
     /// Whether the transaction took effect.
     pub fn is_applied(&self) -> bool {
-        self.code == "applied"
+        self.typed() == Outcome::Applied
     }
 
     /// Whether this outcome is final for all attachments of the body.

@@ -12,6 +12,7 @@ use weft_core::{
     tx::{Body, SealedBody},
     units::{CommitIndex, Round},
 };
+use weft_delivery::outcome_code;
 use weft_storage::{ATTACHMENTS_LISTED_MAX, Store};
 
 /// Progress of finality at the time of a request.
@@ -91,47 +92,7 @@ pub(crate) fn describe_outcome(outcome: Outcome) -> TxOutcome {
 
 /// Whether the last attachment of the body had the outcome `compute_limit`.
 pub(crate) fn lacks_compute_budget(status: &TxStatus) -> bool {
-    status.outcome.as_ref().is_some_and(|it| it.code == outcome_code(Outcome::ComputeLimit))
-}
-
-pub(crate) const fn outcome_code(outcome: Outcome) -> &'static str {
-    match outcome {
-        Outcome::Applied => "applied",
-        Outcome::BadAnchor => "bad_anchor",
-        Outcome::NoAccount => "no_account",
-        Outcome::BadKey => "bad_key",
-        Outcome::Expired => "expired",
-        Outcome::SeqUsed => "seq_used",
-        Outcome::Insufficient => "insufficient",
-        Outcome::Dust => "dust",
-        Outcome::NoOffer => "no_offer",
-        Outcome::OfferDiffers => "offer_differs",
-        Outcome::NoChannel => "no_channel",
-        Outcome::NotYours => "not_yours",
-        Outcome::BadExpiry => "bad_expiry",
-        Outcome::BadClaim => "bad_claim",
-        Outcome::SmallDeposit => "small_deposit",
-        Outcome::OutdatedVote => "outdated_vote",
-        Outcome::NotMember | Outcome::NotMemberFinal => "not_member",
-        Outcome::NoDevice => "no_device",
-        Outcome::NoGrant => "no_grant",
-        Outcome::NotAllowed => "not_allowed",
-        Outcome::DeviceTaken => "device_taken",
-        Outcome::NotGovernor => "not_governor",
-        Outcome::NoProposal => "no_proposal",
-        Outcome::BadConfig => "bad_config",
-        Outcome::ProposalLimit => "proposal_limit",
-        Outcome::RecoveryRefused => "recovery_refused",
-        Outcome::DeviceLocked => "device_locked",
-        Outcome::NoModule => "no_module",
-        Outcome::NoParty => "no_party",
-        Outcome::NoAgreement => "no_agreement",
-        Outcome::BadEvidence => "bad_evidence",
-        Outcome::Rejected => "rejected",
-        Outcome::ModuleFailed => "module_failed",
-        Outcome::ComputeLimit => "compute_limit",
-        _ => "other",
-    }
+    status.outcome.as_ref().is_some_and(|it| it.typed() == Outcome::ComputeLimit)
 }
 
 /// Returns the attachment that consumed the sequence of the body.
@@ -150,14 +111,4 @@ fn unlisted_consumer(store: &dyn Store, attachments: &[TxId]) -> Option<TxId> {
 fn body_of(store: &dyn Store, id: &TxId) -> Option<Body> {
     let entry = store.entry(id)?;
     Some(SealedBody::from_bytes(&store.sealed_body(&entry.body)?).ok()?.body)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_outcome_has_a_code() {
-        assert_eq!(Outcome::all().find(|outcome| outcome_code(*outcome) == "other"), None);
-    }
 }
