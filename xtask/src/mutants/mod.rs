@@ -14,6 +14,7 @@
 mod agreements;
 mod change;
 mod corrections;
+mod delivery;
 mod devices;
 mod epochs;
 mod function;
@@ -118,6 +119,7 @@ fn all() -> impl Iterator<Item = &'static Mutant> {
     list::MUTANTS
         .iter()
         .chain(epochs::MUTANTS)
+        .chain(delivery::MUTANTS)
         .chain(devices::MUTANTS)
         .chain(sessions::MUTANTS)
         .chain(peers::MUTANTS)
