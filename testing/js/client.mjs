@@ -208,6 +208,42 @@ describe("client", { concurrency: true, timeout: 180_000 }, () => {
     }
   });
 
+  test("an applied and pruned payment stays open after a restart of the sequences", async () => {
+    const get = async (/** @type {string} */ path) => (await fetch(node.api + path)).json();
+    const own = await withKeyFile("high.key");
+    const address = await own.address();
+    await weft(`send ${address} 9000 --key net/demo0.key`);
+    await own.wait((await own.post("high", 1)).body);
+    await eventually(async () => (await get("/v1/network")).config.protocol >= 8);
+    const { genesis } = await get("/v1/tips");
+    writeFileSync("high.key.next", JSON.stringify({ [genesis]: 2 ** 50 }));
+    const to = await new Client(node.api, { key: await Key.generate() }).address();
+    const pay = (/** @type {string} */ url) => new Client(url, { key: "high.key", retryMs: 0 })
+      .send(to, 2_000, { once: "rent" }).catch((error) => error);
+    const { body } = await pay(await lossy((method) => method === "POST" && "answer"));
+    await own.wait(body);
+    // A copy of the key has no journal, so the command leaves the payment open.
+    copyFileSync("high.key", "high-copy.key");
+    await weft("key new low.key");
+    await weft("rotate --key high-copy.key --to low.key");
+    assert.ok((await get(`/v1/accounts/${address}`)).consumed < 2 ** 50);
+
+    // The same node a day later, when it has pruned the payment.
+    const later = await listen(createServer(async ({ url = "" }, answer) => {
+      let value = await get(url);
+      if (url.startsWith("/v1/bodies/")) value = { status: 404, code: "pruned", detail: "pruned" };
+      if (url.includes("/history")) value = { bodies: [] };
+      if (value.finality) value.finality.time += 86_400_000;
+      answer.writeHead(value.status ?? 200, { "content-type": "application/json" });
+      answer.end(JSON.stringify(value));
+    }));
+    const repeat = await pay(later);
+    assert.deepEqual([repeat.result, repeat.code, repeat.body], ["open", "late", body]);
+    assert.match(repeat.message, /archive node/);
+    assert.ok((await pay(node.api)).commit > 0);
+    assert.equal(await own.balance(), 7_000n);
+  });
+
   test("flush reports a reading that lost its sequence", async () => {
     const own = await withKeyFile("first.key");
     await own.post("twice", 1);

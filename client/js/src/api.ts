@@ -36,7 +36,7 @@ export interface Account {
   consumed: number;
   gaps: { first: number; end: number }[];
   /** Present if a change of the key has lowered the sequences. */
-  restart?: { commit: number };
+  restart?: { commit: number; bytes: string };
   commit: number;
 }
 
@@ -48,6 +48,12 @@ export interface BodyStatus {
   outcome?: Outcome;
   stale?: boolean;
   winner?: string;
+}
+
+export interface BodyDetails extends BodyStatus {
+  issuer: string;
+  sequence: number;
+  expires: number;
 }
 
 export interface HistoryPage { bodies: (BodyStatus & { body: string; sequence: number })[] }

@@ -79,7 +79,11 @@ export class Client {
     const addresses = String(nodes ?? platform.variable("WEFT_NODE") ?? DEFAULT_NODES);
     this.nodes = new Nodes(addresses, token, retryMs);
     this.isKeyNamed = key !== undefined;
-    const submitter = new Submitter(this.nodes, (signal) => this.poster.supplyKey(signal));
+    const submitter = new Submitter(
+      this.nodes,
+      (signal) => this.poster.address(signal),
+      (signal) => this.poster.supplyKey(signal),
+    );
     let opened: Key | undefined;
     const open = async () => (opened ??= key instanceof Key ? key : await platform.openKey(key));
     this.outcomes = new ReadingOutcomes(this.nodes, timeout);

@@ -3,7 +3,7 @@
 // Format and limits are those of client/sdk/src/session/journal.rs.
 
 import { TimeLimit } from "./backoff.js";
-import { type Finding, type Settled, inspect } from "./finding.js";
+import { type Finding, type Settled, examine } from "./delivery.js";
 import type { Nodes } from "./nodes.js";
 
 /** A signed body. */
@@ -48,12 +48,13 @@ export async function reportOpen(
     for await (const { record, ageMs } of journal.open()) {
       if (open === REPORTS_MAX) return console.warn("further earlier transactions may be open");
       if (inFlight.has(record.body)) continue;
-      const found = await inspect(nodes, { ...record, address, isNew: false }, limit.signal)
+      const found = await examine(nodes, { ...record, address }, limit.signal)
         .catch(() => undefined);
       const what = record.summary ? ` (${record.summary})` : "";
       console.warn(`the earlier transaction ${record.body}${what} ${describe(found)}`);
-      if (found?.kind === "settled") await journal.close({ ...record, settled: found.settled });
-      else if (found?.kind === "pruned" || (found && ageMs > OPEN_AGE_MAX_MS)) {
+      if (found?.kind === "applied" || found?.kind === "refused") {
+        await journal.close({ ...record, settled: found.settled });
+      } else if (found?.kind === "pruned" || (found && ageMs > OPEN_AGE_MAX_MS)) {
         await journal.close(record);
       } else open++;
     }
@@ -67,7 +68,6 @@ export const inFlight = new Set<string>();
 
 function describe(found?: Finding): string {
   if (found?.kind === "pruned") return "may have taken effect; ask an archive node";
-  if (found?.kind !== "settled") return "is still open, and can take effect";
-  const { code, detail } = found.settled.outcome;
-  return code === "applied" ? "took effect" : `had no effect: ${detail}`;
+  if (found?.kind === "refused") return `had no effect: ${found.settled.outcome.detail}`;
+  return found?.kind === "applied" ? "took effect" : "is still open, and can take effect";
 }

@@ -5,21 +5,22 @@
 
 import { TimeLimit, abortable, sleep } from "./backoff.js";
 import { toBytes } from "./bytes.js";
+import { type Settled, type Subject, essence, examine } from "./delivery.js";
 import type { Payment } from "./draft.js";
 import { PendingError, UsageError, isDeclined, withoutEffect } from "./errors.js";
-import { type Settled, conclude, inspect, isRevocable } from "./finding.js";
 import { type ChangeRecord, type Journal, inFlight } from "./journal.js";
 import type { Nodes } from "./nodes.js";
 import type { LockedAccount, Poster } from "./poster.js";
 import type { Applied, Posted, Submitter } from "./submitter.js";
-import type { Sealed } from "./wasm.js";
+import { type Sealed, call } from "./wasm.js";
 
 interface Change {
   address: string;
   journal?: Journal;
   record: ChangeRecord;
   sealed: Sealed;
-  isNew: boolean;
+  /** Missing if an earlier call has signed the body. */
+  signedAt?: number;
   /** A node has acknowledged the body. */
   isSent?: boolean;
 }
@@ -32,6 +33,8 @@ const OPEN_MAX = 256;
 /** Checks of an outcome that is not conclusive, and the pause between them. */
 const CHECKS_MAX = 8;
 const PAUSE_MS = 250;
+
+const PRUNED = "the node has deleted its outcome; ask an archive node";
 
 export class Payments {
   private readonly open = new Map<string, Change>();
@@ -61,7 +64,7 @@ export class Payments {
       await abortable(posted, signal);
       const { record } = change as Change;
       const settled = record.settled ?? await this.follow(change as Change, signal);
-      const { body, commit } = requireApplied(record.body, settled);
+      const { body, commit } = await requireApplied(record.body, settled);
       return { id: settled.id ?? "", body, sequence: record.sequence, commit };
     } catch (error) {
       throw change ? this.classify(change, error) : error;
@@ -79,12 +82,10 @@ export class Payments {
       const change = this.open.get(body);
       if (change) {
         // The node may have pruned the body since the last call.
-        Object.assign(change, { isNew: false, isSent: true });
-        return requireApplied(body, await this.follow(change, limit.signal));
+        Object.assign(change, { signedAt: undefined, isSent: true });
+        return await requireApplied(body, await this.follow(change, limit.signal));
       }
-      const settled = await this.submitter.settle(body, limit.signal);
-      if (isRevocable(settled.outcome)) throw withoutEffect(body, settled.outcome, "open");
-      return requireApplied(body, settled);
+      return await requireApplied(body, await this.settle({ body }, limit.signal));
     } catch (error) {
       throw limit.signal.aborted && !outer?.aborted ? new PendingError(body, error) : error;
     } finally {
@@ -100,7 +101,7 @@ export class Payments {
     signal: AbortSignal,
   ): Promise<Change> {
     let record = once === undefined ? undefined : await findRecord(journal, once, summary);
-    const isNew = !record;
+    const signedAt = record ? undefined : Date.now();
     if (!record) {
       const [{ body, sequence, bytes }] = await sign([draft]) as [Sealed];
       record = { body, sequence, expires, summary, once, sealed: bytes };
@@ -109,7 +110,7 @@ export class Payments {
     // The caller has left with the reason of its signal, which says that nothing was sent.
     signal.throwIfAborted();
     const sealed = { body: record.body, sequence: record.sequence, bytes: record.sealed };
-    const change = { address, journal, record, sealed, isNew };
+    const change = { address, journal, record, sealed, signedAt };
     if (!record.settled) this.open.set(record.body, change);
     for (const body of [...this.open.keys()].slice(0, -OPEN_MAX)) this.open.delete(body);
     this.submitter.keep([sealed]);
@@ -117,34 +118,46 @@ export class Payments {
   }
 
   private async submit(change: Change, signal: AbortSignal): Promise<void> {
-    if (!change.isNew && !change.record.settled) await this.check(change, signal);
+    const { address, record, signedAt } = change;
+    if (!signedAt && !record.settled) {
+      const found = await examine(this.nodes, { ...record, address }, signal);
+      // Another attachment would only get a misleading outcome.
+      if (found.kind === "pruned") throw new PendingError(record.body, PRUNED);
+      if (found.kind === "applied" || found.kind === "refused") {
+        await this.close(change, found.settled);
+      }
+    }
     if (!change.record.settled) await this.submitter.submit([change.sealed], signal).next();
     change.isSent = true;
   }
 
   private async follow(change: Change, signal: AbortSignal): Promise<Settled> {
-    const { record } = change;
-    for (let count = 0; !record.settled; count++) {
-      if (count === CHECKS_MAX) throw new PendingError(record.body, "the nodes disagree");
-      if (count > 0) await sleep(PAUSE_MS, signal);
-      const settled = await conclude(await this.submitter.settle(record.body, signal));
-      if (settled) await this.close(change, settled);
-      else await this.check(change, signal);
-    }
-    return record.settled;
+    const { address, record, signedAt } = change;
+    const settled = await this.settle({ ...record, address, signedAt }, signal);
+    await this.close(change, settled);
+    return settled;
   }
 
-  /** Closes a change that has a result. Throws if no wait can bring one. */
-  private async check(change: Change, signal: AbortSignal): Promise<void> {
-    const { address, record, isNew } = change;
-    const found = await inspect(this.nodes, { ...record, address, isNew }, signal);
-    if (found.kind === "settled") await this.close(change, found.settled);
-    if (found.kind === "revocable" && change.isSent) {
-      throw withoutEffect(record.body, found.outcome, "open");
+  /** Waits until a body is applied or refused. The node supplies the fields that `known` lacks. */
+  private async settle(
+    known: Partial<Subject> & { body: string }, signal: AbortSignal,
+  ): Promise<Settled> {
+    const { body } = known;
+    for (let count = 0; count < CHECKS_MAX; count++) {
+      if (count > 0) await sleep(PAUSE_MS, signal);
+      const status = await this.submitter.settle(body, signal);
+      const { isConclusive, isRevocable } = await call("status", status);
+      const { issuer: address, sequence, expires } = status;
+      const subject = { address, sequence, expires, ...known };
+      // Without a reader token, a node shows only the outcome of another client's body.
+      if (!subject.address && isRevocable) throw withoutEffect(body, status.outcome, "open");
+      if (!subject.address || isConclusive) return essence(status);
+      const found = await examine(this.nodes, subject, signal);
+      if (found.kind === "applied" || found.kind === "refused") return found.settled;
+      if (found.kind === "obstructed") throw withoutEffect(body, found.settled.outcome, "open");
+      if (found.kind === "pruned") throw new PendingError(body, PRUNED);
     }
-    if (found.kind === "pruned") {
-      throw new PendingError(record.body, "the node has deleted its outcome; ask an archive node");
-    }
+    throw new PendingError(body, "the nodes disagree");
   }
 
   private async close({ journal, record }: Change, settled: Settled): Promise<void> {
@@ -154,9 +167,10 @@ export class Payments {
   }
 
   /** Gives each error after the signature the id and the state of the body. */
-  private classify({ record: { body }, sealed, isNew, isSent }: Change, error: unknown): unknown {
+  private classify(change: Change, error: unknown): unknown {
+    const { record: { body }, sealed, signedAt, isSent } = change;
     if (error instanceof PendingError || (isDeclined(error) && error.result)) return error;
-    if (isDeclined(error) && isNew && !this.submitter.mayHaveArrived(sealed) && !isSent) {
+    if (isDeclined(error) && signedAt && !this.submitter.mayHaveArrived(sealed) && !isSent) {
       return Object.assign(error, { body, result: "open" });
     }
     return new PendingError(body, error);
@@ -178,7 +192,7 @@ async function findRecord(journal: Journal | undefined, once: string, summary: s
   return record;
 }
 
-function requireApplied(body: string, { commit = 0, outcome }: Settled): Applied {
-  if (outcome.code === "applied") return { body, commit };
+async function requireApplied(body: string, { commit = 0, outcome }: Settled): Promise<Applied> {
+  if ((await call("status", { outcome })).isApplied) return { body, commit };
   throw withoutEffect(body, outcome, "refused");
 }

@@ -152,19 +152,18 @@ export class Poster {
     }
     // With a counter and without the key at this node, the registration is in flight elsewhere.
     if (account.next === 0 && (counter.next === 0 || account.registered)) {
-      const outcome = await this.submitter.execute(await call("register", signer), signal)
+      const registration = await call("register", signer);
+      const { outcome, isApplied } = await this.submitter.execute(registration, signal)
         .catch((error) => {
           if (!(error instanceof PendingError)) throw error;
           throw new RefusedError("late", "the account was not registered in time; call again");
         });
       account = await ask();
-      if (account.next === 0 && outcome.code !== "applied") {
+      if (account.next === 0 && !isApplied) {
         throw new RefusedError(outcome.code, `cannot register the account: ${outcome.detail}`);
       }
     }
-    // A counter from before a restart of the sequences would use them up again.
-    const isOutdated = account.restart !== undefined && counter.next - account.next > 2 ** 32;
-    const next = Math.max(account.next, isOutdated ? 0 : counter.next, 1);
+    const next = Math.max(await call("nextSequence", { ...account, counter: counter.next }), 1);
     if (!Number.isSafeInteger(next + BATCH_MAX)) {
       throw new UsageError(`the sequences of ${signer.address} exceed 2^53; use another client`);
     }

@@ -6,9 +6,9 @@
 import type { BodyStatus, HistoryPage, Outcome } from "./api.js";
 import { TimeLimit, sleep } from "./backoff.js";
 import { PendingError, hasCode, withoutEffect } from "./errors.js";
-import { isRevocable, settledOutcome } from "./finding.js";
 import type { Nodes } from "./nodes.js";
 import type { Posted } from "./submitter.js";
+import { call } from "./wasm.js";
 
 /** Readings without an outcome. Beyond, the oldest is given up and counts as open. */
 const OPEN_MAX = 65_536;
@@ -76,7 +76,7 @@ export class ReadingOutcomes {
       const checks = this.first(REQUESTS_MAX).map(async ([sequence, body]) => {
         try {
           const status = await this.nodes.json<BodyStatus>({ path: `/v1/bodies/${body}`, signal });
-          this.record(sequence, await settledOutcome(status));
+          await this.record(sequence, status.outcome);
         } catch (error) {
           if (hasCode(error, "pruned")) this.giveUp(sequence);
         }
@@ -94,19 +94,20 @@ export class ReadingOutcomes {
       const query = { after, limit: Math.min(this.open.size, PAGE) };
       const { bodies } = await this.nodes.json<HistoryPage>({ path, query, signal });
       for (const { sequence, body, outcome } of bodies) {
-        if (this.open.get(sequence) === body) this.record(sequence, outcome);
+        if (this.open.get(sequence) === body) await this.record(sequence, outcome);
         next = sequence + 1;
       }
       if (next <= after) return;
     }
   }
 
-  private record(sequence: number, outcome?: Outcome): void {
+  private async record(sequence: number, outcome?: Outcome): Promise<void> {
+    const { isSettled, isApplied, isRevocable } = await call("status", { outcome });
     const body = this.open.get(sequence);
-    if (!outcome || !body) return;
+    if (!outcome || !isSettled || !body) return;
     this.open.delete(sequence);
-    if (outcome.code === "applied") return;
-    const refusal = withoutEffect(body, outcome, isRevocable(outcome) ? "open" : "refused");
+    if (isApplied) return;
+    const refusal = withoutEffect(body, outcome, isRevocable ? "open" : "refused");
     this.refusal ??= refusal;
     console.warn(refusal.message);
   }

@@ -2,9 +2,10 @@
 //
 // Invariant: each retry sends the same body, so a body takes effect at most once.
 
-import type { BodyStatus, Outcome, SubmittedBodies, Tips } from "./api.js";
+import type { BodyDetails, Outcome, SubmittedBodies, Tips } from "./api.js";
 import { Backoff, sleep } from "./backoff.js";
 import { fromHex, randomBytes, toHex } from "./bytes.js";
+import { examine } from "./delivery.js";
 import { NotFoundError, PendingError, hasCode, isDeclined, isTransient } from "./errors.js";
 import { refusal } from "./http.js";
 import type { Nodes } from "./nodes.js";
@@ -42,6 +43,7 @@ export class Submitter {
   /** `supplyKey` sends the public key to the node, and returns whether the node has it now. */
   constructor(
     private readonly nodes: Nodes,
+    private readonly address: (signal?: AbortSignal) => Promise<string>,
     private readonly supplyKey: (signal?: AbortSignal) => Promise<boolean>,
   ) {}
 
@@ -94,13 +96,14 @@ export class Submitter {
   }
 
   /** Submits one body, and waits for its outcome. */
-  async execute(sealed: Sealed, signal?: AbortSignal): Promise<Outcome> {
+  async execute(sealed: Sealed, signal?: AbortSignal) {
     await this.submit([sealed], signal).next();
-    return (await this.settle(sealed.body, signal)).outcome;
+    const status = await this.settle(sealed.body, signal);
+    return { outcome: status.outcome, ...await call("status", status) };
   }
 
-  /** Waits until no further attachment can change the outcome of a body. */
-  async settle(body: string, signal?: AbortSignal): Promise<BodyStatus & { outcome: Outcome }> {
+  /** Waits until a body has an outcome that concerns more than one attachment. */
+  async settle(body: string, signal?: AbortSignal): Promise<BodyDetails & { outcome: Outcome }> {
     const backoff = new Backoff(this.nodes.patienceMs, signal);
     const sealed = this.kept.find((kept) => kept.body === body);
     const path = `/v1/bodies/${encodeURIComponent(body)}`;
@@ -108,20 +111,24 @@ export class Submitter {
     let mayBePruned = false;
     try {
       for (let isFirst = true; ; isFirst = false) {
-        const status = await this.nodes.json<BodyStatus>(request).catch((error) => {
+        const status = await this.nodes.json<BodyDetails>(request).catch((error): undefined => {
           if (!(sealed && error instanceof NotFoundError)) throw error;
           mayBePruned ||= error.code === "pruned";
         });
-        if (mayBePruned && status?.outcome?.code === "seq_used") {
+        const { isSettled, isConclusive, needsAttachment } = await call("status", status ?? {});
+        if (status?.outcome && isSettled) {
+          const settled = { ...status, outcome: status.outcome };
+          if (isConclusive || !mayBePruned || !sealed) return settled;
+          // This wait may have attached a pruned body again, which gives a misleading outcome.
+          const address = await this.address(signal);
+          const subject = { ...sealed, address, expires: status.expires, sealed: sealed.bytes };
+          if ((await examine(this.nodes, subject, signal)).kind !== "pruned") return settled;
           const cause = `the node has deleted the first outcome of body ${body}`;
           throw new NotFoundError("pruned", `${cause}; ask an archive node`);
         }
-        if (status?.outcome && await call("isSettled", status.outcome.code)) {
-          return { ...status, outcome: status.outcome };
-        }
         const late = new PendingError(body, "the network did not order the body in time");
         if (!isFirst) await backoff.pause(late);
-        if (sealed && (!status || status.stale || status.outcome)) {
+        if (sealed && needsAttachment) {
           this.previous = undefined;
           await this.submit([sealed], signal).next();
         }

@@ -2,7 +2,7 @@
 //
 // Bytes are hexadecimal text, and times are ms since the Unix epoch.
 
-import type { Row } from "./api.js";
+import type { BodyStatus, Outcome, Row } from "./api.js";
 import { toBytes, toText } from "./bytes.js";
 import { UsageError, WeftError, describe } from "./errors.js";
 import type {
@@ -18,6 +18,8 @@ export interface Transaction { id: string; bytes: string }
 export interface Trusted { trust: string; genesis: string }
 export interface Validity { time: number; expires: number }
 
+type Question = "lastCommit" | "account" | "body" | "consumer";
+type Refusal = Outcome & { kind: "refused" };
 type Span = [since: number, until: number];
 
 interface Functions {
@@ -41,12 +43,15 @@ interface Functions {
   claimedSpan(proof: string): Span;
   commitment(secret: string): string;
   decode(request: { stream: string; contentType: number; content: string; time: number }): Row[];
+  examine(request: {
+    sequence: number; expires: number; sealed?: string; ageMs?: number; answers: object[];
+  }): { kind: Question | "applied" | "pruned" | "obstructed" | "open" } | Refusal;
   filter(request: { pattern: string; name?: string }): {
     hasWildcard: boolean; covering: string; matches: boolean;
   };
-  isSettled(outcome: string): boolean;
   joinRanges(proofs: string[]): string;
   key(file: string): { id: string; publicKey: string; text: string };
+  nextSequence(request: { next: number; counter: number; restart?: object }): number;
   reading(request: {
     stream: string; contentType: string; content: string; time: number; now: number;
   }): string;
@@ -57,6 +62,10 @@ interface Functions {
   sampleBatches(request: { offer: ListedOffer; frames: string }): string[];
   seal(request: { signer: Signer; first: number; drafts: string[] }): Sealed[];
   selects(request: Selector & { row: Row }): boolean;
+  status(status: Partial<BodyStatus>): {
+    needsAttachment: boolean; isSettled: boolean; isRevocable: boolean; isConclusive: boolean;
+    isApplied: boolean; lacksChannel: boolean;
+  };
   transfer(request: {
     to: string; prefix: string; amount: string; reference: string; time: number; expires: number;
     beacon?: string;

@@ -92,10 +92,10 @@ export class Channels {
       const { commit } = await validity(this.ledger.nodes, this.signal);
       const sealed = { ...opening, body: channel.id };
       const isLate = (commit?.time ?? 0) > opening.expires;
-      const outcome = isLate ? undefined : await this.ledger.submitter.execute(sealed, this.signal);
-      if (outcome && outcome.code !== "applied") {
+      const result = isLate ? undefined : await this.ledger.submitter.execute(sealed, this.signal);
+      if (result && !result.isApplied) {
         await this.save({ channel: undefined });
-        throw withoutEffect(channel.id, outcome, "refused");
+        throw withoutEffect(channel.id, result.outcome, "refused");
       }
     }
     if (!await this.isOpen(channel)) return undefined;
@@ -160,9 +160,9 @@ export class Channels {
 
   private async change(request: { id: string; time: number; expires: number; expiry?: number }) {
     const sealed = await this.sign(await call("channelChange", request));
-    const outcome = await this.ledger.submitter.execute(sealed, this.signal);
-    if (["applied", "no_channel"].includes(outcome.code)) return;
-    throw withoutEffect(sealed.body, outcome, "refused");
+    const result = await this.ledger.submitter.execute(sealed, this.signal);
+    if (result.isApplied || result.lacksChannel) return;
+    throw withoutEffect(sealed.body, result.outcome, "refused");
   }
 
   private async sign(draft: string): Promise<Sealed> {

@@ -85,7 +85,8 @@ export async function openLocked(path: string, signal?: AbortSignal): Promise<Fi
 function parseCounts(text: string): Record<string, number> {
   try {
     const entries = Object.entries<number>(JSON.parse(text));
-    return Object.fromEntries(entries.filter(([, next]) => Number.isSafeInteger(next)));
+    const valid = entries.filter(([, next]) => Number.isSafeInteger(next) && next >= 0);
+    return Object.fromEntries(valid);
   } catch {
     return {};
   }

@@ -29,6 +29,11 @@ impl<'a> Argument<'a> {
         (!self.value.is_null()).then_some(self)
     }
 
+    /// Whether the field is present, and is not `false`.
+    pub(crate) fn has(self, name: &'a str) -> bool {
+        !matches!(self.field(name).value, Value::Null | Value::Bool(false))
+    }
+
     pub(crate) fn items(self) -> Answer<impl Iterator<Item = Self>> {
         let items = self.value.as_array().ok_or_else(|| self.invalid("a list"))?;
         Ok(items.iter().map(move |value| Self { value, ..self }))

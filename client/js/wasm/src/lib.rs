@@ -11,6 +11,7 @@
 //! times and random numbers are arguments.
 
 mod attach;
+mod delivery;
 mod filter;
 mod json;
 mod key;
@@ -77,14 +78,16 @@ fn handle_request(request: &[u8]) -> Answer {
         "claimedIds" => proof::claimed_ids(argument),
         "claimedSpan" => range::claimed_span(argument),
         "decode" => reading::decode(argument),
+        "examine" => delivery::examine(argument),
         "filter" => filter::describe(argument),
-        "isSettled" => Ok(weft_client::views::is_settled(argument.text()?).into()),
         "joinRanges" => range::join(argument),
         "key" => key::describe(&argument.bytes()?),
+        "nextSequence" => delivery::next_sequence(argument),
         "reading" => reading::draft(argument),
         "register" => seal::register(argument),
         "seal" => seal::sign(argument),
         "selects" => filter::selects(argument),
+        "status" => delivery::describe(argument),
         "transfer" => seal::draft_transfer(argument),
         "trust" => proof::read_trust(&argument.bytes()?).map(|_| Value::Null),
         "verify" => proof::verify(argument),
