@@ -64,7 +64,7 @@ pub fn load_saved(file: &Path) -> Result<Option<Trust>, CommitteeFileError> {
 pub fn watch_recovery(file: PathBuf) -> impl Fn() -> Option<(GenesisId, u32)> + Send + Sync {
     let known = Mutex::new((None, None));
     move || {
-        let version = fs::metadata(&file).ok().map(|found| (found.len(), found.modified().ok()));
+        let version = weft_durable::FileStamp::of(&file);
         let mut known = known.lock().unwrap_or_else(PoisonError::into_inner);
         if known.0 != version {
             let last = |trust: Trust| Some((trust.genesis, trust.replaced.last()?.recovery_epoch));

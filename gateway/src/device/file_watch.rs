@@ -1,21 +1,14 @@
-//! File watch: detects a changed file by its modification time and length.
+//! File watch: detects a changed file by its stamp.
 
-use std::{
-    fs::{self, File},
-    io::ErrorKind,
-    path::{Path, PathBuf},
-    time::SystemTime,
-};
+use std::{fs::File, io::ErrorKind, path::PathBuf};
 
+use weft_durable::FileStamp;
 use weft_registry::used::file_name;
-
-/// Time and length of a file; `None` if the file is missing.
-type Stamp = Option<(SystemTime, u64)>;
 
 /// A file and its last known version.
 pub(crate) struct FileWatch {
     path: PathBuf,
-    seen: Stamp,
+    seen: Option<FileStamp>,
     /// Whether the file counts as changed, whatever its stamp is.
     is_due: bool,
     has_failed: bool,
@@ -24,12 +17,12 @@ pub(crate) struct FileWatch {
 impl FileWatch {
     /// Begins with the current version. Read the file afterwards, so that no change is missed.
     pub(crate) fn new(path: PathBuf) -> Self {
-        Self { seen: stamp(&path), path, is_due: false, has_failed: false }
+        Self { seen: FileStamp::of(&path), path, is_due: false, has_failed: false }
     }
 
     /// Whether the file has changed since the last call. A vanished file keeps its last content.
     pub(crate) fn has_changed(&mut self) -> bool {
-        let found = stamp(&self.path);
+        let found = FileStamp::of(&self.path);
         if found.is_none() {
             return false;
         }
@@ -67,9 +60,4 @@ impl FileWatch {
         };
         Some(format!("{} {state}", file_name(&self.path)))
     }
-}
-
-fn stamp(path: &Path) -> Stamp {
-    let found = fs::metadata(path).ok()?;
-    Some((found.modified().ok()?, found.len()))
 }

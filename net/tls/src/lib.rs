@@ -17,10 +17,9 @@ mod open_files;
 
 use std::{
     fmt::Display,
-    fs::{self, Metadata},
     path::{Path, PathBuf},
     sync::{Arc, Mutex, PoisonError},
-    time::{Duration, SystemTime},
+    time::Duration,
 };
 
 use rustls::{
@@ -38,6 +37,7 @@ use rustls::{
     version::{TLS12, TLS13},
 };
 use tokio_rustls::TlsAcceptor;
+use weft_durable::FileStamp;
 
 pub use self::{
     clients::Client,
@@ -122,13 +122,9 @@ struct Files {
     key: PathBuf,
 }
 
-/// Length and modification time of a file; `None` if it is missing.
-type Stamp = Option<(u64, Option<SystemTime>)>;
-
 impl Files {
-    fn stamps(&self) -> [Stamp; 2] {
-        let stamp = |file: Metadata| (file.len(), file.modified().ok());
-        [&self.certificate, &self.key].map(|file| fs::metadata(file).ok().map(stamp))
+    fn stamps(&self) -> [Option<FileStamp>; 2] {
+        [&self.certificate, &self.key].map(|file| FileStamp::of(file))
     }
 
     fn read(&self, provider: &CryptoProvider) -> Result<CertifiedKey, TlsError> {
@@ -160,7 +156,7 @@ struct Certificate {
 struct Current {
     key: Arc<CertifiedKey>,
     /// State of the files at the last load, successful or not.
-    stamps: [Stamp; 2],
+    stamps: [Option<FileStamp>; 2],
 }
 
 impl Certificate {
@@ -199,6 +195,8 @@ impl ResolvesServerCert for Certificate {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use base64::{Engine as _, engine::general_purpose::STANDARD};
 
     use super::*;

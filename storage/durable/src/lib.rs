@@ -18,7 +18,10 @@ mod open_files;
 mod read;
 mod snapshot;
 mod space;
+mod stamp;
 
+#[doc(hidden)]
+pub use self::stamp::FileStamp;
 #[cfg(feature = "database")]
 pub use self::{
     database::{Database, is_disk_full},

@@ -3,10 +3,11 @@
 //! Invariant: each call still opens and locks `KEYFILE.next`, and asks the node for the account.
 //! So other programs and machines can use or replace the key between two calls.
 
-use std::{fs, sync::Arc, time::SystemTime};
+use std::sync::Arc;
 
 use weft_client::host::{Attach, Poster};
 use weft_core::{address::Address, keys::Sign as _, units::Sequence};
+use weft_durable::FileStamp;
 use weft_keys::Key;
 
 use super::Client;
@@ -21,8 +22,8 @@ pub(super) struct KeptPoster {
     pub(super) poster: Poster,
     key: Arc<Key>,
     address: Address,
-    /// Time of the last change of the key file; `None` for a key outside of a file.
-    modified: Option<SystemTime>,
+    /// Version of the key file; `None` for a key outside of a file.
+    stamp: Option<FileStamp>,
 }
 
 impl KeptPoster {
@@ -32,8 +33,8 @@ impl KeptPoster {
         kept: Option<Self>,
     ) -> Result<(Account, Self), Error> {
         let path = named_or_default_key(client.key(), client.notes)?;
-        let modified = fs::metadata(&path).and_then(|file| file.modified()).ok();
-        let kept = kept.filter(|kept| kept.modified == modified);
+        let stamp = FileStamp::of(&path);
+        let kept = kept.filter(|kept| kept.stamp == stamp);
         let key = match &kept {
             Some(kept) => Arc::clone(&kept.key),
             None => key_source::open(&path)?,
@@ -48,7 +49,7 @@ impl KeptPoster {
         }
         let poster = account.poster(client.node.clone(), Attach::Here).await?;
         require_in_force(&client.node, &poster.address(), key.public_key().id()).await?;
-        Ok((account, Self { poster, key, address, modified }))
+        Ok((account, Self { poster, key, address, stamp }))
     }
 
     /// Skips the sequences of other machines. Returns whether the key still signs for the account.
