@@ -26,7 +26,7 @@ use weft_sdk::{
     ALL_ISSUERS, Share,
     devices::resolver::Issuer,
     private::opener::{BatchOpener, SealedRecord},
-    query::{Selector, issuers::StreamIssuers},
+    query::{Selector, issuers::FollowFilter},
 };
 use weft_text::{format::date, labels};
 
@@ -86,17 +86,13 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     }
     // Programs receive the readings of all issuers, which is a released interface.
     let is_for_people = io::stdout().is_terminal() && !output.is_json();
-    let mut issuers = StreamIssuers::new(&selector, is_for_people || selector.issuer.is_some());
+    let hides_others = is_for_people || selector.issuer.is_some();
+    let issuer = selector.account();
     let pattern = selector.pattern(args.pattern, output.notes()).await;
-    if let Some(issuers) = issuers.as_mut().filter(|_| pattern.is_none()) {
-        issuers.begin(&selector.name).await?;
-    }
-    let filter = EventFilter {
-        stream: pattern.is_none().then(|| selector.name.clone()),
-        issuer: selector.account(),
-        after: args.from,
-        ..EventFilter::default()
-    };
+    let mut selected = FollowFilter::new(selector, pattern, hides_others);
+    selected.begin().await?;
+    let stream = selected.single();
+    let filter = EventFilter { stream, issuer, after: args.from, ..EventFilter::default() };
     let mut opener = args.opener(&node, filter.stream.as_deref(), output).await?;
     let mut events = pin!(node.events_with_continuation(filter));
     let mut left = args.limit.unwrap_or(u64::MAX);
@@ -109,13 +105,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             NodeEvent::Reading(reading) => {
                 is_inside_bundle = continues;
                 let name = &reading.content.stream;
-                if pattern.as_ref().is_some_and(|it| !it.matches(name) || !selector.covers(name)) {
-                    continue;
-                }
                 // A reading may lack its commit, so only the present signer counts.
-                if let Some(issuers) = &mut issuers
-                    && !issuers.admit(name, &reading.issuer, u64::MAX, output.notes()).await
-                {
+                if !selected.admit(name, &reading.issuer, u64::MAX, output.notes()).await {
                     continue;
                 }
                 for reading in unseal(*reading, opener.as_mut()).await? {

@@ -4,7 +4,7 @@ use std::{collections::VecDeque, fmt, str::FromStr};
 
 use serde::{Serialize, Serializer};
 use weft_client::host::{
-    FeedEvent, FinalFeed, FinalReadings, LedgerCursor, StreamFilter,
+    FeedEvent, FinalFeed, FinalReadings, LedgerCursor,
     content::{Decoded, history::HistoryPosition},
 };
 use weft_core::{tx::StreamName, units::CommitIndex};
@@ -16,7 +16,7 @@ use crate::{
         chunks::OpenedReading,
         opener::{BatchOpener, SealedRecord},
     },
-    query::{Selector, is_sealed, issuers::StreamIssuers},
+    query::{Selector, is_sealed, issuers::FollowFilter},
 };
 
 /// The readings that a follower returns. The default selects new readings of one sensor.
@@ -81,11 +81,8 @@ pub enum FollowEvent {
 pub struct Follower {
     client: Client,
     feed: FinalFeed,
-    pattern: Option<StreamFilter>,
-    selector: Selector,
+    filter: FollowFilter,
     series: SeriesSelector,
-    /// `None` if the caller has selected the issuers.
-    issuers: Option<StreamIssuers>,
     after: Option<FollowCursor>,
     ready: VecDeque<FollowEvent>,
     opener: BatchOpener,
@@ -111,25 +108,20 @@ impl Client {
             }
         };
         let pattern = selector.pattern(false, self.notes).await;
-        let single = pattern.is_none().then(|| selector.name.clone());
-        let mut issuers = StreamIssuers::new(&selector, true);
-        if let Some((issuers, stream)) = issuers.as_mut().zip(single.as_ref()) {
-            issuers.begin(stream).await?;
-        }
-        let feed = node.final_feed(single, selector.account(), first).await?;
+        let mut filter = FollowFilter::new(selector, pattern, true);
+        filter.begin().await?;
+        let feed = node.final_feed(filter.single(), filter.selector.account(), first).await?;
         let key = self.settings.key.clone();
         let mut opener = BatchOpener::new(node, key, options.share.clone(), self.notes);
         opener.registry = self.registry_path();
-        if pattern.is_none() {
-            opener.require_access(&selector.name).await?;
+        if let Some(stream) = filter.single() {
+            opener.require_access(&stream).await?;
         }
         Ok(Follower {
             client: self.clone(),
             feed,
-            pattern,
-            selector,
+            filter,
             series: options.series.clone(),
-            issuers,
             after: options.after,
             ready: VecDeque::new(),
             opener,
@@ -172,13 +164,8 @@ impl Follower {
 
     async fn admits(&mut self, readings: &FinalReadings) -> bool {
         let FinalReadings { stream, issuer, committed, .. } = readings;
-        if self.pattern.as_ref().is_some_and(|pattern| !pattern.matches(stream))
-            || !self.selector.covers(stream)
-        {
-            return false;
-        }
-        let Some(issuers) = &mut self.issuers else { return true };
-        issuers.admit(stream, issuer, *committed, self.client.notes).await
+        self.filter.selector.covers(stream)
+            && self.filter.admit(stream, issuer, *committed, self.client.notes).await
     }
 
     /// Queues the admitted readings, or in place of a sealed batch those of its chunk.

@@ -1,8 +1,8 @@
-//! Issuers of followed streams: admits the sensor that each name means, and reports the others.
+//! Filter of followed streams: admits the sensor that each name means, and reports the others.
 
 use std::collections::BTreeSet;
 
-use weft_client::host::{SignerCache, TimePage};
+use weft_client::host::{SignerCache, StreamFilter, TimePage};
 use weft_text::labels::labelled;
 
 use super::{
@@ -17,28 +17,33 @@ const NOTES_MAX: usize = 16;
 /// Code of a node whose time index is damaged. Only its operator can repair the index.
 const INDEX_DAMAGED: &str = "index";
 
-/// Filter for a follower that names no account.
-pub struct StreamIssuers {
-    selector: Selector,
+/// Selects the streams and the issuers of a follower, and of `weft tail`.
+pub struct FollowFilter {
+    pub(crate) selector: Selector,
+    pattern: Option<StreamFilter>,
     /// Whether the readings of further issuers are omitted.
     hides_others: bool,
     signers: SignerCache,
     reported: BTreeSet<String>,
 }
 
-impl StreamIssuers {
-    /// `None` if the user has selected one account, or all.
-    pub fn new(selector: &Selector, hides_others: bool) -> Option<Self> {
-        selector.needs_resolution().then(|| Self {
-            selector: selector.clone(),
-            hides_others,
-            signers: SignerCache::default(),
-            reported: BTreeSet::new(),
-        })
+impl FollowFilter {
+    pub fn new(selector: Selector, pattern: Option<StreamFilter>, hides_others: bool) -> Self {
+        let signers = SignerCache::default();
+        Self { selector, pattern, hides_others, signers, reported: BTreeSet::new() }
+    }
+
+    /// The name of the stream, unless it is a pattern.
+    pub fn single(&self) -> Option<String> {
+        self.pattern.is_none().then(|| self.selector.name.clone())
     }
 
     /// Selects the sensor of a single stream before its first reading. Refuses an ambiguous name.
-    pub async fn begin(&mut self, stream: &str) -> Result<(), Error> {
+    pub async fn begin(&mut self) -> Result<(), Error> {
+        if self.pattern.is_some() || !self.selector.needs_resolution() {
+            return Ok(());
+        }
+        let stream = self.selector.name.as_str();
         let Ok(page) = self.selector.look_up(stream).await else { return Ok(()) };
         if page.is_ambiguous() && self.hides_others {
             return Err(ambiguity(stream, &page));
@@ -55,6 +60,14 @@ impl StreamIssuers {
         committed: u64,
         notes: Notes,
     ) -> bool {
+        if let Some(pattern) = &self.pattern
+            && !(pattern.matches(stream) && self.selector.covers(stream))
+        {
+            return false;
+        }
+        if !self.selector.needs_resolution() {
+            return true;
+        }
         if let Some(is_selected) = self.signers.verdict(stream, issuer, committed) {
             return is_selected || !self.hides_others;
         }
@@ -130,7 +143,7 @@ mod tests {
         });
         let issuer = Issuer { owner: Some("o".to_owned()), ..Issuer::of_address("a".to_owned()) };
         let selector = Selector::of_issuer(&node, "s", Some(issuer), None);
-        let mut filter = StreamIssuers::new(&selector, true).unwrap();
+        let mut filter = FollowFilter::new(selector, None, true);
         assert!(!filter.admit("s", "b", 0, Notes::NONE).await);
         assert!(filter.admit("s", "a", 0, Notes::NONE).await);
         filter.hides_others = false;
