@@ -244,8 +244,7 @@ async fn log(devices: Option<PathBuf>, args: LogArgs, output: Output) -> Result<
     let registry = devices.clone().unwrap_or_else(default_registry);
     let sender = args.sender.open(devices, output)?;
     let ledger = args.sender.signer.read(Some(&registry), output).await?;
-    // An earlier owner still has the name in its files.
-    let device = ledger.account(ledger.names.address(&args.device).unwrap_or(&args.device)).await?;
+    let device = ledger.account(&args.device).await?;
     let prover = BodyProver::open(&ledger.node, args.committee.as_deref()).await?;
     let commit = ledger.node.network().await?.last_commit.index;
     let read = async |from| {

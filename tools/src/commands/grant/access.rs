@@ -159,9 +159,8 @@ impl ReadArgs {
             return Ok(device.address);
         }
         let name = self.stream.as_str().split('/').next().unwrap_or_default();
-        known_device(ledger, name)
-            .await
-            .map_err(|failure| failure.next("select the device with --device"))
+        let next = "select the device with --device";
+        Ok(ledger.account(name).await.map_err(|error| error.next(next))?)
     }
 }
 
@@ -253,7 +252,7 @@ impl TokenArgs {
             (Some(text), ..) => Ok(ledger.account(text).await?),
             (None, Some(named), _) => Ok(named.address),
             (None, None, Some((name, _))) => {
-                known_device(ledger, name).await.map_err(|failure| failure.next(next))
+                Ok(ledger.account(name).await.map_err(|error| error.next(next))?)
             }
             (None, None, None) => {
                 let source = if grant.is_some() { "grant" } else { "pattern" };
@@ -330,7 +329,7 @@ pub(super) async fn receipts(
 ) -> Result<(), Failure> {
     let ledger = args.gateway.signer.read(Some(registry), output).await?;
     let is_fleet = args.device == FLEET_STREAM && ledger.names.address(FLEET_STREAM).is_none();
-    let device = if is_fleet { FLEET_DEVICE } else { known_device(&ledger, &args.device).await? };
+    let device = if is_fleet { FLEET_DEVICE } else { ledger.account(&args.device).await? };
     let gateway = args.gateway.open(registry, &ledger).await?;
     let streams = stream_names(&ledger, device).await?;
     // A root of a later commit can cover receipts that the gateway writes after the request.
@@ -423,11 +422,6 @@ fn show_receipt(
             proof_text(proved),
         )
     })
-}
-
-/// Resolves a device, also by its name before a sale: an earlier owner keeps its access receipts.
-async fn known_device(ledger: &Ledger, text: &str) -> Result<Address, Failure> {
-    Ok(ledger.account(ledger.names.address(text).unwrap_or(text)).await?)
 }
 
 pub(super) async fn list(
