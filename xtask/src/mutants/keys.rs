@@ -35,7 +35,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         invariant: "an amount is on disk before its signature leaves the agent",
         package: "tools",
         function: "Spending::record",
-        change: Without("replace"),
+        change: Without("replace_private_file"),
         tests: KEYS,
     },
 ];
