@@ -32,6 +32,7 @@ use crate::{
     devices::{SignerArgs, address_list::read_entries},
     failure::Failure,
     output::Output,
+    time::now_ms,
 };
 
 /// A template or an own module, with its terms.
@@ -285,6 +286,8 @@ impl ModuleArgs {
         signer: &SignerArgs,
         output: Output,
     ) -> Result<impl FnOnce(Time) -> Result<Draft, Error>, Failure> {
+        // A wrong flag is named before any file or node is read.
+        self.encode(Time::from_millis(now_ms()))?;
         let mut code = None;
         let rules = match self.module.parse::<ModuleId>() {
             Ok(id) => {
