@@ -56,6 +56,7 @@ fn recovery_file_replaces_a_lost_key() {
     join(&nodes, "new");
     let (_new, api) = start(&nodes, "new", &[]);
     let before = pay(&nodes, &api);
+    wait_for_stored_certificate(&nodes, &api);
     let create = "committee recover --committee net/node0/node.pub new/node.pub --out file";
     command(&nodes, create).fails(4, &["finality has not stopped"]);
     nodes.take(1).kill();
@@ -81,6 +82,22 @@ fn recovery_file_replaces_a_lost_key() {
     }
     trust_the_recovery(&nodes, [&before, &after]);
     return_of_the_replaced_validator(&mut nodes);
+}
+
+/// Nodes store one certificate per 16 commits. Without one, the proof of the old committee exists
+/// only for a few commits after its recovery.
+fn wait_for_stored_certificate(nodes: &Nodes, api: &str) {
+    let commit = || {
+        let network = result(nodes, &format!("network --node {api}"));
+        network["last_commit"]["index"].as_u64().unwrap()
+    };
+    let stored = commit().next_multiple_of(16);
+    let start = Instant::now();
+    // The votes for a commit arrive with the next ones.
+    while commit() <= stored + 2 {
+        assert!(start.elapsed() < 2 * DEADLINE, "commit {stored} is not certified");
+        thread::sleep(Duration::from_millis(200));
+    }
 }
 
 /// One command makes the proofs from before and after the recovery valid.
