@@ -4,12 +4,14 @@
 //! change places, so an entry lives for one to two fillings. All methods are safe to call from any
 //! thread.
 //!
-//! Invariant: the map holds at most `2 * max` entries, plus those that other threads insert while
-//! the generations change.
+//! Invariant: the map holds at most `2 * max` entries, plus a few per inserting thread.
 
 use std::{
     hash::Hash,
-    sync::atomic::{AtomicUsize, Ordering},
+    sync::{
+        Mutex, PoisonError,
+        atomic::{AtomicUsize, Ordering},
+    },
 };
 
 use dashmap::DashMap;
@@ -20,6 +22,8 @@ pub(crate) struct Recent<K, V> {
     /// The young generation: the lowest bit is its index.
     young_index: AtomicUsize,
     young: AtomicUsize,
+    /// Held while the generations change places.
+    rotation: Mutex<()>,
     max: usize,
 }
 
@@ -27,7 +31,13 @@ impl<K: Eq + Hash, V: Clone> Recent<K, V> {
     /// Creates an empty map of `max` entries per generation.
     pub(crate) fn new(max: usize) -> Self {
         let generations = [DashMap::new(), DashMap::new()];
-        Self { generations, young_index: AtomicUsize::new(0), young: AtomicUsize::new(0), max }
+        Self {
+            generations,
+            young_index: AtomicUsize::new(0),
+            young: AtomicUsize::new(0),
+            rotation: Mutex::new(()),
+            max,
+        }
     }
 
     /// Returns the value of `key`.
@@ -37,14 +47,12 @@ impl<K: Eq + Hash, V: Clone> Recent<K, V> {
 
     /// Inserts a value.
     pub(crate) fn insert(&self, key: K, value: V) {
-        let (young, old) = self.ordered(self.young_index.load(Ordering::Acquire));
+        let (young, _) = self.ordered(self.young_index.load(Ordering::Acquire));
         if young.insert(key, value).is_some() {
             return;
         }
-        if self.young.fetch_add(1, Ordering::AcqRel) + 1 == self.max {
-            old.clear();
-            self.young.store(0, Ordering::Release);
-            self.young_index.fetch_add(1, Ordering::AcqRel);
+        if self.young.fetch_add(1, Ordering::AcqRel) + 1 >= self.max {
+            self.rotate();
         }
     }
 
@@ -56,6 +64,19 @@ impl<K: Eq + Hash, V: Clone> Recent<K, V> {
     /// Number of entries.
     pub(crate) fn len(&self) -> usize {
         self.generations.iter().map(DashMap::len).sum()
+    }
+
+    /// Each thread that finds the young generation full waits here. Otherwise the map would grow
+    /// for as long as the rotating thread is preempted.
+    fn rotate(&self) {
+        let _rotation = self.rotation.lock().unwrap_or_else(PoisonError::into_inner);
+        if self.young.load(Ordering::Acquire) < self.max {
+            return;
+        }
+        let (_, old) = self.ordered(self.young_index.load(Ordering::Acquire));
+        old.clear();
+        self.young_index.fetch_add(1, Ordering::AcqRel);
+        self.young.store(0, Ordering::Release);
     }
 
     const fn ordered(&self, young_index: usize) -> (&DashMap<K, V>, &DashMap<K, V>) {
