@@ -230,7 +230,9 @@ pub(super) fn show_applied(
     text: &str,
     output: Output,
 ) -> Result<(), Failure> {
-    if let (Some(all), Some(transaction)) = (fields.as_object_mut(), applied.value.as_object()) {
+    if let Some(all) = fields.as_object_mut()
+        && let Some(transaction) = applied.value.as_object()
+    {
         all.extend(transaction.clone());
     }
     let (first, further) = text.split_once('\n').unwrap_or(("posted", ""));

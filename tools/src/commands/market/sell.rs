@@ -619,7 +619,8 @@ mod tests {
     #[test]
     fn only_fast_chunks_are_a_burst() {
         for (pause_ms, expected) in [(10, true), (1_000, false)] {
-            let (start, mut burst) = (Instant::now(), Burst::default());
+            let start = Instant::now();
+            let mut burst = Burst::default();
             let mut times = (0..1_000).map(|index| start + Duration::from_millis(index * pause_ms));
             assert_eq!(times.any(|time| burst.add(time)), expected);
         }

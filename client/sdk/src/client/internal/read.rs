@@ -131,7 +131,9 @@ impl Rows {
         if let Some(before) = merged.pruned_before.filter(|before| start < *before) {
             notes.note(&format!("note: {}", query.describe_pruning(before)));
         }
-        if let (0, Some(at)) = (count, at) {
+        if count == 0
+            && let Some(at) = at
+        {
             let cause = format!("no reading at or before {}", query.format(at.as_millis()));
             return Err(Error::new(ErrorKind::NotFound, cause)
                 .next(format!("select later readings with {SINCE}")));
