@@ -141,6 +141,59 @@ impl Outcome {
         matches!(self, Self::BadAnchor | Self::NoAccount | Self::ComputeLimit)
     }
 
+    /// Whether a change of the key or of the members can let a body with this outcome take effect.
+    #[doc(hidden)]
+    pub const fn is_revocable(self) -> bool {
+        matches!(self, Self::BadKey | Self::NotMember)
+    }
+
+    /// The outcome with a code of the API. `not_member` gives the one that uses no sequence.
+    #[doc(hidden)]
+    pub fn from_code(code: &str) -> Option<Self> {
+        Self::all().find(|outcome| outcome.code() == code)
+    }
+
+    /// The code in the API.
+    #[doc(hidden)]
+    pub const fn code(self) -> &'static str {
+        match self {
+            Self::Applied => "applied",
+            Self::BadAnchor => "bad_anchor",
+            Self::NoAccount => "no_account",
+            Self::BadKey => "bad_key",
+            Self::Expired => "expired",
+            Self::SeqUsed => "seq_used",
+            Self::Insufficient => "insufficient",
+            Self::Dust => "dust",
+            Self::NoOffer => "no_offer",
+            Self::OfferDiffers => "offer_differs",
+            Self::NoChannel => "no_channel",
+            Self::NotYours => "not_yours",
+            Self::BadExpiry => "bad_expiry",
+            Self::BadClaim => "bad_claim",
+            Self::SmallDeposit => "small_deposit",
+            Self::OutdatedVote => "outdated_vote",
+            Self::NotMember | Self::NotMemberFinal => "not_member",
+            Self::NoDevice => "no_device",
+            Self::NoGrant => "no_grant",
+            Self::NotAllowed => "not_allowed",
+            Self::DeviceTaken => "device_taken",
+            Self::NotGovernor => "not_governor",
+            Self::NoProposal => "no_proposal",
+            Self::BadConfig => "bad_config",
+            Self::ProposalLimit => "proposal_limit",
+            Self::RecoveryRefused => "recovery_refused",
+            Self::DeviceLocked => "device_locked",
+            Self::NoModule => "no_module",
+            Self::NoParty => "no_party",
+            Self::NoAgreement => "no_agreement",
+            Self::BadEvidence => "bad_evidence",
+            Self::Rejected => "rejected",
+            Self::ModuleFailed => "module_failed",
+            Self::ComputeLimit => "compute_limit",
+        }
+    }
+
     /// The tag on the wire.
     pub const fn tag(self) -> u8 {
         self as u8
@@ -286,5 +339,15 @@ mod tests {
             assert_eq!(Outcome::from_bytes(&outcome.to_bytes()), Ok(outcome));
         }
         assert!(Outcome::from_bytes(&[35]).is_err());
+    }
+
+    #[test]
+    fn only_the_refusals_of_a_non_member_share_a_code() {
+        for outcome in Outcome::all() {
+            let shown =
+                if outcome == Outcome::NotMemberFinal { Outcome::NotMember } else { outcome };
+            assert_eq!(Outcome::from_code(outcome.code()), Some(shown));
+        }
+        assert_eq!(Outcome::from_code("pruned"), None);
     }
 }

@@ -13,7 +13,7 @@ use weft_core::{
     digest::{BodyId, TxId},
     outcome::Outcome,
 };
-use weft_delivery::{outcome_code, parse_outcome};
+use weft_delivery::parse_outcome;
 
 use crate::{
     device::DeviceName,
@@ -48,7 +48,7 @@ pub(crate) enum Stage {
 
 impl Stage {
     pub(crate) fn applied(body: BodyId, tx: Option<TxId>) -> Self {
-        Self::Final { body, tx, outcome: outcome_code(Outcome::Applied).to_owned() }
+        Self::Final { body, tx, outcome: Outcome::Applied.code().to_owned() }
     }
 
     pub(crate) fn pruned(body: BodyId) -> Self {

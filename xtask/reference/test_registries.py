@@ -69,7 +69,8 @@ class Registries(unittest.TestCase):
     def test_outcomes(self) -> None:
         """Each tag has the code of the API."""
         tags = re.findall(r"^ +(\w+) = (\d+),", read("core/src/outcome.rs"), re.MULTILINE)
-        arms = re.findall(r'Outcome::(\w+)(?=[^=]*=> "(\w+)")', item("const fn outcome_code("))
+        table = item("impl Outcome {").split("const fn code(")[1].split("\n    }")[0]
+        arms = re.findall(r'Self::(\w+)(?=[^=]*=> "(\w+)")', table)
         codes = dict(arms)
         self.assert_keys("Outcomes", [tag for _, tag in tags])
         listed = {row[0]: row[1] for row in rows("Outcomes")}

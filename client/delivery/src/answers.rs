@@ -153,54 +153,7 @@ impl BodyStatus {
     }
 }
 
-/// Whether a change of the key or of the members can let a body with this outcome take effect.
-pub const fn is_revocable(outcome: Outcome) -> bool {
-    matches!(outcome, Outcome::BadKey | Outcome::NotMember)
-}
-
-/// The outcome with a code of the API. `not_member` gives the one that uses no sequence, and the
-/// code of a later protocol counts as a rejected payload.
+/// The outcome with a code of the API. The code of a later protocol counts as a rejected payload.
 pub fn parse_outcome(code: &str) -> Outcome {
-    Outcome::all().find(|outcome| outcome_code(*outcome) == code).unwrap_or(Outcome::Rejected)
-}
-
-/// The code of an outcome in the API.
-pub const fn outcome_code(outcome: Outcome) -> &'static str {
-    match outcome {
-        Outcome::Applied => "applied",
-        Outcome::BadAnchor => "bad_anchor",
-        Outcome::NoAccount => "no_account",
-        Outcome::BadKey => "bad_key",
-        Outcome::Expired => "expired",
-        Outcome::SeqUsed => "seq_used",
-        Outcome::Insufficient => "insufficient",
-        Outcome::Dust => "dust",
-        Outcome::NoOffer => "no_offer",
-        Outcome::OfferDiffers => "offer_differs",
-        Outcome::NoChannel => "no_channel",
-        Outcome::NotYours => "not_yours",
-        Outcome::BadExpiry => "bad_expiry",
-        Outcome::BadClaim => "bad_claim",
-        Outcome::SmallDeposit => "small_deposit",
-        Outcome::OutdatedVote => "outdated_vote",
-        Outcome::NotMember | Outcome::NotMemberFinal => "not_member",
-        Outcome::NoDevice => "no_device",
-        Outcome::NoGrant => "no_grant",
-        Outcome::NotAllowed => "not_allowed",
-        Outcome::DeviceTaken => "device_taken",
-        Outcome::NotGovernor => "not_governor",
-        Outcome::NoProposal => "no_proposal",
-        Outcome::BadConfig => "bad_config",
-        Outcome::ProposalLimit => "proposal_limit",
-        Outcome::RecoveryRefused => "recovery_refused",
-        Outcome::DeviceLocked => "device_locked",
-        Outcome::NoModule => "no_module",
-        Outcome::NoParty => "no_party",
-        Outcome::NoAgreement => "no_agreement",
-        Outcome::BadEvidence => "bad_evidence",
-        Outcome::Rejected => "rejected",
-        Outcome::ModuleFailed => "module_failed",
-        Outcome::ComputeLimit => "compute_limit",
-        _ => "other",
-    }
+    Outcome::from_code(code).unwrap_or(Outcome::Rejected)
 }

@@ -29,7 +29,7 @@ use weft_core::{
 
 pub use self::answers::{
     AccountView, Answer, BodyStatus, Consumer, LastCommit, Probe, Question, SequenceState,
-    is_revocable, outcome_code, parse_outcome,
+    parse_outcome,
 };
 
 /// Age below which no node has pruned a commit: less than the rounds that each node must keep.
@@ -172,7 +172,9 @@ impl Delivery {
             return Verdict::Refused(outcome);
         }
         match self.origin.signer() {
-            Signer::Absent if status.settled().is_some_and(is_revocable) => Verdict::Obstructed,
+            Signer::Absent if status.settled().is_some_and(Outcome::is_revocable) => {
+                Verdict::Obstructed
+            }
             Signer::Absent => Verdict::Open,
             Signer::Obstructed => Verdict::Obstructed,
             Signer::Ready if is_outdated(self.sequence, account.next, last.time) => {

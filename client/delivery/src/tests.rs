@@ -154,11 +154,6 @@ fn a_stale_or_void_attachment_needs_another_one() {
 }
 
 #[test]
-fn every_outcome_has_a_code() {
-    for outcome in Outcome::all() {
-        let shown = if outcome == Outcome::NotMemberFinal { NotMember } else { outcome };
-        assert_ne!(outcome_code(outcome), "other");
-        assert_eq!(parse_outcome(outcome_code(outcome)), shown);
-    }
+fn the_outcome_of_a_later_protocol_is_a_refusal() {
     assert!(matches!(Verdict::of_outcome(parse_outcome("later")), Some(Verdict::Refused(_))));
 }

@@ -12,7 +12,7 @@ use weft_core::{
 };
 use weft_delivery::{
     AccountView, Answer, BodyStatus, Consumer, Delivery, LastCommit, Origin, Probe, Question,
-    SequenceState, Signer, Verdict, outcome_code, parse_outcome,
+    SequenceState, Signer, Verdict, parse_outcome,
 };
 
 use super::{
@@ -69,7 +69,7 @@ impl<'a> Examination<'a> {
         if let Verdict::Refused(outcome) = verdict
             && self.finding.status.typed().settled() != Some(outcome)
         {
-            let code = outcome_code(outcome).to_owned();
+            let code = outcome.code().to_owned();
             let outcome = Some(TxOutcome { code, detail: outcome.to_string() });
             self.finding.id = None;
             self.finding.status = TxStatus { outcome, ..TxStatus::default() };

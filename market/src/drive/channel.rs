@@ -14,6 +14,7 @@ use weft_core::{
         objects::{Channel, Listing},
         terms::GRACE_MAX,
     },
+    outcome::Outcome,
     time::{Span, Time},
     tx::{ChannelOpen, ChannelTopUp, Payload},
     units::Amount,
@@ -33,15 +34,15 @@ use crate::{
 const LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Outcomes after which the opening of a channel can never take effect.
-pub(super) const FINAL_REFUSALS: &[&str] = &[
-    "insufficient",
-    "no_offer",
-    "offer_differs",
-    "bad_expiry",
-    "small_deposit",
-    "not_allowed",
-    "expired",
-    "seq_used",
+pub(super) const FINAL_REFUSALS: &[Outcome] = &[
+    Outcome::Insufficient,
+    Outcome::NoOffer,
+    Outcome::OfferDiffers,
+    Outcome::BadExpiry,
+    Outcome::SmallDeposit,
+    Outcome::NotAllowed,
+    Outcome::Expired,
+    Outcome::SeqUsed,
 ];
 
 /// Settings of a new channel.
@@ -136,11 +137,11 @@ pub async fn open_channel(
         (Some(found), _) => Ok(BuyerChannel { channel: found.channel, chain, counter }),
         (None, Ok(())) => {
             let cause = "the new channel is already closed; retry".to_owned();
-            Err(LedgerError::Refused { code: "no_channel".to_owned(), cause }.into())
+            Err(LedgerError::Refused { code: Outcome::NoChannel.code().to_owned(), cause }.into())
         }
         (None, Err(error)) => {
             // After any other error the deposit can be locked, and the next run needs the secret.
-            if error.has_code_in(FINAL_REFUSALS) {
+            if error.has_outcome(FINAL_REFUSALS) {
                 blocking(records, move |records| records.remove_rejected(&purchase)).await?;
             }
             Err(error.into())

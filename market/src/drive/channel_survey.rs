@@ -17,7 +17,7 @@ use weft_core::{
 use super::{
     chain_seed::ChainSeed,
     channel::{BuyerChannel, FINAL_REFUSALS, OpenError, blocking},
-    ledger::{KEY_REFUSALS, Ledger},
+    ledger::Ledger,
     retry::{post_sealed, retry_transient},
 };
 use crate::{
@@ -62,7 +62,7 @@ impl ChannelSurvey {
                     continue;
                 }
                 Ok(None) => {}
-                Err(OpenError::Ledger(error)) if error.has_code_in(KEY_REFUSALS) => continue,
+                Err(OpenError::Ledger(error)) if error.is_obstructed() => continue,
                 Err(error) => return Err(error),
             }
             let claimed = retry_transient(|| ledger.settled_ticks(stored.id)).await?;
@@ -157,7 +157,7 @@ async fn find(ledger: &dyn Ledger, stored: &StoredChannel) -> Result<Option<Chan
         found = look_up().await?;
         if let Err(error) = posted
             && found.is_none()
-            && !error.has_code_in(FINAL_REFUSALS)
+            && !error.has_outcome(FINAL_REFUSALS)
         {
             return Err(error.into());
         }

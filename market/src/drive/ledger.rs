@@ -12,6 +12,7 @@ use weft_core::{
     address::Address,
     digest::BodyId,
     market::objects::{Channel, Listing},
+    outcome::Outcome,
     time::Time,
     tx::{Data, NetworkId, Offer, Payload, SealedBody},
     units::Amount,
@@ -19,8 +20,10 @@ use weft_core::{
 
 use crate::ledger::OpenChannel;
 
-/// Refusals that last while the key or the membership does not count. The body stays stored.
-pub(super) const KEY_REFUSALS: &[&str] = &["bad_key", "unknown_key", "not_member"];
+/// Codes by which a node declines a request. They are no outcomes of the ledger.
+const NOT_FOUND: &str = "not_found";
+const PRUNED: &str = "pruned";
+const UNKNOWN_KEY: &str = "unknown_key";
 
 /// Future of a ledger request.
 pub type LedgerFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, LedgerError>> + Send + 'a>>;
@@ -141,11 +144,41 @@ impl LedgerError {
     /// Whether this refusal leaves the result of the body to [`Ledger::resume`].
     #[doc(hidden)]
     pub fn is_resumable(&self) -> bool {
-        self.has_code_in(KEY_REFUSALS) || self.has_code_in(&["seq_used"])
+        self.is_obstructed() || self.has_outcome(&[Outcome::SeqUsed])
+    }
+
+    /// Whether the ledger has refused a body with one of `outcomes`.
+    #[doc(hidden)]
+    pub fn has_outcome(&self, outcomes: &[Outcome]) -> bool {
+        self.outcome().is_some_and(|outcome| outcomes.contains(&outcome))
+    }
+
+    /// Whether the node has deleted the history that the request needs.
+    #[doc(hidden)]
+    pub fn is_pruned(&self) -> bool {
+        self.has_code_in(&[PRUNED])
     }
 
     /// Whether this is a refusal with one of `codes`.
     pub fn has_code_in(&self, codes: &[&str]) -> bool {
         matches!(self, Self::Refused { code, .. } if codes.contains(&code.as_str()))
+    }
+
+    /// Whether the refusal lasts while the key or the membership does not count. The body then
+    /// stays stored.
+    pub(super) fn is_obstructed(&self) -> bool {
+        self.outcome().is_some_and(Outcome::is_revocable) || self.has_code_in(&[UNKNOWN_KEY])
+    }
+
+    /// Whether the node does not have the body.
+    pub(super) fn is_missing(&self) -> bool {
+        self.has_code_in(&[NOT_FOUND])
+    }
+
+    fn outcome(&self) -> Option<Outcome> {
+        match self {
+            Self::Refused { code, .. } => Outcome::from_code(code),
+            Self::Passing { .. } => None,
+        }
     }
 }

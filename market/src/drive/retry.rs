@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 use weft_core::{time::Backoff, tx::SealedBody};
 
-use super::ledger::{KEY_REFUSALS, Ledger, LedgerError, Resumption};
+use super::ledger::{Ledger, LedgerError, Resumption};
 
 /// Pause before the first retry. Each further pause is twice as long.
 const PAUSE_MIN: Duration = Duration::from_millis(200);
@@ -42,10 +42,10 @@ pub(crate) async fn post_sealed(
         retry_transient(|| ledger.finish(sealed.body.id())).await
     };
     match post().await {
-        Err(error) if error.has_code_in(&["not_found"]) => post().await,
-        Err(error) if error.has_code_in(&["pruned"]) => match post().await {
-            Err(error) if error.has_code_in(&["pruned"]) => Ok(()),
-            Err(error) if error.has_code_in(KEY_REFUSALS) => Err(error),
+        Err(error) if error.is_missing() => post().await,
+        Err(error) if error.is_pruned() => match post().await {
+            Err(error) if error.is_pruned() => Ok(()),
+            Err(error) if error.is_obstructed() => Err(error),
             // The node may never have had the body, while another one has used the sequence.
             Err(error) if error.is_resumable() => match ledger.resume(sealed).await? {
                 Some(Resumption::Applied(id)) if id == sealed.body.id() => Ok(()),

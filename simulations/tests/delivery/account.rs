@@ -237,7 +237,7 @@ impl SimulatedAccount {
 
 /// An outcome after its way through the API, where two outcomes share a code.
 pub(crate) fn shown(outcome: Outcome) -> Outcome {
-    weft_delivery::parse_outcome(weft_delivery::outcome_code(outcome))
+    weft_delivery::parse_outcome(outcome.code())
 }
 
 /// The same body under `key`.

@@ -10,7 +10,7 @@ use weft_core::{
 };
 use weft_delivery::{
     Answer, BodyStatus, Consumer, Delivery, LastCommit, Origin, Probe, Question, SequenceState,
-    Signer, Verdict, next_sequence, outcome_code,
+    Signer, Verdict, next_sequence,
 };
 use weft_sim_kernel::random::Dice;
 
@@ -332,7 +332,7 @@ impl Driver {
                 if outcome == Outcome::SeqUsed && sequence == SequenceState::Unused {
                     self.note("stale beacon");
                 }
-                self.note(&format!("refused: {}", outcome_code(outcome)));
+                self.note(&format!("refused: {}", outcome.code()));
                 self.refused.append(&mut self.versions);
             }
             _ => {

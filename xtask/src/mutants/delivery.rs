@@ -140,7 +140,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         invariant: "a refusal whose cause can pass is reported",
         package: "client/delivery",
         function: "Delivery::decide_unused",
-        change: Swap("status.settled().is_some_and(is_revocable)", "false"),
+        change: Swap("status.settled().is_some_and(Outcome::is_revocable)", "false"),
         tests: CASES,
     },
     Mutant {

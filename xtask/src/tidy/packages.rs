@@ -96,7 +96,6 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "node",
         &[
             "weft-core",
-            "weft-delivery",
             "weft-formats",
             "weft-influxql",
             "weft-keys",

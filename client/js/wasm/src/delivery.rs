@@ -12,7 +12,7 @@ use weft_core::{
 };
 use weft_delivery::{
     AccountView, Answer as NodeAnswer, BodyStatus, Consumer, Delivery, LastCommit, Origin,
-    Question, SequenceState, Verdict, is_revocable, outcome_code, parse_outcome,
+    Question, SequenceState, Verdict, parse_outcome,
 };
 
 use crate::{
@@ -52,7 +52,7 @@ pub(crate) fn describe(status: Argument<'_>) -> Answer {
     Ok(object(vec![
         ("needsAttachment", status.needs_attachment().into()),
         ("isSettled", status.settled().is_some().into()),
-        ("isRevocable", status.settled().is_some_and(is_revocable).into()),
+        ("isRevocable", status.settled().is_some_and(Outcome::is_revocable).into()),
         ("isConclusive", status.verdict().is_some().into()),
         ("isApplied", (status.verdict() == Some(Verdict::Applied)).into()),
         ("lacksChannel", (status.settled() == Some(Outcome::NoChannel)).into()),
@@ -66,7 +66,7 @@ pub(crate) fn next_sequence(request: Argument<'_>) -> Answer {
 }
 
 fn refusal(outcome: Outcome) -> Value {
-    let code = outcome_code(outcome).into();
+    let code = outcome.code().into();
     object(vec![("kind", "refused".into()), ("code", code), ("detail", outcome.to_string().into())])
 }
 

@@ -14,7 +14,6 @@ use tokio::{
 };
 use weft_client::host::{Cursor, NodeClient, Posted, TxOutcome, TxStatus, codes};
 use weft_core::{digest::BodyId, outcome::Outcome};
-use weft_delivery::is_revocable;
 
 use crate::{ChangeResult, Error, ErrorKind};
 
@@ -85,7 +84,7 @@ impl ReadingOutcomes {
             _ => "`weft history` lists the readings that count; post the others again",
         };
         let result =
-            if is_revocable(outcome.typed()) { ChangeResult::Open } else { ChangeResult::Refused };
+            if outcome.typed().is_revocable() { ChangeResult::Open } else { ChangeResult::Refused };
         let error =
             Error::new(ErrorKind::Refused, format!("{which} had no effect: {}", outcome.detail));
         Some(error.with_code(&outcome.code).with_result(*body, result).next(next))

@@ -6,6 +6,7 @@ use weft_core::{
     codec::Encode as _,
     digest::KeyId,
     keys::{PublicKey, Scheme},
+    outcome::Outcome,
     params::LEAVES_MAX,
     replay::SequenceRestart,
     tx::Body,
@@ -65,7 +66,7 @@ pub enum Obstacle {
 impl Obstacle {
     /// Whether a refusal or an outcome with this code can stem from an obstacle.
     pub fn explains(code: &str) -> bool {
-        matches!(code, codes::BAD_KEY | codes::UNKNOWN_KEY | codes::NOT_MEMBER)
+        code == codes::UNKNOWN_KEY || Outcome::from_code(code).is_some_and(Outcome::is_revocable)
     }
 
     /// Whether the key is not in force.

@@ -28,7 +28,6 @@ use weft_core::{
     tx::{Data, NetworkId, Offer, Payload, SealedBody, Transaction},
     units::{Amount, Sequence},
 };
-use weft_delivery::{outcome_code, parse_outcome};
 use weft_market::{
     drive::{Ledger, LedgerError, LedgerFuture, Resumption},
     ledger::OpenChannel,
@@ -201,10 +200,9 @@ impl HttpLedger {
 
     async fn await_commit(&self, body: BodyId) -> Result<u64, LedgerError> {
         match self.poster.finish(body, FINAL_TIME).await.map_err(ledger_error)? {
-            FinalOutcome::Expired => Err(refused(
-                outcome_code(Outcome::Expired),
-                "the body expired before it was ordered",
-            )),
+            FinalOutcome::Expired => {
+                Err(refused(Outcome::Expired.code(), "the body expired before it was ordered"))
+            }
             FinalOutcome::Outcome(fate) => match fate.outcome {
                 Some(outcome) if !outcome.is_applied() => {
                     Err(refused(&outcome.code, &outcome.detail))
@@ -330,7 +328,10 @@ impl Ledger for HttpLedger {
     fn is_net(&self, offer: BodyId) -> LedgerFuture<'_, bool> {
         Box::pin(async move {
             let shown = self.look_up(|| self.node.offer(offer)).await?;
-            Ok(shown.ok_or_else(|| refused("no_offer", "the offer has ended"))?.offer.is_net())
+            Ok(shown
+                .ok_or_else(|| refused(Outcome::NoOffer.code(), "the offer has ended"))?
+                .offer
+                .is_net())
         })
     }
 
@@ -389,11 +390,6 @@ pub(super) fn ledger_error(error: ClientError) -> LedgerError {
         true => LedgerError::Passing { cause, retry_after },
         false => LedgerError::Refused { code, cause },
     }
-}
-
-/// Whether the ledger has refused a body with one of `outcomes`.
-pub(super) fn has_outcome(error: &LedgerError, outcomes: &[Outcome]) -> bool {
-    matches!(error, LedgerError::Refused { code, .. } if outcomes.contains(&parse_outcome(code)))
 }
 
 pub(super) fn refused(code: &str, cause: &str) -> LedgerError {

@@ -16,9 +16,7 @@ use weft_core::{
 use weft_market::{drive::Ledger as _, seal::ChunkLimits, store::SellerRecords};
 
 use super::{
-    HttpLedger, MarketError, NetPrice, SaleDetails, blocking,
-    ledger::{found_or_none, has_outcome},
-    post,
+    HttpLedger, MarketError, NetPrice, SaleDetails, blocking, ledger::found_or_none, post,
 };
 use crate::host::{
     content::offer::{self, Profile},
@@ -176,7 +174,7 @@ impl WantedOffer {
             match post(ledger, Payload::OfferUpdate(update.into())).await {
                 // An update of the previous run was still in flight.
                 Err(MarketError::Ledger(error))
-                    if may_repeat && has_outcome(&error, &[Outcome::OfferDiffers]) =>
+                    if may_repeat && error.has_outcome(&[Outcome::OfferDiffers]) =>
                 {
                     may_repeat = false;
                 }

@@ -24,10 +24,7 @@ use weft_market::{
     store::BuyerRecords,
 };
 
-use super::{
-    Budget, MarketError, PeriodPrice, blocking,
-    ledger::{has_outcome, refused},
-};
+use super::{Budget, MarketError, PeriodPrice, blocking, ledger::refused};
 
 /// State of a purchase that outlives its channels.
 #[derive(Clone)]
@@ -139,7 +136,7 @@ impl Renewal {
             match extend_channel(&*self.ledger, &open.channel).await {
                 Ok(expiry) => open.channel.terms.expiry = expiry,
                 // The channel can outlast a halt, but no seller serves it for a replaced key.
-                Err(error) if has_outcome(&error, &[Outcome::BadKey]) => return Err(error.into()),
+                Err(error) if error.has_outcome(&[Outcome::BadKey]) => return Err(error.into()),
                 // The channel may have ended meanwhile. Otherwise it serves until its expiry.
                 Err(_) => (survey, resumed) = self.survey().await?,
             }
@@ -329,7 +326,7 @@ impl Renewal {
         let least = retry_transient(|| self.ledger.deposit_min()).await?;
         if (self.listing.offer.price..least).contains(&deposit) {
             let cause = format!("the deposit of {deposit} is below the minimum of {least}");
-            return Err(OpenError::Ledger(refused("small_deposit", &cause)).into());
+            return Err(OpenError::Ledger(refused(Outcome::SmallDeposit.code(), &cause)).into());
         }
         let first = blocking(&self.records, move |records| {
             let position = records.position(&offer)?.map(|position| position.next);
@@ -341,7 +338,7 @@ impl Renewal {
         match open().await {
             // The ledger time has jumped over a halt, or another purchase has used the sequence.
             Err(OpenError::Ledger(error))
-                if has_outcome(&error, &[Outcome::BadExpiry, Outcome::SeqUsed]) =>
+                if error.has_outcome(&[Outcome::BadExpiry, Outcome::SeqUsed]) =>
             {
                 Ok(open().await?)
             }
@@ -393,7 +390,7 @@ pub(super) fn is_transient(error: &MarketError) -> bool {
         | MarketError::Enquire(TermsRequestError::Ledger(error)) => {
             let may_pass =
                 [Outcome::SeqUsed, Outcome::NoChannel, Outcome::NoOffer, Outcome::NotMember];
-            error.is_passing() || has_outcome(error, &may_pass)
+            error.is_passing() || error.has_outcome(&may_pass)
         }
         MarketError::Enquire(TermsRequestError::Refused(EndReason::Refused(refusal))) => {
             matches!(refusal.code, Code::Busy | Code::Stopping | Code::NoSuchOffer)

@@ -26,7 +26,7 @@ use super::{
     HttpLedger, MarketError, blocking,
     history::{BatchSearch, Coverage, POLL, newest_batch},
 };
-use crate::host::{LedgerAccount, codes, machine_time};
+use crate::host::{LedgerAccount, machine_time};
 
 /// Age of the newest commit up to which a node is current, if the account has nothing in flight.
 const LAG_MAX: Span = Span::from_secs(10);
@@ -193,6 +193,6 @@ async fn is_void(ledger: &HttpLedger, chunk: &StoredChunk) -> bool {
         ledger.finish(chunk.body).await
     };
     let Ok(Err(error)) = timeout(OUTCOME_TIME, posted).await else { return false };
-    error.has_code_in(&[codes::PRUNED])
+    error.is_pruned()
         || (error.is_resumable() && ledger.resume(sealed).await.is_ok_and(|it| it.is_none()))
 }

@@ -30,7 +30,7 @@ use weft_core::{
     tx::SealedBody,
     units::{CommitIndex, Sequence},
 };
-use weft_delivery::{Origin, Signer, Verdict, is_revocable};
+use weft_delivery::{Origin, Signer, Verdict};
 
 use super::{DeliveryPipeline, FAILURE_PAUSE, InFlightBody, PAUSE_MIN, PendingOutcome};
 use crate::{
@@ -139,7 +139,8 @@ impl DeliveryPipeline {
         if let Final::Outcome(status) = self.poster.finish(body.id, OUTCOME_TIMEOUT).await? {
             let outcome = status.typed().settled();
             // Only the version under the key in force can decide, which `resume_refused` signs.
-            let is_kept = body.outgoing.sequence.is_some() && outcome.is_some_and(is_revocable);
+            let is_kept =
+                body.outgoing.sequence.is_some() && outcome.is_some_and(Outcome::is_revocable);
             let verdict =
                 if is_kept { Some(Verdict::Obstructed) } else { status.typed().verdict() };
             if let Some(verdict) = verdict {

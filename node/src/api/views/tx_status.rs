@@ -12,7 +12,6 @@ use weft_core::{
     tx::{Body, SealedBody},
     units::{CommitIndex, Round},
 };
-use weft_delivery::outcome_code;
 use weft_storage::{ATTACHMENTS_LISTED_MAX, Store};
 
 /// Progress of finality at the time of a request.
@@ -87,7 +86,7 @@ impl AsOf {
 }
 
 pub(crate) fn describe_outcome(outcome: Outcome) -> TxOutcome {
-    TxOutcome { code: outcome_code(outcome).to_owned(), detail: outcome.to_string() }
+    TxOutcome { code: outcome.code().to_owned(), detail: outcome.to_string() }
 }
 
 /// Whether the last attachment of the body had the outcome `compute_limit`.

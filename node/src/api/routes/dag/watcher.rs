@@ -23,7 +23,6 @@ use weft_core::{
     tx::{Body, CallInput, Payload},
     units::{CommitIndex, Position},
 };
-use weft_delivery::outcome_code;
 
 use super::{CheckpointView, OrderedVertex, Update, Vertex, sample::Sample, stored::StoredVertex};
 use crate::{
@@ -136,7 +135,7 @@ impl Picture {
             self.show(entry.position, entry.id, parents, is_authentic.then_some(body), at);
             let number = entry.position.0;
             if let Some((record, outcome)) = ordered {
-                self.beat.settled.push(OrderedVertex { number, outcome: outcome_code(*outcome) });
+                self.beat.settled.push(OrderedVertex { number, outcome: outcome.code() });
                 commits.insert(record.index, checkpoint(record, at));
             } else if *is_stale {
                 self.beat.stale.push(number);
@@ -210,7 +209,7 @@ impl Picture {
         }
         for leaf in leaves {
             if let Some(Shown { number, .. }) = self.shown.get(&leaf.tx) {
-                let outcome = outcome_code(leaf.outcome);
+                let outcome = leaf.outcome.code();
                 self.beat.settled.push(OrderedVertex { number: *number, outcome });
             }
         }
