@@ -9,14 +9,10 @@ use weft_client::host::{Attach, DEFAULT_NODES, NodeClient, Poster};
 use weft_core::{address::NetworkKind, keys::HostKey};
 use weft_keys::Key;
 use weft_sdk::{
-    Error, Notes, Settings,
-    account::{self, address_of, named_or_default_key},
-    addresses::remembered_kind,
-    advertise::PROBE_TIME,
-    devices::resolver,
+    Client, Error, Notes, Settings, account, addresses::remembered_kind, advertise::PROBE_TIME,
 };
 
-use crate::{failure::Failure, output::Output};
+use crate::{failure::Failure, output::Output, target::Target};
 
 /// Arguments that select an account.
 #[derive(Clone, Debug, clap::Args)]
@@ -29,32 +25,14 @@ pub(crate) struct AccountArgs {
 }
 
 impl AccountArgs {
-    /// Creates the default key file if the arguments select it and it is missing.
-    pub(crate) fn create_default_key(&self, output: Output) -> Result<(), Failure> {
-        if self.address.is_none() {
-            named_or_default_key(self.key.as_deref(), output.notes())?;
-        }
-        Ok(())
+    /// A client with the selected key.
+    pub(crate) fn client(&self, target: &Target, output: Output) -> Result<Client, Failure> {
+        target.library(self.key.as_deref(), output)
     }
 
-    /// Reports the transactions that the selected key has left open.
-    pub(crate) async fn report_open(
-        &self,
-        node: &NodeClient,
-        output: Output,
-    ) -> Result<(), Failure> {
-        if self.address.is_none() {
-            account::report_open(self.key.as_deref(), node, output.notes()).await?;
-        }
-        Ok(())
-    }
-
-    /// The address in the form of the network of `node`.
-    pub(crate) async fn address(&self, node: &NodeClient) -> Result<String, Failure> {
-        match &self.address {
-            Some(address) => Ok(resolver::account(node, address, self.key.as_deref()).await?),
-            None => Ok(address_of(self.key.as_deref())?.text(node.tips().await?.kind)),
-        }
+    /// `None` selects the account of the key.
+    pub(crate) fn named(&self) -> Option<&str> {
+        self.address.as_deref()
     }
 }
 

@@ -13,7 +13,6 @@ use serde::Serialize;
 use serde_json::Value;
 use weft_client::host::content::foreign;
 use weft_sdk::{Note, Notes};
-use weft_text::format::hex;
 
 use crate::failure::Failure;
 
@@ -127,14 +126,5 @@ impl Output {
         }
         Err(Failure::usage("the change was not confirmed; nothing was sent")
             .next("answer y, or add --yes"))
-    }
-}
-
-/// Splits the content of a reading into the JSON fields `text` (valid UTF-8) and `data`
-/// (hexadecimal).
-pub(crate) fn text_or_hex(bytes: &[u8]) -> (Option<String>, Option<String>) {
-    match str::from_utf8(bytes) {
-        Ok(text) => (Some(text.to_owned()), None),
-        Err(_) => (None, Some(hex(bytes))),
     }
 }

@@ -69,16 +69,16 @@ impl Target {
         Ok(self.settings().authorities()?)
     }
 
-    /// A client that continues after a cursor. Refuses a list of nodes, because any of them may
-    /// have returned the cursor. Without `--node`, the cursor is one of the first default address.
-    pub(crate) fn client_after(&self, cursor: Option<Cursor>) -> Result<NodeClient, Failure> {
-        let node = self.client()?;
-        match cursor.filter(|cursor| *cursor != Cursor::START) {
-            Some(cursor) if node.can_fail_over() && self.node != DEFAULT_NODES => {
+    /// Refuses a cursor with a list of nodes, because any of them may have returned the cursor.
+    /// Without `--node`, the cursor is one of the first default address.
+    pub(crate) fn check_cursor(&self, cursor: Option<Cursor>) -> Result<(), Failure> {
+        let has_several = self.client()?.can_fail_over() && self.node != DEFAULT_NODES;
+        match cursor {
+            Some(cursor) if has_several && cursor != Cursor::START => {
                 let cause = format!("cursor {cursor} is valid at one node, but --node has several");
                 Err(Failure::usage(cause).next("pass only the node that printed the cursor"))
             }
-            _ => Ok(node),
+            _ => Ok(()),
         }
     }
 }

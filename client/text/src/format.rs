@@ -104,6 +104,15 @@ fn named_values<'a>(decoded: &Decoded, values: impl IntoIterator<Item = &'a Name
     Vec::from_iter(values.into_iter().map(named)).join("  ")
 }
 
+/// Splits the content of a reading into the JSON fields `text` (valid UTF-8) and `data`
+/// (hexadecimal).
+pub fn text_or_hex(bytes: &[u8]) -> (Option<String>, Option<String>) {
+    match str::from_utf8(bytes) {
+        Ok(text) => (Some(text.to_owned()), None),
+        Err(_) => (None, Some(hex(bytes))),
+    }
+}
+
 /// Time of day, such as `09:02:03.045`.
 pub fn clock(time_ms: u64) -> String {
     let day = time_ms % 86_400_000;

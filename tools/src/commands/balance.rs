@@ -1,8 +1,7 @@
 //! `weft balance`: prints the balance and the locks of an account as of the last commit.
 
-use serde::Serialize;
 use weft_client::host::{
-    Account, codes,
+    Account,
     locks::{AccountLocks, Lock, LockKind},
 };
 use weft_core::{time::Time, units::Amount};
@@ -22,23 +21,10 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let node = args.target.client()?;
-    let account = node.account(&args.account.address(&node).await?).await?;
-    args.account.report_open(&node, output).await?;
-    let locked = match node.locks(&account.address).await {
-        // An older node lacks the route.
-        Err(error) if error.has_code(codes::NOT_FOUND) => None,
-        locks => Some(locks?),
-    };
-    let text = text(&account) + &locked.as_ref().map(locks_text).unwrap_or_default();
-    output.show(&Balance { account, locked }, || text)
-}
-
-#[derive(Serialize)]
-struct Balance {
-    #[serde(flatten)]
-    account: Account,
-    locked: Option<AccountLocks>,
+    let client = args.account.client(&args.target, output)?;
+    let balance = client.internal().balance(args.account.named()).await?;
+    let locks = balance.locked.as_ref().map(locks_text).unwrap_or_default();
+    output.show(&balance, || text(&balance.account) + &locks)
 }
 
 fn locks_text(locked: &AccountLocks) -> String {

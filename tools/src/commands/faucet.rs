@@ -60,9 +60,12 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         ))
         .next("run this command where `weft dev` runs, or pass --faucet-key FILE"));
     }
-    let node = args.target.client()?;
-    args.account.create_default_key(output)?;
-    let address = args.account.address(&node).await?;
+    let client = args.account.client(&args.target, output)?;
+    let address = match args.account.named() {
+        Some(name) => client.internal().account(name).await?,
+        None => client.address().await?,
+    };
+    let node = client.node().clone();
     // The lock of the account also protects the file of payments.
     let mut account = Account::open(Some(&args.faucet_key), output.notes())?;
     // The limit does not apply to the repeat of a payment.

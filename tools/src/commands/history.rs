@@ -46,10 +46,12 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let client = args.target.library(None, output)?;
+    let client = args.account.client(&args.target, output)?;
     let node = client.node();
-    let address = args.account.address(node).await?;
-    args.account.report_open(node, output).await?;
+    let address = client.internal().selected_account(args.account.named()).await?;
+    if args.account.named().is_none() {
+        client.internal().report_open().await?;
+    }
     if args.received {
         let fetch = async |after, size| node.received(&address, after, size).await;
         if args.is_ascending(output) {

@@ -50,7 +50,7 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let client = args.target.library(None, output)?;
+    let client = args.account.client(&args.target, output)?;
     let node = client.node();
     let zone = time_zone(args.local)?;
     let mut options = StatementOptions::default();
@@ -59,7 +59,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     options.partner = args.partner;
     options.cause = args.cause;
     let query = options.query(node, &zone).await?;
-    let address = args.account.address(node).await?;
+    let address = client.internal().selected_account(args.account.named()).await?;
     let mut count = 0_u64;
     let mut change = 0_i128;
     let mut add = |entry: &StatementEntry| {

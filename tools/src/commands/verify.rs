@@ -32,7 +32,7 @@ use weft_core::{
 use weft_market::access::FLEET_STREAM;
 use weft_sdk::{RangeCheck, files::committee_file};
 use weft_text::{
-    format::{date, hex, span},
+    format::{date, hex, span, text_or_hex},
     labels::labelled,
 };
 use weft_trace::TraceFile;
@@ -40,7 +40,7 @@ use weft_trace::TraceFile;
 use self::{batch_reading::BatchReading, content::Comparison};
 use crate::{
     failure::{Exit, Failure},
-    output::{Output, text_or_hex},
+    output::Output,
     print::describe::OtherPayload,
     time::now_ms,
 };

@@ -111,12 +111,7 @@ impl Client {
         let mut filter = FollowFilter::new(selector, pattern, true);
         filter.begin().await?;
         let feed = node.final_feed(filter.single(), filter.selector.account(), first).await?;
-        let key = self.settings.key.clone();
-        let mut opener = BatchOpener::new(node, key, options.share.clone(), self.notes);
-        opener.registry = self.registry_path();
-        if let Some(stream) = filter.single() {
-            opener.require_access(&stream).await?;
-        }
+        let opener = self.opener(filter.single().as_deref(), options.share.clone()).await?;
         Ok(Follower {
             client: self.clone(),
             feed,
@@ -127,6 +122,20 @@ impl Client {
             opener,
             admitted: None,
         })
+    }
+
+    /// Opens sealed batches. `single` is the name of the stream, unless that is a pattern.
+    pub(super) async fn opener(
+        &self,
+        single: Option<&str>,
+        share: Option<Share>,
+    ) -> Result<BatchOpener, Error> {
+        let mut opener = BatchOpener::new(&self.node, self.settings.key.clone(), share, self.notes);
+        opener.registry = self.registry_path();
+        if let Some(stream) = single {
+            opener.require_access(stream).await?;
+        }
+        Ok(opener)
     }
 }
 

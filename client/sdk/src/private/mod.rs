@@ -3,6 +3,6 @@
 pub(crate) mod access;
 pub mod chunks;
 pub mod gateway;
-pub mod opener;
+pub(crate) mod opener;
 pub(crate) mod page;
 pub(crate) mod share;

@@ -27,7 +27,7 @@ const STREAMS_MAX: usize = 256;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// Opens the sealed batches of the private streams that a user may read.
-pub struct BatchOpener {
+pub(crate) struct BatchOpener {
     node: NodeClient,
     key: Option<PathBuf>,
     share: Option<Share>,
@@ -40,11 +40,11 @@ pub struct BatchOpener {
 
 /// The public record of a chunk.
 #[derive(Clone, Copy)]
-pub struct SealedRecord<'a> {
-    pub stream: &'a str,
-    pub issuer: &'a str,
-    pub body: BodyId,
-    pub decoded: &'a Decoded,
+pub(crate) struct SealedRecord<'a> {
+    pub(crate) stream: &'a str,
+    pub(crate) issuer: &'a str,
+    pub(crate) body: BodyId,
+    pub(crate) decoded: &'a Decoded,
 }
 
 struct OpenStream {
@@ -63,7 +63,7 @@ struct ChunkSession {
 
 impl BatchOpener {
     /// `key` is `None` for the default key file.
-    pub fn new(
+    pub(crate) fn new(
         node: &NodeClient,
         key: Option<PathBuf>,
         share: Option<Share>,
@@ -80,7 +80,7 @@ impl BatchOpener {
     }
 
     /// Fails with the code `sealed` if the user has a share for `stream`, but no Grant in force.
-    pub async fn require_access(&mut self, stream: &str) -> Result<(), Error> {
+    pub(crate) async fn require_access(&mut self, stream: &str) -> Result<(), Error> {
         let found = self.find(stream).await.map_err(|error| match error.kind() {
             // The ledger deletes a revoked Grant.
             ErrorKind::NotFound => Error::new(ErrorKind::Refused, error.cause())
@@ -96,7 +96,10 @@ impl BatchOpener {
 
     /// The readings of a batch. A stream without access has none, and gives one note. Waits for a
     /// lost node or gateway. Cancel safe.
-    pub async fn open(&mut self, record: SealedRecord<'_>) -> Result<Vec<OpenedReading>, Error> {
+    pub(crate) async fn open(
+        &mut self,
+        record: SealedRecord<'_>,
+    ) -> Result<Vec<OpenedReading>, Error> {
         loop {
             match self.try_open(record).await {
                 Err(error) if error.kind() == ErrorKind::Unreachable => {
@@ -109,7 +112,7 @@ impl BatchOpener {
     }
 
     /// Whether [`Self::open`] has found that the user has no access to `stream`.
-    pub fn is_closed(&self, stream: &str) -> bool {
+    pub(crate) fn is_closed(&self, stream: &str) -> bool {
         matches!(self.streams.get(stream), Some(None))
     }
 

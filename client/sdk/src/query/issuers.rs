@@ -18,7 +18,7 @@ const NOTES_MAX: usize = 16;
 const INDEX_DAMAGED: &str = "index";
 
 /// Selects the streams and the issuers of a follower, and of `weft tail`.
-pub struct FollowFilter {
+pub(crate) struct FollowFilter {
     pub(crate) selector: Selector,
     pattern: Option<StreamFilter>,
     /// Whether the readings of further issuers are omitted.
@@ -28,18 +28,22 @@ pub struct FollowFilter {
 }
 
 impl FollowFilter {
-    pub fn new(selector: Selector, pattern: Option<StreamFilter>, hides_others: bool) -> Self {
+    pub(crate) fn new(
+        selector: Selector,
+        pattern: Option<StreamFilter>,
+        hides_others: bool,
+    ) -> Self {
         let signers = SignerCache::default();
         Self { selector, pattern, hides_others, signers, reported: BTreeSet::new() }
     }
 
     /// The name of the stream, unless it is a pattern.
-    pub fn single(&self) -> Option<String> {
+    pub(crate) fn single(&self) -> Option<String> {
         self.pattern.is_none().then(|| self.selector.name.clone())
     }
 
     /// Selects the sensor of a single stream before its first reading. Refuses an ambiguous name.
-    pub async fn begin(&mut self) -> Result<(), Error> {
+    pub(crate) async fn begin(&mut self) -> Result<(), Error> {
         if self.pattern.is_some() || !self.selector.needs_resolution() {
             return Ok(());
         }
@@ -53,7 +57,7 @@ impl FollowFilter {
     }
 
     /// Whether to show a reading of the ledger time `committed`. Can ask the node.
-    pub async fn admit(
+    pub(crate) async fn admit(
         &mut self,
         stream: &str,
         issuer: &str,

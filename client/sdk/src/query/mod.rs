@@ -1,6 +1,6 @@
 //! Queries by time: the selected issuer, paging and notes.
 
-pub mod issuers;
+pub(crate) mod issuers;
 mod merge;
 pub(crate) mod newest;
 mod options;

@@ -160,9 +160,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 async fn write_file(stream: &str, args: &Args, output: Output) -> Result<(), Failure> {
     let format = Format::select(args, output)?;
     let options = args.query.options()?;
-    let node = args.query.target.client()?;
-    let query = Query::new(node, stream, &options, args.source.key.clone()).await?;
-    let query = query.with_proofs(args.query.committee.as_deref()).await?;
+    let client = args.query.target.library(args.source.key.as_deref(), output)?;
+    let query = client.internal().query(stream, &options, args.query.committee.as_deref()).await?;
     let (destination, writer) = Destination::open(args.out.clone())?;
     let export = FileExport { args, query: &query, destination: &destination, output };
     let summary = if args.query.summary.statistics().is_empty() {

@@ -39,18 +39,14 @@ use weft_sdk::{
     },
 };
 use weft_text::{
-    format::{grouped, hex},
+    format::{grouped, hex, text_or_hex},
     ids::ShortId,
     parse::{parse_level, time_zone},
 };
 
 use crate::{
-    args::market::ContextArgs,
-    failure::Failure,
-    files::destination::Destination,
-    output::{Output, text_or_hex},
-    print::table::wide::write_table,
-    signals::shutdown_signal,
+    args::market::ContextArgs, failure::Failure, files::destination::Destination, output::Output,
+    print::table::wide::write_table, signals::shutdown_signal,
 };
 
 /// Timeout for the keys of paid chunks after an interrupt.

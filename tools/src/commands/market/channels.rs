@@ -20,8 +20,8 @@ pub(crate) struct ListArgs {
 }
 
 pub(crate) async fn list(args: ListArgs, output: Output) -> Result<(), Failure> {
-    let client = args.target.library(None, output)?;
-    let address = args.whose.address(client.node()).await?;
+    let client = args.whose.client(&args.target, output)?;
+    let address = client.internal().selected_account(args.whose.named()).await?;
     let channels = client.internal().channels(&address).await?;
     for channel in &channels {
         output.show(channel, || describe(channel, &address))?;

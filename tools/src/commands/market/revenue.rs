@@ -30,8 +30,8 @@ struct Ended {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let client = args.target.library(None, output)?;
-    let address = args.whose.address(client.node()).await?;
+    let client = args.whose.client(&args.target, output)?;
+    let address = client.internal().selected_account(args.whose.named()).await?;
     let channels = client.internal().channels(&address).await?;
     let sold: Vec<_> = channels.iter().filter(|one| one.terms.payee == address).collect();
     let sum = |amount: &dyn Fn(&LedgerChannel) -> u64| {

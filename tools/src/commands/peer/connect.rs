@@ -8,12 +8,15 @@ use weft_client::{
     peer::{Policy, Request, Session},
 };
 use weft_core::device::{Actions, Scope};
-use weft_text::{format::span, labels::labelled};
+use weft_text::{
+    format::{span, text_or_hex},
+    labels::labelled,
+};
 
 use super::{HandshakeArgs, mdns};
 use crate::{
     failure::{Exit, Failure},
-    output::{Output, text_or_hex},
+    output::Output,
     peers::{
         files::TokenFile,
         frames::{Reply, RequestId},

@@ -23,7 +23,7 @@ use weft_core::{
     device::{Actions, Scope},
 };
 use weft_sdk::advertise::Advertiser;
-use weft_text::{files::beside, labels::labelled, parse::parse_pattern};
+use weft_text::{files::beside, format::text_or_hex, labels::labelled, parse::parse_pattern};
 
 use super::{
     HandshakeArgs, handler,
@@ -32,7 +32,7 @@ use super::{
 };
 use crate::{
     failure::Failure,
-    output::{Output, text_or_hex},
+    output::Output,
     peers::{
         files::CredentialsFile,
         frames::{Reply, ReplyKind, RequestId},

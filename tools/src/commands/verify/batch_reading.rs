@@ -10,12 +10,9 @@ use weft_core::{
     tx::{Data, Payload},
 };
 use weft_market::access::{FleetReading, ProvenReading};
-use weft_text::format::date;
+use weft_text::format::{date, text_or_hex};
 
-use crate::{
-    failure::{Exit, Failure},
-    output::text_or_hex,
-};
+use crate::failure::{Exit, Failure};
 
 /// A reading with its index in the batch.
 #[derive(Serialize)]

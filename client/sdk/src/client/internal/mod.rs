@@ -11,6 +11,7 @@ mod devices;
 mod grants;
 mod market;
 pub mod read;
+pub mod tail;
 pub mod wallet;
 
 use std::sync::OnceLock;

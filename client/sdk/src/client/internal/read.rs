@@ -60,6 +60,16 @@ impl Internal<'_> {
         }
     }
 
+    /// The query behind [`Self::read`] and [`Self::series`], for an export that selects its source.
+    pub async fn query(
+        &self,
+        stream: &str,
+        options: &ReadOptions,
+        committee: Option<&Path>,
+    ) -> Result<Query, Error> {
+        self.client.query(stream, options).await?.with_proofs(committee).await
+    }
+
     pub async fn read(
         &self,
         stream: &str,
@@ -67,7 +77,7 @@ impl Internal<'_> {
         committee: Option<&Path>,
     ) -> Result<Rows, Error> {
         let notes = self.client.notes;
-        let mut query = self.client.query(stream, options).await?.with_proofs(committee).await?;
+        let mut query = self.query(stream, options, committee).await?;
         if options.at.is_some() {
             query.selection.last.get_or_insert(1);
         }
@@ -83,7 +93,7 @@ impl Internal<'_> {
         committee: Option<&Path>,
     ) -> Result<SeriesTable, Error> {
         let notes = self.client.notes;
-        let query = self.client.query(stream, options).await?.with_proofs(committee).await?;
+        let query = self.query(stream, options, committee).await?;
         let page = query.summarise(every, notes).await?;
         query.report_pruning(page.pruned_before, notes);
         Ok(SeriesTable { page, is_pattern: wildcard_filter(query.stream.as_str()).is_some() })

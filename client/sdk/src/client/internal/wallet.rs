@@ -1,9 +1,12 @@
-//! Internal operations of an account: payments, key, statements, and proofs.
+//! Internal operations of an account: balance, payments, key, statements, and proofs.
 
 use std::{collections::VecDeque, path::Path, time::Duration};
 
+use serde::Serialize;
 use weft_client::host::{
-    Attach, codes, machine_time,
+    self, Attach, codes,
+    locks::AccountLocks,
+    machine_time,
     statement::{Statement, StatementEntry, StatementQuery},
 };
 use weft_core::{
@@ -17,7 +20,7 @@ use weft_text::ids::ShortId;
 use super::Internal;
 use crate::{
     Applied, Error, Transfer,
-    account::Account,
+    account::{Account, address_of, report_open},
     devices::resolver,
     files::committee_file,
     ids::IdKind,
@@ -41,7 +44,35 @@ pub struct Rotation {
     pub applied: Option<Applied>,
 }
 
+/// An account as of the last commit.
+#[derive(Serialize)]
+pub struct Balance {
+    #[serde(flatten)]
+    pub account: host::Account,
+    /// `None` at an older node, which lacks the route.
+    pub locked: Option<AccountLocks>,
+}
+
 impl Internal<'_> {
+    /// The balance and the locks of [`Self::selected_account`].
+    pub async fn balance(&self, named: Option<&str>) -> Result<Balance, Error> {
+        let node = &self.client.node;
+        let account = node.account(&self.selected_account(named).await?).await?;
+        if named.is_none() {
+            self.report_open().await?;
+        }
+        let locked = match node.locks(&account.address).await {
+            Err(error) if error.has_code(codes::NOT_FOUND) => None,
+            locks => Some(locks?),
+        };
+        Ok(Balance { account, locked })
+    }
+
+    /// Notes each body that earlier calls with the key have left open.
+    pub async fn report_open(&self) -> Result<(), Error> {
+        report_open(self.client.key(), &self.client.node, self.client.notes).await
+    }
+
     /// As [`Client::send`](crate::Client::send), but returns once a node has stored the payment.
     pub async fn submit_payment(&self, transfer: &Transfer) -> Result<Applied, Error> {
         self.client.pay(transfer, false).await
@@ -150,6 +181,14 @@ impl Internal<'_> {
     /// The address of an address, a label or a device.
     pub async fn account(&self, text: &str) -> Result<String, Error> {
         resolver::account(&self.client.node, text, self.client.key()).await
+    }
+
+    /// The address of `named`, or else of the key's account. Creates no key.
+    pub async fn selected_account(&self, named: Option<&str>) -> Result<String, Error> {
+        match named {
+            Some(name) => self.account(name).await,
+            None => Ok(address_of(self.client.key())?.text(self.client.node.tips().await?.kind)),
+        }
     }
 
     /// Completes the id of a transaction.

@@ -1,0 +1,251 @@
+//! Tail: returns readings as one node attaches them, before they are final.
+//!
+//! Invariant: each reading is returned once, also across reconnects, and across two calls if the
+//! second one starts after the last cursor of the first. The readings of a batch or a bundle share
+//! one cursor and are returned together.
+
+use std::pin::pin;
+
+use futures_util::StreamExt as _;
+use serde::Serialize;
+use serde_json::Value;
+use weft_client::host::{
+    Cursor, EventFilter, NodeEvent, Reading, ReadingView,
+    content::{Decoded, senml},
+};
+use weft_core::{
+    codec::Decode as _,
+    market::batch::{self, Chunk},
+    tx::ContentType,
+};
+use weft_text::{
+    format::{date, text_or_hex},
+    labels,
+};
+
+use super::Internal;
+use crate::{
+    ALL_ISSUERS, Error, ErrorKind, SeriesSelector, Share,
+    devices::resolver::Issuer,
+    private::opener::{BatchOpener, SealedRecord},
+    query::{Selector, issuers::FollowFilter},
+};
+
+/// The readings of a tail.
+pub struct TailOptions {
+    /// A cursor of the same node. `None` selects new readings.
+    pub after: Option<Cursor>,
+    /// An address, a label, a device, or [`ALL_ISSUERS`].
+    pub issuer: Option<String>,
+    /// Without `issuer`: whether a name means one sensor, as in a query, or all its issuers.
+    pub hides_others: bool,
+    /// Reads the name as a pattern, even if a stream has exactly this name.
+    pub is_pattern: bool,
+    /// Ends after this number of readings, and the rest of their transaction.
+    pub limit: Option<u64>,
+    pub share: Option<Share>,
+    /// Returns sealed batches unopened.
+    pub is_sealed: bool,
+    pub series: SeriesSelector,
+}
+
+/// A reading with its selected values.
+#[derive(Serialize)]
+pub struct TailReading {
+    #[serde(flatten)]
+    pub reading: Reading,
+    pub decoded: Vec<Decoded>,
+    /// Records as stored, if the reading is SenML in CBOR.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    senml: Option<Value>,
+}
+
+impl Internal<'_> {
+    /// Passes each reading of a stream or a pattern to `visit`.
+    pub async fn tail<E: From<Error>>(
+        &self,
+        stream: &str,
+        options: &TailOptions,
+        mut visit: impl FnMut(TailReading) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let notes = self.client.notes;
+        let mut selected = self.tail_filter(stream, options).await?;
+        let stream = selected.single();
+        let mut opener = None;
+        if !options.is_sealed {
+            opener = Some(self.client.opener(stream.as_deref(), options.share.clone()).await?);
+        }
+        let issuer = selected.selector.account();
+        let filter = EventFilter { stream, issuer, after: options.after, ..EventFilter::default() };
+        let mut events = pin!(self.client.node.events_with_continuation(filter));
+        let mut left = options.limit.unwrap_or(u64::MAX);
+        let mut is_inside_bundle = false;
+        while (left > 0 || is_inside_bundle)
+            && let Some(followed) = events.next().await
+        {
+            let (event, continues) = followed.map_err(Error::from)?;
+            match event {
+                NodeEvent::Reading(reading) => {
+                    is_inside_bundle = continues;
+                    let name = &reading.content.stream;
+                    // A reading may lack its commit, so only the present signer counts.
+                    if !selected.admit(name, &reading.issuer, u64::MAX, notes).await {
+                        continue;
+                    }
+                    for reading in unseal(*reading, opener.as_mut()).await? {
+                        let mut reading = TailReading::new(reading);
+                        reading.decoded.retain(|decoded| options.series.matches(decoded));
+                        if options.series.is_all() || !reading.decoded.is_empty() {
+                            visit(reading)?;
+                            left = left.saturating_sub(1);
+                        }
+                    }
+                }
+                NodeEvent::Committed(_) | NodeEvent::Certified(_) => {}
+                NodeEvent::Cut { reason, pause, .. } => {
+                    let pause = pause.as_millis();
+                    notes.note(&format!("connection lost: {reason}; reconnecting in {pause} ms"));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn tail_filter(
+        &self,
+        stream: &str,
+        options: &TailOptions,
+    ) -> Result<FollowFilter, Error> {
+        let node = &self.client.node;
+        let notes = self.client.notes;
+        let key = self.client.key();
+        let issuer = options.issuer.as_deref();
+        let selector = match (Selector::new(node, stream, issuer, key).await, issuer) {
+            // The node refuses an unknown name, with the released exit code.
+            (Err(unknown), Some(text))
+                if unknown.kind() == ErrorKind::Usage && text != ALL_ISSUERS =>
+            {
+                notes.note(&format!("note: {}", unknown.cause()));
+                let issuer = Issuer::of_address(labels::resolve(text)?);
+                Selector::of_issuer(node, stream, Some(issuer), key)
+            }
+            (selector, _) => selector?,
+        };
+        if options.after == Some(Cursor::START)
+            && let Ok(page) = selector.look_up(&selector.name).await
+            && let Some(before) = page.pruned_before
+        {
+            notes.note(&format!("note: this node deleted readings before {}", date(before)));
+        }
+        let hides_others = options.hides_others || selector.issuer.is_some();
+        let pattern = selector.pattern(options.is_pattern, notes).await;
+        let mut filter = FollowFilter::new(selector, pattern, hides_others);
+        filter.begin().await?;
+        Ok(filter)
+    }
+}
+
+/// As [`members`], and for a sealed batch the readings that `opener` gets.
+async fn unseal(reading: Reading, opener: Option<&mut BatchOpener>) -> Result<Vec<Reading>, Error> {
+    let is_sealed = reading.content.content_type == ContentType::SEALED_BATCH.0;
+    let Some(opener) = opener.filter(|_| is_sealed) else { return Ok(members(reading)) };
+    let Some(decoded) = &reading.decoded().pop() else { return Ok(Vec::new()) };
+    let Reading { content, issuer, body, .. } = &reading;
+    let record = SealedRecord { stream: &content.stream, issuer, body: *body, decoded };
+    let opened = opener.open(record).await?;
+    if opener.is_closed(&content.stream) {
+        // Programs without access receive the batch, which is a released interface.
+        return Ok(vec![reading]);
+    }
+    Ok(opened.iter().map(|one| with_content(&reading, &one.reading)).collect())
+}
+
+impl TailReading {
+    fn new(reading: Reading) -> Self {
+        let is_senml = reading.content.content_type == ContentType::SENML_CBOR.0;
+        let bytes = reading.content.bytes().filter(|_| is_senml);
+        let senml = bytes.and_then(|bytes| senml::transcode(&bytes));
+        Self { senml, decoded: reading.decoded(), reading }
+    }
+}
+
+/// The readings of a batch, each with its own time and type; any other reading unchanged.
+fn members(reading: Reading) -> Vec<Reading> {
+    let is_batch = reading.content.content_type == ContentType::BATCH.0;
+    let bytes = reading.content.bytes().filter(|_| is_batch);
+    let Some(chunk) = bytes.and_then(|bytes| Chunk::from_bytes(&bytes).ok()) else {
+        return vec![reading];
+    };
+    chunk.readings().iter().map(|member| with_content(&reading, member)).collect()
+}
+
+/// The transaction of `reading` with the time and the content of one of its members.
+fn with_content(reading: &Reading, member: &batch::Reading) -> Reading {
+    let (text, data) = text_or_hex(&member.bytes);
+    let content = ReadingView {
+        stream: reading.content.stream.clone(),
+        content_type: member.content_type.0,
+        content_type_name: member.content_type.name().map(str::to_owned),
+        text,
+        data,
+    };
+    Reading { time: member.time.as_millis(), content, ..reading.clone() }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use weft_core::{codec::Encode as _, time::Time};
+    use weft_text::format::hex;
+
+    use super::*;
+
+    fn shown(content_type: ContentType, bytes: &[u8]) -> Vec<Value> {
+        let reading = json!({
+            "cursor": "7", "id": "00".repeat(32), "body": "00".repeat(32), "issuer": "tweft1x",
+            "sequence": 3, "time": 5, "size": 9, "stream": "s", "content_type": content_type.0,
+            "data": hex(bytes),
+        });
+        let members = members(serde_json::from_value(reading).unwrap());
+        let shown = |member| serde_json::to_value(TailReading::new(member)).unwrap();
+        members.into_iter().map(shown).collect()
+    }
+
+    #[test]
+    fn prints_a_batch_as_single_readings() {
+        let member = |ms, content_type, bytes: &[u8]| batch::Reading {
+            time: Time::from_millis(ms),
+            content_type,
+            bytes: bytes.to_vec(),
+        };
+        let chunk = Chunk::new(vec![
+            member(11, ContentType::TEXT, b"21.4"),
+            member(12, ContentType::RAW, b"\xff"),
+            member(13, ContentType::SENML_CBOR, b"\x81\xa2\x00\x61a\x02\x05"),
+        ]);
+        let members = shown(ContentType::BATCH, &chunk.unwrap().to_bytes());
+        let fields = |member: &Value| {
+            ["cursor", "time", "content_type_name", "text", "data"].map(|name| member[name].clone())
+        };
+        assert_eq!(
+            fields(&members[0]),
+            [json!("7"), json!(11), json!("text"), json!("21.4"), json!(null)]
+        );
+        assert_eq!(
+            fields(&members[1]),
+            [json!("7"), json!(12), json!("raw"), json!(null), json!("ff")]
+        );
+        assert_eq!((members.len(), &members[2]["senml"]), (3, &json!([{ "n": "a", "v": 5 }])));
+        assert!(members[0].get("senml").is_none());
+    }
+
+    #[test]
+    fn prints_other_bytes_unchanged() {
+        for (content_type, bytes) in
+            [(ContentType::RAW, &b"\x01\0"[..]), (ContentType::BATCH, b"\x01")]
+        {
+            let members = shown(content_type, bytes);
+            assert_eq!((members.len(), &members[0]["data"]), (1, &json!(hex(bytes))));
+        }
+    }
+}
