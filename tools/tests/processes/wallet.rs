@@ -122,7 +122,9 @@ async fn rotation_activates_the_new_key_and_disables_the_old_one() {
     assert!(history.contains(&format!("changed to key {}", new_key.as_str().unwrap())));
 
     // The account can rotate back to its first key.
-    wallet.applied(2, &rotate("new.key", "old.key")).await;
+    let returned = wallet.on(2, &[&["--json"][..], &rotate("new.key", "old.key")].concat());
+    assert!(returned.err.contains("was in force before"), "{returned:?}");
+    wallet.nodes.reach(json(&returned.ok())["commit"].as_u64().unwrap()).await;
     wallet.on(3, &pay("new.key")).fails(4, &["current key"]);
     wallet.applied(3, &pay("old.key")).await;
     wallet.owns("new.key", "997000");

@@ -36,6 +36,11 @@ use crate::{
 /// Periods before now in which the newest entries are searched first, in hours.
 const RECENT_HOURS: [u64; 3] = [1, 24, 32 * 24];
 
+/// A refusal for the key uses no sequence, so the body takes effect if that key returns.
+const RETURNING_KEY: &str = "warning: if this key was in force before, anybody can submit its \
+                             refused transactions again, and readings can count twice; a key from \
+                             `weft key new` avoids that";
+
 /// A key that is in force.
 pub struct Rotation {
     pub address: String,
@@ -99,6 +104,9 @@ impl Internal<'_> {
         let is_repeated = next.key().signs_for() == next.address();
         if !is_repeated && let Some(own) = OwnAccount::find(&next, node, kind).await? {
             return Err(own.refusal());
+        }
+        if is_repeated {
+            notes.note(RETURNING_KEY);
         }
         let beacon = last_commit(node).await;
         let expires = expiry(node).await;
