@@ -136,6 +136,8 @@ def flags(weft: Weft, recorded: dict[str, Any]) -> dict[str, Any]:
         said = ask_help(weft, command)
         if said.code != 0:
             continue
+        if b"--help-all" in said.out:
+            said = ask_help(weft, f"{command} --help-all")
         text = said.out.decode()
         listed = {flag: "value" if value else "switch" for flag, value in OPTION.findall(text)}
         for flag, kind in recorded.get(place, {}).items():

@@ -2,6 +2,8 @@
 //!
 //! Invariant: the arguments of a command are defined in the module of that command.
 
+use std::env;
+
 use clap::{Arg, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use weft_sdk::{advertise, devices::names::nearby_registry, files::contexts};
 
@@ -14,27 +16,11 @@ use crate::{
         recovery, restore, rotate, send, sql, statement, status, streams, tail, token, trace,
         verify, watch,
     },
-    failure::{EXIT_CODES, Failure},
+    failure::Failure,
     help,
     output::Output,
     webhook::WEBHOOK_SECRET,
 };
-
-/// Terms of the command list, for readers who are new to Weft.
-const TERMS: &str = "\
-Terms:
-  stream       named sequence of readings, like a topic of a message broker
-  reading      one message in a stream: text, JSON or binary data up to 24 KiB
-  transaction  signed ledger entry: a reading, a transfer or a market operation
-  batch        several readings, posted as one transaction
-  committee    nodes (validators) that order all transactions and make them final
-  commit       numbered group of transactions that the committee made final together
-  final        ordered by the committee; the outcome does not change any more
-  genesis      file that defines a network: committee, parameters, first balances
-  epoch        period with one committee and one set of parameters
-  governor     account that approves changes of the network; at first the validators
-  account      created with its key; the address of an account never changes
-  base unit    smallest amount of the network's own currency; all amounts are base units";
 
 /// Variable with the password of `weft forward`, which `weft-data` reads.
 const TARGET_PASSWORD: &str = "WEFT_TARGET_PASSWORD";
@@ -42,12 +28,7 @@ const TARGET_PASSWORD: &str = "WEFT_TARGET_PASSWORD";
 /// Run, use and inspect a Weft network, a distributed ledger for machines. Posting costs no money,
 /// only a little computing time
 #[derive(Debug, Parser)]
-#[command(
-    name = "weft",
-    version,
-    after_help = format!("{TERMS}\n\n{EXIT_CODES}"),
-    propagate_version = true,
-)]
+#[command(name = "weft", version, propagate_version = true, arg = help::all_flag())]
 pub(crate) struct Cli {
     /// Print JSON, one value per line, instead of text
     #[arg(long, global = true, display_order = 900)]
@@ -163,7 +144,8 @@ impl Cli {
         if !commit.is_empty() {
             command = command.version(&*format!("{} ({commit})", weft_node::VERSION).leak());
         }
-        let command = help::complete(command).mut_subcommands(|command| {
+        let listing = help::Listing::selected_by(env::args_os());
+        let command = help::complete(command, listing).mut_subcommands(|command| {
             // A default of its flags would override its configuration file.
             if command.get_name() == "gateway" { command } else { with_defaults(command) }
         });

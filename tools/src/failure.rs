@@ -1,7 +1,7 @@
 //! Errors of commands: an exit code, the cause and the next step.
 //!
 //! Invariant: every error that a user can fix states the next step. The exit codes are part of the
-//! interface. `weft --help` and `docs/guide/first-five-minutes.md` list them.
+//! interface. `weft --help-all` and `docs/guide/first-five-minutes.md` list them.
 
 use std::{fmt::Display, process::ExitCode};
 
@@ -15,7 +15,7 @@ use weft_text::error::TextError;
 
 pub(crate) use weft_sdk::ErrorKind as Exit;
 
-/// Exit codes as `--help` lists them.
+/// Exit codes as `--help-all` lists them.
 pub const EXIT_CODES: &str = "\
 Exit codes:
   0  success

@@ -20,7 +20,8 @@ COMMON_USES_MIN = 10
 ENTRY = re.compile(r"^ {2,}(\S(?:.*?\S)??)(?: {2,}(\S.*))?$")
 PURPOSE = """\
 All commands of `weft` with their arguments and options. `weft COMMAND --help` prints the same.
-Every command takes `--json` (one JSON value per line instead of text), `--help` and `--version`."""
+Every command takes `--json` (one JSON value per line instead of text), `--help` and `--version`.
+`weft --help` lists the everyday commands, and `weft --help-all` lists all of them."""
 COMMON = """\
 Each command names the common options that it takes. A number tells meanings of one flag apart."""
 
@@ -52,7 +53,7 @@ def read(text: str) -> Help:
 
 def page(weft: Weft) -> str:
     """Makes the page from the help of all commands."""
-    top = read(weft.run("-h").ok().out.decode())
+    top = read(weft.run("--help-all").ok().out.decode())
     lines = markdown.heading("Command line", PURPOSE)
     lines += ["## Commands", ""]
     commands = [entry for entry in top.sections["Commands"] if entry[0] != "help"]

@@ -2,9 +2,11 @@
 //!
 //! Invariant: each command has an example in `examples.txt`, and each example parses.
 
-use std::fmt::Write as _;
+use std::{ffi::OsString, fmt::Write as _};
 
-use clap::Command;
+use clap::{Arg, ArgAction, Command};
+
+use crate::failure::EXIT_CODES;
 
 /// One command line per line. The help of a command shows the lines that begin with the command.
 const EXAMPLES: &str = include_str!("examples.txt");
@@ -18,7 +20,31 @@ const FIRST_STEPS: &str = "  \
   weft read hall/temp --since 1h   show the readings of the last hour
   weft faucet                      get test money, for the bonds of a device
   weft device new box-7 --claim    add an MQTT sensor, and become its owner
-  weft help device new             show the options and examples of a command";
+  weft help device new             show the options and examples of a command
+  weft --help-all                  list all commands";
+
+/// Terms of the command list, for readers who are new to Weft.
+const TERMS: &str = "\
+Terms:
+  stream       named sequence of readings, like a topic of a message broker
+  reading      one message in a stream: text, JSON or binary data up to 24 KiB
+  transaction  signed ledger entry: a reading, a transfer or a market operation
+  batch        several readings, posted as one transaction
+  committee    nodes (validators) that order all transactions and make them final
+  commit       numbered group of transactions that the committee made final together
+  final        ordered by the committee; the outcome does not change any more
+  genesis      file that defines a network: committee, parameters, first balances
+  epoch        period with one committee and one set of parameters
+  governor     account that approves changes of the network; at first the validators
+  account      created with its key; the address of an account never changes
+  base unit    smallest amount of the network's own currency; all amounts are base units";
+
+/// The flag that lists all commands.
+const ALL_FLAG: &str = "help-all";
+
+/// The commands of the first screen, in the order in which a new user needs them.
+const EVERYDAY: Groups =
+    &[("", "dev device post streams read tail watch export grant market proof doctor")];
 
 /// Titles, each with the names of its commands.
 type Groups = &'static [(&'static str, &'static str)];
@@ -50,12 +76,37 @@ const GROUPS: [(&str, Groups); 2] = [
     ),
 ];
 
+/// The commands that the help of `weft` itself lists.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Listing {
+    Everyday,
+    All,
+}
+
+impl Listing {
+    /// The parser prints the help itself, so the selection must precede it.
+    pub(crate) fn selected_by(mut arguments: impl Iterator<Item = OsString>) -> Self {
+        let flag = format!("--{ALL_FLAG}");
+        if arguments.any(|argument| argument == *flag) { Self::All } else { Self::Everyday }
+    }
+}
+
+/// The argument for [`Listing::All`].
+pub(crate) fn all_flag() -> Arg {
+    let help = "Print all commands, the terms and the exit codes";
+    Arg::new(ALL_FLAG).long(ALL_FLAG).action(ArgAction::Help).help(help).display_order(1_000)
+}
+
 /// Adds first steps, groups and examples to the command `weft`.
-pub(crate) fn complete(weft: Command) -> Command {
+pub(crate) fn complete(weft: Command, listing: Listing) -> Command {
     let first_steps = format!("{}\n{FIRST_STEPS}", heading(&weft, "First steps"));
     let examples = Vec::from_iter(EXAMPLES.lines());
     let weft = weft.mut_subcommands(|command| with_examples(command, "weft", &examples));
-    with_groups(weft.before_help(first_steps), "weft")
+    let weft = weft.before_help(first_steps);
+    match listing {
+        Listing::Everyday => with_list(weft, "Everyday commands", EVERYDAY),
+        Listing::All => with_groups(weft.after_help(format!("{TERMS}\n\n{EXIT_CODES}")), "weft"),
+    }
 }
 
 fn with_examples(command: Command, parent: &str, examples: &[&str]) -> Command {
@@ -72,13 +123,21 @@ fn with_examples(command: Command, parent: &str, examples: &[&str]) -> Command {
     with_groups(command.after_help(text), &path)
 }
 
-/// The list stays one paragraph with an indented line per command, as scripts expect.
 fn with_groups(command: Command, path: &str) -> Command {
-    let Some((_, groups)) = GROUPS.iter().find(|(known, _)| *known == path) else { return command };
-    let mut list = heading(&command, "Commands");
+    match GROUPS.iter().find(|(known, _)| *known == path) {
+        Some((_, groups)) => with_list(command, "Commands", groups),
+        None => command,
+    }
+}
+
+/// The list stays one paragraph with an indented line per command, as scripts expect.
+fn with_list(command: Command, name: &str, groups: Groups) -> Command {
+    let mut list = heading(&command, name);
     let bold = command.get_styles().get_literal();
-    for (title, names) in *groups {
-        let _ = write!(list, "\n{title}");
+    for (title, names) in groups {
+        if !title.is_empty() {
+            let _ = write!(list, "\n{title}");
+        }
         for below in names.split(' ').filter_map(|name| command.find_subcommand(name)) {
             let name = below.get_name();
             let about = below.get_about().cloned().unwrap_or_default();
@@ -139,12 +198,21 @@ mod tests {
 
     #[test]
     fn each_command_shows_an_example() {
-        let weft = complete(Cli::command());
+        let weft = complete(Cli::command(), Listing::All);
         let lacking = tree(&weft, "weft").into_iter().filter_map(|(path, command)| {
             let text = command.get_before_help().or(command.get_after_help()).unwrap().to_string();
             (!text.contains(&format!("\n  {path}"))).then_some(path)
         });
         assert_eq!(Vec::from_iter(lacking), [""; 0], "add lines to examples.txt");
+    }
+
+    #[test]
+    fn the_first_screen_fits_a_terminal_and_has_each_everyday_command() {
+        let help = complete(Cli::command(), Listing::Everyday).render_help().to_string();
+        assert!(help.lines().count() <= 32, "{help}");
+        for name in EVERYDAY.iter().flat_map(|(_, names)| names.split(' ')) {
+            assert!(help.contains(&format!("\n  {name} ")), "{name} is no command");
+        }
     }
 
     #[test]

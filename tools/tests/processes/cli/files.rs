@@ -12,7 +12,9 @@ fn dir() -> tempfile::TempDir {
 
 #[test]
 fn help_lists_commands_and_exit_codes() {
-    let help = run(dir().path(), &["--help"]).ok();
+    let first = run(dir().path(), &["--help"]).ok();
+    assert!(first.contains("--help-all") && !first.contains("rotate"), "{first}");
+    let help = run(dir().path(), &["--help-all"]).ok();
     for word in [
         "dev",
         "init",
