@@ -22,6 +22,9 @@ use crate::{
     webhook::WEBHOOK_SECRET,
 };
 
+/// Verbs that mean the same in each group of commands.
+const CREATING_VERBS: [&str; 3] = ["add", "new", "create"];
+
 /// Variable with the password of `weft forward`, which `weft-data` reads.
 const TARGET_PASSWORD: &str = "WEFT_TARGET_PASSWORD";
 
@@ -145,7 +148,7 @@ impl Cli {
             command = command.version(&*format!("{} ({commit})", weft_node::VERSION).leak());
         }
         let listing = help::Listing::selected_by(env::args_os());
-        let command = help::complete(command, listing).mut_subcommands(|command| {
+        let command = help::complete(with_synonyms(command), listing).mut_subcommands(|command| {
             // A default of its flags would override its configuration file.
             if command.get_name() == "gateway" { command } else { with_defaults(command) }
         });
@@ -183,6 +186,16 @@ impl Command {
             _ => false,
         }
     }
+}
+
+/// Gives each command with one of [`CREATING_VERBS`], as its name or an alias, the other ones.
+fn with_synonyms(command: clap::Command) -> clap::Command {
+    let has_name = |verb: &&str| {
+        command.get_name() == *verb || command.get_all_aliases().any(|alias| alias == *verb)
+    };
+    let (known, missing): (Vec<_>, Vec<_>) = CREATING_VERBS.into_iter().partition(has_name);
+    let command = if known.is_empty() { command } else { command.aliases(missing) };
+    command.mut_subcommands(with_synonyms)
 }
 
 fn with_defaults(command: clap::Command) -> clap::Command {
@@ -263,6 +276,21 @@ mod tests {
         let below =
             below.flat_map(|below| without_context(below, &format!("{path}{} ", below.get_name())));
         own.chain(below).collect()
+    }
+
+    #[test]
+    fn each_creating_verb_selects_the_same_command() {
+        let weft = with_synonyms(Cli::command());
+        let mut groups = Vec::new();
+        for group in weft.get_subcommands() {
+            let found = CREATING_VERBS.map(|verb| Some(group.find_subcommand(verb)?.get_name()));
+            assert!(found.iter().all(|name| *name == found[0]), "{}", group.get_name());
+            groups.extend(found[0].map(|_| group.get_name()));
+        }
+        for group in ["agree", "command", "context", "device", "grant", "key", "label", "token"] {
+            assert!(groups.contains(&group), "{group}");
+        }
+        weft.debug_assert();
     }
 
     #[test]

@@ -21,7 +21,8 @@ ENTRY = re.compile(r"^ {2,}(\S(?:.*?\S)??)(?: {2,}(\S.*))?$")
 PURPOSE = """\
 All commands of `weft` with their arguments and options. `weft COMMAND --help` prints the same.
 Every command takes `--json` (one JSON value per line instead of text), `--help` and `--version`.
-`weft --help` lists the everyday commands, and `weft --help-all` lists all of them."""
+`weft --help` lists the everyday commands, and `weft --help-all` lists all of them.
+The verbs `add`, `new` and `create` mean the same."""
 COMMON = """\
 Each command names the common options that it takes. A number tells meanings of one flag apart."""
 

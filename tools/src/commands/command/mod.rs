@@ -68,6 +68,7 @@ pub(crate) struct Args {
 #[derive(Debug, clap::Subcommand)]
 enum Action {
     /// Add or replace a command of a claimed device, at its gateway
+    #[command(alias = "add")]
     Define(define::DefineArgs),
     /// Remove a command
     Remove(define::RemoveArgs),

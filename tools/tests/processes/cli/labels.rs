@@ -11,7 +11,7 @@ fn labels_are_accepted_and_shown_in_text_only() {
     let on = |args: &[&str]| run(dir, &[args, &["--node", &url]].concat());
     let [ann, ben] = [("ann", "net/demo0.key"), ("ben", "net/demo1.key")].map(|(name, key)| {
         let address = run(dir, &["address", "--key", key]).ok().trim().to_owned();
-        run(dir, &["label", "add", name, &address]).ok();
+        run(dir, &["label", if name == "ann" { "add" } else { "new" }, name, &address]).ok();
         address
     });
     let first = on(&["post", "hall/temp", "--data", "21.4", "--key", "net/demo0.key"]);
