@@ -100,7 +100,7 @@ pub(crate) enum Command {
     Forward(forward::Args),
     /// Query exported tables with SQL (needs the program weft-data)
     Sql(sql::Args),
-    /// Follow a stream: print new readings, always one JSON value per line
+    /// Follow a stream: print new readings, as text on a terminal and as JSON in a pipe
     Tail(tail::Args),
     /// Report values beyond a limit and silent sensors, in the terminal or to a webhook
     Watch(watch::Args),

@@ -5,7 +5,7 @@
 //! that changes something. No output controls a terminal.
 
 use std::{
-    io::{self, Write as _},
+    io::{self, IsTerminal as _, Write as _},
     sync::OnceLock,
 };
 
@@ -49,6 +49,11 @@ impl Output {
 
     pub(crate) const fn is_json(self) -> bool {
         self.json
+    }
+
+    /// Whether a person reads the results as they are printed.
+    pub(crate) fn is_for_terminal(self) -> bool {
+        !self.json && io::stdout().is_terminal()
     }
 
     /// Prints a result: `value` as JSON, or the text for people.

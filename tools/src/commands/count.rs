@@ -6,7 +6,7 @@ use clap::Subcommand;
 use weft_sdk::{Client, CountOptions, StreamCount};
 use weft_text::{format::date, labels::labelled};
 
-use crate::{devices::SignerArgs, failure::Failure, output::Output};
+use crate::{devices::SignerArgs, failure::Failure, output::Output, print::list::List};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -88,17 +88,20 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     if counts.is_empty() {
         output.note("note: no counts; start one with `weft count start STREAM`, or see --issuer");
     }
-    counts.iter().try_for_each(|count| output.show(count, || describe(count)))
+    let mut list = List::new(["STREAM", "PERIOD", "COUNT", "ISSUER", "PRUNING"], output);
+    counts.iter().try_for_each(|count| list.add(count, || cells(count)))?;
+    list.finish()
 }
 
-fn describe(count: &StreamCount) -> String {
+fn cells(count: &StreamCount) -> [String; 5] {
     let StreamCount { stream, issuer, readings, start, end, provable_since, .. } = count;
     let first = start.saturating_add(1);
-    let mut text = format!("{stream}  counted from {}", date(first));
-    text.extend(end.map(|end| format!(" until {}", date(end))));
-    text += &format!("  {readings} readings or batches  issuer {}", labelled(issuer));
+    let mut period = format!("counted from {}", date(first));
+    period.extend(end.map(|end| format!(" until {}", date(end))));
+    let mut pruning = String::new();
     if *provable_since > first {
-        text += &format!("  provable at this node from {}", date(*provable_since));
+        pruning = format!("provable at this node from {}", date(*provable_since));
     }
-    text
+    let issuer = format!("issuer {}", labelled(issuer));
+    [stream.clone(), period, format!("{readings} readings or batches"), issuer, pruning]
 }

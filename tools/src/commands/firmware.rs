@@ -42,6 +42,7 @@ use crate::{
     devices::SignerArgs,
     failure::{Exit, Failure},
     output::Output,
+    print::list::List,
 };
 
 /// Bytes of a manifest that are read. A handover of 100 validators takes 320 kB.
@@ -140,14 +141,16 @@ async fn publish(
 async fn list(args: &ManufacturerArgs, output: Output) -> Result<(), Failure> {
     let (ledger, manufacturer) = args.read(output).await?;
     let releases = releases(&ledger, manufacturer).await?;
+    let mut list = List::new(["RELEASE", "VALID"], output);
     for (release, Grant { id, rights, created, expiry, .. }) in &releases {
         let value = json!({
             "release": release.to_string(), "grant": id.to_string(), "root": hex(&rights.terms),
             "created": created.as_millis(), "expiry": expiry.map(Time::as_millis),
         });
-        let line = || format!("{release}  published {}, {}", minute(*created), until(*expiry));
-        output.show(&value, line)?;
+        let valid = format!("published {}, {}", minute(*created), until(*expiry));
+        list.add(&value, || [release.to_string(), valid])?;
     }
+    list.finish()?;
     if releases.is_empty() {
         let name = ledger.named(&manufacturer);
         output.note(&format!("{name} has no releases; see `weft firmware publish`"));

@@ -9,6 +9,7 @@ use crate::{
     account::selected_kind,
     failure::{Exit, Failure},
     output::Output,
+    print::list::List,
 };
 
 #[derive(Debug, clap::Args)]
@@ -45,9 +46,9 @@ fn parse_address(text: &str) -> Result<String, String> {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
+    let value = |name: &str, address: &str| json!({ "label": name, "address": address });
     let show = |verb: &str, name: &str, address: &str| {
-        let value = json!({ "label": name, "address": address });
-        output.show(&value, || format!("{verb}{name:<12}  {address}"))
+        output.show(&value(name, address), || format!("{verb} {name:<12}  {address}"))
     };
     match args.action {
         Action::Add { name, address } => {
@@ -56,20 +57,24 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             if let Some(Err(error)) = kind.map(|kind| Address::parse(&address, kind)) {
                 output.note(&format!("warning: the label {name} has an {error}; {OTHER_FORM}"));
             }
-            show("added ", &name, &address)
+            show("added", &name, &address)
         }
         Action::Remove { name } => {
             let unknown = Error::new(Exit::NotFound, format!("no label is called {name:?}"))
                 .next("list the labels with `weft label list`");
             let address = labels::update(|labels| labels.remove(&name).ok_or(unknown))?;
-            show("removed ", &name, &address)
+            show("removed", &name, &address)
         }
         Action::List => {
             let labels = labels::load()?;
             if labels.is_empty() {
                 output.note("no labels; `weft label add NAME ADDRESS` creates one");
             }
-            labels.iter().try_for_each(|(name, address)| show("", name, address))
+            let mut list = List::new(["LABEL", "ADDRESS"], output);
+            for (name, address) in labels {
+                list.add(&value(&name, &address), || [name, address])?;
+            }
+            list.finish()
         }
     }
 }

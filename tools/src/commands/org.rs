@@ -30,6 +30,7 @@ use crate::{
     },
     failure::{Exit, Failure},
     output::Output,
+    print::list::List,
 };
 
 #[derive(Debug, clap::Args)]
@@ -156,6 +157,7 @@ async fn join(file: &Path, signer: &SignerArgs, output: Output) -> Result<(), Fa
 async fn list(ledger: &Ledger, organisation: Address, output: Output) -> Result<(), Failure> {
     let address = &organisation.text(ledger.kind);
     let mut count = 0;
+    let mut list = List::new(["MEMBER", "ROLE", "VALID"], output);
     let fetch =
         async |after: Option<String>| ledger.node.grants_by(address, after.as_deref(), PAGE).await;
     try_for_each::<_, _, Failure>(fetch, |info| {
@@ -167,11 +169,10 @@ async fn list(ledger: &Ledger, organisation: Address, output: Output) -> Result<
             "member": member.text(ledger.kind), "role": rights.scope.as_str(),
             "expiry": expiry.map(Time::as_millis), "grant": id.to_string(),
         });
-        let line =
-            || format!("{}  {}  {}", ledger.named(&member), rights.scope, until_text(*expiry));
-        output.show(&value, line)
+        list.add(&value, || [ledger.named(&member), rights.scope.to_string(), until_text(*expiry)])
     })
     .await?;
+    list.finish()?;
     if count == 0 {
         ledger.notes.note(&format!("{address} has no members; add one with `weft org add`"));
     }

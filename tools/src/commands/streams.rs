@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, slice};
 
-use weft_client::host::{StreamPage, StreamSummary, content::foreign, series::SeriesPage};
+use weft_client::host::{StreamPage, StreamSummary, series::SeriesPage};
 use weft_sdk::ReadOptions;
 use weft_text::{
     format::{date, values},
@@ -12,7 +12,10 @@ use weft_text::{
 use crate::{
     failure::Failure,
     output::Output,
-    print::intervals::{self, IntervalRow},
+    print::{
+        intervals::{self, IntervalRow},
+        list::List,
+    },
     target::Target,
     time::now_ms,
 };
@@ -46,17 +49,15 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     }
     let mut is_empty = true;
     let mut pruned_before = None;
+    let mut list = List::with_fixed_header(HEADER, output);
     let show = |page: StreamPage| {
-        if output.is_json() {
-            page.streams.iter().try_for_each(|stream| output.value(stream))?;
-        } else if !page.streams.is_empty() {
-            output.line(&table(is_empty.then_some(HEADER), page.streams.iter().map(cells)))?;
-        }
+        page.streams.iter().try_for_each(|stream| list.add(stream, || cells(stream)))?;
         is_empty &= page.streams.is_empty();
         pruned_before = page.pruned_before;
         Ok::<_, Failure>(())
     };
     client.internal().streams(name, show).await?;
+    list.finish()?;
     if is_empty && args.pattern.is_some() {
         output.note(&format!("note: no stream matches '{name}'; * stands for any characters"));
     } else if is_empty {
@@ -69,48 +70,27 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 }
 
 fn list_series(page: &SeriesPage, output: Output) -> Result<(), Failure> {
-    let mut rows = page.series.iter().flat_map(|series| intervals::rows(slice::from_ref(series)));
     if page.series.is_empty() {
         output.note("note: no reading has a number");
-    } else if output.is_json() {
-        rows.try_for_each(|row| output.value(&row))?;
-    } else {
-        output.line(&table(Some(SERIES_HEADER), rows.map(series_cells)))?;
     }
-    Ok(())
+    let mut list = List::with_fixed_header(SERIES_HEADER, output);
+    for row in page.series.iter().flat_map(|series| intervals::rows(slice::from_ref(series))) {
+        list.add(&row, || series_cells(&row))?;
+    }
+    list.finish()
 }
 
-fn series_cells(row: IntervalRow<'_>) -> [String; SERIES_HEADER.len()] {
+fn series_cells(row: &IntervalRow<'_>) -> [String; SERIES_HEADER.len()] {
     let tags = if row.tags.is_empty() { "-".to_owned() } else { row.tags.to_string() };
     let unit = row.unit.map(|unit| format!(" {unit}")).unwrap_or_default();
-    let cells = [
+    [
         row.stream.to_owned(),
         tags,
         row.field.to_owned(),
         age(now_ms().saturating_sub(row.interval.last_time) / 1_000),
         format!("{}{unit}", row.interval.last),
         row.interval.count.to_string(),
-    ];
-    cells.map(|cell| foreign::line(&cell).into())
-}
-
-fn table<const N: usize>(
-    header: Option<[&str; N]>,
-    rows: impl Iterator<Item = [String; N]>,
-) -> String {
-    let rows: Vec<_> =
-        header.map(|names| names.map(str::to_owned)).into_iter().chain(rows).collect();
-    let mut widths = [0; N];
-    for row in &rows {
-        for (width, cell) in widths.iter_mut().zip(row) {
-            *width = cell.chars().count().max(*width);
-        }
-    }
-    let line = |row: &[String; N]| {
-        let padded = row.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}  "));
-        format!("{}\n", padded.collect::<String>().trim_end())
-    };
-    rows.iter().map(line).collect()
+    ]
 }
 
 fn cells(stream: &StreamSummary) -> [String; HEADER.len()] {

@@ -1,12 +1,18 @@
-//! `weft tail`: follows streams and prints one JSON value per reading.
+//! `weft tail`: follows streams. A terminal gets the lines of `weft read`, and a program gets JSON.
 
-use std::{
-    io::{self, IsTerminal as _},
-    path::PathBuf,
+use std::path::PathBuf;
+
+use weft_client::host::{
+    Cursor,
+    content::foreign,
+    time_text::{self, TimeZone},
 };
-
-use weft_client::host::Cursor;
-use weft_sdk::{ALL_ISSUERS, Share, internal::tail::TailOptions};
+use weft_core::time::Time;
+use weft_sdk::{
+    ALL_ISSUERS, Share,
+    internal::tail::{TailOptions, TailReading},
+};
+use weft_text::{format::selected_values, labels::labelled, parse::time_zone};
 
 use crate::{args::series::SeriesArgs, failure::Failure, output::Output, target::Target};
 
@@ -29,6 +35,9 @@ pub(crate) struct Args {
     /// Read the name as a pattern, even if a stream of yours has exactly this name
     #[arg(long)]
     pattern: bool,
+    /// On a terminal: show times in the time zone of TZ or of this machine [default: UTC]
+    #[arg(long)]
+    local: bool,
     /// Stop after this many readings; a batch or a bundle is printed as a whole
     #[arg(long, value_name = "COUNT")]
     limit: Option<u64>,
@@ -50,18 +59,40 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let series = args.series.selector()?;
+    let zone = time_zone(args.local)?;
     args.target.check_cursor(args.from)?;
     let client = args.target.library(args.key.as_deref(), output)?;
     let options = TailOptions {
         after: args.from,
         issuer: if args.all_issuers { Some(ALL_ISSUERS.to_owned()) } else { args.issuer },
         // Programs receive the readings of all issuers, which is a released interface.
-        hides_others: io::stdout().is_terminal() && !output.is_json(),
+        hides_others: output.is_for_terminal(),
         is_pattern: args.pattern,
         limit: args.limit,
         share: args.share,
         is_sealed: args.sealed,
         series,
     };
-    client.internal().tail(&args.stream, &options, |reading| output.value(&reading)).await
+    let show = |reading: TailReading| {
+        if !output.is_for_terminal() {
+            return output.value(&reading);
+        }
+        lines(&reading, &options, &zone).iter().try_for_each(|line| output.line(line))
+    };
+    client.internal().tail(&args.stream, &options, show).await
+}
+
+/// One line per time of the reading.
+fn lines(tailed: &TailReading, options: &TailOptions, zone: &TimeZone) -> Vec<String> {
+    let TailReading { reading, decoded, .. } = tailed;
+    let has_all_issuers = options.issuer.as_deref() == Some(ALL_ISSUERS);
+    let mut lines = Vec::new();
+    for decoded in decoded {
+        let mut cells = vec![time_text::format(Time::from_millis(decoded.time), zone)];
+        cells.push(foreign::line(&reading.content.stream).into());
+        cells.extend(has_all_issuers.then(|| labelled(&reading.issuer)));
+        cells.push(selected_values(decoded, &options.series));
+        lines.push(cells.join("  "));
+    }
+    lines
 }

@@ -17,6 +17,7 @@ use self::nodes::NodeSelection;
 use crate::{
     failure::{Exit, Failure},
     output::Output,
+    print::list::List,
 };
 
 #[derive(Debug, clap::Args)]
@@ -119,6 +120,7 @@ fn list(stores: &[TokenStore], output: Output) -> Result<(), Failure> {
     if names.is_empty() {
         output.note("no tokens; create one with `weft token new NAME --read PATTERN`");
     }
+    let mut list = List::new(["TOKEN", "VALID", "READS", "NODES"], output);
     let mut result = Ok(());
     for name in &names {
         let mut scopes = Vec::new();
@@ -130,24 +132,23 @@ fn list(stores: &[TokenStore], output: Output) -> Result<(), Failure> {
         }
         for equal in scopes.chunk_by(PartialEq::eq) {
             let Some(scope) = equal.first() else { continue };
-            let (value, text) = row(name, scope, equal.len(), stores.len());
-            output.show(&value, || text)?;
+            let (value, cells) = row(name, scope, equal.len(), stores.len());
+            list.add(&value, || cells)?;
         }
     }
+    list.finish()?;
     result
 }
 
-fn row(name: &TokenName, scope: &Scope, nodes: usize, selected: usize) -> (Value, String) {
+fn row(name: &TokenName, scope: &Scope, nodes: usize, selected: usize) -> (Value, [String; 4]) {
     let is_expired = scope.is_expired(machine_time());
     let value = json!({ "name": name.to_string(), "read": scope.read, "all": scope.all,
         "until": scope.until, "expired": is_expired, "nodes": nodes });
     let state = if is_expired { "expired" } else { "until" };
-    let mut text =
-        format!("{name:<16}  {state:<7} {:<24}  {}", until_text(scope), read_text(scope));
-    if nodes < selected {
-        text.push_str(&format!("  (at {nodes} of {selected} nodes)"));
-    }
-    (value, text)
+    let valid = format!("{state} {}", until_text(scope));
+    let places =
+        if nodes < selected { format!("(at {nodes} of {selected} nodes)") } else { String::new() };
+    (value, [name.to_string(), valid, read_text(scope), places])
 }
 
 fn remove(name: &TokenName, stores: &[TokenStore], output: Output) -> Result<(), Failure> {

@@ -23,6 +23,7 @@ use crate::{
     devices::SignerArgs,
     failure::{Exit, Failure},
     output::Output,
+    print::list::List,
 };
 
 #[derive(Debug, clap::Args)]
@@ -61,12 +62,14 @@ pub(super) async fn list(
     if agreements.is_empty() {
         output.note(&format!("no agreement names {account}"));
     }
+    let mut list = List::new(["AGREEMENT", "STATUS", "TEMPLATE", "ROLE"], output);
     for agreement in &agreements {
         let ListedAgreement { id, status, template, role, .. } = agreement;
         let name = template.unwrap_or("no template");
-        output.show(agreement, || format!("{id}  {status:<8}  {name:<14}  {role}"))?;
+        let cells = || [id.to_string(), status.to_string(), name.to_owned(), role.to_string()];
+        list.add(agreement, cells)?;
     }
-    Ok(())
+    list.finish()
 }
 
 pub(super) async fn show(

@@ -54,6 +54,7 @@ use crate::{
     failure::Failure,
     output::Output,
     peers::request::{parse_name, with_id},
+    print::list::List,
     signals::shutdown_signal,
 };
 
@@ -159,18 +160,13 @@ async fn list(sender: &Sender, device: &str, output: Output) -> Result<(), Failu
     if commands.is_empty() {
         output.note(&format!("{device} has no commands; its owner runs `weft command define`"));
     }
-    let width = commands.iter().map(|one| one.name.len()).max().unwrap_or(0);
-    commands.iter().try_for_each(|command @ CommandSummary { name, values, tenants, .. }| {
-        let values = values.as_deref().unwrap_or("no value");
+    let mut list = List::new(["COMMAND", "VALUES"], output);
+    for command @ CommandSummary { name, values, tenants, .. } in &commands {
+        let values = values.as_deref().unwrap_or("no value").escape_debug();
         let tenants = if *tenants { "; for tenants" } else { "" };
-        output.show(command, || {
-            format!(
-                "{:width$}  {}{tenants}",
-                name.escape_debug().to_string(),
-                values.escape_debug()
-            )
-        })
-    })
+        list.add(command, || [name.escape_debug().to_string(), format!("{values}{tenants}")])?;
+    }
+    list.finish()
 }
 
 #[derive(Debug, clap::Args)]

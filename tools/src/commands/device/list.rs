@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 use weft_client::host::{Authorities, ClientError, NodeClient};
-use weft_gateway::device::{DeviceName, NAME_BYTES_MAX, Quota};
+use weft_gateway::device::{DeviceName, Quota};
 use weft_sdk::ListedDevice;
 use weft_text::format::{UNKNOWN_STATE, date};
 
@@ -13,10 +13,13 @@ use crate::{
     devices::{ManageArgs, SignerArgs},
     failure::{Exit, Failure},
     output::Output,
+    print::list::List,
 };
 
 /// Metric with the Unix time of the last message of each enabled device.
 const METRIC: &str = "weft_gateway_last_message_seconds";
+
+const HEADER: [&str; 7] = ["DEVICE", "SWITCH", "MESSAGES", "LEDGER", "READINGS", "POSTS", "QUOTA"];
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
@@ -57,16 +60,15 @@ pub(super) async fn run(registry: &ManageArgs, args: Args, output: Output) -> Re
         let place = client.internal().gateway_location()?.display().to_string();
         output.note(&format!("no devices in {place}; add one with `weft device new NAME`"));
     }
-    let width = devices.keys().map(String::len).filter(|bytes| *bytes <= NAME_BYTES_MAX).max();
-    let width = width.unwrap_or_default();
-    devices.values().try_for_each(|device| show(device, width, gateway.as_ref(), output))
+    let mut list = List::new(HEADER, output);
+    devices.values().try_for_each(|device| add(&mut list, device, gateway.as_ref()))?;
+    list.finish()
 }
 
-fn show(
+fn add(
+    list: &mut List<{ HEADER.len() }>,
     device: &ListedDevice,
-    width: usize,
     gateway: Option<&LastMessages>,
-    output: Output,
 ) -> Result<(), Failure> {
     let ListedDevice { name, enabled, state, address, private, batch, quota, .. } = device;
     let mut fields = vec![
@@ -81,29 +83,38 @@ fn show(
         (true, UNKNOWN_STATE) => "?",
         (true, _) => "on",
     };
-    let mut columns = vec![format!("{name:<width$}  {switch:<3}")];
+    let mut messages = String::new();
     if let Some(last) = gateway.map(|gateway| gateway.get(&name.parse().ok()?).copied()) {
         fields.push(("last_message", json!(last.flatten())));
-        columns.push(match last {
+        messages = match last {
             Some(Some(time_ms)) => format!("last message {}", date(time_ms)),
             Some(None) => "no message yet".to_owned(),
             None => "not enabled at this gateway".to_owned(),
-        });
+        };
     }
-    columns.push(format!("{state:<17}"));
+    let mut readings = "";
+    let mut posts = "";
     if let Some(quota) = quota {
         fields.extend([("batch", json!(batch)), ("quota", json!(quota))]);
-        columns.push(if *private { "private" } else { "public " }.to_owned());
-        columns.push(if *batch { "batched" } else { "single " }.to_owned());
-        let Quota { messages_per_day, bytes_per_day, work_per_day } = quota;
-        columns.extend((*quota != Quota::default()).then(|| {
-            format!(
-                "per day: {messages_per_day} messages, {bytes_per_day} bytes, {work_per_day} hash \
-                 attempts"
-            )
-        }));
+        readings = if *private { "private" } else { "public" };
+        posts = if *batch { "batched" } else { "single" };
     }
-    output.show(&serde_json::Value::from_iter(fields), || columns.join("  ").trim_end().to_owned())
+    let quota = quota.as_ref().map(quota_text).unwrap_or_default();
+    list.add(&serde_json::Value::from_iter(fields), || {
+        [name.as_str(), &format!("{switch:<3}"), &messages, state, readings, posts, &quota]
+            .map(str::to_owned)
+    })
+}
+
+/// Empty for the default.
+fn quota_text(quota: &Quota) -> String {
+    if *quota == Quota::default() {
+        return String::new();
+    }
+    let Quota { messages_per_day, bytes_per_day, work_per_day } = quota;
+    format!(
+        "per day: {messages_per_day} messages, {bytes_per_day} bytes, {work_per_day} hash attempts"
+    )
 }
 
 /// Reads the metrics of a gateway, which serves them on the same route as a node.

@@ -36,6 +36,7 @@ use crate::{
     devices::SignerArgs,
     failure::{Exit, Failure},
     output::Output,
+    print::list::List,
 };
 
 #[derive(Debug, clap::Args)]
@@ -92,14 +93,16 @@ async fn show_device(ledger: &Ledger, device: &Device, output: Output) -> Result
 
 async fn list(ledger: &Ledger, owner: &str, output: Output) -> Result<(), Failure> {
     let mut is_empty = true;
+    let mut list = List::new(["DEVICE", "STATE"], output);
     let fetch =
         async |after: Option<String>| ledger.node.devices(owner, after.as_deref(), PAGE).await;
     try_for_each::<_, _, Failure>(fetch, |device| {
         is_empty = false;
-        let line = || format!("{}  {}", ledger.named(&device.id), device_state(&device));
-        output.show(&device_value(ledger, &device, ledger.time), line)
+        let cells = || [ledger.named(&device.id), device_state(&device).to_owned()];
+        list.add(&device_value(ledger, &device, ledger.time), cells)
     })
     .await?;
+    list.finish()?;
     if is_empty {
         ledger.notes.note(&format!("{owner} owns no device; see `weft device claim`"));
     }

@@ -14,4 +14,6 @@ mod queries;
 mod results;
 mod series;
 mod shows;
+#[cfg(target_os = "linux")]
+mod terminal;
 mod value;
