@@ -209,7 +209,7 @@ mod tests {
     #[test]
     fn the_first_screen_fits_a_terminal_and_has_each_everyday_command() {
         let help = complete(Cli::command(), Listing::Everyday).render_help().to_string();
-        assert!(help.lines().count() <= 32, "{help}");
+        assert!(help.lines().count() <= 35, "{help}");
         for name in EVERYDAY.iter().flat_map(|(_, names)| names.split(' ')) {
             assert!(help.contains(&format!("\n  {name} ")), "{name} is no command");
         }

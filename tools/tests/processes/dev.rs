@@ -87,16 +87,55 @@ fn prints_commands_to_copy_and_stops_on_a_signal() {
     let args = ["dev", "--nodes", "2", "--dir", "here", "--api-port", &port];
     let process = Process::start(dir.path(), "dev", &args);
     assert!(process.line().starts_with("weft dev: 2 nodes, network "));
-    let export = process.line_with("export WEFT_NODE=");
+    let banner = Vec::from_iter(std::iter::repeat_with(|| process.line()).take(9));
+    let export = banner.iter().find(|line| line.contains("export WEFT_NODE=")).unwrap();
     let url = export.trim().strip_prefix("export WEFT_NODE=").unwrap().to_owned();
     assert_eq!(url, format!("http://127.0.0.1:{port}"));
-    process.line_with("Readings as they arrive at node 1");
+    assert!(banner[8].starts_with("Readings as they arrive at node 1"), "{banner:?}");
     let reading = process.line_with("telemetry #0");
     assert!(reading.starts_with("sent ") && reading.contains("  arrived "), "{reading}");
     // Readings of other issuers are printed as well.
     run(dir.path(), &["post", "hall/temp", "--data", "21.4", "--node", &url]).ok();
     assert!(process.line_with("hall/temp #0").ends_with("  21.4"));
     assert!(process.terminate().success());
+}
+
+/// 127.0.0.2 stands for another host: it reaches only a socket on all interfaces.
+#[cfg(target_os = "linux")]
+#[test]
+fn only_lan_admits_other_hosts_and_the_folder_keeps_its_disk_limit() {
+    let (dir, port) = (tempfile::tempdir().unwrap(), base_port());
+    let config = || fs::read_to_string(dir.path().join("weft-dev/node0.toml")).unwrap();
+    let other = |local: &Value| {
+        local.as_str().unwrap().trim_start_matches("http://").replace("127.0.0.1", "127.0.0.2")
+    };
+
+    let process = dev(dir.path(), port, &["--nodes", "1", "--quiet", "--lan"]);
+    let ready = process.json();
+    let gateway = &ready["gateway"];
+    assert!(ready["lan"].is_array(), "{ready}");
+    assert!(config().contains("disk_max = \"500MB\"") && !config().contains("0.0.0.0"));
+    let token = gateway["token"].as_str().unwrap();
+    let posted =
+        crate::support::http(&other(&gateway["http"]), "POST", "/up/thermo-1/t", token, "7");
+    assert_eq!(posted.unwrap().0 / 100, 2);
+    assert!(std::net::TcpStream::connect(other(&gateway["mqtt"])).is_ok());
+    let url = format!("http://{}", other(&ready["nodes"][0]["api"]));
+    let tail = ["tail", "thermo-1/t", "--from", "0", "--limit", "1", "--node", &url];
+    assert_eq!(json(&run(dir.path(), &tail).ok())["text"], "7");
+    assert!(process.terminate().success());
+
+    for options in [&["--set", "node.disk_max=2GB"][..], &[]] {
+        let process = dev(dir.path(), port, options);
+        let ready = process.json();
+        assert!(ready["lan"].is_null() && config().contains("disk_max = \"2GB\""), "{ready}");
+        for local in
+            [&ready["nodes"][0]["api"], &ready["gateway"]["http"], &ready["gateway"]["mqtt"]]
+        {
+            assert!(std::net::TcpStream::connect(other(local)).is_err(), "{local}");
+        }
+        assert!(process.terminate().success());
+    }
 }
 
 #[test]

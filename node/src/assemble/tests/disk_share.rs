@@ -1,5 +1,7 @@
 //! The share of unfunded issuers at a node near its disk limit.
 
+use std::time::{Duration, Instant};
+
 use weft_core::{committee::Committee, units::Amount};
 
 use super::*;
@@ -7,6 +9,21 @@ use crate::ops::config::ByteSize;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unfunded_issuers_are_limited_once_they_would_displace_funded_readings() {
+    post_near_the_limit(Exempt::Listed).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_exempts_all_accounts_limits_none() {
+    post_near_the_limit(Exempt::All).await;
+}
+
+#[derive(PartialEq)]
+enum Exempt {
+    Listed,
+    All,
+}
+
+async fn post_near_the_limit(exempts: Exempt) {
     let committee = Committee::of([seed(1).key().unwrap().public_key().clone()]).unwrap();
     let [funded, poor] = [2, 3].map(|account| registration(account).body.issuer);
     let genesis = Genesis { committee, accounts: vec![(funded, Amount(1_000))], ..genesis() };
@@ -14,11 +31,13 @@ async fn unfunded_issuers_are_limited_once_they_would_displace_funded_readings()
     let mut config = NodeSettings::from(config(&dir));
     let listed = registration(4).body.issuer.text(genesis.kind);
     config.added.node.exempt_accounts = vec![listed.try_into().unwrap()];
+    config.added.node.exempt_all = exempts == Exempt::All;
     // One key can then save up 9 kB.
     config.node.disk_max = Some(ByteSize(1_000_000));
     let exempt = config.node.data_dir.join("exempt-accounts");
     let mut parts = Components::open(config, genesis.clone(), key(1)).await.unwrap();
-    parts.store = Arc::new(Failing::default());
+    let store = Arc::new(Failing::default());
+    parts.store = store.clone();
     let url = format!("http://{}", parts.api.plain);
     let (stop, stopping) = StopSender::new();
     let (supervisor, _) =
@@ -45,6 +64,22 @@ async fn unfunded_issuers_are_limited_once_they_would_displace_funded_readings()
     };
 
     assert_eq!(post_all(3, 0..8).await, None, "the store has no funded reading");
+    if exempts == Exempt::All {
+        assert_eq!(post_all(2, 0..1).await, None);
+        // A changed figure shows that the node has measured after the funded reading.
+        for (is_short, gib) in [(true, 9_u64), (false, 30)] {
+            store.short.store(is_short, Ordering::Relaxed);
+            let deadline = Instant::now() + Duration::from_secs(60);
+            while !metrics().await.contains(&format!("weft_disk_free_bytes {}\n", gib << 30)) {
+                assert!(Instant::now() < deadline, "the node does not measure its disk");
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+        }
+        assert!(metrics().await.contains("weft_retention_limiting_unfunded 0\n"));
+        assert_eq!(post_all(3, 8..16).await, None);
+        stop.stop();
+        return supervisor.await.unwrap();
+    }
     let mut next = 0;
     while !metrics().await.contains("weft_retention_limiting_unfunded 1\n") {
         assert!(next < 1_000 && post_all(2, next..next + 1).await.is_none());

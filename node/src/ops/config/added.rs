@@ -28,6 +28,9 @@ pub struct AddedConfig {
 /// Further keys of `[node]`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct AddedNodeConfig {
+    /// Whether all accounts count as funded near the disk limit, so that the readings of anybody
+    /// can displace old ones. Default false.
+    pub exempt_all: bool,
     /// Addresses that count as funded near the disk limit, in addition to those in the file
     /// `exempt-accounts` of the data directory. Default none.
     pub exempt_accounts: Vec<AccountAddress>,

@@ -52,6 +52,7 @@ const PAGE: usize = 256;
 /// The share of unfunded issuers, as token buckets that store the time at which they are full.
 pub(crate) struct UnfundedShare {
     path: PathBuf,
+    exempts_all: bool,
     /// The exempt accounts of the settings, and those of the file.
     configured: BTreeSet<Address>,
     exempt: Mutex<BTreeSet<Address>>,
@@ -70,6 +71,7 @@ impl UnfundedShare {
     pub(super) fn new(config: &NodeSettings) -> Self {
         Self {
             path: config.node.data_dir.join(EXEMPT_FILE),
+            exempts_all: config.added.node.exempt_all,
             configured: config.added.node.exempt_accounts.iter().map(|it| it.address).collect(),
             exempt: Mutex::default(),
             common: Mutex::new(Instant::now()),
@@ -177,7 +179,7 @@ impl ShareMonitor {
         deadline: Instant,
     ) -> bool {
         let is_near = usage.space.used_bytes >= usage.limit_bytes() / 4 * 3;
-        if !is_near && usage.state == RetentionState::Keeping {
+        if share.exempts_all || (!is_near && usage.state == RetentionState::Keeping) {
             return false;
         }
         let is_funded_reading = |entry: &LogEntry| {

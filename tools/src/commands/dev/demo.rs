@@ -38,7 +38,7 @@ use weft_sdk::{
     market::context::MarketContext, session::payment::Payment,
 };
 
-use super::folder::MARKET;
+use super::{folder::MARKET, reach::api_url};
 use crate::{
     failure::Failure,
     import::telemetry::Gauges,
@@ -89,8 +89,7 @@ impl Sensor {
     pub(super) async fn open(dir: &Path, node: &Node) -> Result<Self, Failure> {
         let file = dir.join(SENSOR_KEY);
         create_missing_file(&file)?;
-        let url = format!("http://{}", node.api_addr());
-        let mut settings = Settings::default().with_nodes(url).with_key(file);
+        let mut settings = Settings::default().with_nodes(api_url(node)).with_key(file);
         settings.token = Some(node.reader_token().to_owned());
         let client = Client::new(settings)?;
         let address = client.address().await?;

@@ -14,7 +14,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use super::gateway;
+use super::{disk_limit, gateway};
 use crate::{failure::Failure, network::Network};
 
 const MARKER: &str = "weft-dev.json";
@@ -68,7 +68,8 @@ impl Folder {
             remove(dir, &marker.made).map_err(failed)?;
             marker.made.clear();
         }
-        let names = Network::names(nodes).into_iter().chain([MARKET, BANNER].map(str::to_owned));
+        let own = [MARKET, BANNER, disk_limit::FILE].map(str::to_owned);
+        let names = Network::names(nodes).into_iter().chain(own);
         let names = names.chain(gateway::NAMES.map(str::to_owned));
         marker.made.extend(names);
         marker.made.sort();

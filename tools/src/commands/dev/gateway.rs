@@ -16,6 +16,7 @@ use weft_gateway::{
 use weft_registry::{ACCOUNT_FILE, READER_KEYS_FOLDER};
 use weft_text::files::replace_private_file;
 
+use super::reach::Reach;
 use crate::{
     failure::Failure,
     network::Network,
@@ -68,6 +69,7 @@ impl DemoGateway {
     pub(super) async fn open(
         network: &Network,
         node: &NodeClient,
+        reach: Reach,
         output: Output,
     ) -> Result<Self, Failure> {
         let mut config = Config::default();
@@ -78,13 +80,17 @@ impl DemoGateway {
         node.url().clone_into(&mut files.node);
         let first = network.members.first();
         let is_usual = first.is_some_and(|member| member.ports.api == API_PORT);
+        // Some systems let a socket on all interfaces share its port with one on loopback.
         for listen in [&mut config.mqtt.listen, &mut config.http.listen] {
-            if !is_usual || !is_tcp_free(*listen) {
-                *listen = loopback(0);
+            *listen = reach.listen(listen.port());
+            if !is_usual || ![loopback(listen.port()), *listen].into_iter().all(is_tcp_free) {
+                listen.set_port(0);
             }
         }
-        if !is_usual || !is_udp_free(config.coap.listen) {
-            config.coap.listen = loopback(0);
+        let coap = config.coap.listen.port();
+        config.coap.listen = reach.listen(coap);
+        if !is_usual || ![loopback(coap), config.coap.listen].into_iter().all(is_udp_free) {
+            config.coap.listen.set_port(0);
         }
         let token = register(&config.gateway.devices_file, &network.dir().join(TOKEN_FILE))?;
         let page = format!("{}/#/stream/{DEVICE}%2Ftemp", node.url());
@@ -95,9 +101,28 @@ impl DemoGateway {
         })
     }
 
+    /// The addresses for programs of this machine.
+    pub(super) fn addresses(&self) -> Addresses {
+        let mut addresses = self.server.addresses();
+        for address in [&mut addresses.mqtt, &mut addresses.http, &mut addresses.coap] {
+            *address = loopback(address.port());
+        }
+        addresses
+    }
+
+    /// The two commands that send a first reading.
+    pub(super) fn first_try(&self) -> String {
+        let token = &self.token;
+        let port = self.addresses().mqtt.port();
+        format!(
+            "  export TOKEN={token}\n  \
+             mosquitto_pub -p {port} -u {DEVICE} -P $TOKEN -t up/{DEVICE}/temp -q 1 -m 21.4\n"
+        )
+    }
+
     /// Commands to copy into another terminal.
     pub(super) fn tries(&self) -> String {
-        let Addresses { mqtt, http, coap, .. } = self.server.addresses();
+        let Addresses { mqtt, http, coap, .. } = self.addresses();
         let device = DEVICE;
         let token = self.token.as_str();
         let port = mqtt.port();
@@ -115,7 +140,7 @@ impl DemoGateway {
 
     /// Addresses and credentials as JSON.
     pub(super) fn shown(&self) -> serde_json::Value {
-        let mut shown = gateway::ready(self.server.addresses());
+        let mut shown = gateway::ready(self.addresses());
         if let Some(fields) = shown.as_object_mut() {
             fields.remove("event");
             fields.insert("device".to_owned(), DEVICE.into());

@@ -7,9 +7,12 @@
 //! Invariant: a run continues the network of the run before; only files that this command created
 //! are removed.
 
+mod banner;
 mod demo;
+mod disk_limit;
 mod folder;
 mod gateway;
+mod reach;
 mod show;
 mod start;
 
@@ -26,14 +29,20 @@ use tokio::{
 };
 use weft_client::host::{EventFilter, EventKinds, NodeClient, NodeEvent};
 use weft_core::{epoch::PROTOCOL_NEWEST, keys::Scheme};
-use weft_node::{Node, NodeSettings, Setting, StopCause, config::LogConfig, genesis_file};
+use weft_node::{
+    Node, NodeSettings, Setting, StopCause,
+    config::{ByteSize, LogConfig},
+    genesis_file,
+};
 use weft_text::files::is_taken;
 
 use self::{
+    banner::{Banner, accounts, offered},
     demo::{DemoEvent, Sensor},
     folder::Folder,
     gateway::DemoGateway,
-    show::{Arrivals, Banner, FINAL_TIME, accounts, is_sealed, offered},
+    reach::{Reach, api_url},
+    show::{Arrivals, FINAL_TIME, is_sealed},
 };
 use crate::{
     args::parse_setting,
@@ -92,6 +101,10 @@ pub(crate) struct Args {
         value_parser = value_parser!(u16).range(1..=i64::from(BASE_MAX)),
     )]
     api_port: u16,
+    /// Let sensors and browsers of the local network reach the gateway and node 0, without
+    /// encryption
+    #[arg(long)]
+    lan: bool,
     /// Log filter of the nodes: a level such as debug, or TARGET=LEVEL, separated by commas
     #[arg(long, value_name = "FILTER")]
     log: Option<String>,
@@ -106,9 +119,16 @@ pub(crate) struct Args {
         value_parser = value_parser!(u16).range(1..=i64::from(PROTOCOL_NEWEST)),
     )]
     protocol: Option<u16>,
-    /// Setting of all nodes for this run, such as api.readers=tokens
+    /// Setting of all nodes for this run, such as api.readers=tokens. The folder keeps
+    /// node.disk_max, which is 500MB at first
     #[arg(long, value_name = "SECTION.KEY=VALUE", value_parser = parse_setting)]
     set: Vec<Setting>,
+}
+
+impl Args {
+    const fn reach(&self) -> Reach {
+        if self.lan { Reach::Lan } else { Reach::Machine }
+    }
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
@@ -121,13 +141,13 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let count = if is_new { args.nodes.unwrap_or(NODES) } else { node_count(&args, output)? };
     let _folder = Folder::open(&args.dir, count, args.reset)?;
     let network = open_network(&args, count, output)?;
-    // An existing network can run a later protocol than --protocol names.
-    let configs = configure(&network, args.protocol.filter(|_| is_new), &args.set)?;
+    let configs = configure(&network, &args, is_new)?;
+    let disk_max = configs.first().and_then(|config| config.node.disk_max);
     let nodes = tokio::select! {
         asked = &mut asked => return asked,
         nodes = start::run(configs, output) => nodes?,
     };
-    let shown = run_sensor(&args, &network, &nodes, started, asked, output).await;
+    let shown = run_sensor(&args, &network, &nodes, disk_max, started, asked, output).await;
     join_all(nodes.into_iter().map(Node::shutdown)).await;
     shown
 }
@@ -170,21 +190,36 @@ fn check_settings(args: &Args) -> Result<(), Failure> {
         None => Ok(()),
         Some(Setting { key, .. }) => {
             Err(Failure::usage(format!("cannot set {key}: `weft dev` selects it for each node"))
-                .next("use --api-port or --dir, or create a network with `weft init`"))
+                .next("use --lan, --api-port or --dir, or create a network with `weft init`"))
         }
     }
 }
 
 /// Writes the configurations, for commands that take `--config`, and returns them.
-fn configure(
-    network: &Network,
-    protocol_max: Option<u16>,
-    set: &[Setting],
-) -> Result<Vec<NodeSettings>, Failure> {
-    let shared = SHARED_MEMORY.map(|(key, bytes)| Setting::new(key, bytes.to_string()));
-    let protocol = protocol_max.map(|max| Setting::new("machine.protocol_max", max.to_string()));
-    let set = [&shared, protocol.as_slice(), set].concat();
-    (0..network.members.len()).map(|index| network.write_config_with(index, &set)).collect()
+fn configure(network: &Network, args: &Args, is_new: bool) -> Result<Vec<NodeSettings>, Failure> {
+    let mut shared =
+        Vec::from(SHARED_MEMORY.map(|(key, bytes)| Setting::new(key, bytes.to_string())));
+    // An existing network can run a later protocol than --protocol names.
+    if is_new && let Some(max) = args.protocol {
+        shared.push(Setting::new("machine.protocol_max", max.to_string()));
+    }
+    let limit = if is_new { disk_limit::create } else { disk_limit::update };
+    let limit = limit(network.dir(), &args.set)?;
+    shared.extend(limit.map(|size| Setting::new(disk_limit::SETTING, size.to_string())));
+    let set = [&shared[..], &args.set].concat();
+    // A small store is always near its limit, and the gateway and a new key have no funds.
+    let exempts_all = limit.is_some() && !set.iter().any(|it| it.key == "node.exempt_all");
+    let mut configs = Vec::new();
+    for (index, member) in network.members.iter().enumerate() {
+        let mut config = network.write_config_with(index, &set)?;
+        // Not in the file: it must open no port later, and earlier programs must still read it.
+        config.added.node.exempt_all |= exempts_all;
+        if index == 0 {
+            config.api.listen = args.reach().listen(member.ports.api);
+        }
+        configs.push(config);
+    }
+    Ok(configs)
 }
 
 /// Prints readings as they arrive at the last node, until the command ends.
@@ -192,13 +227,14 @@ async fn run_sensor(
     args: &Args,
     network: &Network,
     nodes: &[Node],
+    disk_max: Option<ByteSize>,
     started: Instant,
     mut asked: std::pin::Pin<&mut impl Future<Output = Result<(), Failure>>>,
     output: Output,
 ) -> Result<(), Failure> {
     let client = |node: Option<&Node>| {
         let node = node.ok_or_else(|| Failure::failed("no node is running"))?;
-        let client = NodeClient::new(&format!("http://{}", node.api_addr()))?;
+        let client = NodeClient::new(&api_url(node))?;
         Ok::<_, Failure>(client.with_token(node.reader_token()))
     };
     let first = client(nodes.first())?;
@@ -209,12 +245,13 @@ async fn run_sensor(
     let after = Some(last.status().await?.position);
     let mut events = pin!(last.events(EventFilter { after, kinds, ..EventFilter::default() }));
     let accounts = accounts(network, &last).await?;
-    let gateway = DemoGateway::open(network, &first, output).await?;
+    let gateway = DemoGateway::open(network, &first, args.reach(), output).await?;
     let home = nodes.first().ok_or_else(|| Failure::failed("no node is running"))?;
     let sensor = Sensor::open(network.dir(), home).await?;
     let mut arrivals = Arrivals::new(sensor.address(), args.quiet, output);
     let took = started.elapsed();
-    Banner { network, nodes, sensor: &sensor, gateway: &gateway, took, accounts }
+    let hosts = args.reach().hosts();
+    Banner { network, nodes, sensor: &sensor, gateway: &gateway, took, accounts, hosts, disk_max }
         .show(args.quiet, output)?;
     let seller = demo::DemoSeller::new(network, home, &sensor)?;
     demo::open_faucet(network, nodes, &first);

@@ -1,35 +1,16 @@
-//! Output of `weft dev`: a banner, a line per final reading, and a summary.
-//!
-//! Invariant: each command in the banner can be copied and run.
+//! Output of a running `weft dev`: a line per final reading, and a summary.
 
 use std::{
     collections::VecDeque,
-    env,
     time::{Duration, Instant},
 };
 
 use serde_json::json;
-use weft_client::host::{Committed, NodeClient, Reading};
-use weft_core::{digest::BodyId, tx::ContentType};
-use weft_node::Node;
-use weft_sdk::{account::address_of, devices::names::gateway_account};
-use weft_text::{
-    files::{is_taken, replace_private_file},
-    format::clock,
-};
+use weft_client::host::{Committed, Reading};
+use weft_core::tx::ContentType;
+use weft_text::format::clock;
 
-use super::{
-    demo::{STREAM, Sensor},
-    folder::BANNER,
-    gateway::DemoGateway,
-};
-use crate::{
-    failure::Failure,
-    network::{ACCOUNTS, Network, SENSOR_KEY},
-    output::Output,
-    print::describe::summary,
-    time::{ms, now_ms},
-};
+use crate::{failure::Failure, output::Output, print::describe::summary, time::now_ms};
 
 /// Maximum number of latencies for the summary: some hours of a long run.
 const DELAYS_MAX: usize = 65_536;
@@ -37,150 +18,9 @@ const DELAYS_MAX: usize = 65_536;
 /// Maximum time for which a reading waits for its commit before it is printed.
 pub(super) const FINAL_TIME: Duration = Duration::from_secs(3);
 
-/// The banner: addresses, accounts and example commands.
-pub(super) struct Banner<'a> {
-    pub(super) network: &'a Network,
-    pub(super) nodes: &'a [Node],
-    pub(super) sensor: &'a Sensor,
-    pub(super) gateway: &'a DemoGateway,
-    pub(super) took: Duration,
-    /// Key file, address and balance of each funded account.
-    pub(super) accounts: Vec<(String, String, String)>,
-}
-
-impl Banner<'_> {
-    /// Prints the banner, and stores its text in the folder.
-    pub(super) fn show(&self, is_quiet: bool, output: Output) -> Result<(), Failure> {
-        let nodes: Vec<_> =
-            self.nodes.iter().enumerate().map(|(at, node)| self.node(at, node)).collect();
-        let value = json!({
-            "event": "ready", "ready_ms": ms(self.took),
-            "genesis": self.network.genesis.id().to_string(), "dir": self.network.dir(),
-            "nodes": nodes,
-            "accounts": self.accounts.iter().map(|(key, address, balance)| {
-                json!({ "key": key, "address": address, "balance": balance })
-            }).collect::<Vec<_>>(),
-            "gateway": self.gateway.shown(),
-            "sensor": { "address": self.sensor.address(), "stream": STREAM,
-                "key": self.network.dir().join(SENSOR_KEY) },
-        });
-        let file = self.network.dir().join(BANNER);
-        let mut text = self.text();
-        replace_private_file(&file, &text)?;
-        text.push_str(&format!("This text is also in {}.\n", file.display()));
-        if !is_quiet {
-            let last = self.nodes.len().saturating_sub(1);
-            text.push_str(&format!(
-                "Readings as they arrive at node {last}, with the time until they were final there \
-                 (UTC; --quiet hides them):\n"
-            ));
-        }
-        output.show(&value, || text)
-    }
-
-    fn node(&self, at: usize, node: &Node) -> serde_json::Value {
-        let api = format!("http://{}", node.api_addr());
-        let p2p = node.p2p_addr().to_string();
-        let key = self.network.key_file(at);
-        json!({ "node": node.id().to_string(), "api": api, "p2p": p2p, "key": key })
-    }
-
-    fn text(&self) -> String {
-        let dir = self.network.dir().display();
-        let count = self.nodes.len();
-        let number = self.network.genesis.network();
-        let took = self.took.as_secs_f64();
-        let mut text = format!(
-            "weft dev: {count} nodes, network {number}, ready in {took:.1} s\n\n  \
-             node  API                     QUIC             key\n"
-        );
-        for (at, node) in self.nodes.iter().enumerate() {
-            let api = format!("http://{}", node.api_addr());
-            let p2p = node.p2p_addr().to_string();
-            let key = self.network.key_file(at);
-            text.push_str(&format!("  {at:<4}  {api:<22}  {p2p:<15}  {}\n", key.display()));
-        }
-        if let Some(node) = self.nodes.first() {
-            let api = node.api_addr();
-            text.push_str(&format!("\n  explorer  http://{api}/ (open it in a browser)"));
-        }
-        let sensor = self.sensor.address();
-        text.push_str(&format!(
-            "\n  sensor    {sensor}\n            posts this machine's telemetry to node 0 \
-             once a second, in the stream {STREAM:?}\n  folder    {dir}\n"
-        ));
-        if let Some(gateway) = gateway_account(&self.network.dir().join("devices.toml")) {
-            let address = gateway.text(self.network.genesis.kind);
-            text.push_str(&format!("  gateway   {address}\n            signs plain readings\n"));
-        }
-        text.push_str("\n  account                     balance       address\n");
-        for (key, address, balance) in &self.accounts {
-            let name = key.rsplit(std::path::is_separator).next().unwrap_or(key);
-            text.push_str(&format!("  {name:<26}  {balance:<12}  {address}\n"));
-        }
-        text.push_str(&self.tries());
-        text.push_str(&self.gateway.tries());
-        text.push_str(
-            "\nStop with Ctrl-C. The next run continues this network; --reset starts a new one.\n",
-        );
-        text
-    }
-
-    /// Commands to copy into another terminal.
-    fn tries(&self) -> String {
-        let url = |node: Option<&Node>| node.map(|node| format!("http://{}", node.api_addr()));
-        let first = url(self.nodes.first()).unwrap_or_default();
-        let last = url(self.nodes.last()).unwrap_or_default();
-        let dir = quoted(&self.network.dir().display().to_string());
-        // The program as the user called it, since it may not be in `PATH`.
-        let weft = env::args().next().unwrap_or_else(|| "weft".to_owned());
-        format!(
-            "\nTry in another terminal:\n  export WEFT_NODE={first}\n  export DIR={dir}\n  \
-             export WEFT_DEVICES=$DIR/devices.toml\n  \
-             {weft} balance --key $DIR/demo0.key\n  \
-             {weft} send $({weft} address --key $DIR/demo1.key) 5000 --key $DIR/demo0.key \
-             | tee sent\n  \
-             {weft} proof $(head -1 sent) --out sent.proof\n  \
-             {weft} verify sent.proof --committee $DIR/genesis.toml\n  \
-             {weft} faucet --faucet-key $DIR/faucet.key --key $DIR/demo2.key\n  \
-             {weft} tail hall/temp --node {last} &\n  \
-             {weft} post hall/temp --data '{{\"v\":21.4,\"u\":\"Cel\"}}'\n  \
-             {weft} status\n  curl '{first}/v1/streams/{STREAM}/readings?limit=1'\n"
-        )
-    }
-}
-
 /// Whether a reading is an encrypted batch of a paid stream.
 pub(super) fn is_sealed(reading: &Reading) -> bool {
     ContentType(reading.content.content_type) == ContentType::SEALED_BATCH
-}
-
-/// Prints the command that buys the sensor's readings with a funded account.
-pub(super) fn offered(
-    offer: BodyId,
-    network: &Network,
-    node: &NodeClient,
-    output: Output,
-) -> Result<(), Failure> {
-    let weft = env::args().next().unwrap_or_else(|| "weft".to_owned());
-    let key = quoted(&network.dir().join("demo0.key").display().to_string());
-    let buy = format!("{weft} market buy {offer} --max 1000 --key {key} --node {}", node.url());
-    let page = format!("{}/market", node.url().to_string().trim_end_matches('/'));
-    let value = json!({ "event": "market", "offer": offer.to_string(), "buy": buy });
-    output.show(&value, || {
-        format!(
-            "\nThe sensor's readings are also for sale, for 1 base unit each, at \
-             {page} and with:\n  {buy}\n"
-        )
-    })
-}
-
-/// Quotes a text as one word for a shell.
-fn quoted(text: &str) -> String {
-    if text.chars().all(|c| c.is_ascii_alphanumeric() || "/._-".contains(c)) {
-        return text.to_owned();
-    }
-    format!("'{}'", text.replace('\'', "'\\''"))
 }
 
 /// Counts and latencies of readings that arrived and became final.
@@ -336,25 +176,6 @@ fn line(reading: &Reading, arrived: u64, took: Option<u64>) -> String {
 fn quantile(sorted: &[u64], percent: usize) -> Option<u64> {
     let rank = (sorted.len() * percent).div_ceil(100).max(1);
     sorted.get(rank - 1).copied()
-}
-
-/// Key file, address and balance of each account that the genesis funds and whose key is in the
-/// folder.
-pub(super) async fn accounts(
-    network: &Network,
-    node: &NodeClient,
-) -> Result<Vec<(String, String, String)>, Failure> {
-    let mut accounts = Vec::new();
-    for (name, _) in ACCOUNTS {
-        let file = network.dir().join(name);
-        if !is_taken(&file) {
-            continue;
-        }
-        let address = address_of(Some(&file))?.text(network.genesis.kind);
-        let balance = node.account(&address).await?.ledger.balance;
-        accounts.push((file.display().to_string(), address, balance));
-    }
-    Ok(accounts)
 }
 
 #[cfg(test)]

@@ -14,6 +14,7 @@ use weft_core::{
 use weft_node::{Node, NodeSettings};
 use weft_sdk::network::{START_TIME_MAX, fetch};
 
+use super::reach::api_url;
 use crate::{
     failure::Failure,
     governance::{DialogArgs, GovernorArgs, GovernorSession},
@@ -53,7 +54,7 @@ pub(super) async fn run(configs: Vec<NodeSettings>, output: Output) -> Result<Ve
 }
 
 async fn wait_until_ready(node: &Node) -> Result<(), Failure> {
-    let client = NodeClient::new(&format!("http://{}", node.api_addr()))?;
+    let client = NodeClient::new(&api_url(node))?;
     let mut until = Instant::now() + START_TIME_MAX;
     loop {
         match client.readiness().await {

@@ -1,0 +1,42 @@
+//! Reach of `weft dev`: this machine alone, or with `--lan` the local network too.
+//!
+//! Only the gateway and the API of node 0 open. Both still answer on loopback, so the addresses
+//! that programs of this machine use do not depend on the reach.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+
+use weft_node::Node;
+
+use crate::ports::loopback;
+
+/// The hosts that can connect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Reach {
+    Machine,
+    Lan,
+}
+
+impl Reach {
+    /// The socket of a service with `port`.
+    pub(super) fn listen(self, port: u16) -> SocketAddr {
+        match self {
+            Self::Machine => loopback(port),
+            Self::Lan => (Ipv4Addr::UNSPECIFIED, port).into(),
+        }
+    }
+
+    /// The addresses at which other machines reach the services; `None` if they cannot.
+    pub(super) fn hosts(self) -> Option<Vec<IpAddr>> {
+        if self == Self::Machine {
+            return None;
+        }
+        let interfaces = if_addrs::get_if_addrs().unwrap_or_default();
+        let usable = interfaces.iter().filter(|it| it.is_oper_up() && !it.is_loopback());
+        Some(usable.map(if_addrs::Interface::ip).filter(IpAddr::is_ipv4).collect())
+    }
+}
+
+/// The URL of the API of `node`, for programs of this machine.
+pub(super) fn api_url(node: &Node) -> String {
+    format!("http://{}", loopback(node.api_addr().port()))
+}
