@@ -36,25 +36,26 @@ async fn the_dag_stream_shows_attached_approved_and_ordered_transactions() {
     let api = Api::of(&node);
     assert_eq!(api.get("/v1/dag?rate=0").await.code(), (400, "parameter"));
     assert_eq!(api.get("/v1/dag?rate=201").await.code(), (400, "parameter"));
-    let mut beats = api.stream("/v1/dag?rate=200").await;
+    let mut events = api.stream("/v1/dag?rate=200").await;
     // The first event arrives once the subscription is complete.
-    assert_eq!(beats.next().await.unwrap().kind, "beat");
+    assert_eq!(events.next().await.unwrap().kind, "beat");
+    let mut beats = Beats::of(events);
     let account = Account::new(&world.genesis, 1);
     let first = api.post_body(&account.reading("hall", "1")).await.expect(201);
-    let vertex = until(&mut beats, "vertices", |vertex| vertex["id"] == first.text("id")).await;
+    let vertex = beats.find("vertices", |vertex| vertex["id"] == first.text("id")).await;
     assert_eq!((&vertex["kind"], &vertex["stream"]), (&"data".into(), &"hall".into()));
     assert_eq!(vertex["issuer"], account.address_text());
     let second = account.attach(account.reading("hall", "2"), [first.id(), TxId::ZERO]);
     api.post_transaction(&second).await.expect(201);
-    let child = until(&mut beats, "vertices", |child| child["id"] == second.id().to_string()).await;
+    let child = beats.find("vertices", |child| child["id"] == second.id().to_string()).await;
     assert_eq!(child["parents"], serde_json::json!([vertex["number"]]));
     let third = account.transfer(account.address(), 5, CommitRef::NONE);
     api.settle(&third).await.expect(201);
     let poor = account.transfer(account.address(), u64::MAX, CommitRef::NONE);
     let poor = api.settle(&poor).await.expect(201);
-    let poor = until(&mut beats, "vertices", |vertex| vertex["id"] == poor.text("id")).await;
+    let poor = beats.find("vertices", |vertex| vertex["id"] == poor.text("id")).await;
     assert_eq!(poor["kind"], "transfer");
-    let settled = until(&mut beats, "settled", |done| done["number"] == poor["number"]).await;
+    let settled = beats.find("settled", |done| done["number"] == poor["number"]).await;
     assert_eq!(settled["outcome"], "insufficient");
 }
 
@@ -112,7 +113,7 @@ async fn the_dag_stream_starts_with_the_requested_stored_transactions() {
     assert_eq!(column(&first["checkpoints"], "commit")[..2], commits);
     assert_eq!(first["attached"], 0);
     let third = api.post_body(&account.reading("hall", "3")).await.expect(201);
-    let next = until(&mut beats, "vertices", |_| true).await;
+    let next = Beats::of(beats).find("vertices", |_| true).await;
     assert_eq!(next["id"], third.text("id"), "no stored transaction is repeated");
     assert!(next["parents"].as_array().unwrap().contains(&first["vertices"][1]["number"]));
 }
@@ -177,12 +178,25 @@ fn column(list: &Value, field: &str) -> Vec<Value> {
     list.as_array().unwrap().iter().map(|item| item[field].clone()).collect()
 }
 
-/// The first matching item of `list` in the next events.
-async fn until(beats: &mut Events, list: &str, wanted: impl Fn(&Value) -> bool) -> Value {
-    loop {
-        let beat = beats.next().await.expect("beats go on").data;
-        if let Some(found) = beat[list].as_array().unwrap().iter().find(|item| wanted(item)) {
-            return found.clone();
+/// The events of the DAG stream. They are kept, because one event can have several awaited items.
+struct Beats {
+    events: Events,
+    received: Vec<Value>,
+}
+
+impl Beats {
+    const fn of(events: Events) -> Self {
+        Self { events, received: Vec::new() }
+    }
+
+    /// The first matching item of `list`.
+    async fn find(&mut self, list: &str, wanted: impl Fn(&Value) -> bool) -> Value {
+        loop {
+            let mut items = self.received.iter().flat_map(|beat| beat[list].as_array().unwrap());
+            if let Some(found) = items.find(|item| wanted(item)) {
+                return found.clone();
+            }
+            self.received.push(self.events.next().await.expect("beats go on").data);
         }
     }
 }

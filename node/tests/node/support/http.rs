@@ -1,6 +1,9 @@
 //! HTTP client for tests, with a reader of server-sent events.
 
-use std::{collections::VecDeque, time::Duration};
+use std::{
+    collections::VecDeque,
+    time::{Duration, Instant},
+};
 
 use reqwest::{Client, Response, StatusCode, header::HeaderMap};
 use serde_json::Value;
@@ -14,6 +17,9 @@ use weft_node::Node;
 
 /// Timeout of all waits in tests.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+
+/// Longest use of one event stream. An idle stream has events too, so a wait would never time out.
+const STREAM_TIME_MAX: Duration = Duration::from_secs(240);
 
 /// The API of one node.
 #[derive(Clone)]
@@ -148,7 +154,7 @@ impl Api {
             panic!("{path} with {header:?}: {}", response.text().await.unwrap());
         }
         assert_eq!(response.headers()["x-accel-buffering"], "no", "nginx must not buffer events");
-        Events { response, text: String::new(), ready: VecDeque::new() }
+        Events { response, text: String::new(), ready: VecDeque::new(), opened: Instant::now() }
     }
 
     /// Waits until commit `index` is certified.
@@ -191,6 +197,7 @@ pub(crate) struct Events {
     response: Response,
     text: String,
     ready: VecDeque<Event>,
+    opened: Instant,
 }
 
 #[derive(Clone, Debug)]
@@ -207,6 +214,7 @@ impl Events {
             if let Some(event) = self.ready.pop_front() {
                 return Some(event);
             }
+            assert!(self.opened.elapsed() < STREAM_TIME_MAX, "the awaited event does not come");
             let chunk = timeout(PATIENCE, self.response.chunk()).await.expect("an event in time");
             let chunk = chunk.ok()??;
             self.text.push_str(std::str::from_utf8(&chunk).unwrap());
