@@ -90,7 +90,7 @@ class Account:
 
         def is_settled() -> bool:
             account = site().get(f"/v1/accounts/{self.address}")
-            return bool(account["next"] == account["consumed"] + len(account["gaps"]))
+            return bool(account["next"] == account["consumed"])
 
         poll(f"the outcomes of {self.address}", is_settled)
         entries = site().get(f"/v1/accounts/{self.address}/history")["bodies"]
