@@ -138,6 +138,20 @@ fn only_lan_admits_other_hosts_and_the_folder_keeps_its_disk_limit() {
     }
 }
 
+/// Another test can take a free port between two runs, so one of the three may differ.
+#[test]
+fn the_gateway_keeps_its_random_ports() {
+    let (dir, port) = (tempfile::tempdir().unwrap(), base_port());
+    let [first, second] = [(); 2].map(|()| {
+        let process = dev(dir.path(), port, &["--nodes", "1", "--quiet"]);
+        let gateway = process.json()["gateway"].clone();
+        assert!(process.terminate().success());
+        gateway
+    });
+    let kept = ["mqtt", "http", "coap"].into_iter().filter(|name| first[name] == second[name]);
+    assert!(kept.count() >= 2, "{first} {second}");
+}
+
 #[test]
 fn dev_network_avoids_taken_ports() {
     let dir = tempfile::tempdir().unwrap();

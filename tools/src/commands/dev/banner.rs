@@ -25,6 +25,8 @@ use crate::{
     time::ms,
 };
 
+const OPEN: &str = "not encrypted, and anybody there can read and post";
+
 /// The banner: addresses, accounts and example commands.
 pub(super) struct Banner<'a> {
     pub(super) network: &'a Network,
@@ -78,7 +80,8 @@ impl Banner<'_> {
         let count = self.nodes.len();
         let number = self.network.genesis.network();
         let took = self.took.as_secs_f64();
-        format!("weft dev: {count} nodes, network {number}, ready in {took:.1} s")
+        let noun = if count == 1 { "node" } else { "nodes" };
+        format!("weft dev: {count} {noun}, network {number}, ready in {took:.1} s")
     }
 
     fn short_text(&self) -> String {
@@ -111,7 +114,7 @@ impl Banner<'_> {
         if hosts.is_empty() {
             hosts = "this machine has no address yet".to_owned();
         }
-        format!("{hosts}: MQTT {mqtt}, HTTP {http}, CoAP {coap}, explorer {api}; not encrypted")
+        format!("{hosts}: MQTT {mqtt}, HTTP {http}, CoAP {coap}, explorer {api}; {OPEN}")
     }
 
     fn full_text(&self) -> String {

@@ -2,11 +2,12 @@
 //!
 //! The gateway listens on its default ports if they are free and the network uses its default ports
 //! as well. A second local network always takes random ports, so two networks that start at the
-//! same time do not compete for the defaults.
+//! same time do not compete for the defaults. The folder keeps those ports, because sensors have
+//! them in their settings.
 //!
 //! The token of the device is stored in the folder, because the registry holds only hashes.
 
-use std::{env, path::Path, sync::Arc};
+use std::{env, net::SocketAddr, path::Path, sync::Arc};
 
 use weft_client::host::NodeClient;
 use weft_gateway::{
@@ -27,7 +28,7 @@ use crate::{
 };
 
 /// Files and folders of the gateway in the folder of the network.
-pub(super) const NAMES: [&str; 20] = [
+pub(super) const NAMES: [&str; 21] = [
     "gateway",
     "gateway.key",
     ACCOUNT_FILE,
@@ -48,7 +49,11 @@ pub(super) const NAMES: [&str; 20] = [
     "trace.toml.new",
     READER_KEYS_FOLDER,
     TOKEN_FILE,
+    PORTS_FILE,
 ];
+
+/// File with the ports of the last run: MQTT, HTTP and CoAP.
+const PORTS_FILE: &str = "gateway-ports.txt";
 
 /// File with the token of the demo device.
 const TOKEN_FILE: &str = "thermo-1.token";
@@ -80,25 +85,26 @@ impl DemoGateway {
         node.url().clone_into(&mut files.node);
         let first = network.members.first();
         let is_usual = first.is_some_and(|member| member.ports.api == API_PORT);
-        // Some systems let a socket on all interfaces share its port with one on loopback.
-        for listen in [&mut config.mqtt.listen, &mut config.http.listen] {
-            *listen = reach.listen(listen.port());
-            if !is_usual || ![loopback(listen.port()), *listen].into_iter().all(is_tcp_free) {
-                listen.set_port(0);
-            }
-        }
-        let coap = config.coap.listen.port();
-        config.coap.listen = reach.listen(coap);
-        if !is_usual || ![loopback(coap), config.coap.listen].into_iter().all(is_udp_free) {
-            config.coap.listen.set_port(0);
-        }
+        let ports_file = network.dir().join(PORTS_FILE);
+        let kept = weft_durable::read_text(&ports_file).unwrap_or_default();
+        let mut kept = kept.split_whitespace().map(str::parse::<u16>);
+        let mut select = |default: SocketAddr, is_free: fn(SocketAddr) -> bool| {
+            let other = kept.next().and_then(Result::ok).filter(|port| *port != default.port());
+            let mut wanted = is_usual.then_some(default.port()).into_iter().chain(other);
+            // Some systems let a socket on all interfaces share its port with one on loopback.
+            let free = wanted.find(|port| is_free(loopback(*port)) && is_free(reach.listen(*port)));
+            reach.listen(free.unwrap_or(0))
+        };
+        config.mqtt.listen = select(config.mqtt.listen, is_tcp_free);
+        config.http.listen = select(config.http.listen, is_tcp_free);
+        config.coap.listen = select(config.coap.listen, is_udp_free);
         let token = register(&config.gateway.devices_file, &network.dir().join(TOKEN_FILE))?;
         let page = format!("{}/#/stream/{DEVICE}%2Ftemp", node.url());
-        Ok(Self {
-            server: gateway::open(config.into(), Arc::default(), output).await?,
-            token,
-            page,
-        })
+        let server = gateway::open(config.into(), Arc::default(), output).await?;
+        let Addresses { mqtt, http, coap, .. } = server.addresses();
+        let ports = format!("{} {} {}\n", mqtt.port(), http.port(), coap.port());
+        replace_private_file(&ports_file, &ports)?;
+        Ok(Self { server, token, page })
     }
 
     /// The addresses for programs of this machine.
