@@ -104,7 +104,8 @@ fn prints_commands_to_copy_and_stops_on_a_signal() {
 #[cfg(target_os = "linux")]
 #[test]
 fn only_lan_admits_other_hosts_and_the_folder_keeps_its_disk_limit() {
-    let (dir, port) = (tempfile::tempdir().unwrap(), base_port());
+    let dir = tempfile::tempdir().unwrap();
+    let port = base_port();
     let config = || fs::read_to_string(dir.path().join("weft-dev/node0.toml")).unwrap();
     let other = |local: &Value| {
         local.as_str().unwrap().trim_start_matches("http://").replace("127.0.0.1", "127.0.0.2")
@@ -141,7 +142,8 @@ fn only_lan_admits_other_hosts_and_the_folder_keeps_its_disk_limit() {
 /// Another test can take a free port between two runs, so one of the three may differ.
 #[test]
 fn the_gateway_keeps_its_random_ports() {
-    let (dir, port) = (tempfile::tempdir().unwrap(), base_port());
+    let dir = tempfile::tempdir().unwrap();
+    let port = base_port();
     let [first, second] = [(); 2].map(|()| {
         let process = dev(dir.path(), port, &["--nodes", "1", "--quiet"]);
         let gateway = process.json()["gateway"].clone();
