@@ -61,4 +61,6 @@ pub use self::{
     token::{QueryToken, TokenQuery},
     token_session::{ReadableStream, TokenSession},
 };
+#[doc(hidden)]
+pub use self::store::{ChunkMessages, ErasureFilter, SegmentHead, StreamLayout};
 use crate::seal::random;

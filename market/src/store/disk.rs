@@ -11,6 +11,7 @@
 
 use std::{
     fmt,
+    ops::Range,
     path::Path,
     sync::{Mutex, OnceLock, PoisonError},
 };
@@ -61,6 +62,22 @@ impl FjallStore {
         }
     }
 
+    fn list_keys(
+        &self,
+        keys: Range<Vec<u8>>,
+        limit: usize,
+    ) -> Result<Vec<(Vec<u8>, Bytes)>, StoreError> {
+        self.check_failure()?;
+        let found = self.records.range(keys).take(limit);
+        let record = |guard: fjall::Guard| {
+            let (key, value) = guard.into_inner()?;
+            let key = key.get(1..).unwrap_or_default().to_vec();
+            Ok((key, Bytes::copy_from_slice(&value)))
+        };
+        let found: fjall::Result<Vec<_>> = found.map(record).collect();
+        found.map_err(|error| self.stop("cannot read records", &error))
+    }
+
     /// Stops the store, and returns the first failure.
     fn stop(&self, what: &str, error: &fjall::Error) -> StoreError {
         let first = self.failure.get_or_init(|| describe(what, error, self.directory.path()));
@@ -102,16 +119,17 @@ impl Store for FjallStore {
         from: &[u8],
         limit: usize,
     ) -> Result<Vec<(Vec<u8>, Bytes)>, StoreError> {
-        self.check_failure()?;
-        let end = vec![(table as u8).saturating_add(1)];
-        let found = self.records.range(disk_key(table, from)..end).take(limit);
-        let record = |guard: fjall::Guard| {
-            let (key, value) = guard.into_inner()?;
-            let key = key.get(1..).unwrap_or_default().to_vec();
-            Ok((key, Bytes::copy_from_slice(&value)))
-        };
-        let found: fjall::Result<Vec<_>> = found.map(record).collect();
-        found.map_err(|error| self.stop("cannot read records", &error))
+        self.list_keys(disk_key(table, from)..vec![(table as u8).saturating_add(1)], limit)
+    }
+
+    fn list_between(
+        &self,
+        table: Table,
+        from: &[u8],
+        end: &[u8],
+        limit: usize,
+    ) -> Result<Vec<(Vec<u8>, Bytes)>, StoreError> {
+        self.list_keys(disk_key(table, from)..disk_key(table, end), limit)
     }
 
     fn reclaim(&self) -> Result<(), StoreError> {

@@ -113,6 +113,20 @@ pub trait Store: Send + Sync {
         limit: usize,
     ) -> Result<Vec<(Vec<u8>, Bytes)>, StoreError>;
 
+    /// As [`Self::list`], for the keys below `end`. Skips no deleted records beyond that key.
+    #[doc(hidden)]
+    fn list_between(
+        &self,
+        table: Table,
+        from: &[u8],
+        end: &[u8],
+        limit: usize,
+    ) -> Result<Vec<(Vec<u8>, Bytes)>, StoreError> {
+        let mut records = self.list(table, from, limit)?;
+        records.retain(|(key, _)| key.as_slice() < end);
+        Ok(records)
+    }
+
     /// Returns the space of deleted records to the file system, if that is much. Can take minutes.
     fn reclaim(&self) -> Result<(), StoreError> {
         Ok(())

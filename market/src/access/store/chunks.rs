@@ -18,8 +18,8 @@ use weft_core::{
 };
 
 use super::{
-    PAGE, PrivateStore, Records, erasures::SWEPT, fleet::FIRST, numbered, single, split,
-    split_array,
+    PAGE, PrivateStore, Records, erasures::SWEPT, fleet::FIRST, layout::NUMBERS, numbered, single,
+    split, split_array,
 };
 use crate::{
     access::blinding::seal_blinded,
@@ -85,8 +85,7 @@ impl PrivateStore {
         let (messages, readings): (Vec<_>, _) = readings.into_iter().unzip();
         let last = *messages.last().expect("a chunk has a reading");
         let (sealed, chunk_key) = seal_blinded(sequence, readings).expect("the readings fit");
-        let numbers = [sequence].into_iter().chain(messages.iter().copied());
-        let numbers = Vec::from_iter(numbers.flat_map(u64::to_le_bytes));
+        let numbers = encode_pending(sequence, &messages);
         let head = ChunkHead { batch: sealed.batch, key: chunk_key, body: BodyId::ZERO };
         let mut writes = more(sequence);
         stream.set_length(sequence + 1, &mut writes);
@@ -121,6 +120,10 @@ impl PrivateStore {
         let key = stream.key();
         let last = messages.last().copied().unwrap_or(message);
         let mut writes = WriteBatch::default();
+        if *stream != PrivateStream::fleet() {
+            let numbers = encode_pending(head.batch.chunk, &messages);
+            writes.put(Table::Single, &numbered(&single(NUMBERS, &key), last), numbers);
+        }
         ChunkHead { body, ..head }.put(&key, &mut writes);
         writes.remove(Table::Single, &numbered(&single(PENDING, &key), last));
         self.writer.write(writes).await?;
@@ -149,6 +152,12 @@ impl PrivateStore {
             let pending = single(PENDING, &stream.key());
             if self.records.query(move |records| records.first_from(&pending, 0)).await?.is_some() {
                 return Ok(false);
+            }
+            let own = key.clone();
+            let index = self.records.query(move |records| records.index_removal(&own)).await?;
+            if !index.is_empty() {
+                self.writer.write(index).await?;
+                continue;
             }
             let length = self.length(stream).await?;
             let own = key.clone();
@@ -180,12 +189,23 @@ impl PrivateStore {
         self.records.query(move |records| records.counter(&key)).await
     }
 
+    /// Whether a receiver of [`Self::follow`] exists for `stream`.
+    #[doc(hidden)]
+    pub fn is_followed(&self, stream: &PrivateStream) -> bool {
+        let followers = self.followers.lock().unwrap_or_else(PoisonError::into_inner);
+        !followers.is_empty() && followers.get(&stream.key()).is_some_and(|it| !it.is_closed())
+    }
+
     /// Notifies of each chunk of `stream` that becomes readable.
     pub fn follow(&self, stream: &PrivateStream) -> watch::Receiver<()> {
         let mut followers = self.followers.lock().unwrap_or_else(PoisonError::into_inner);
         followers.retain(|_, sender| !sender.is_closed());
         followers.entry(stream.key()).or_insert_with(|| watch::channel(()).0).subscribe()
     }
+}
+
+fn encode_pending(sequence: u64, messages: &[u64]) -> Vec<u8> {
+    [sequence].iter().chain(messages).copied().flat_map(u64::to_le_bytes).collect()
 }
 
 /// Decodes the sequence and the messages of a pending chunk.

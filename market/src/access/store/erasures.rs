@@ -3,8 +3,8 @@
 //! A swept chunk becomes a gap. Its other readings move to a **remnant** under a new key, because
 //! only the deletion of the old key makes the old ciphertext unreadable.
 //!
-//! Invariant: an erasure is never removed. A chunk, its gap, its remnant and the position of the
-//! sweep change in one batch, so a crash only repeats a page.
+//! Invariant: an erasure is never removed. A chunk, its gap, its remnant, its segment and the
+//! position of the sweep change in one batch, so a crash only repeats a page.
 
 use std::ops::Range;
 
@@ -125,6 +125,7 @@ impl Records {
             let Some(left) = filter.cut(part)? else { continue };
             let sequence = part.end() - 1;
             remove_chunk(&key, sequence, &mut writes);
+            self.remove_segments(&key, &(sequence..part.end()), &mut writes)?;
             Gap { sequences: sequence..part.end(), is_erased: true }.put(&key, &mut writes);
             if let Part::Cut(chunk) = left {
                 put_remnant(&key, chunk, &mut writes);

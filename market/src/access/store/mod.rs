@@ -3,6 +3,7 @@
 //! ```text
 //! Single      s | stream 68                 number of chunks 8 | name
 //! Single      p | stream 68 | last message  sequence 8 | messages 8 each; until the batch is final
+//! Single      q | stream 68 | last message  the same, once the batch is final; not for the fleet
 //! Chunk       stream 68 | sequence          batch 123 | key 32 | body 32, or zero until then
 //! Ciphertext  stream 68 | sequence          sealed chunk
 //! Single      g | stream 68 | last sequence start 8 | end 8 of a gap | 1, if an erasure made it
@@ -13,6 +14,9 @@
 //! Single      w | stream 68                 sequence 8 after the swept chunks | their erasures 8
 //! Single      c | stream 68 | sequence      remnant: body 32 | batch 123 | key 32 | own batch 123
 //! Ciphertext  stream 68 | sequence          of a remnant: indexes 2 each | sealed readings
+//! Single      y | stream 68 | last sequence segment: chunks 16 | times 16 | erasures 8 | pieces 8
+//!                                           | summary
+//! Single      z | stream 68 | chunks 16 | erasures | number   piece of a segment
 //! Single      d | reason 1                  1, while the files hold deleted readings
 //! Single      e | stream 68                 sequence 8 after the fleet chunks that were read
 //! Single      k | device 36 | account 32    secret 32 of the query tokens
@@ -35,6 +39,7 @@ mod commands;
 mod erasures;
 mod fleet;
 mod gaps;
+mod layout;
 mod listing;
 mod local;
 mod parts;
@@ -43,6 +48,7 @@ mod receipts;
 mod release;
 mod retention;
 mod roots;
+mod segments;
 
 use std::{
     collections::BTreeMap,
@@ -59,9 +65,11 @@ use weft_core::codec::{Decode, Reader};
 pub use self::{
     chunks::{PendingChunk, PrivateStream},
     commands::{CommandPage, StoredCommand},
+    layout::{ChunkMessages, ErasureFilter, StreamLayout},
     local::LocalChunk,
     parts::RemainingPage,
     retention::Deletion,
+    segments::SegmentHead,
 };
 use crate::{
     drive::GroupCommitWriter,
@@ -142,8 +150,32 @@ impl Records {
 
     /// Reads the first record with `prefix` whose number is at least `from`.
     fn first_from(&self, prefix: &[u8], from: u64) -> Result<Option<Bytes>, StoreError> {
-        let found = self.0.list(Table::Single, &numbered(prefix, from), 1)?.pop();
-        Ok(found.filter(|(key, _)| key.starts_with(prefix)).map(|(_, value)| value))
+        let found = self.0.list_between(Table::Single, &numbered(prefix, from), &end_of(prefix), 1);
+        Ok(found?.pop().map(|(_, value)| value))
+    }
+
+    /// Visits the records with `prefix` from the number `from` on, until `visit` returns false.
+    fn scan(
+        &self,
+        prefix: &[u8],
+        from: u64,
+        mut visit: impl FnMut(&[u8], &Bytes) -> Result<bool, StoreError>,
+    ) -> Result<(), StoreError> {
+        let mut from = numbered(prefix, from);
+        let end = end_of(prefix);
+        // The pages grow, because most callers need one record.
+        let mut limit = 2;
+        loop {
+            let page = self.0.list_between(Table::Single, &from, &end, limit)?;
+            for (key, value) in &page {
+                if !visit(key, value)? {
+                    return Ok(());
+                }
+            }
+            let Some((last, _)) = page.get(limit - 1) else { return Ok(()) };
+            from = [last.as_slice(), &[0]].concat();
+            limit = PAGE.min(8 * limit);
+        }
     }
 
     /// Reads all records of a kind. The keys are returned without the kind.
@@ -172,6 +204,11 @@ fn single(kind: u8, id: &[u8]) -> Vec<u8> {
 
 fn numbered(prefix: &[u8], number: u64) -> Vec<u8> {
     [prefix, &number.to_be_bytes()].concat()
+}
+
+/// A key above all numbered keys with `prefix`.
+fn end_of(prefix: &[u8]) -> Vec<u8> {
+    [prefix, &[u8::MAX; 9]].concat()
 }
 
 /// Decodes the start of a record, and returns the rest.

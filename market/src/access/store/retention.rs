@@ -23,6 +23,14 @@ pub enum Deletion {
     Expiry,
 }
 
+/// The deletion of the oldest chunks of a stream.
+struct ExpiredChunks {
+    writes: WriteBatch,
+    count: u64,
+    /// The sequence after these chunks.
+    end: u64,
+}
+
 impl Deletion {
     fn key(self) -> [u8; 2] {
         [DELETED, self as u8]
@@ -80,19 +88,34 @@ impl Records {
         Ok(split(split_array::<8>(&value, what)?.1, what)?.0)
     }
 
-    /// Returns the writes that delete one page of chunks, and the number of those chunks. A gap
-    /// stays until a chunk after it expires.
+    /// Returns the writes that delete one page of chunks with their index, and the number of those
+    /// chunks.
     fn expire_page(
         &self,
         stream: &PrivateStream,
         limit: Time,
     ) -> Result<(WriteBatch, u64), StoreError> {
+        let ExpiredChunks { mut writes, count, end } = self.expired_chunks(stream, limit)?;
+        if count > 0 {
+            self.remove_segments(&stream.key(), &(0..end), &mut writes)?;
+            self.remove_numbers(&stream.key(), end, &mut writes)?;
+        }
+        Ok((writes, count))
+    }
+
+    /// A gap stays until a chunk after it expires.
+    fn expired_chunks(
+        &self,
+        stream: &PrivateStream,
+        limit: Time,
+    ) -> Result<ExpiredChunks, StoreError> {
         let key = stream.key();
         let mut next = self.first(&key)?;
         let mut before = self.expired_before(&key)?;
         let mut writes = WriteBatch::default();
         let mut passed = WriteBatch::default();
         let mut count = 0;
+        let mut end = next;
         while count == 0 {
             let parts = self.parts(stream, next..u64::MAX)?;
             if parts.is_empty() {
@@ -110,7 +133,7 @@ impl Records {
                 };
                 let Some(newest) = newest else { continue };
                 if newest >= limit {
-                    return Ok((writes, count));
+                    return Ok(ExpiredChunks { writes, count, end });
                 }
                 before = before.max(Time::from_millis(newest.as_millis() + 1));
                 writes.extend(std::mem::take(&mut passed));
@@ -119,8 +142,9 @@ impl Records {
                 writes.put(Table::Single, &single(FIRST, &key), first);
                 Deletion::Expiry.mark(&mut writes);
                 count += 1;
+                end = next;
             }
         }
-        Ok((writes, count))
+        Ok(ExpiredChunks { writes, count, end })
     }
 }
