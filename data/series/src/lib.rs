@@ -9,6 +9,7 @@
 
 mod answer;
 mod block;
+mod further;
 mod intervals;
 mod memory;
 mod query;
@@ -18,6 +19,8 @@ mod summary;
 
 pub use weft_formats::series::{Selector, Tags, TagsError};
 
+#[doc(hidden)]
+pub use self::further::{FurtherError, FurtherSensor, FurtherSeries, FurtherSource};
 pub use self::{
     answer::{Interval, Series, SeriesPage, TimeSpan},
     block::{BLOCK_ROWS_MAX, Block, Visible},
