@@ -8,7 +8,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
-use super::{Backlog, FreeSpace, Store, StoreError};
+use super::{Arrivals, Backlog, FreeSpace, Store, StoreError};
 use crate::lock::lock;
 
 /// Maximum size of a message with its keys, in bytes.
@@ -18,6 +18,7 @@ const MESSAGE_BYTES: u64 = 32 * 1024;
 pub(crate) struct CurrentStore {
     dir: PathBuf,
     state: Mutex<Result<Arc<Store>, String>>,
+    pub(crate) arrivals: Arrivals,
 }
 
 impl CurrentStore {
@@ -25,7 +26,8 @@ impl CurrentStore {
     pub(crate) fn open(dir: PathBuf) -> Result<Self, StoreError> {
         let store = Store::open(&dir).and_then(|store| store.detect_copy(&dir).map(|()| store));
         let store = store.map_err(|error| explained(error, &dir))?;
-        Ok(Self { dir, state: Mutex::new(Ok(Arc::new(store))) })
+        let arrivals = Arrivals::new(store.first_new_id);
+        Ok(Self { dir, state: Mutex::new(Ok(Arc::new(store))), arrivals })
     }
 
     fn state(&self) -> MutexGuard<'_, Result<Arc<Store>, String>> {

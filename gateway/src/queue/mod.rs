@@ -10,6 +10,7 @@
 //! or a [`HeldRecord`] refers to it. Each transition is one atomic batch, which is durable before
 //! anything is reported or sent. So a crash loses no message, and the same body is sent again.
 
+mod arrivals;
 mod backlog;
 mod batch;
 mod blocked;
@@ -40,6 +41,7 @@ mod write_batch;
 mod writer;
 
 pub(crate) use self::derived::has_derived_name;
+pub(crate) use arrivals::{Arrival, Arrivals};
 pub(crate) use backlog::{Backlog, Limits, Packing, QueueStats, ScheduledBatch, ScheduledMember};
 pub(crate) use batch::{BodyContent, NextBody, member_of, next_body};
 pub(crate) use current::CurrentStore;

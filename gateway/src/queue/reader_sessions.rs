@@ -10,9 +10,15 @@ use weft_core::{
     time::Time,
 };
 
-use super::{Store, StoreError, WriteBatch, store::key};
+use super::{
+    Store, StoreError, WriteBatch,
+    store::{key, little},
+};
 
 const PREFIX: u8 = b'e';
+
+/// Kind of the record with [`ReaderProgress::live`]. Older programs refuse a longer session.
+const LIVE_PREFIX: u8 = b'p';
 
 /// Maximum sessions of all logins.
 const SESSIONS_MAX: usize = 256;
@@ -36,6 +42,8 @@ pub(crate) struct ReaderKey {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ReaderProgress {
     pub(crate) cursor: LedgerCursor,
+    /// Position in the private readings, if the session gets them.
+    pub(crate) live: Option<u64>,
     /// Packet identifier of the first message with QoS 1.
     pub(crate) packet_id: NonZeroU16,
     /// Number of messages with QoS 1 from here on that were sent before.
@@ -76,7 +84,7 @@ impl ReaderKey {
 
 impl Encode for ReaderRecord {
     fn encode(&self, out: &mut Vec<u8>) {
-        let ReaderProgress { cursor, packet_id, sent } = self.progress;
+        let ReaderProgress { cursor, packet_id, sent, .. } = self.progress;
         out.extend(self.expiry_s.to_le_bytes());
         out.extend(self.used.as_millis().to_le_bytes());
         out.extend(cursor.commit.to_le_bytes());
@@ -100,7 +108,7 @@ impl Decode for ReaderRecord {
         let cursor =
             LedgerCursor { commit: reader.u64()?, number: reader.u32()?, row: reader.u32()? };
         let packet_id = NonZeroU16::new(reader.u16()?).ok_or(invalid("packet id", "not 0"))?;
-        let progress = ReaderProgress { cursor, packet_id, sent: reader.u16()? };
+        let progress = ReaderProgress { cursor, live: None, packet_id, sent: reader.u16()? };
         let mut subscriptions = Vec::new();
         while reader.remaining() > 0 {
             let filter = str::from_utf8(reader.blob("filter", FILTER_BYTES_MAX)?);
@@ -121,7 +129,11 @@ impl Store {
         &self,
         key: ReaderKey,
     ) -> Result<Option<ReaderRecord>, StoreError> {
-        self.records.get(key.to_bytes())?.map(|value| decoded(&value)).transpose()
+        let key = key.to_bytes();
+        let Some(value) = self.records.get(&key)? else { return Ok(None) };
+        let mut record = decoded(&value)?;
+        record.progress.live = self.records.get(live_key(&key))?.and_then(|value| little(&value));
+        Ok(Some(record))
     }
 
     /// Stores a session durably, and returns whether there was room for it. A new session first
@@ -137,6 +149,9 @@ impl Store {
             || self.make_room_for_reader(key, has_expired, &mut writes)?;
         if has_room {
             writes.insert(key.to_bytes(), record.to_bytes());
+            if let Some(position) = record.progress.live {
+                writes.insert(live_key(&key.to_bytes()), position.to_le_bytes());
+            }
             writes.commit(None)?;
         }
         Ok(has_room)
@@ -145,7 +160,7 @@ impl Store {
     /// Removes the session of a reader durably.
     pub(crate) fn remove_reader_session(&self, key: ReaderKey) -> Result<(), StoreError> {
         let mut writes = self.write_batch();
-        writes.remove(key.to_bytes());
+        remove_session(&key.to_bytes(), &mut writes);
         writes.commit(None)
     }
 
@@ -162,7 +177,7 @@ impl Store {
             let (key, value) = item.into_inner()?;
             let record = decoded(&value)?;
             if has_expired(&record) {
-                writes.remove(key);
+                remove_session(&key, writes);
                 continue;
             }
             count += 1;
@@ -174,9 +189,18 @@ impl Store {
             return Ok(true);
         }
         let Some((_, oldest)) = own.into_iter().min() else { return Ok(false) };
-        writes.remove(oldest);
+        remove_session(&oldest, writes);
         Ok(true)
     }
+}
+
+fn live_key(session: &[u8]) -> Vec<u8> {
+    key(LIVE_PREFIX, session.get(1..).unwrap_or_default())
+}
+
+fn remove_session(session: &[u8], writes: &mut WriteBatch<'_>) {
+    writes.remove(session);
+    writes.remove(live_key(session));
 }
 
 fn decoded(value: &[u8]) -> Result<ReaderRecord, StoreError> {
@@ -191,7 +215,7 @@ mod tests {
 
     fn record(used: u64) -> ReaderRecord {
         let cursor = LedgerCursor { commit: 3, number: 4, row: 5 };
-        let progress = ReaderProgress { cursor, packet_id: NonZeroU16::MAX, sent: 6 };
+        let progress = ReaderProgress { cursor, live: None, packet_id: NonZeroU16::MAX, sent: 6 };
         let filter = "#".to_owned();
         let subscription =
             SubscriptionRecord { filter, is_acknowledged: true, retain_as_published: false, id: 7 };

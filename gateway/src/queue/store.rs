@@ -12,6 +12,7 @@
 //! v | device               -> day 8 | work 8                           written by the sender
 //! s | device | 0 | client 32 -> session  of an MQTT client (`sessions`)
 //! e | login 32 | client 32   -> session  of an MQTT reader (`reader_sessions`)
+//! p | login 32 | client 32   -> position 8   of that session in the private readings
 //! c | stream               -> next chunk of a private stream (`restored`)
 //! d | stream               -> origin 8 | last 8   progress of a derived stream (`derived`)
 //! m | name                 -> counters, the format number (`migrate`), rights (`commands`)
@@ -23,11 +24,12 @@
 use std::{
     collections::HashSet,
     mem,
+    ops::Range,
     path::Path,
     sync::{Mutex, MutexGuard},
 };
 
-use fjall::{Keyspace, KeyspaceCreateOptions, OwnedWriteBatch};
+use fjall::{Keyspace, KeyspaceCreateOptions, OwnedWriteBatch, Readable as _};
 use weft_core::{
     codec::Decode as _,
     digest::{BodyId, GenesisId},
@@ -255,6 +257,17 @@ impl Store {
         self.records
             .range(waiting(flow, MessageId(0))..waiting(flow, MessageId(u64::MAX)))
             .map(entry)
+    }
+
+    /// Returns the messages of one flow with these `numbers` that are not final at this moment.
+    /// Later writes do not change the result.
+    pub(crate) fn snapshot_of(
+        &self,
+        flow: &DeviceName,
+        numbers: &Range<u64>,
+    ) -> impl Iterator<Item = Result<Entry, StoreError>> + use<> {
+        let keys = waiting(flow, MessageId(numbers.start))..waiting(flow, MessageId(numbers.end));
+        self.database.snapshot().range(&self.records, keys).map(entry)
     }
 
     /// Returns all waiting messages: those that are not final, not in flight and not held.

@@ -22,7 +22,7 @@ use tokio::{
 use weft_core::time::Time;
 
 use super::{
-    Backlog, ConfirmedAcks, Content, Entry, Packing, Store, StoreError, WriteBatch,
+    Arrivals, Backlog, ConfirmedAcks, Content, Entry, Packing, Store, StoreError, WriteBatch,
     dedup::Deduplicator, store::Usage,
 };
 use crate::{
@@ -136,8 +136,10 @@ impl Writer {
     pub(crate) fn run(
         mut self,
         mut incoming: mpsc::Receiver<Incoming>,
+        arrivals: &Arrivals,
         runtime: &Handle,
     ) -> mpsc::Receiver<Incoming> {
+        arrivals.reopen(self.next_id);
         while self.store.failure().is_none() {
             let next = runtime.block_on(async {
                 tokio::select! {
@@ -157,12 +159,12 @@ impl Writer {
             {
                 group.push(next);
             }
-            self.write(group);
+            self.write(group, arrivals);
         }
         incoming
     }
 
-    fn write(&mut self, incoming: Vec<Incoming>) {
+    fn write(&mut self, incoming: Vec<Incoming>, arrivals: &Arrivals) {
         let store = self.store.clone();
         let mut writes = store.write_batch();
         let mut group = Group::default();
@@ -196,6 +198,9 @@ impl Writer {
             // Published before the sender can report the next stage.
             self.publish_accepted(&group);
             self.schedule(&mut group, followed_ms);
+            if let Some((last, _)) = group.entries.last() {
+                arrivals.announce(group.entries.iter().map(|(entry, _)| entry), last.id.0 + 1);
+            }
         }
         // Newest first: a connection waits for its oldest message, so it wakes once and finds the
         // results of all its messages.

@@ -20,6 +20,7 @@ mod fleet_seal;
 mod health;
 mod http;
 mod links;
+mod live;
 mod login;
 mod mqtt;
 mod nodes;

@@ -73,7 +73,7 @@ impl TestNetwork {
         .await
     }
 
-    async fn start_node(
+    pub(crate) async fn start_node(
         &self,
         seed: &Seed,
         clock: NodeClock,

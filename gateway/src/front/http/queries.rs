@@ -81,9 +81,10 @@ const fn classify(error: &QueryError) -> (StatusCode, &'static str) {
         QueryError::Timeout | QueryError::TooLarge(_) | QueryError::Series(_) => {
             (StatusCode::BAD_REQUEST, "parameter")
         }
-        QueryError::Temporary(_) | QueryError::NoService | QueryError::Busy => {
-            (StatusCode::SERVICE_UNAVAILABLE, "busy")
-        }
+        QueryError::Temporary(_)
+        | QueryError::Queue(_)
+        | QueryError::NoService
+        | QueryError::Busy => (StatusCode::SERVICE_UNAVAILABLE, "busy"),
     }
 }
 

@@ -2,22 +2,30 @@
 //!
 //! ```text
 //! source    the streams that a token opens
-//! outline   times, tags and fields of the chunks of a stream; kept between queries
+//! view      the readings of one stream in a range; kept for one query
+//! merge     orders the blocks of segments
+//! outline   the segments that only the memory has; kept between queries
+//! index     the segments in the private store
+//! segment   consecutive chunks, with their times
+//! pack      the values of a segment
 //! catalog   tags and fields of some readings
-//! rows      the decoded readings of one stream in a range; kept for one query
 //! scanner   decodes chunks, within the time of the query
 //! ```
 //!
-//! A gateway has no index on disk, because that would be a second copy of the readings to erase.
+//! The [live readings](crate::live) use all of these but `source`.
 //!
 //! Invariant: the result of a query, and also its error, leaves only after the ledger has allowed
 //! each read again, and the access receipts are on disk.
 
 mod catalog;
+mod index;
+mod merge;
 mod outline;
-mod rows;
+mod pack;
 mod scanner;
+mod segment;
 mod source;
+mod view;
 
 use std::{
     sync::{Arc, Weak},
@@ -35,8 +43,15 @@ use weft_market::{
 };
 use weft_series::SeriesError;
 
-pub(crate) use self::source::PrivateSource;
-use self::{outline::Outlines, scanner::Scanner};
+pub(crate) use self::{
+    catalog::NAME_BYTES,
+    index::maintain_index,
+    outline::Outlines,
+    scanner::{Found, Scanner, Scope},
+    segment::Segment,
+    source::PrivateSource,
+    view::{LastView, StreamView, clip, erased_spans},
+};
 use super::ChunkStore;
 use crate::device::DeviceDirectory;
 
@@ -47,7 +62,7 @@ const QUERIES_MAX: usize = 2;
 const QUERY_TIME_MAX: Duration = Duration::from_secs(20);
 
 /// Maximum size of the rows of one stream in a query, and of its tags and fields, in bytes.
-const MEMORY_BYTES_MAX: usize = 64 << 20;
+pub(crate) const MEMORY_BYTES_MAX: usize = 64 << 20;
 
 /// Failure of a query.
 #[derive(Debug, thiserror::Error)]
@@ -66,6 +81,8 @@ pub(crate) enum QueryError {
     Temporary(Denial),
     #[error("this gateway serves no private streams, or is starting or stopping")]
     NoService,
+    #[error("{0}; retry later")]
+    Queue(String),
     #[error("the gateway runs too many queries; retry later")]
     Busy,
     #[error(

@@ -1,43 +1,41 @@
-//! Outline: times, tags and fields of the segments of a stream, so that a query skips most chunks.
+//! Outline: the segments of a stream that the store lacks, kept in memory between queries.
 //!
-//! Readings arrive in any order, and a batch shows only the times of whole messages. So each chunk
-//! is decoded once. An outline has no values, and belongs to one start of a Grant.
+//! These are the newest chunks, the chunks around the start of a Grant, and all fleet chunks. An
+//! outline has no values, and belongs to one start of a Grant.
 //!
-//! Invariant: a final chunk only loses readings, so the times of a segment stay a valid bound. Tags
-//! and fields of a segment that may have lost readings are read again.
+//! Invariant: a segment that may have lost readings is read again.
 
 use std::{
-    collections::BTreeSet,
+    collections::BTreeMap,
     ops::Range,
     sync::{Arc, Mutex},
 };
 
 use quick_cache::{Weighter, unsync::Cache};
 use weft_core::{address::Address, time::Time};
-use weft_market::access::{PrivateStream, ReadableStream};
+use weft_market::access::{PrivateStream, StreamLayout};
+use weft_series::Row;
 
 use super::{
     QueryError,
     catalog::Catalog,
-    scanner::{Found, Scanner},
+    index::Index,
+    scanner::{Scanner, Scope},
+    segment::{Extent, SEGMENT_CHUNKS, SEGMENT_READINGS, Segment, holes},
 };
 use crate::lock::lock;
 
 /// Maximum size of all outlines, in bytes. An evicted outline is built again.
-const OUTLINES_BYTES_MAX: u64 = 64 << 20;
+const OUTLINES_BYTES_MAX: u64 = 32 << 20;
 
 /// Maximum size of the catalogs of one outline, in bytes. Each query reads further ones again.
 const CATALOGS_BYTES_MAX: usize = 1 << 20;
 
-/// Approximate size of an empty outline with its key, in bytes.
-const OUTLINE_BYTES: usize = 512;
-
-/// Chunks and readings up to which a segment takes the next page.
-const SEGMENT_CHUNKS: u64 = 256;
-const SEGMENT_READINGS: usize = 4_096;
+/// Approximate size of an outline with its key and its first node, in bytes.
+const OUTLINE_BYTES: usize = 2_048;
 
 /// The outlines of recent queries.
-pub(super) struct Outlines(Mutex<Cache<OutlineKey, Outline, ByBytes>>);
+pub(crate) struct Outlines(Mutex<Cache<OutlineKey, Outline, ByBytes>>);
 
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct OutlineKey {
@@ -51,188 +49,170 @@ struct OutlineKey {
 struct ByBytes;
 
 #[derive(Clone, Default)]
-pub(super) struct Outline {
-    /// Ascending by chunk. Chunks without visible readings need no segment.
-    segments: Vec<Segment>,
-    /// Sequence of the first chunk that was not decoded yet.
-    next: u64,
-    /// Sequence below which the store has deleted or rewritten all chunks.
-    kept: u64,
-    catalogs: Catalogs,
-}
-
-/// The different catalogs of an outline. Most segments have the same one.
-#[derive(Clone, Default)]
-struct Catalogs {
-    all: BTreeSet<Arc<Catalog>>,
-    bytes: usize,
-}
-
-/// Consecutive chunks.
-#[derive(Clone)]
-struct Segment {
-    extent: Extent,
-    /// `None` beyond [`CATALOGS_BYTES_MAX`].
-    catalog: Option<Arc<Catalog>>,
-}
-
-/// Bounds of some readings.
-#[derive(Clone, Default)]
-struct Extent {
-    chunks: Range<u64>,
-    times: Range<u64>,
-    readings: usize,
+struct Outline {
+    /// By their first chunk.
+    segments: BTreeMap<u64, Segment>,
+    /// Number of the erasures that the segments obey.
+    erasures: u64,
+    /// The different catalogs. Most segments have the same one.
+    catalogs: Vec<Arc<Catalog>>,
 }
 
 impl Outlines {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self(Mutex::new(Cache::with_weighter(1_024, OUTLINES_BYTES_MAX, ByBytes)))
     }
 
-    /// Calls `read` with the outline of all final chunks. Keeps the progress after an error too.
-    pub(super) fn with<T>(
+    /// Returns the segments that have readings of `scope`, ascending. Omits the pending chunks of
+    /// `layout`, and ends at any other chunk that is not final. Keeps its progress after an error.
+    pub(crate) fn segments(
         &self,
         scanner: &Scanner,
-        readable: &ReadableStream,
-        read: impl FnOnce(&mut Outline) -> Result<T, QueryError>,
-    ) -> Result<T, QueryError> {
-        let store = &scanner.store;
-        let PrivateStream { device, name } = &readable.stream;
-        let source = scanner.wait(store.source_of(&readable.stream))?;
+        scope: &Scope,
+        layout: &StreamLayout,
+    ) -> Result<Vec<Segment>, QueryError> {
+        let PrivateStream { device, name } = &scope.stream;
         let key = OutlineKey {
             device: (device.address, device.generation),
             name: name.to_string(),
-            since: readable.since,
-            is_in_fleet: source != readable.stream,
+            since: scope.since,
+            is_in_fleet: layout.is_in_fleet,
         };
         let mut outline = lock(&self.0).get(&key).cloned().unwrap_or_default();
-        outline.kept = scanner.wait(store.next_kept(&source, outline.kept))?;
-        let end = scanner.wait(store.length(&source))?;
-        let result = outline.extend(scanner, readable, end).and_then(|()| read(&mut outline));
-        if outline.next > 0 {
+        outline.obey(layout);
+        let mut index = Index::open(scanner, &scope.stream, layout);
+        index.complete(|chunks| outline.readings_in(chunks))?;
+        let since = scope.since.as_millis();
+        let mut segments = index.segments;
+        // The readings of a segment around the start of a Grant need the filter of the store.
+        segments.retain(|it| since <= it.extent.earliest || it.extent.times.end <= since);
+        let mut taken = Vec::from_iter(segments.iter().map(|segment| segment.chunks.clone()));
+        taken.extend(layout.pending.iter().map(|chunk| *chunk..chunk + 1));
+        taken.sort_by_key(|chunks| chunks.start);
+        let result = outline.cover(scanner, scope, &holes(layout.kept.clone(), taken.into_iter()));
+        segments.extend(outline.segments.values().cloned());
+        if !outline.segments.is_empty() {
             lock(&self.0).insert(key, outline);
         }
-        result
+        segments.retain(|segment| segment.extent.times.end > since);
+        segments.sort_by_key(|segment| segment.chunks.start);
+        result.map(|()| segments)
     }
 }
 
 impl Weighter<OutlineKey, Outline> for ByBytes {
     fn weight(&self, _: &OutlineKey, outline: &Outline) -> u64 {
-        (OUTLINE_BYTES + size_of_val(&*outline.segments) + outline.catalogs.bytes) as u64
+        let segments = 2 * size_of::<Segment>() * outline.segments.len();
+        (OUTLINE_BYTES + segments + outline.catalog_bytes()) as u64
     }
 }
 
 impl Outline {
-    /// The first chunk with a visible reading.
-    pub(super) fn first_chunk(&self) -> Option<u64> {
-        self.segments.first().map(|segment| segment.extent.chunks.start)
-    }
-
-    /// The chunks that can have readings in `times`, ascending.
-    pub(super) fn chunks(&self, times: &Range<u64>) -> Vec<Range<u64>> {
-        let extents = self.segments.iter().map(|segment| &segment.extent);
-        extents.filter(|it| overlap(&it.times, times)).map(|it| it.chunks.clone()).collect()
-    }
-
-    /// Tags and fields of the segments that can have readings in `times`.
-    pub(super) fn catalog(
-        &mut self,
-        scanner: &Scanner,
-        readable: &ReadableStream,
-        times: &Range<u64>,
-    ) -> Result<Catalog, QueryError> {
-        let erased = scanner.wait(scanner.store.erased(&readable.stream, readable.since))?;
-        let erased =
-            Vec::from_iter(erased.iter().map(|span| span.start.as_millis()..span.end.as_millis()));
-        let mut all = Catalog::default();
-        let mut merged = BTreeSet::new();
-        let mut selected = self.segments.iter_mut().filter(|it| overlap(&it.extent.times, times));
-        let result = selected.try_for_each(|segment| {
-            let Extent { chunks, times, .. } = segment.extent.clone();
-            let is_whole =
-                chunks.start >= self.kept && !erased.iter().any(|span| overlap(span, &times));
-            if let Some(catalog) = segment.catalog.as_ref().filter(|_| is_whole) {
-                let is_new = merged.insert(Arc::as_ptr(catalog));
-                return if is_new { all.merge(catalog) } else { Ok(()) };
+    /// Drops the segments from which a new erasure or a retention can have taken readings.
+    fn obey(&mut self, layout: &StreamLayout) {
+        if std::mem::replace(&mut self.erasures, layout.erasures) != layout.erasures {
+            for span in &layout.erased {
+                let times = span.start.as_millis()..span.end.as_millis();
+                self.segments.retain(|_, segment| !segment.extent.overlaps(&times));
             }
-            let (mut extent, mut catalog) = Default::default();
-            scanner.visit(readable, chunks, |found| add(&mut extent, &mut catalog, &found))?;
-            all.merge(&catalog)?;
-            *segment = Segment { extent, catalog: self.catalogs.share(catalog) };
-            Ok(())
-        });
-        self.segments.retain(|segment| segment.extent.readings > 0);
-        result.map(|()| all)
+        }
+        self.segments = self.segments.split_off(&layout.kept.start);
     }
 
-    /// Adds the final chunks below `end`.
-    fn extend(
+    fn readings_in(&self, chunks: &Range<u64>) -> u64 {
+        self.segments.range(chunks.clone()).map(|(_, segment)| segment.extent.readings).sum()
+    }
+
+    /// Leaves exactly the segments for `holes`, up to the first chunk that is not final.
+    fn cover(
         &mut self,
         scanner: &Scanner,
-        readable: &ReadableStream,
-        end: u64,
+        scope: &Scope,
+        holes: &[Range<u64>],
     ) -> Result<(), QueryError> {
-        while self.next < end {
-            let (mut extent, mut catalog) = Default::default();
-            let visit = |found: Found<'_>| add(&mut extent, &mut catalog, &found);
-            let Some(next) = scanner.visit_page(readable, self.next..end, visit)? else { break };
-            if extent.readings > 0 {
-                self.push(extent, catalog)?;
+        self.segments.retain(|_, Segment { chunks, .. }| {
+            holes.iter().any(|hole| hole.start <= chunks.start && chunks.end <= hole.end)
+        });
+        self.catalogs.retain(|catalog| {
+            let mut used = self.segments.values().filter_map(|segment| segment.catalog.as_ref());
+            used.any(|other| Arc::ptr_eq(catalog, other))
+        });
+        for hole in holes {
+            let mut next = hole.start;
+            while next < hole.end {
+                let following = self.segments.range(next..hole.end).next();
+                let following = following.map_or(hole.end..hole.end, |(_, it)| it.chunks.clone());
+                if following.start == next {
+                    next = following.end;
+                } else if let Some(end) = self.read_page(scanner, scope, next..following.start)? {
+                    next = end;
+                } else {
+                    self.segments.retain(|start, _| *start < next);
+                    return Ok(());
+                }
             }
-            self.next = next;
         }
         Ok(())
     }
 
-    /// Joins a small page with the last segment, because a dashboard reads one chunk at a time.
-    fn push(&mut self, mut extent: Extent, mut catalog: Catalog) -> Result<(), QueryError> {
-        if let Some(Segment { extent: last, catalog: Some(known) }) = self.segments.last()
-            && extent.chunks.end - last.chunks.start <= SEGMENT_CHUNKS
-            && extent.readings + last.readings <= SEGMENT_READINGS
+    /// Adds the first page of `chunks`, and returns its end; `None` if its chunk is not final.
+    fn read_page(
+        &mut self,
+        scanner: &Scanner,
+        scope: &Scope,
+        chunks: Range<u64>,
+    ) -> Result<Option<u64>, QueryError> {
+        let mut extent = Extent::default();
+        let mut catalog = Catalog::default();
+        let page = chunks.start..chunks.end.min(chunks.start + SEGMENT_CHUNKS);
+        let end = scanner.visit_page(scope, page, |found| {
+            extent.add(&found);
+            let (tags, row) = Row::of(&found.decoded, found.position, found.sent);
+            catalog.add(&tags, &row, &found.decoded)
+        });
+        let Some(end) = end? else { return Ok(None) };
+        let end = end.min(chunks.end);
+        self.insert(chunks.start..end, extent, catalog).map(|()| Some(end))
+    }
+
+    /// Joins a small page with the segment before, because a dashboard reads one chunk at a time.
+    fn insert(
+        &mut self,
+        mut chunks: Range<u64>,
+        mut extent: Extent,
+        mut catalog: Catalog,
+    ) -> Result<(), QueryError> {
+        if let Some((_, before)) = self.segments.range(..chunks.start).next_back()
+            && let Some(known) = &before.catalog
+            && before.chunks.end == chunks.start
+            && let readings = extent.readings + before.extent.readings
+            && readings <= SEGMENT_READINGS
+            && (readings == 0 || chunks.end - before.chunks.start <= SEGMENT_CHUNKS)
         {
             catalog.merge(known)?;
-            extent.include(last);
-            self.segments.pop();
+            let later = std::mem::replace(&mut extent, before.extent.clone());
+            extent.append(&later);
+            chunks.start = before.chunks.start;
         }
-        self.segments.push(Segment { extent, catalog: self.catalogs.share(catalog) });
+        let catalog = self.share(catalog);
+        self.segments.insert(chunks.start, Segment { chunks, extent, catalog, stored: None });
         Ok(())
     }
-}
 
-impl Catalogs {
     /// Returns the shared copy of `catalog`; `None` if there is no space for a new one.
     fn share(&mut self, catalog: Catalog) -> Option<Arc<Catalog>> {
-        if let Some(known) = self.all.get(&catalog) {
+        if let Some(known) = self.catalogs.iter().find(|known| ***known == catalog) {
             return Some(known.clone());
         }
-        self.bytes = Some(self.bytes + catalog.bytes()).filter(|it| *it <= CATALOGS_BYTES_MAX)?;
+        if self.catalog_bytes() + catalog.bytes() > CATALOGS_BYTES_MAX {
+            return None;
+        }
         let catalog = Arc::new(catalog);
-        self.all.insert(catalog.clone());
+        self.catalogs.push(catalog.clone());
         Some(catalog)
     }
-}
 
-impl Extent {
-    fn include(&mut self, other: &Self) {
-        if self.readings == 0 {
-            return self.clone_from(other);
-        }
-        let hull = |one: &Range<u64>, other: &Range<u64>| {
-            one.start.min(other.start)..one.end.max(other.end)
-        };
-        self.chunks = hull(&self.chunks, &other.chunks);
-        self.times = hull(&self.times, &other.times);
-        self.readings += other.readings;
+    fn catalog_bytes(&self) -> usize {
+        self.catalogs.iter().map(|catalog| catalog.bytes()).sum()
     }
-}
-
-fn add(extent: &mut Extent, catalog: &mut Catalog, found: &Found<'_>) -> Result<(), QueryError> {
-    let Found { chunk, decoded, .. } = *found;
-    let times = decoded.time..decoded.time.saturating_add(1);
-    extent.include(&Extent { chunks: chunk..chunk + 1, times, readings: 1 });
-    catalog.add(decoded)
-}
-
-fn overlap(one: &Range<u64>, other: &Range<u64>) -> bool {
-    one.start < other.end && other.start < one.end
 }

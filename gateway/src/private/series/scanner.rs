@@ -5,33 +5,64 @@
 use std::{ops::Range, time::Instant};
 
 use tokio::{runtime::Handle, sync::watch};
+use weft_core::{market::batch::Reading, time::Time, tx::StreamName};
 use weft_formats::Decoded;
-use weft_market::access::{PrivateStore, ReadableStream};
+use weft_market::access::{PrivateStore, PrivateStream};
 
 use super::{QUERY_TIME_MAX, QueryError};
 
-pub(super) struct Scanner {
-    pub(super) store: PrivateStore,
+pub(crate) struct Scanner {
+    pub(crate) store: PrivateStore,
     runtime: Handle,
     deadline: Instant,
     stop: watch::Receiver<bool>,
 }
 
+/// The readings of one stream that a reader may see.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Scope {
+    pub(crate) stream: PrivateStream,
+    /// The earliest reading time.
+    pub(crate) since: Time,
+}
+
 /// One reading of a message.
-pub(super) struct Found<'a> {
-    pub(super) chunk: u64,
+pub(crate) struct Found {
+    /// Sequence of the chunk.
+    pub(crate) position: u64,
     /// Time of the message, in ms. SenML records and points have times of their own.
-    pub(super) sent: u64,
-    pub(super) decoded: &'a Decoded,
+    pub(crate) sent: u64,
+    pub(crate) decoded: Decoded,
+}
+
+impl Scope {
+    /// All readings of `stream`.
+    pub(crate) const fn whole(stream: PrivateStream) -> Self {
+        Self { stream, since: Time::ZERO }
+    }
+}
+
+impl Found {
+    /// Decodes the message at `position`.
+    pub(crate) fn all_of(
+        stream: &StreamName,
+        reading: &Reading,
+        position: u64,
+    ) -> impl Iterator<Item = Self> + use<> {
+        let sent = reading.time.as_millis();
+        let rows =
+            weft_formats::decode(stream.as_str(), reading.content_type, &reading.bytes, sent);
+        rows.into_iter().map(move |decoded| Self { position, sent, decoded })
+    }
 }
 
 impl Scanner {
     /// Starts the time of a query.
-    pub(super) fn new(store: PrivateStore, stop: watch::Receiver<bool>) -> Self {
+    pub(crate) fn new(store: PrivateStore, stop: watch::Receiver<bool>) -> Self {
         Self { store, runtime: Handle::current(), deadline: Instant::now() + QUERY_TIME_MAX, stop }
     }
 
-    pub(super) fn check_time(&self) -> Result<(), QueryError> {
+    pub(crate) fn check_time(&self) -> Result<(), QueryError> {
         if *self.stop.borrow() {
             return Err(QueryError::NoService);
         }
@@ -39,7 +70,7 @@ impl Scanner {
     }
 
     /// Waits for `task`, if the query has time left.
-    pub(super) fn wait<T, E: Into<QueryError>>(
+    pub(crate) fn wait<T, E: Into<QueryError>>(
         &self,
         task: impl Future<Output = Result<T, E>>,
     ) -> Result<T, QueryError> {
@@ -51,34 +82,31 @@ impl Scanner {
     /// `None` if the first chunk is not final.
     pub(super) fn visit_page(
         &self,
-        ReadableStream { stream, since, .. }: &ReadableStream,
+        Scope { stream, since }: &Scope,
         chunks: Range<u64>,
-        mut visit: impl FnMut(Found<'_>) -> Result<(), QueryError>,
+        mut visit: impl FnMut(Found) -> Result<(), QueryError>,
     ) -> Result<Option<u64>, QueryError> {
         let page = self.wait(self.store.read_remaining(stream, *since, chunks.clone()))?;
         for chunk in &page.chunks {
             for (item, reading) in &chunk.readings {
-                let name = stream.name.as_str();
-                let sent = reading.time.as_millis();
-                let rows = weft_formats::decode(name, reading.content_type, &reading.bytes, sent);
-                for mut decoded in rows {
-                    decoded.item = *item;
-                    visit(Found { chunk: chunk.batch.chunk, sent, decoded: &decoded })?;
+                for mut found in Found::all_of(&stream.name, reading, chunk.batch.chunk) {
+                    found.decoded.item = *item;
+                    visit(found)?;
                 }
             }
         }
-        Ok(Some(page.next).filter(|next| *next > chunks.start))
+        Ok((page.next > chunks.start).then_some(page.next))
     }
 
     /// Visits the readings of all `chunks`.
-    pub(super) fn visit(
+    pub(crate) fn visit(
         &self,
-        readable: &ReadableStream,
+        scope: &Scope,
         mut chunks: Range<u64>,
-        mut visit: impl FnMut(Found<'_>) -> Result<(), QueryError>,
+        mut visit: impl FnMut(Found) -> Result<(), QueryError>,
     ) -> Result<(), QueryError> {
         while !chunks.is_empty()
-            && let Some(next) = self.visit_page(readable, chunks.clone(), &mut visit)?
+            && let Some(next) = self.visit_page(scope, chunks.clone(), &mut visit)?
         {
             chunks.start = next;
         }

@@ -1,21 +1,22 @@
 //! Source of a gateway: the series that one query token opens.
 //!
 //! Invariant: each name, tag and value comes from a stream that the session has allowed, and the
-//! session records each stream whose outline a query uses.
+//! session records each stream whose segments a query uses.
 
-use std::{cell::RefCell, collections::BTreeSet, iter, ops::Range, rc::Rc, sync::Arc};
+use std::{cell::RefCell, collections::BTreeSet, ops::Range, rc::Rc, sync::Arc};
 
 use weft_client::host::StreamFilter;
 use weft_core::{device::AccountRef, time::Time, tx::StreamName};
 use weft_market::access::{ReadableStream, TokenSession};
-use weft_series::{Block, Blocks, SeriesGroup, Source, Tags, TimeSpan};
+use weft_series::{Blocks, SeriesGroup, Source, Tags, TimeSpan};
 
 use super::{
     MEMORY_BYTES_MAX, QueryError,
     catalog::NAME_BYTES,
-    outline::{Outline, Outlines},
-    rows::Rows,
-    scanner::Scanner,
+    outline::Outlines,
+    scanner::{Scanner, Scope},
+    segment::Segment,
+    view::{LastView, StreamView, erased_spans},
 };
 use crate::device::{DeviceDirectory, parse_address};
 
@@ -24,8 +25,7 @@ pub(crate) struct PrivateSource {
     scanner: Scanner,
     devices: Arc<DeviceDirectory>,
     outlines: Arc<Outlines>,
-    /// The rows of the last read, which the other groups of that stream need next.
-    rows: RefCell<Option<Rows>>,
+    view: LastView,
 }
 
 impl PrivateSource {
@@ -36,8 +36,7 @@ impl PrivateSource {
         outlines: Arc<Outlines>,
     ) -> Self {
         let session = RefCell::new(session);
-        let rows = RefCell::new(None);
-        Self { session, scanner, devices, outlines, rows }
+        Self { session, scanner, devices, outlines, view: LastView::default() }
     }
 
     pub(super) fn into_session(self) -> TokenSession {
@@ -84,47 +83,39 @@ impl PrivateSource {
     fn is_listed(&self, name: &str) -> Result<bool, QueryError> {
         match self.readable(name)? {
             Some(readable) if readable.since > Time::ZERO => {
-                self.outlines.with(&self.scanner, &readable, |it| Ok(it.first_chunk().is_some()))
+                Ok(!self.segments(&scope_of(&readable))?.is_empty())
             }
             readable => Ok(readable.is_some()),
         }
     }
 
-    /// Calls `read` with the outline of a stream, and records the access.
-    fn with_outline<T>(
-        &self,
-        readable: &ReadableStream,
-        read: impl FnOnce(&mut Outline) -> Result<T, QueryError>,
-    ) -> Result<T, QueryError> {
-        self.outlines.with(&self.scanner, readable, |outline| {
-            if let Some(first) = outline.first_chunk() {
-                self.session.borrow_mut().record(readable, first);
-            }
-            read(outline)
-        })
+    fn segments(&self, scope: &Scope) -> Result<Vec<Segment>, QueryError> {
+        let layout = self.scanner.wait(self.scanner.store.layout(&scope.stream, None))?;
+        self.outlines.segments(&self.scanner, scope, &layout)
     }
 
-    fn ascending_blocks(
-        &self,
-        readable: &ReadableStream,
-        tags: &Tags,
-        times: &Range<u64>,
-    ) -> Result<impl DoubleEndedIterator<Item = Block> + use<>, QueryError> {
-        let rows = match self.rows.take().filter(|rows| rows.is_of(readable, times)) {
-            Some(rows) => rows,
-            None => {
-                let chunks = self.with_outline(readable, |outline| Ok(outline.chunks(times)))?;
-                Rows::load(&self.scanner, readable, times, chunks)?
+    /// Returns the view of a stream, and records the access.
+    fn view(&self, name: &str, times: &Range<u64>) -> Result<Option<Rc<StreamView>>, QueryError> {
+        self.view.get(name, times, || {
+            let Some(readable) = self.readable(name)? else { return Ok(None) };
+            let scope = scope_of(&readable);
+            let segments = self.segments(&scope)?;
+            if let Some(segment) = segments.first() {
+                self.session.borrow_mut().record(&readable, segment.extent.first);
             }
-        };
-        let blocks = rows.blocks(tags);
-        self.rows.replace(Some(rows));
-        Ok(blocks)
+            let mut view = StreamView::new(scope, times);
+            view.add_segments(segments);
+            Ok(Some(view))
+        })
     }
 }
 
+fn scope_of(readable: &ReadableStream) -> Scope {
+    Scope { stream: readable.stream.clone(), since: readable.since }
+}
+
 impl Source for PrivateSource {
-    type Key = (Rc<ReadableStream>, Tags);
+    type Key = (String, Tags);
     type Error = QueryError;
 
     fn streams(&self, prefix: &str) -> Result<Vec<String>, QueryError> {
@@ -154,35 +145,20 @@ impl Source for PrivateSource {
         stream: &str,
         times: &Range<u64>,
     ) -> Result<Vec<SeriesGroup<Self::Key>>, QueryError> {
-        let Some(readable) = self.readable(stream)?.map(Rc::new) else { return Ok(Vec::new()) };
-        let catalog = self
-            .with_outline(&readable, |outline| outline.catalog(&self.scanner, &readable, times));
-        Ok(catalog?.into_groups(|tags| (readable.clone(), tags.clone())))
+        self.view(stream, times)?.map_or(Ok(Vec::new()), |view| view.groups(&self.scanner))
     }
 
     fn blocks(
         &self,
-        (readable, tags): &Self::Key,
+        (stream, tags): &Self::Key,
         times: &Range<u64>,
         descending: bool,
     ) -> Blocks<'_, QueryError> {
-        let mut blocks = match self.ascending_blocks(readable, tags, times) {
-            Ok(blocks) => blocks,
-            Err(error) => return Box::new(iter::once(Err(error))),
-        };
-        let ordered =
-            iter::from_fn(move || if descending { blocks.next_back() } else { blocks.next() });
-        Box::new(ordered.map(|block| self.scanner.check_time().map(|()| block)))
+        StreamView::blocks(self.view(stream, times), &self.scanner, tags, descending)
     }
 
     fn erased(&self, name: &str, times: &Range<u64>) -> Result<Vec<TimeSpan>, QueryError> {
         let Some(readable) = self.readable(name)? else { return Ok(Vec::new()) };
-        let erased = self.scanner.store.erased(&readable.stream, readable.since);
-        let spans = self.scanner.wait(erased)?.into_iter().filter_map(|span| {
-            let since = span.start.as_millis().max(times.start);
-            let until = span.end.as_millis().min(times.end);
-            (since < until).then(|| TimeSpan::new(name.to_owned(), since, until))
-        });
-        Ok(spans.collect())
+        erased_spans(&self.scanner, &scope_of(&readable), times)
     }
 }

@@ -6,6 +6,7 @@
 use std::{
     collections::BTreeSet,
     convert::Infallible,
+    future::pending,
     pin::pin,
     sync::{Arc, Mutex, Weak},
     time::Duration,
@@ -27,9 +28,12 @@ use super::{
     issuers::{Origin, OwnDevices, is_of_owner},
     message::{self, ReadingMessage, TopicForm},
     pending::PendingReadings,
+    private::PrivateAccess,
     subscriber::Subscriber,
 };
-use crate::{front::mqtt::packets::DisconnectReason, lock::lock, metrics::Metrics};
+use crate::{
+    front::mqtt::packets::DisconnectReason, live::LiveFollower, lock::lock, metrics::Metrics,
+};
 
 /// Time for which the node's answer about a credential is used, and timeout of the next request.
 const ACCESS_PERIOD: Duration = Duration::from_secs(2);
@@ -46,10 +50,18 @@ pub(super) struct Feed {
     pub(super) node: NodeClient,
     pub(super) own: Arc<OwnDevices>,
     pub(super) access: Access,
+    /// Set if the credential opens private streams.
+    pub(super) private: Option<PrivateAccess>,
     /// Set when the feed ends.
     pub(super) closed: watch::Sender<Option<DisconnectReason>>,
     subscribers: Mutex<Vec<Weak<Subscriber>>>,
     metrics: Arc<Metrics>,
+}
+
+/// The subscribers of one stream, and the forms of their topics.
+struct Audience {
+    subscribers: Vec<Arc<Subscriber>>,
+    wanted: BTreeSet<TopicForm>,
 }
 
 impl FeedHandle {
@@ -59,12 +71,14 @@ impl FeedHandle {
         own: Arc<OwnDevices>,
         access: Access,
         commit: u64,
+        private: Option<(PrivateAccess, LiveFollower)>,
         metrics: Arc<Metrics>,
     ) -> Self {
         let closed = watch::Sender::new(None);
         let subscribers = Mutex::default();
-        let feed = Arc::new(Feed { node, own, access, closed, subscribers, metrics });
-        Self { task: tokio::spawn(feed.clone().run(commit)).abort_handle(), feed }
+        let (private, follower) = private.unzip();
+        let feed = Arc::new(Feed { node, own, access, private, closed, subscribers, metrics });
+        Self { task: tokio::spawn(feed.clone().run(commit, follower)).abort_handle(), feed }
     }
 }
 
@@ -87,10 +101,16 @@ impl Feed {
         subscribers.push(Arc::downgrade(subscriber));
     }
 
-    async fn run(self: Arc<Self>, commit: u64) {
+    /// Whether a record of the ledger is the batch of readings that the readers get themselves.
+    pub(super) fn is_own_batch(&self, stream: &str, issuer: &str, content_type: u16) -> bool {
+        self.private.as_ref().is_some_and(|it| it.is_own_batch(stream, issuer, content_type))
+    }
+
+    async fn run(self: Arc<Self>, commit: u64, private: Option<LiveFollower>) {
         let reason = tokio::select! {
             () = self.wait_for_revocation() => DisconnectReason::NotAuthorized,
             Err(reason) = self.follow(commit) => reason,
+            Err(reason) = self.follow_private(private) => reason,
         };
         self.closed.send_replace(Some(reason));
     }
@@ -102,7 +122,7 @@ impl Feed {
             match timeout(ACCESS_PERIOD, self.node.access()).await {
                 Ok(Ok(access)) if access != self.access => return,
                 Ok(Err(error)) if is_unauthorized(&error) => return,
-                // An unreachable node sends no readings either.
+                // An unreachable node sends no readings either, and a site stops with its node.
                 _ => {}
             }
         }
@@ -142,7 +162,41 @@ impl Feed {
     ) -> Result<(), ClientError> {
         let origin =
             Origin { stream: &reading.content.stream, issuer: &reading.issuer, committed_ms };
-        let topic = message::topic(origin.stream);
+        if self.is_own_batch(origin.stream, origin.issuer, reading.content.content_type) {
+            return Ok(());
+        }
+        let Audience { subscribers, wanted } = self.audience(origin.stream);
+        let forms = self.admitted(origin, wanted, issuers).await?;
+        if forms.is_empty() {
+            return Ok(());
+        }
+        for row in
+            message::decode_rows(reading, Time::from_millis(committed_ms)).unwrap_or_default()
+        {
+            deliver(
+                &subscribers,
+                ReadingMessage::all_of(origin.stream, origin.issuer, row, &forms),
+            );
+        }
+        Ok(())
+    }
+
+    async fn follow_private(
+        &self,
+        follower: Option<LiveFollower>,
+    ) -> Result<Infallible, DisconnectReason> {
+        let Some((private, mut follower)) = self.private.as_ref().zip(follower) else {
+            return pending().await;
+        };
+        loop {
+            let reading = follower.next().await?;
+            let Audience { subscribers, wanted } = self.audience(reading.stream.as_str());
+            deliver(&subscribers, private.messages(&reading, wanted).await?);
+        }
+    }
+
+    fn audience(&self, stream: &str) -> Audience {
+        let topic = message::topic(stream);
         let mut wanted = BTreeSet::new();
         let mut subscribers: Vec<_> =
             lock(&self.subscribers).iter().filter_map(Weak::upgrade).collect();
@@ -152,22 +206,7 @@ impl Feed {
             wanted.extend(forms);
             is_interested
         });
-        let forms = self.admitted(origin, wanted, issuers).await?;
-        if forms.is_empty() {
-            return Ok(());
-        }
-        for row in
-            message::decode_rows(reading, Time::from_millis(committed_ms)).unwrap_or_default()
-        {
-            for message in ReadingMessage::all_of(origin.stream, origin.issuer, row, &forms)
-                .into_iter()
-                .map(Arc::new)
-            {
-                let wants = |one: &&Arc<Subscriber>| one.options(&message.topic).is_some();
-                subscribers.iter().filter(wants).for_each(|one| one.enqueue(&message));
-            }
-        }
-        Ok(())
+        Audience { subscribers, wanted }
     }
 
     /// Returns those of the `wanted` forms of topics that have this reading.
@@ -191,6 +230,13 @@ impl Feed {
             self.metrics.readings_skipped("issuer", 1);
         }
         Ok(admitted)
+    }
+}
+
+fn deliver(subscribers: &[Arc<Subscriber>], messages: Vec<ReadingMessage>) {
+    for message in messages.into_iter().map(Arc::new) {
+        let wants = |one: &&Arc<Subscriber>| one.options(&message.topic).is_some();
+        subscribers.iter().filter(wants).for_each(|one| one.enqueue(&message));
     }
 }
 

@@ -1,9 +1,9 @@
-//! Follower: reads the ledger for one stored session, from its cursor on and at its reader's speed.
+//! Follower: reads ledger and private streams for one stored session, at its reader's speed.
 //!
 //! Invariant: the follower has the reader's credential of this connection, so missed readings are
 //! subject to the present rights.
 
-use std::{convert::Infallible, sync::Arc};
+use std::{convert::Infallible, future::pending, sync::Arc};
 
 use tokio::sync::mpsc;
 use weft_client::host::{
@@ -11,7 +11,7 @@ use weft_client::host::{
 };
 
 use super::{ReadingMessage, feed::Feed, issuers::Origin, message, subscriber::Subscriber};
-use crate::front::mqtt::packets::DisconnectReason;
+use crate::{front::mqtt::packets::DisconnectReason, live::LiveFollower};
 
 /// Maximum steps that wait for the session.
 const STEPS_MAX: usize = 64;
@@ -20,7 +20,14 @@ const STEPS_MAX: usize = 64;
 pub(super) struct Step {
     pub(super) message: Option<Arc<ReadingMessage>>,
     /// Place at which to continue once the reader has this message.
-    pub(super) after: LedgerCursor,
+    pub(super) after: Place,
+}
+
+/// Place in one of the two sources of a session.
+#[derive(Clone, Copy)]
+pub(super) enum Place {
+    Ledger(LedgerCursor),
+    Private(u64),
 }
 
 pub(super) struct Follower {
@@ -28,6 +35,8 @@ pub(super) struct Follower {
     start: LedgerCursor,
     issuers: SignerCache,
     steps: mpsc::Sender<Step>,
+    /// Set if the session gets private readings.
+    pub(super) private: Option<LiveFollower>,
 }
 
 impl Follower {
@@ -38,12 +47,26 @@ impl Follower {
     ) -> Result<(Self, mpsc::Receiver<Step>), ClientError> {
         let events = node.final_feed(None, None, start.feed_position()).await?;
         let (steps, receiver) = mpsc::channel(STEPS_MAX);
-        Ok((Self { events, start, issuers: SignerCache::default(), steps }, receiver))
+        let issuers = SignerCache::default();
+        Ok((Self { events, start, issuers, steps, private: None }, receiver))
     }
 
     /// Passes on the messages of `subscriber` until the node refuses for good.
     pub(super) async fn run(
         mut self,
+        feed: &Feed,
+        subscriber: &Subscriber,
+    ) -> Result<Infallible, DisconnectReason> {
+        let private = self.private.take();
+        let steps = self.steps.clone();
+        tokio::select! {
+            ended = self.follow_ledger(feed, subscriber) => ended,
+            ended = follow_private(private, feed, subscriber, &steps) => ended,
+        }
+    }
+
+    async fn follow_ledger(
+        &mut self,
         feed: &Feed,
         subscriber: &Subscriber,
     ) -> Result<Infallible, DisconnectReason> {
@@ -56,7 +79,8 @@ impl Follower {
                     tracing::debug!(%error, "a reader waits for the node")
                 }
                 None => {
-                    let after = LedgerCursor::after_commit(self.events.complete_commit());
+                    let after =
+                        Place::Ledger(LedgerCursor::after_commit(self.events.complete_commit()));
                     send(&self.steps, Step { message: None, after }).await?;
                 }
             }
@@ -76,7 +100,8 @@ impl Follower {
         let forms = feed.admitted(origin, wanted, &mut self.issuers).await?;
         for (row, reading) in (0..).zip(decoded) {
             let at = LedgerCursor { row, ..first };
-            if at < self.start || forms.is_empty() {
+            let is_own_batch = feed.is_own_batch(&stream, &issuer, reading.content_type);
+            if at < self.start || forms.is_empty() || is_own_batch {
                 continue;
             }
             let mut messages = ReadingMessage::all_of(&stream, &issuer, reading, &forms);
@@ -84,11 +109,38 @@ impl Follower {
             // A reading can have several topics, and is complete with the last one.
             let count = messages.len();
             for (sent, message) in (1..).zip(messages) {
-                let after = LedgerCursor { row: row + u32::from(sent == count), ..at };
+                let after =
+                    Place::Ledger(LedgerCursor { row: row + u32::from(sent == count), ..at });
                 send(&self.steps, Step { message: Some(Arc::new(message)), after }).await?;
             }
         }
         Ok(())
+    }
+}
+
+async fn follow_private(
+    follower: Option<LiveFollower>,
+    feed: &Feed,
+    subscriber: &Subscriber,
+    steps: &mpsc::Sender<Step>,
+) -> Result<Infallible, DisconnectReason> {
+    let Some((private, mut follower)) = feed.private.as_ref().zip(follower) else {
+        return pending().await;
+    };
+    loop {
+        let before = Place::Private(follower.position());
+        let mut messages = Vec::new();
+        if let Some(reading) = follower.next_or_progress().await? {
+            let wanted = subscriber.forms(&message::topic(reading.stream.as_str()));
+            messages = private.messages(&reading, wanted).await?;
+            messages.retain(|message| subscriber.options(&message.topic).is_some());
+        }
+        // A reading can have several messages, and is complete with the last one.
+        let last = messages.pop().map(Arc::new);
+        for message in messages {
+            send(steps, Step { message: Some(Arc::new(message)), after: before }).await?;
+        }
+        send(steps, Step { message: last, after: Place::Private(follower.position()) }).await?;
     }
 }
 

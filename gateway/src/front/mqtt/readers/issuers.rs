@@ -41,6 +41,11 @@ impl OwnDevices {
         Self { account, devices, kind: OnceCell::new() }
     }
 
+    /// The address of the gateway's account.
+    pub(super) async fn issuer(&self, node: &NodeClient) -> Result<String, ClientError> {
+        Ok(self.account.text(self.kind(node).await?))
+    }
+
     /// The claimed device of `stream`, if it has one, and then the account of the gateway.
     pub(super) async fn scope(
         &self,

@@ -50,7 +50,9 @@ pub(in crate::front::mqtt) struct ReadingMessage {
     pub(in crate::front::mqtt) topic: String,
     pub(in crate::front::mqtt) payload: Bytes,
     /// User properties of MQTT 5.
-    pub(in crate::front::mqtt) properties: [(&'static str, String); 2],
+    pub(in crate::front::mqtt) properties: Vec<(&'static str, String)>,
+    /// Time of the reading, in ms.
+    pub(super) time: u64,
 }
 
 impl ReadingMessage {
@@ -58,9 +60,9 @@ impl ReadingMessage {
         let Decoded { time, text, data, .. } = decoded;
         let binary = || HEXLOWER.decode(data?.as_bytes()).ok();
         let payload = text.map(String::into_bytes).or_else(binary).unwrap_or_default();
-        let time = time_text::format(Time::from_millis(time), &TimeZone::UTC);
-        let properties = [("issuer", issuer.to_owned()), ("time", time)];
-        Self { topic: topic(stream), payload: payload.into(), properties }
+        let date = time_text::format(Time::from_millis(time), &TimeZone::UTC);
+        let properties = vec![("issuer", issuer.to_owned()), ("time", date)];
+        Self { topic: topic(stream), payload: payload.into(), properties, time }
     }
 
     /// The same message under the topic `weft/OWNER/STREAM`.

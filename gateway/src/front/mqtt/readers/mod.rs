@@ -8,13 +8,17 @@
 //! Invariant: each request to the node has the token of the reader, so the node decides what a
 //! reader receives. The gateway has no read access of its own.
 //!
-//! The ledger is the queue of a stored session, so the gateway stores no message for a reader.
+//! At a site, feed and follower also pass on the private readings that the token opens.
+//!
+//! The ledger and the private streams are the queue of a stored session, so the gateway stores no
+//! message for a reader.
 
 mod feed;
 mod follower;
 mod issuers;
 mod message;
 mod pending;
+mod private;
 mod retained;
 mod send_window;
 pub(super) mod session;
@@ -28,15 +32,16 @@ use std::{
 };
 
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard, Semaphore, SemaphorePermit};
-use weft_client::host::{self, ClientError, NodeClient};
+use weft_client::host::{self, Access, ClientError, NodeClient};
 use weft_durable::OpenFiles;
 
 pub(crate) use self::issuers::OwnDevices;
 pub(super) use self::message::ReadingMessage;
-use self::{feed::FeedHandle, subscriber::Subscriber};
+use self::{feed::FeedHandle, private::PrivateAccess, subscriber::Subscriber};
 use super::packets::{Connect, DisconnectReason};
 use crate::{
     config::AnonymousReaders,
+    live::{LiveFollower, LiveReadings},
     lock::lock,
     metrics::Metrics,
     queue::ReaderKey,
@@ -84,6 +89,8 @@ type ClientEntry = (Weak<Subscriber>, Arc<AsyncMutex<()>>);
 pub(crate) struct Readers {
     node: NodeClient,
     own: Arc<OwnDevices>,
+    /// Set if reader tokens open private streams.
+    live: Option<LiveReadings>,
     anonymous: AnonymousReaders,
     metrics: Arc<Metrics>,
     slots: Semaphore,
@@ -96,12 +103,14 @@ impl Readers {
     pub(crate) fn new(
         node: &NodeClient,
         own: OwnDevices,
+        live: Option<LiveReadings>,
         anonymous: AnonymousReaders,
         metrics: Arc<Metrics>,
     ) -> Self {
         Self {
             node: node.clone(),
             own: Arc::new(own),
+            live,
             anonymous,
             metrics,
             slots: Semaphore::new(OpenFiles::of_process().outgoing(READERS_MAX)),
@@ -156,6 +165,7 @@ impl Readers {
             return Err(Refusal::Login);
         }
         let commit = node.status().await.map_err(|error| refusal(&error))?.finality.committed;
+        let private = self.open_private(&credential, &node, &access).await?;
         let mut feeds = lock(&self.feeds);
         feeds.retain(|_, feed| feed.strong_count() > 0);
         let running = feeds.get(&credential).and_then(Weak::upgrade);
@@ -165,11 +175,29 @@ impl Readers {
         if feeds.len() >= OpenFiles::of_process().outgoing(FEEDS_MAX) {
             return Err(UNAVAILABLE);
         }
-        let handle =
-            FeedHandle::start(node, self.own.clone(), access, commit, self.metrics.clone());
+        let own = self.own.clone();
+        let handle = FeedHandle::start(node, own, access, commit, private, self.metrics.clone());
         let handle = Arc::new(handle);
         feeds.insert(credential, Arc::downgrade(&handle));
         Ok((handle, slot))
+    }
+
+    /// Returns the access of a reader token to private streams, and their readings from now on.
+    async fn open_private(
+        &self,
+        credential: &Credential,
+        node: &NodeClient,
+        access: &Access,
+    ) -> Result<Option<(PrivateAccess, LiveFollower)>, Refusal> {
+        let Some(live) = &self.live else { return Ok(None) };
+        let Credential::Token(token) = credential else { return Ok(None) };
+        if !PrivateAccess::is_for(token, access) {
+            return Ok(None);
+        }
+        let issuer = self.own.issuer(node).await.map_err(|error| refusal(&error))?;
+        let private = PrivateAccess::new(live.clone(), node.clone(), issuer, access);
+        let follower = private.follow(None, None).await.map_err(|_| UNAVAILABLE)?;
+        Ok(Some((private, follower)))
     }
 }
 

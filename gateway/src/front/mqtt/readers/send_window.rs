@@ -5,8 +5,7 @@
 
 use std::{collections::VecDeque, num::NonZeroU16};
 
-use weft_client::host::LedgerCursor;
-
+use super::follower::Place;
 use crate::queue::ReaderProgress;
 
 /// Maximum messages from the oldest unacknowledged one on.
@@ -39,9 +38,12 @@ impl SendWindow {
         (packet_id, sent > 0)
     }
 
-    /// Records that all messages before `cursor` were sent.
-    pub(super) fn advance(&mut self, cursor: LedgerCursor) {
-        self.next.cursor = self.next.cursor.max(cursor);
+    /// Records that all messages before `place` in its source were sent.
+    pub(super) fn advance(&mut self, place: Place) {
+        match place {
+            Place::Ledger(cursor) => self.next.cursor = self.next.cursor.max(cursor),
+            Place::Private(position) => self.next.live = Some(position),
+        }
     }
 
     /// Handles a PUBACK. One of an earlier connection can have an unknown identifier.
@@ -65,6 +67,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use proptest::{prelude::*, sample::Index};
+    use weft_client::host::LedgerCursor;
 
     use super::*;
 
@@ -77,14 +80,14 @@ mod tests {
             let limit = NonZeroU16::new(4).unwrap();
             let packet_id = NonZeroU16::new(u16::MAX - 5).unwrap();
             let cursor = LedgerCursor::after_commit(0);
-            let start = ReaderProgress { cursor, packet_id, sent: 0 };
+            let start = ReaderProgress { cursor, live: None, packet_id, sent: 0 };
             let mut window = SendWindow::new(start, limit);
             let (mut next, mut open, mut ids) = (1, Vec::new(), BTreeMap::new());
             for (action, index) in actions {
                 match action {
                     0..4 if !window.is_full() => {
                         let (id, is_resent) = window.push();
-                        window.advance(LedgerCursor::after_commit(next));
+                        window.advance(Place::Ledger(LedgerCursor::after_commit(next)));
                         prop_assert_eq!(ids.insert(next, id), is_resent.then_some(id));
                         open.push(next);
                         next += 1;

@@ -11,7 +11,7 @@ use tokio::{
     sync::{mpsc, watch},
     time::{Instant, timeout},
 };
-use weft_client::host::{ClientError, NameScope, StreamPattern};
+use weft_client::host::StreamPattern;
 use weft_tls::wait_until_set;
 
 use super::{
@@ -19,7 +19,7 @@ use super::{
     feed::Feed,
     follower::Step,
     message::{self, TopicForm},
-    retained,
+    retained::RetainedValues,
     stored_session::{SessionEvent, StoredSession},
     subscriber::{QueuedMessage, Subscriber},
 };
@@ -73,11 +73,11 @@ pub(in crate::front::mqtt) async fn run<Io: AsyncRead + AsyncWrite + Unpin>(
     let (subscriber, queue) = Subscriber::new(client, mqtt.readers.metrics.clone());
     let feed = &*handle.feed;
     let _turn = mqtt.readers.take_over(key, &subscriber).await;
-    let (stored, follower) =
-        match StoredSession::open(mqtt, &feed.node, key, &subscriber, &connect).await {
-            Ok(opened) => opened.unzip(),
-            Err(refusal) => return refuse(mqtt, link, refusal).await,
-        };
+    let (stored, follower) = match StoredSession::open(mqtt, feed, key, &subscriber, &connect).await
+    {
+        Ok(opened) => opened.unzip(),
+        Err(refusal) => return refuse(mqtt, link, refusal).await,
+    };
     if stored.is_none() {
         feed.add(&subscriber);
     }
@@ -297,26 +297,14 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> ReaderSession<'_, Io> {
         form: &TopicForm,
         pattern: &StreamPattern,
     ) -> Result<(), SessionError> {
-        let Feed { node, own, .. } = self.feed;
-        let failed = |error: ClientError| SessionError::Disconnect(error.into());
-        let scope = match &form.owner {
-            Some(owner) => NameScope::of_owner(owner.clone()),
-            None => own.scope(node, None).await.map_err(failed)?,
-        };
-        let mut after = None;
-        loop {
-            let page = node.streams_in(&scope, Some(pattern), after.as_deref()).await;
-            let page = page.map_err(failed)?;
-            for stream in page.streams {
-                for message in retained::messages(self.feed, stream, form).await.map_err(failed)? {
-                    self.send_to_matching(subscriptions, Arc::new(message)).await?;
-                }
+        let values = RetainedValues::open(self.feed, form, pattern).await;
+        let mut values = values.map_err(SessionError::Disconnect)?;
+        while let Some(messages) = values.next().await.map_err(SessionError::Disconnect)? {
+            for message in messages {
+                self.send_to_matching(subscriptions, Arc::new(message)).await?;
             }
-            if !page.more {
-                return Ok(());
-            }
-            after = Some(page.next);
         }
+        Ok(())
     }
 
     /// Sends a retained message once for each subscription that selects it.

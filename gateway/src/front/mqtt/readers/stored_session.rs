@@ -6,6 +6,7 @@
 
 use std::{
     num::{NonZeroU16, NonZeroU32},
+    sync::Arc,
     time::Duration,
 };
 
@@ -19,6 +20,7 @@ use weft_core::time::Time;
 
 use super::{
     UNAVAILABLE,
+    feed::Feed,
     follower::{Follower, Step},
     refusal,
     send_window::SendWindow,
@@ -71,9 +73,9 @@ impl<'a> StoredSession<'a> {
     /// a limit allows no further one.
     pub(super) async fn open(
         mqtt: &'a Mqtt,
-        node: &NodeClient,
+        feed: &Feed,
         key: ReaderKey,
-        subscriber: &'a Subscriber,
+        subscriber: &'a Arc<Subscriber>,
         connect: &Connect,
     ) -> Result<Option<(Self, Follower)>, Refusal> {
         let connections = &*mqtt.connections;
@@ -93,10 +95,15 @@ impl<'a> StoredSession<'a> {
             );
             return if earlier.is_some() { Err(UNAVAILABLE) } else { Ok(None) };
         };
-        let Some(start) = Start::find(node, earlier, &connect.client).await? else {
+        let Some(start) = Start::find(&feed.node, earlier, &connect.client).await? else {
             return Ok(None);
         };
-        let Start { follower, steps, progress, subscriptions } = start;
+        let Start { mut follower, steps, mut progress, subscriptions } = start;
+        if let Some(private) = &feed.private {
+            let live = private.follow(progress.live, Some(subscriber)).await;
+            let live = follower.private.insert(live.map_err(|_| UNAVAILABLE)?);
+            progress.live = Some(live.position());
+        }
         let mut session = Self {
             connections,
             subscriber,
@@ -193,7 +200,7 @@ impl Start {
         }
         let status = node.status().await.map_err(|error| refusal(&error))?;
         let cursor = LedgerCursor::after_commit(status.finality.committed);
-        let progress = ReaderProgress { cursor, packet_id: NonZeroU16::MIN, sent: 0 };
+        let progress = ReaderProgress { cursor, live: None, packet_id: NonZeroU16::MIN, sent: 0 };
         match Follower::open(node, cursor).await {
             Ok((follower, steps)) => {
                 Ok(Some(Self { follower, steps, progress, subscriptions: None }))

@@ -1,0 +1,190 @@
+//! Private readings for one reader token of a site: the streams that it opens, and their messages.
+//!
+//! Invariant: only a reader token that the node has accepted gets this access, and only for the
+//! patterns that the node has stated. The feed of the token ends when that answer changes.
+
+use std::{
+    collections::{BTreeSet, HashMap},
+    sync::{Arc, Mutex},
+    time::{Duration, Instant},
+};
+
+use weft_client::host::{Access, ClientError, NodeClient, StreamPattern, content::Decoded};
+use weft_core::{device::AccountRef, tx::ContentType};
+
+use super::{
+    ReadingMessage,
+    message::{self, TopicForm},
+    subscriber::Subscriber,
+};
+use crate::{
+    front::mqtt::packets::DisconnectReason,
+    live::{LiveError, LiveFollower, LiveQuery, LiveReading, LiveReadings, LiveRow},
+    lock::lock,
+};
+
+/// Time for which the published names of an owner are used, if they have a device and if not.
+const FOUND_PERIOD: Duration = Duration::from_secs(60);
+const MISSING_PERIOD: Duration = Duration::from_secs(2);
+
+pub(super) struct PrivateAccess {
+    live: LiveReadings,
+    /// Client with the token.
+    node: NodeClient,
+    /// Address of the gateway's account.
+    issuer: String,
+    patterns: Arc<[StreamPattern]>,
+    owners: Mutex<HashMap<String, PublishedDevices>>,
+}
+
+/// The devices of one owner, by their published names.
+struct PublishedDevices {
+    read: Instant,
+    devices: Vec<(String, AccountRef)>,
+}
+
+impl PrivateAccess {
+    /// Whether the node has accepted `token` as a reader token. A grant token has another name.
+    pub(super) fn is_for(token: &str, access: &Access) -> bool {
+        access.all || token.split_once('.').map(|(name, _)| name) == access.name.as_deref()
+    }
+
+    pub(super) fn new(
+        live: LiveReadings,
+        node: NodeClient,
+        issuer: String,
+        access: &Access,
+    ) -> Self {
+        let patterns = access.read.as_slice().into();
+        Self { live, node, issuer, patterns, owners: Mutex::default() }
+    }
+
+    /// Follows the streams that the token opens, and that `subscriber` has subscribed to, if given.
+    pub(super) async fn follow(
+        &self,
+        after: Option<u64>,
+        subscriber: Option<&Arc<Subscriber>>,
+    ) -> Result<LiveFollower, LiveError> {
+        let patterns = self.patterns.clone();
+        let subscriber = subscriber.map(Arc::downgrade);
+        let wants = move |stream: &str| {
+            let is_subscribed = |it: Arc<Subscriber>| !it.forms(&message::topic(stream)).is_empty();
+            opens(&patterns, stream)
+                && subscriber.as_ref().is_none_or(|it| it.upgrade().is_some_and(is_subscribed))
+        };
+        self.live.follow(after, Arc::new(wants)).await
+    }
+
+    /// Whether a record of the ledger is the batch of readings that this reader gets itself.
+    pub(super) fn is_own_batch(&self, stream: &str, issuer: &str, content_type: u16) -> bool {
+        ContentType(content_type) == ContentType::SEALED_BATCH
+            && issuer == self.issuer
+            && self.live.claimed(stream).is_some()
+    }
+
+    /// Whether new readings of `stream` are private.
+    pub(super) fn is_private(&self, stream: &str) -> bool {
+        self.live.is_private(stream)
+    }
+
+    /// Returns the messages of a reading, under those of the `wanted` forms that mean its device.
+    pub(super) async fn messages(
+        &self,
+        reading: &LiveReading,
+        wanted: BTreeSet<TopicForm>,
+    ) -> Result<Vec<ReadingMessage>, ClientError> {
+        let stream = reading.stream.as_str();
+        let mut forms = Vec::new();
+        for form in wanted {
+            if self.has_form(stream, &form).await? {
+                forms.push(form);
+            }
+        }
+        let rows = if forms.is_empty() { Vec::new() } else { reading.decode() };
+        let row = |decoded: Decoded| LiveRow { decoded, is_proved: reading.is_proved };
+        Ok(rows.into_iter().flat_map(|it| self.messages_of(stream, row(it), &forms)).collect())
+    }
+
+    /// Returns the private streams of `pattern` that have topics of this `form`.
+    pub(super) async fn streams(
+        &self,
+        pattern: &StreamPattern,
+        form: &TopicForm,
+    ) -> Result<Vec<String>, DisconnectReason> {
+        let mut streams = Vec::new();
+        for stream in self.live.streams(pattern.prefix()).await? {
+            if pattern.matches(&stream)
+                && opens(&self.patterns, &stream)
+                && self.has_form(&stream, form).await?
+            {
+                streams.push(stream);
+            }
+        }
+        Ok(streams)
+    }
+
+    /// Returns the newest message of each topic of one of [`Self::streams`], the newest first.
+    pub(super) async fn newest(
+        &self,
+        stream: &str,
+        form: &TopicForm,
+    ) -> Result<Vec<ReadingMessage>, LiveError> {
+        let query = LiveQuery { last: Some(1), per_series: form.has_tags, ..LiveQuery::default() };
+        let rows = match self.live.read(stream, query).await {
+            Ok(page) => page.rows,
+            Err(error) if error.is_temporary() => return Err(error),
+            // One stream must not keep a reader from all others.
+            Err(error) => {
+                tracing::warn!(stream, %error, "a reader gets no retained value");
+                Vec::new()
+            }
+        };
+        let forms = [form.clone()];
+        Ok(rows.into_iter().rev().flat_map(|row| self.messages_of(stream, row, &forms)).collect())
+    }
+
+    fn messages_of(&self, stream: &str, row: LiveRow, forms: &[TopicForm]) -> Vec<ReadingMessage> {
+        let mut messages = ReadingMessage::all_of(stream, &self.issuer, row.decoded, forms);
+        for message in &mut messages {
+            message.properties.push(("proved", row.is_proved.to_string()));
+        }
+        messages
+    }
+
+    /// Whether the owner of `form`, if it has one, has published the device of `stream`.
+    async fn has_form(&self, stream: &str, form: &TopicForm) -> Result<bool, ClientError> {
+        let Some(owner) = &form.owner else { return Ok(true) };
+        let Some((claimed, (name, _))) = self.live.claimed(stream).zip(stream.split_once('/'))
+        else {
+            return Ok(false);
+        };
+        let device = (name.to_owned(), claimed.device);
+        if let Some(known) = lock(&self.owners).get(owner) {
+            let is_found = known.devices.contains(&device);
+            if known.read.elapsed() < if is_found { FOUND_PERIOD } else { MISSING_PERIOD } {
+                return Ok(is_found);
+            }
+        }
+        let names = self.node.names_by(owner).await?;
+        let devices = Vec::from_iter(names.into_iter().map(|it| (it.name, it.device)));
+        let is_found = devices.contains(&device);
+        let mut owners = lock(&self.owners);
+        owners.retain(|_, known| known.read.elapsed() < FOUND_PERIOD);
+        owners.insert(owner.clone(), PublishedDevices { read: Instant::now(), devices });
+        Ok(is_found)
+    }
+}
+
+fn opens(patterns: &[StreamPattern], stream: &str) -> bool {
+    patterns.iter().any(|pattern| pattern.matches(stream))
+}
+
+impl From<LiveError> for DisconnectReason {
+    fn from(error: LiveError) -> Self {
+        if error == LiveError::Stopped {
+            return Self::ShuttingDown;
+        }
+        tracing::warn!(%error, "readers are disconnected");
+        Self::Unavailable
+    }
+}

@@ -1,0 +1,279 @@
+//! Live readings: the private readings of a gateway for their owner, from the acknowledgement on.
+//!
+//! ```text
+//! reader     joins the queue with the final chunks, for one operation
+//! selection  the rows of a query by time
+//! source     the series, for the node of a site
+//! follower   the readings in the order of their arrival
+//! catch_up   the readings that a follower has missed
+//! ```
+//!
+//! Invariants: each reading appears once, whichever store has it. No read needs the node. Only the
+//! streams of the present claim of a name appear. The caller checks the rights of its reader, and
+//! no access receipt is written.
+
+mod catch_up;
+mod follower;
+mod reader;
+mod selection;
+mod source;
+
+use std::{
+    ops::Range,
+    sync::{Arc, Mutex, Weak},
+};
+
+use tokio::{
+    sync::{Semaphore, watch},
+    task::spawn_blocking,
+};
+use weft_core::{
+    address::Address, device::AccountRef, market::batch::Reading, time::Time, tx::StreamName,
+};
+use weft_formats::{Decoded, series::Selector};
+use weft_market::access::{PrivateStore, PrivateStream};
+use weft_series::FurtherSeries;
+
+pub use self::follower::LiveFollower;
+use self::reader::LiveReader;
+use crate::{
+    clock::Clock,
+    device::{DeviceDirectory, DeviceName},
+    lock::lock,
+    private::{ChunkStore, QueryError, series::Outlines},
+    queue::{Backlog, Content, CurrentStore, Entry, StoreError},
+};
+
+/// Number of reads of the stores that run at the same time. Further ones wait.
+const READS_MAX: usize = 2;
+
+/// Selects streams by their names.
+type Wants = Arc<dyn Fn(&str) -> bool + Send + Sync>;
+
+/// One private message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LiveReading {
+    /// The stream.
+    pub stream: StreamName,
+    /// Position in the order of arrival: the number of the message plus 1, so 0 precedes all.
+    pub message: u64,
+    /// Whether the batch of the reading is final.
+    pub is_proved: bool,
+    /// The content, with the time that its chunk has or will have.
+    pub reading: Reading,
+}
+
+/// One decoded reading.
+#[derive(Clone, Debug)]
+pub struct LiveRow {
+    /// Time and values.
+    pub decoded: Decoded,
+    /// Whether the batch of the reading is final.
+    pub is_proved: bool,
+}
+
+/// Selection of the readings of one stream. Times are in ms.
+#[derive(Clone, Debug, Default)]
+pub struct LiveQuery {
+    /// Earliest time.
+    pub since: Option<u64>,
+    /// End of the times, exclusive.
+    pub until: Option<u64>,
+    /// Selects only this number of the newest readings.
+    pub last: Option<u32>,
+    /// Whether `last` counts for each set of tags.
+    pub per_series: bool,
+    /// Tags and fields.
+    pub selector: Selector,
+    /// More rows are an error. With 0, only the limit of memory applies.
+    pub rows_max: usize,
+}
+
+/// Result of a [`LiveQuery`].
+#[derive(Clone, Debug, Default)]
+pub struct LivePage {
+    /// The readings, the oldest first.
+    pub rows: Vec<LiveRow>,
+    /// Spans of the range whose readings an erasure or a retention has deleted.
+    pub erased: Vec<Range<u64>>,
+}
+
+/// Failure of a live read.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum LiveError {
+    /// The gateway has stopped.
+    #[error("the gateway has stopped; retry after its start")]
+    Stopped,
+    /// A store cannot be read.
+    #[error("cannot read private readings: {0}")]
+    Unavailable(String),
+    /// The query exceeds a limit of time or memory.
+    #[error("{0}")]
+    Limit(String),
+    /// The result exceeds [`LiveQuery::rows_max`].
+    #[error("more than {0} readings match; select a shorter range, or only the last readings")]
+    TooManyRows(usize),
+}
+
+/// Access to the private readings of a gateway. Cheap to clone, and keeps no store open.
+#[derive(Clone)]
+pub struct LiveReadings(Arc<Inner>);
+
+/// The parts of a gateway that live reads need.
+pub(crate) struct LiveContext {
+    pub(crate) account: Address,
+    pub(crate) current: Weak<CurrentStore>,
+    pub(crate) chunks: Weak<ChunkStore>,
+    pub(crate) backlog: Arc<Mutex<Backlog>>,
+    pub(crate) devices: Arc<DeviceDirectory>,
+    pub(crate) clock: Clock,
+    pub(crate) stop: watch::Receiver<bool>,
+}
+
+struct Inner {
+    context: LiveContext,
+    outlines: Outlines,
+    turns: Arc<Semaphore>,
+}
+
+impl LiveReading {
+    /// Returns one result per time of a SenML pack, and per point of line protocol.
+    pub fn decode(&self) -> Vec<Decoded> {
+        let Reading { time, content_type, bytes } = &self.reading;
+        weft_formats::decode(self.stream.as_str(), *content_type, bytes, time.as_millis())
+    }
+}
+
+impl LiveError {
+    /// Whether the same call can succeed later.
+    pub const fn is_temporary(&self) -> bool {
+        matches!(self, Self::Stopped | Self::Unavailable(_))
+    }
+}
+
+impl LiveReadings {
+    pub(crate) fn new(context: LiveContext) -> Self {
+        let turns = Arc::new(Semaphore::new(READS_MAX));
+        Self(Arc::new(Inner { context, outlines: Outlines::new(), turns }))
+    }
+
+    /// Returns the sorted names of the private streams that begin with `prefix`.
+    pub async fn streams(&self, prefix: &str) -> Result<Vec<String>, LiveError> {
+        let prefix = prefix.to_owned();
+        let names = self.with_reader(move |reader| Ok(reader.streams(&prefix)?)).await?;
+        Ok(names.unwrap_or_default())
+    }
+
+    /// Returns the selected readings of a stream; none for an unknown stream.
+    pub async fn read(&self, stream: &str, query: LiveQuery) -> Result<LivePage, LiveError> {
+        let Some(stream) = self.claimed(stream) else { return Ok(LivePage::default()) };
+        let page = self.with_reader(move |reader| selection::read(reader, stream, &query)).await?;
+        Ok(page.unwrap_or_default())
+    }
+
+    /// Follows the streams that `wants` selects, after a [position](LiveReading::message) or from
+    /// now on.
+    pub async fn follow(
+        &self,
+        after: Option<u64>,
+        wants: Arc<dyn Fn(&str) -> bool + Send + Sync>,
+    ) -> Result<LiveFollower, LiveError> {
+        LiveFollower::open(self.clone(), after, wants)
+    }
+
+    /// Returns the series of all private streams, for the node in this process.
+    pub fn series(&self) -> Arc<dyn FurtherSeries> {
+        Arc::new(self.clone())
+    }
+
+    /// Returns the private stream that `name` means under the present claim of its device.
+    pub(crate) fn claimed(&self, name: &str) -> Option<PrivateStream> {
+        let device = self.0.context.devices.claim(&device_name(name)?)?;
+        Some(PrivateStream { device, name: StreamName::parse(name).ok()? })
+    }
+
+    /// Whether new readings of the stream `name` are private.
+    pub(crate) fn is_private(&self, name: &str) -> bool {
+        name.split_once('/').is_some_and(|(device, _)| self.0.context.devices.is_private(device))
+    }
+
+    /// Runs `read` on a thread that may block; `None` if the gateway has no private store.
+    async fn with_reader<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&LiveReader) -> Result<T, LiveError> + Send + 'static,
+    ) -> Result<Option<T>, LiveError> {
+        let turn = self.0.turns.clone().acquire_owned().await.map_err(|_| LiveError::Stopped)?;
+        let Some(store) = self.store().await? else { return Ok(None) };
+        let reader = LiveReader::new(self.clone(), store);
+        let task = spawn_blocking(move || {
+            let _turn = turn;
+            read(&reader)
+        });
+        task.await.map_err(|_| LiveError::Stopped)?.map(Some)
+    }
+
+    /// Opens the private store, with the erasures. A gateway without private devices gets none.
+    async fn store(&self) -> Result<Option<PrivateStore>, LiveError> {
+        let LiveContext { chunks, devices, stop, .. } = &self.0.context;
+        if *stop.borrow() {
+            return Err(LiveError::Stopped);
+        }
+        let chunks = chunks.upgrade().ok_or(LiveError::Stopped)?;
+        if !devices.has_private() && !chunks.exists() {
+            return Ok(None);
+        }
+        let store = chunks.open().await;
+        Ok(Some(store.map_err(|error| LiveError::Unavailable(error.to_string()))?.clone()))
+    }
+
+    fn queue(&self) -> Result<Arc<CurrentStore>, QueryError> {
+        self.0.context.current.upgrade().ok_or(QueryError::NoService)
+    }
+
+    /// Converts a private message, and dates it as the sender will. Returns its device too.
+    /// `first_new` is the first message since the queue was opened.
+    fn unproved(&self, mut entry: Entry, first_new: u64) -> Option<(AccountRef, LiveReading)> {
+        let LiveContext { backlog, clock, .. } = &self.0.context;
+        let stamp = entry.received;
+        let loaded = {
+            let backlog = lock(backlog);
+            backlog.correct(&mut entry);
+            backlog.loaded
+        };
+        let Content::Private { device, stream, mut reading } = entry.content else { return None };
+        let latest = clock.date(entry.received);
+        if reading.time == Time::ZERO || Clock::is_wrong(reading.time, latest) {
+            let is_of_earlier_clock = stamp > loaded && entry.id.0 < first_new;
+            reading.time = if is_of_earlier_clock {
+                Clock::date_earlier(stamp, loaded, latest)
+            } else {
+                latest
+            };
+        }
+        Some((device, LiveReading { stream, message: entry.id.0 + 1, is_proved: false, reading }))
+    }
+}
+
+/// The device whose name is the first level of `stream`.
+fn device_name(stream: &str) -> Option<DeviceName> {
+    stream.split_once('/')?.0.parse().ok()
+}
+
+impl From<QueryError> for LiveError {
+    fn from(error: QueryError) -> Self {
+        match error {
+            QueryError::NoService => Self::Stopped,
+            QueryError::Timeout | QueryError::TooLarge(_) | QueryError::Series(_) => {
+                Self::Limit(error.to_string())
+            }
+            _ => Self::Unavailable(error.to_string()),
+        }
+    }
+}
+
+impl From<StoreError> for QueryError {
+    fn from(error: StoreError) -> Self {
+        Self::Queue(error.to_string())
+    }
+}

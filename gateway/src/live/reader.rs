@@ -1,0 +1,158 @@
+//! Live reader: joins the queue with the final chunks, for one operation on a blocking thread.
+//!
+//! Invariant: the queue is read first. A message leaves the queue only after its chunk is final, so
+//! a message that the snapshot of the queue lacks is in a chunk of the later layout.
+
+use std::{collections::BTreeSet, iter, ops::Range};
+
+use weft_market::access::{PrivateStore, PrivateStream, StreamLayout};
+
+use super::{LiveReading, LiveReadings, device_name};
+use crate::{
+    device::DeviceName,
+    private::{
+        QueryError,
+        series::{Found, MEMORY_BYTES_MAX, NAME_BYTES, Scanner, Scope, Segment},
+    },
+    queue::{Content, Entry},
+};
+
+/// Position of the first row of the queue. Of equal times, these rows are newer than any chunk.
+const QUEUE_POSITION: u64 = 1 << 63;
+
+pub(super) struct LiveReader {
+    pub(super) live: LiveReadings,
+    pub(super) scanner: Scanner,
+}
+
+impl LiveReader {
+    pub(super) fn new(live: LiveReadings, store: PrivateStore) -> Self {
+        let scanner = Scanner::new(store, live.0.context.stop.clone());
+        Self { live, scanner }
+    }
+
+    /// The sorted names of the streams that begin with `prefix`.
+    pub(super) fn streams(&self, prefix: &str) -> Result<Vec<String>, QueryError> {
+        let mut names = BTreeSet::new();
+        let mut bytes = 0;
+        let mut add = |stream: PrivateStream| {
+            let name = stream.name.as_str();
+            if name.starts_with(prefix) && !names.contains(name) && self.is_claimed(&stream) {
+                bytes += NAME_BYTES + name.len();
+                names.insert(name.to_owned());
+            }
+            if bytes > MEMORY_BYTES_MAX {
+                return Err(QueryError::TooLarge("the names of streams; name each stream"));
+            }
+            Ok(())
+        };
+        for device in self.devices() {
+            let start = format!("{device}/");
+            if start.starts_with(prefix) || prefix.starts_with(&start) {
+                for entry in self.entries(&device, 0..u64::MAX)? {
+                    if let Content::Private { device, stream, .. } = entry?.content {
+                        add(PrivateStream { device, name: stream })?;
+                    }
+                }
+            }
+        }
+        self.scanner.wait(self.scanner.store.streams())?.into_iter().try_for_each(add)?;
+        Ok(names.into_iter().collect())
+    }
+
+    /// Whether the stream has a chunk or a queued message.
+    pub(super) fn has(&self, stream: &PrivateStream) -> Result<bool, QueryError> {
+        let has_chunks = || Ok(self.scanner.wait(self.scanner.store.length(stream))? > 0);
+        // The second look finds a chunk whose messages have just left the queue.
+        if has_chunks()? || self.queued(stream)?.next().transpose()?.is_some() {
+            return Ok(true);
+        }
+        has_chunks()
+    }
+
+    /// Visits the rows of a stream that are in no final chunk. Returns the layout of the others.
+    pub(super) fn with_queued<E: From<QueryError>>(
+        &self,
+        stream: &PrivateStream,
+        visit: impl FnOnce(&mut dyn Iterator<Item = Result<Found, QueryError>>) -> Result<(), E>,
+    ) -> Result<StreamLayout, E> {
+        let mut queued = self.queued(stream)?;
+        let oldest = queued.next().transpose()?;
+        let number = oldest.as_ref().map(|reading| reading.message - 1);
+        let layout = self.scanner.wait(self.scanner.store.layout(stream, number))?;
+        let rows = |reading: Result<LiveReading, QueryError>| match reading {
+            Ok(LiveReading { stream, message, reading, .. }) => {
+                if layout.final_messages.contains(&(message - 1)) || !layout.filter.allows(&reading)
+                {
+                    return Vec::new();
+                }
+                Found::all_of(&stream, &reading, QUEUE_POSITION + message).map(Ok).collect()
+            }
+            Err(error) => vec![Err(error)],
+        };
+        visit(&mut oldest.map(Ok).into_iter().chain(queued).flat_map(rows))?;
+        Ok(layout)
+    }
+
+    /// The segments with the final chunks of `layout`.
+    pub(super) fn segments(
+        &self,
+        scope: &Scope,
+        layout: &StreamLayout,
+    ) -> Result<Vec<Segment>, QueryError> {
+        if layout.is_in_fleet {
+            return Ok(Vec::new());
+        }
+        self.live.0.outlines.segments(&self.scanner, scope, layout)
+    }
+
+    /// The names of the devices that can have private streams.
+    pub(super) fn devices(&self) -> impl Iterator<Item = DeviceName> + use<> {
+        self.live.0.context.devices.claims().devices.into_keys()
+    }
+
+    /// Whether the stream belongs to the present claim of its name.
+    pub(super) fn is_claimed(&self, stream: &PrivateStream) -> bool {
+        self.live.claimed(stream.name.as_str()).as_ref() == Some(stream)
+    }
+
+    /// A snapshot of the synced messages of a device with these `numbers`.
+    pub(super) fn entries(
+        &self,
+        device: &DeviceName,
+        numbers: Range<u64>,
+    ) -> Result<impl Iterator<Item = Result<Entry, QueryError>> + use<'_>, QueryError> {
+        let queue = self.live.queue()?;
+        let store = queue.store()?;
+        let end = numbers.end.min(queue.arrivals.end()).max(numbers.start);
+        let mut entries = store.snapshot_of(device, &(numbers.start..end));
+        Ok(iter::from_fn(move || {
+            // A failed queue is reopened only after its last user has dropped the store.
+            let entry = store.failure().map(Err).or_else(|| entries.next())?;
+            Some(self.scanner.check_time().and_then(|()| Ok(entry?)))
+        }))
+    }
+
+    /// The number of the first message since the queue was opened.
+    pub(super) fn first_new(&self) -> Result<u64, QueryError> {
+        Ok(self.live.queue()?.store()?.first_new_id)
+    }
+
+    fn queued<'a>(
+        &'a self,
+        own: &'a PrivateStream,
+    ) -> Result<impl Iterator<Item = Result<LiveReading, QueryError>> + use<'a>, QueryError> {
+        let first_new = self.first_new()?;
+        let device = device_name(own.name.as_str());
+        let entries = device.map(|device| self.entries(&device, 0..u64::MAX)).transpose()?;
+        let convert = move |entry: Entry| match &entry.content {
+            Content::Private { device, stream, .. }
+                if *device == own.device && *stream == own.name =>
+            {
+                self.live.unproved(entry, first_new).map(|(_, reading)| reading)
+            }
+            _ => None,
+        };
+        Ok(entries.into_iter().flatten().filter_map(move |entry| entry.map(convert).transpose()))
+    }
+}
