@@ -29,7 +29,8 @@ use crate::{
         services::{
             authenticator::Authenticator, authenticity::ListFilter, body_locks::BodyLocks,
             final_bodies::FinalBodies, market::MarketServices, operator::OperatorAuth,
-            proof_of_work::WorkPool, purchases::Purchases, quota::Quota,
+            private_series::PrivateSeries, proof_of_work::WorkPool, purchases::Purchases,
+            quota::Quota,
         },
         views::tx_status::AsOf,
     },
@@ -89,6 +90,7 @@ pub(crate) struct Api {
     pub(crate) subscribers: Arc<Semaphore>,
     /// Turns of the queries for series.
     pub(crate) series_queries: Arc<Semaphore>,
+    pub(crate) private_series: Arc<PrivateSeries>,
     /// Permits of the downloads that may read far ahead.
     pub(crate) wide_downloads: Arc<Semaphore>,
     pub(crate) history_reads: Arc<Semaphore>,

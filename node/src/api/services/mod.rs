@@ -9,6 +9,7 @@ pub(crate) mod market;
 pub(crate) mod members;
 pub(crate) mod offer_index;
 pub(crate) mod operator;
+pub(crate) mod private_series;
 pub(crate) mod proof_of_work;
 pub(crate) mod pruned;
 pub(crate) mod purchases;

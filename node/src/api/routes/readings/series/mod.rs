@@ -4,6 +4,7 @@ mod blocks;
 mod influxql;
 mod picker;
 mod source;
+mod union;
 
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use weft_client::host::{SeriesParams, SeriesParamsError, StreamFilter};
 use weft_series::{SeriesError, SeriesPage, Source as _};
 
 pub(super) use self::picker::{Limit, Picked, Picker};
-use self::source::NodeSource;
+use self::{source::NodeSource, union::UnionSource};
 use super::{indexed::index_failure, selection::parse_filter};
 use crate::api::{
     context::{Api, SharedApi},
@@ -86,14 +87,14 @@ async fn series(
         let mut streams = matching(source, &filter)?;
         streams.retain(|name| Some(name) > params.after.as_ref());
         let mut page = query.page(source, &streams)?;
-        page.ambiguous = source.ambiguous();
-        page.pruned_before = source.pruned_before();
+        page.ambiguous = source.public.ambiguous();
+        page.pruned_before = source.public.pruned_before();
         Ok(page)
     });
     Ok(Json(page.await?))
 }
 
-fn matching(source: &NodeSource<'_>, filter: &StreamFilter) -> ApiResult<Vec<String>> {
+fn matching(source: &UnionSource<'_>, filter: &StreamFilter) -> ApiResult<Vec<String>> {
     if !filter.has_wildcard() {
         return source.require_sensor(filter.as_str()).map(|()| vec![filter.as_str().to_owned()]);
     }
@@ -108,7 +109,7 @@ impl Api {
         &self,
         reader: &Reader,
         request: NameRequest,
-        read: impl FnOnce(&NodeSource<'_>) -> ApiResult<T> + Send + 'static,
+        read: impl FnOnce(&UnionSource<'_>) -> ApiResult<T> + Send + 'static,
     ) -> ApiResult<T> {
         reader.require_token()?;
         let request = match reader {
@@ -118,10 +119,12 @@ impl Api {
         self.await_series().await?;
         let turn = timeout(QUERY_TIME_MAX, self.series_queries.clone().acquire_owned()).await;
         let Ok(Ok(turn)) = turn else { return Err(Problem::busy("too many queries for series")) };
+        let private = self.private_series.of(reader, self.config.readers);
         let reader = reader.clone();
         self.read_index_as_is(move |store| {
             let _turn = turn;
-            read(&NodeSource::new(store, &reader, &request))
+            let private = private.map(|series| series.source()).transpose()?;
+            read(&UnionSource::new(NodeSource::new(store, &reader, &request), private))
         })
         .await
     }

@@ -11,15 +11,18 @@ use crate::api::{
         problem::{ApiResult, Problem},
     },
     routes::readings::{indexed::IndexedStore, sensor::Sensor},
-    services::{reader::Reader, resolution::NameRequest},
+    services::{
+        reader::Reader,
+        resolution::{Meaning, NameRequest},
+    },
 };
 
 /// Each stream name means the sensor that the request selects.
 pub(super) struct NodeSource<'a> {
     store: &'a IndexedStore<'a>,
     blocks: SensorBlocks<'a>,
-    reader: &'a Reader,
-    request: &'a NameRequest,
+    pub(super) reader: &'a Reader,
+    pub(super) request: &'a NameRequest,
     ambiguous: RefCell<BTreeSet<String>>,
 }
 
@@ -52,9 +55,32 @@ impl<'a> NodeSource<'a> {
         Ok(())
     }
 
-    fn find_sensor(&self, stream: &str) -> ApiResult<Option<Sensor>> {
+    /// The meaning of a valid stream name; `None` if the named owner has not published it.
+    pub(super) fn resolve(
+        &self,
+        stream: &str,
+        request: &NameRequest,
+    ) -> ApiResult<Option<Meaning>> {
+        self.store.resolver().resolve(stream, request)
+    }
+
+    /// The groups of the sensor that `request` selects.
+    pub(super) fn groups_for(
+        &self,
+        stream: &str,
+        request: &NameRequest,
+    ) -> ApiResult<Vec<SeriesGroup<GroupKey>>> {
+        let Ok(grant) = self.reader.require_query(stream) else { return Ok(Vec::new()) };
+        let Some(sensor) = self.find_sensor(stream, request)? else { return Ok(Vec::new()) };
+        if sensor.is_ambiguous() {
+            self.ambiguous.borrow_mut().insert(stream.to_owned());
+        }
+        self.blocks.groups(stream, &sensor.series, grant.map(|grant| grant.since))
+    }
+
+    fn find_sensor(&self, stream: &str, request: &NameRequest) -> ApiResult<Option<Sensor>> {
         // No key of the index has a text that is no stream name.
-        stream_name(stream).map_or(Ok(None), |_| self.store.find_sensor(stream, self.request))
+        stream_name(stream).map_or(Ok(None), |_| self.store.find_sensor(stream, request))
     }
 
     fn is_listed(&self, stream: &str) -> ApiResult<bool> {
@@ -93,7 +119,7 @@ impl Source for NodeSource<'_> {
             )));
         }
         self.reader.require_query(stream)?;
-        match self.find_sensor(stream)? {
+        match self.find_sensor(stream, self.request)? {
             Some(sensor) if sensor.is_ambiguous() => Err(Problem::parameter(format!(
                 "{stream} is ambiguous: several accounts post to it, and no owner has published \
                  the name; set the database to the address of its owner or issuer"
@@ -103,12 +129,7 @@ impl Source for NodeSource<'_> {
     }
 
     fn groups(&self, stream: &str, _: &Range<u64>) -> ApiResult<Vec<SeriesGroup<GroupKey>>> {
-        let Ok(grant) = self.reader.require_query(stream) else { return Ok(Vec::new()) };
-        let Some(sensor) = self.find_sensor(stream)? else { return Ok(Vec::new()) };
-        if sensor.is_ambiguous() {
-            self.ambiguous.borrow_mut().insert(stream.to_owned());
-        }
-        self.blocks.groups(stream, &sensor.series, grant.map(|grant| grant.since))
+        self.groups_for(stream, self.request)
     }
 
     fn blocks(&self, key: &GroupKey, times: &Range<u64>, descending: bool) -> Blocks<'_, Problem> {

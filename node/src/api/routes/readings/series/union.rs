@@ -1,0 +1,168 @@
+//! Union: the series of the ledger, with the private series of a gateway in the same process.
+//!
+//! Invariant: a private stream is added only for a reader token that opens its name, and only if
+//! the request selects no other sensor. Its public part is that of the same device.
+
+use std::{cell::RefCell, collections::BTreeSet, iter, ops::Range};
+
+use weft_series::{
+    Blocks, FurtherError, FurtherSensor, FurtherSource, SeriesGroup, Source, Tags, TimeSpan,
+};
+
+use super::{blocks::GroupKey, source::NodeSource};
+use crate::api::{
+    http::problem::{ApiResult, Problem},
+    services::resolution::{Issuers, Meaning, NameRequest, ResolvedBy},
+};
+
+pub(super) struct UnionSource<'a> {
+    pub(super) public: NodeSource<'a>,
+    /// `None` for a reader who gets no private series.
+    private: Option<Box<dyn FurtherSource>>,
+    /// The last result of [`Self::sensor`], because a query asks several times for each stream.
+    last: RefCell<Option<(String, Option<FurtherSensor>)>>,
+}
+
+pub(super) enum UnionKey {
+    Public(GroupKey),
+    Private((String, Tags)),
+}
+
+impl<'a> UnionSource<'a> {
+    pub(super) fn new(public: NodeSource<'a>, private: Option<Box<dyn FurtherSource>>) -> Self {
+        Self { public, private, last: RefCell::default() }
+    }
+
+    /// Fails if a name is ambiguous, or if the selected owner has not published it.
+    pub(super) fn require_sensor(&self, stream: &str) -> ApiResult<()> {
+        if self.sensor(stream)?.is_some() { Ok(()) } else { self.public.require_sensor(stream) }
+    }
+
+    /// The sensor of the private part of a stream, if the request gets that part.
+    fn sensor(&self, stream: &str) -> ApiResult<Option<FurtherSensor>> {
+        let Some(private) = &self.private else { return Ok(None) };
+        if let Some((name, sensor)) = &*self.last.borrow()
+            && name == stream
+        {
+            return Ok(*sensor);
+        }
+        let mut selected = None;
+        if self.public.reader.reads(stream)
+            && let Some(sensor) = private.sensor(stream)?
+            && self.selects(stream, sensor)?
+        {
+            selected = Some(sensor);
+        }
+        self.last.replace(Some((stream.to_owned(), selected)));
+        Ok(selected)
+    }
+
+    /// A request without an owner, an issuer or a caller with that name means the own device.
+    fn selects(&self, stream: &str, sensor: FurtherSensor) -> ApiResult<bool> {
+        let request = self.public.request;
+        match request.issuers {
+            Issuers::All => return Ok(true),
+            Issuers::One(issuer) => return Ok(issuer == sensor.signer),
+            Issuers::Default | Issuers::Device(_) => {}
+        }
+        let Some(meaning) = self.public.resolve(stream, request)? else { return Ok(false) };
+        let is_chosen = matches!(meaning.by, ResolvedBy::Request | ResolvedBy::Caller);
+        Ok(!is_chosen || is_meant(&meaning, sensor))
+    }
+
+    /// The public groups of a stream that has a private part.
+    fn public_part(
+        &self,
+        stream: &str,
+        sensor: FurtherSensor,
+    ) -> ApiResult<Vec<SeriesGroup<GroupKey>>> {
+        let own = NameRequest::of_callers(vec![sensor.device.address, sensor.signer]);
+        let mut request = self.public.request;
+        if matches!(request.issuers, Issuers::Default | Issuers::Device(_)) {
+            request = &own;
+            if !self.public.resolve(stream, request)?.is_some_and(|it| is_meant(&it, sensor)) {
+                return Ok(Vec::new());
+            }
+        }
+        let mut groups = self.public.groups_for(stream, request)?;
+        // The sealed batches of the private part are rows without fields.
+        groups.retain(|group| !group.fields.is_empty());
+        Ok(groups)
+    }
+}
+
+fn is_meant(meaning: &Meaning, sensor: FurtherSensor) -> bool {
+    match &meaning.device {
+        Some(device) => device.account == sensor.device,
+        None => {
+            let own = [sensor.signer, sensor.device.address];
+            meaning.signers.first().is_some_and(|signer| own.contains(&signer.account))
+        }
+    }
+}
+
+fn with_keys<K>(
+    groups: Vec<SeriesGroup<K>>,
+    wrap: fn(K) -> UnionKey,
+) -> Vec<SeriesGroup<UnionKey>> {
+    let convert = |SeriesGroup { tags, fields, is_truncated, key }| SeriesGroup {
+        tags,
+        fields,
+        is_truncated,
+        key: wrap(key),
+    };
+    groups.into_iter().map(convert).collect()
+}
+
+impl Source for UnionSource<'_> {
+    type Key = UnionKey;
+    type Error = Problem;
+
+    fn streams(&self, prefix: &str) -> ApiResult<Vec<String>> {
+        let public = self.public.streams(prefix)?;
+        let Some(private) = &self.private else { return Ok(public) };
+        let mut all = BTreeSet::from_iter(public);
+        for name in private.streams(prefix)? {
+            if !all.contains(&name) && self.sensor(&name)?.is_some() {
+                all.insert(name);
+            }
+        }
+        Ok(all.into_iter().collect())
+    }
+
+    fn require_name(&self, stream: &str) -> ApiResult<()> {
+        if self.sensor(stream)?.is_some() { Ok(()) } else { self.public.require_name(stream) }
+    }
+
+    fn groups(&self, stream: &str, times: &Range<u64>) -> ApiResult<Vec<SeriesGroup<UnionKey>>> {
+        let Some((private, sensor)) = self.private.as_ref().zip(self.sensor(stream)?) else {
+            return Ok(with_keys(self.public.groups(stream, times)?, UnionKey::Public));
+        };
+        let mut groups = with_keys(self.public_part(stream, sensor)?, UnionKey::Public);
+        groups.extend(with_keys(private.groups(stream, times)?, UnionKey::Private));
+        Ok(groups)
+    }
+
+    fn blocks(&self, key: &UnionKey, times: &Range<u64>, descending: bool) -> Blocks<'_, Problem> {
+        match (key, &self.private) {
+            (UnionKey::Public(key), _) => self.public.blocks(key, times, descending),
+            (UnionKey::Private(key), Some(private)) => {
+                Box::new(private.blocks(key, times, descending).map(|block| Ok(block?)))
+            }
+            (UnionKey::Private(_), None) => Box::new(iter::empty()),
+        }
+    }
+
+    fn erased(&self, stream: &str, times: &Range<u64>) -> ApiResult<Vec<TimeSpan>> {
+        match self.private.as_ref().zip(self.sensor(stream)?) {
+            Some((private, _)) => Ok(private.erased(stream, times)?),
+            None => Ok(Vec::new()),
+        }
+    }
+}
+
+impl From<FurtherError> for Problem {
+    fn from(FurtherError { detail, is_temporary }: FurtherError) -> Self {
+        if is_temporary { Self::busy(&detail) } else { Self::parameter(detail) }
+    }
+}
