@@ -8,7 +8,11 @@
 mod commands;
 mod error;
 mod new_entry;
+mod privacy;
+mod profile;
 mod retention;
+#[cfg(test)]
+mod tests;
 
 use std::{collections::BTreeMap, path::Path};
 
@@ -20,18 +24,19 @@ use weft_core::{
 };
 
 pub use self::{
-    commands::CommandChange, error::ChangeError, new_entry::NewEntry, retention::RetentionChange,
+    commands::CommandChange, error::ChangeError, new_entry::NewEntry, privacy::PrivacyChange,
+    profile::ProfileChange, retention::RetentionChange,
 };
 use crate::{
-    Claim, Claims, Device, DeviceName, InputSettings, Inputs, Partner, PrivateDevices, Registrar,
-    Registry, Report, Reports, Token, TokenHash, TraceSettings, parse_address,
+    Claim, Claims, Device, DeviceName, InputSettings, Inputs, Partner, PrivateDevices, Profile,
+    Profiles, Registrar, Registry, Report, Reports, Token, TokenHash, TraceSettings, parse_address,
 };
 
 /// Change of a device. The default changes nothing.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct DeviceChange {
-    /// Enables or disables the entry.
+    /// Enables or disables the entry. An enabled device is no longer removed.
     pub enabled: Option<bool>,
     /// Replaces the device token.
     pub token: Option<Token>,
@@ -63,6 +68,11 @@ impl DeviceChange {
         let inputs = self.plan_inputs(registry, name, &registrar.registry)?;
         let reports = self.plan_reports(registry, name)?;
         let trace = self.plan_trace(registry, name, claims.as_ref())?;
+        if self.enabled == Some(true) {
+            let profiles = Profiles::load(registry)?;
+            let profile = Profile { removed: false, ..profiles.of(name) };
+            profiles.store(&registrar, name, profile)?;
+        }
         // The token of a seller ends before the name passes to the buyer.
         if let Some(entry) = entry {
             registrar.registry.devices.insert(name.clone(), entry);

@@ -10,6 +10,7 @@ mod inputs;
 mod operator;
 mod owner;
 mod private;
+mod profiles;
 mod record;
 mod registry;
 mod reports;
@@ -21,13 +22,17 @@ mod trace;
 pub mod used;
 
 pub use self::{
-    change::{ChangeError, CommandChange, DeviceChange, NewEntry, RetentionChange},
+    change::{
+        ChangeError, CommandChange, DeviceChange, NewEntry, PrivacyChange, ProfileChange,
+        RetentionChange,
+    },
     claims::{Claim, Claims, parse_address},
     commands::{CommandDefinition, CommandName, Commands, Decimal, DeviceCommands, ValueRange},
     device::{Device, DeviceName, DeviceNameError, NAME_BYTES_MAX, Quota},
     inputs::{InputSettings, Inputs},
     operator::OperatorToken,
     private::{EndpointSeed, PrivateDevices, TOKEN_PREFIX},
+    profiles::{Profile, Profiles},
     record::{DeviceFiles, DevicePage, DeviceRecord, EntrySettings},
     registry::{COMPANIONS, Registrar, Registry, RegistryError, lock_registry},
     reports::{Report, Reports},

@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Claim, Claims, Commands, Device, DeviceCommands, DeviceName, InputSettings, Inputs, Partner,
-    PrivateDevices, Quota, Registry, RegistryError, Report, Reports, Retention, Retentions,
-    TraceSettings,
+    PrivateDevices, Profiles, Quota, Registry, RegistryError, Report, Reports, Retention,
+    Retentions, TraceSettings,
 };
 
 /// One device of a gateway. The record has no token or seed, and no hash of one.
@@ -40,6 +40,25 @@ pub struct DeviceRecord {
     /// For a claimed device: the commands that its present owner has defined, if there are any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commands: Option<DeviceCommands>,
+    /// The name for people, if it differs from `name`.
+    #[serde(default)]
+    pub shown_name: Option<String>,
+    /// Whether the device is removed: disabled, without a token, and hidden in lists.
+    #[serde(default)]
+    pub removed: bool,
+    /// Whether the device is public now, and was private before.
+    #[serde(default)]
+    pub was_private: bool,
+    /// Whether the device is private now, and was public before.
+    #[serde(default)]
+    pub was_public: bool,
+}
+
+impl DeviceRecord {
+    /// Whether the gateway can have private readings of the device.
+    pub const fn has_private_readings(&self) -> bool {
+        self.private || self.was_private
+    }
 }
 
 /// A registry entry without the hash of its token.
@@ -71,6 +90,7 @@ pub struct DeviceFiles {
     claims: Claims,
     commands: Commands,
     private: BTreeSet<DeviceName>,
+    profiles: Profiles,
     inputs: Inputs,
     reports: Reports,
     retentions: Retentions,
@@ -85,6 +105,7 @@ impl DeviceFiles {
             claims: Claims::load(registry)?,
             commands: Commands::load(registry)?,
             private: PrivateDevices::load(registry)?.map(|file| file.devices).unwrap_or_default(),
+            profiles: Profiles::load(registry)?,
             inputs: Inputs::load(registry)?,
             reports: Reports::load(registry)?,
             retentions: Retentions::load(registry)?,
@@ -126,10 +147,18 @@ impl DeviceFiles {
         let later = (Bound::Included(prefix.as_str()), Bound::Unbounded);
         let reports = self.reports.streams.range::<str, _>(later);
         let reports = reports.take_while(|(stream, _)| stream.starts_with(&prefix));
+        let entry = self.registry.devices.get(name).map(settings);
+        let private = self.private.contains(name);
+        let profile = self.profiles.of(name);
         DeviceRecord {
             name: name.clone(),
-            entry: self.registry.devices.get(name).map(settings),
-            private: self.private.contains(name),
+            entry,
+            private,
+            shown_name: profile.shown_name,
+            // An earlier program can have enabled the entry. A device that can send is not hidden.
+            removed: profile.removed && entry.is_some_and(|entry| !entry.enabled),
+            was_private: profile.was_private && !private,
+            was_public: profile.was_public && private,
             claim: claim.cloned(),
             input: self.inputs.devices.get(name).cloned().unwrap_or_default(),
             reports: reports.map(|(stream, report)| (stream.clone(), report.clone())).collect(),

@@ -13,7 +13,7 @@ use std::{
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{
-    Claims, Commands, Device, DeviceName, Inputs, Reports, Retentions, TraceSettings,
+    Claims, Commands, Device, DeviceName, Inputs, Profiles, Reports, Retentions, TraceSettings,
     owner::{self, Readers},
     private::PrivateDevices,
     used,
@@ -23,11 +23,12 @@ use crate::{
 const DEVICES_MAX: usize = 100_000;
 
 /// The files beside a registry. [`Registrar`] writes no other file, so no backup can omit one.
-pub const COMPANIONS: [&str; 8] = [
+pub const COMPANIONS: [&str; 9] = [
     "claimed.toml",
     "commands.toml",
     "inputs.toml",
     "private.toml",
+    "profiles.toml",
     "reports.toml",
     "retention.toml",
     "trace.toml",
@@ -60,6 +61,12 @@ const INPUTS_HEADER: &str = "\
 const PRIVATE_HEADER: &str = "\
 # Devices whose readings stay at the gateway. The seed is the secret key of the endpoint for
 # readers; a running gateway sees changes within two seconds.
+
+";
+
+const PROFILES_HEADER: &str = "\
+# Shown names, removed devices, and devices that changed between private and public:
+# `weft device rename`, `remove` and `set` change this file.
 
 ";
 
@@ -159,6 +166,11 @@ impl Registrar {
     /// Replaces `private.toml` durably. Only its owner may read the file.
     pub fn store_private(&self, private: &PrivateDevices) -> Result<(), RegistryError> {
         self.write(&PrivateDevices::path(&self.path), PRIVATE_HEADER, private, Readers::Owner)
+    }
+
+    /// Replaces `profiles.toml` durably.
+    pub(crate) fn store_profiles(&self, all: &Profiles) -> Result<(), RegistryError> {
+        self.write(&Profiles::path(&self.path), PROFILES_HEADER, all, Readers::All)
     }
 
     /// Replaces `retention.toml` durably. Only its owner may read the file.

@@ -8,6 +8,7 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
+use weft_core::time::Time;
 
 use crate::{RegistryError, registry::load_or_default};
 
@@ -46,6 +47,12 @@ impl Report {
     /// Whether the entry is one of [`Self::stop`].
     pub const fn is_stop(&self) -> bool {
         self.end == 0
+    }
+
+    /// Whether the agreement takes readings at `now`.
+    #[doc(hidden)]
+    pub const fn is_running(&self, now: Time) -> bool {
+        !self.is_stop() && self.end >= now.as_millis()
     }
 }
 

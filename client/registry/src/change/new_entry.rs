@@ -3,15 +3,17 @@
 //! Invariant: the input settings and `private.toml` name a device before the registry has its
 //! token, so they apply to its first message.
 
-use std::{io, net::SocketAddr, path::Path};
+use std::{net::SocketAddr, path::Path};
 
 use serde::{Deserialize, Serialize};
+use weft_client::host::machine_time;
 
-use super::{ChangeError, token_hash};
-use crate::{
-    Device, DeviceName, InputSettings, Inputs, PrivateDevices, Quota, Registrar, RegistryError,
-    Token,
+use super::{
+    ChangeError, is_private,
+    privacy::{add_private, check_listen, check_no_report},
+    token_hash,
 };
+use crate::{Device, DeviceName, InputSettings, Inputs, Profiles, Quota, Registrar, Token};
 
 /// An enabled device to add.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -38,25 +40,29 @@ pub struct NewEntry {
 impl NewEntry {
     /// Refuses invalid values. Reads no file.
     pub fn check(&self, name: &DeviceName) -> Result<(), ChangeError> {
-        if self.listen.is_some_and(|listen| !self.private || listen.port() == 0) {
-            let cause = "an address for readers needs a private device, and a port other than 0";
-            return Err(ChangeError::Invalid(cause.to_owned()));
-        }
+        check_listen(self.listen, self.private)?;
         self.input.check_new(name)
     }
 
     /// Adds the device `name` to the files of `registry`, durably. An entry with the same token
-    /// stays as it is.
+    /// stays as it is. A removed device returns with its claim, its shown name and its readings.
     pub fn apply(&self, registry: &Path, name: &DeviceName) -> Result<(), ChangeError> {
         self.check(name)?;
         let mut registrar = Registrar::open(registry)?;
-        let private = PrivateDevices::load(registry)?;
-        let was_private = private.as_ref().is_some_and(|file| file.devices.contains(name));
-        let hash = token_hash(&self.token, name, self.private || was_private, &registrar.registry)?;
+        let is_private = is_private(registry, name)?;
+        let hash = token_hash(&self.token, name, self.private || is_private, &registrar.registry)?;
+        let profiles = Profiles::load(registry)?;
+        let mut profile = profiles.of(name);
         match registrar.registry.devices.get(name) {
             Some(entry) if entry.token == hash => return Ok(()),
-            Some(_) => return Err(ChangeError::Exists(name.clone())),
-            None => {}
+            Some(entry) if entry.enabled || !profile.removed => {
+                return Err(ChangeError::Exists(name.clone()));
+            }
+            Some(_) if self.private && !is_private => {
+                check_no_report(registry, name, machine_time())?;
+                profile.was_public = true;
+            }
+            _ => {}
         }
         let entry = Device { batch: self.batch, quota: self.quota, ..Device::new(hash) };
         registrar.registry.devices.insert(name.clone(), entry);
@@ -65,15 +71,13 @@ impl NewEntry {
         if let Some(inputs) = Inputs::load(registry)?.with(name, input) {
             registrar.store_inputs(&inputs)?;
         }
+        profiles.store(&registrar, name, profile.clone())?;
         if self.private {
-            let mut private = private.or_else(PrivateDevices::generate).ok_or_else(|| {
-                let cause = io::Error::other("no random source");
-                RegistryError::Unwritable { path: PrivateDevices::path(registry), cause }
-            })?;
-            private.listen = self.listen.unwrap_or(private.listen);
-            private.devices.insert(name.clone());
-            registrar.store_private(&private)?;
+            add_private(&registrar, registry, name, self.listen)?;
         }
-        Ok(registrar.store()?)
+        registrar.write_registry(&[])?;
+        // The mark of a removal ends last, so that a repeat after a crash still finds it.
+        profile.removed = false;
+        Ok(Profiles::load(registry)?.store(&registrar, name, profile)?)
     }
 }

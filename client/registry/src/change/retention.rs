@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use weft_core::time::Time;
 
 use super::{ChangeError, is_private};
-use crate::{Claims, DeviceName, ErasedSpan, Registrar, Registry, Retention, Retentions};
+use crate::{Claims, DeviceName, ErasedSpan, Profiles, Registrar, Registry, Retention, Retentions};
 
 /// Change of the readings that a gateway deletes. The default changes nothing.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -39,7 +39,9 @@ impl RetentionChange {
         }
         let registrar = Registrar::open(registry)?;
         let claim = Claims::load(registry)?.devices.remove(name);
-        let (Some(claim), true) = (claim, is_private(registry, name)?) else {
+        let has_readings =
+            is_private(registry, name)? || Profiles::load(registry)?.of(name).was_private;
+        let (Some(claim), true) = (claim, has_readings) else {
             let cause = format!("{name} has no private readings: it is not private and claimed");
             return Err(ChangeError::Invalid(cause));
         };

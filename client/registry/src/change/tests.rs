@@ -1,0 +1,166 @@
+//! Tests of removals, shown names, and changes between private and public.
+
+use std::{fs, path::PathBuf};
+
+use tempfile::TempDir;
+use weft_core::{
+    address::{Address, NetworkKind},
+    digest::KeyId,
+    time::Time,
+};
+
+use super::*;
+use crate::{DeviceFiles, DeviceRecord};
+
+/// The files of a gateway with the public device `hall`.
+struct Files {
+    _folder: TempDir,
+    registry: PathBuf,
+    name: DeviceName,
+}
+
+impl Files {
+    fn unclaimed() -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let registry = folder.path().join("devices.toml");
+        let files = Self { _folder: folder, registry, name: "hall".parse().unwrap() };
+        entry(&token()).apply(&files.registry, &files.name).unwrap();
+        files
+    }
+
+    fn claimed() -> Self {
+        let files = Self::unclaimed();
+        let claim = Claim::new(Address::of(KeyId([1; 32])).text(NetworkKind::Test), 1);
+        files.change(&DeviceChange { claim: Some(claim), ..DeviceChange::default() });
+        files
+    }
+
+    fn change(&self, change: &DeviceChange) {
+        change.apply(&self.registry, &self.name).unwrap();
+    }
+
+    fn set(&self, change: &PrivacyChange) -> Result<(), ChangeError> {
+        change.apply(&self.registry, &self.name, Time::from_millis(100))
+    }
+
+    fn record(&self) -> DeviceRecord {
+        DeviceFiles::load(&self.registry).unwrap().record(&self.name).unwrap()
+    }
+
+    fn hash(&self) -> TokenHash {
+        Registry::load(&self.registry).unwrap().devices[&self.name].token
+    }
+}
+
+fn token() -> Token {
+    Token::generate().unwrap()
+}
+
+fn entry(token: &Token) -> NewEntry {
+    serde_json::from_value(serde_json::json!({ "token": token })).unwrap()
+}
+
+#[test]
+fn a_device_changes_in_both_directions_and_a_repeat_changes_nothing() {
+    let files = Files::claimed();
+    let secret = token();
+    for _ in 0..2 {
+        files.set(&PrivacyChange::to_private(secret.clone(), None)).unwrap();
+        let record = files.record();
+        assert!(record.private && record.was_public && !record.was_private);
+        assert_eq!(files.hash(), PrivateDevices::token_hash(&secret));
+    }
+    let error = files.set(&PrivacyChange::to_public(secret)).unwrap_err();
+    assert!(error.to_string().contains("create a new one"), "{error}");
+
+    let open = token();
+    for _ in 0..2 {
+        files.set(&PrivacyChange::to_public(open.clone())).unwrap();
+        let record = files.record();
+        assert!(!record.private && record.has_private_readings() && !record.was_public);
+        assert_eq!(files.hash(), open.hash());
+    }
+    RetentionChange::keeping(3_600_000).apply(&files.registry, &files.name, Time::ZERO).unwrap();
+}
+
+#[test]
+fn a_repeat_completes_an_interrupted_change_to_public() {
+    let files = Files::claimed();
+    files.set(&PrivacyChange::to_private(token(), None)).unwrap();
+    let path = PrivateDevices::path(&files.registry);
+    let before = fs::read(&path).unwrap();
+    let change = PrivacyChange::to_public(token());
+    files.set(&change).unwrap();
+    // The last write is lost.
+    fs::write(&path, before).unwrap();
+    assert!(files.record().private);
+    files.set(&change).unwrap();
+    assert!(files.record().was_private);
+}
+
+#[test]
+fn a_private_device_needs_an_owner_and_no_running_report() {
+    let change = PrivacyChange::to_private(token(), None);
+    let error = Files::unclaimed().set(&change).unwrap_err();
+    assert!(error.to_string().contains("weft device claim hall"), "{error}");
+
+    let files = Files::claimed();
+    let hash = files.hash();
+    for (end, is_allowed) in [(100, false), (99, true)] {
+        let report = Report { end, ..Report::stop(BodyId([2; 32]).to_string(), Vec::new(), 1) };
+        let reports = [("hall/temp".to_owned(), Some(report))].into();
+        files.change(&DeviceChange { reports, ..DeviceChange::default() });
+        assert_eq!(files.set(&change).is_ok(), is_allowed);
+        assert_eq!(files.record().private, is_allowed);
+        assert_eq!(files.hash() == hash, !is_allowed);
+    }
+}
+
+#[test]
+fn a_company_stays_private() {
+    let files = Files::claimed();
+    files.set(&PrivacyChange::to_private(token(), None)).unwrap();
+    let partner = Partner::generate(&files.name).unwrap();
+    let partners = [("shop".parse().unwrap(), partner)].into();
+    files.change(&DeviceChange { partners, ..DeviceChange::default() });
+    let error = files.set(&PrivacyChange::to_public(token())).unwrap_err();
+    assert!(error.to_string().contains("is a company"), "{error}");
+}
+
+#[test]
+fn a_removed_device_loses_its_token_and_returns_with_its_claim() {
+    let files = Files::claimed();
+    let remove = || ProfileChange::removing().apply(&files.registry, &files.name).unwrap();
+    remove();
+    let record = files.record();
+    assert!(record.removed && !record.entry.unwrap().enabled && record.claim.is_some());
+    assert_eq!(files.hash(), TokenHash::UNKNOWN);
+    for enabled in [true, false] {
+        files.change(&DeviceChange { enabled: Some(enabled), ..DeviceChange::default() });
+        assert!(!files.record().removed);
+    }
+    let error = entry(&token()).apply(&files.registry, &files.name).unwrap_err();
+    assert_eq!(error.code(), ChangeError::EXISTS);
+
+    remove();
+    let private = NewEntry { private: true, ..entry(&token()) };
+    private.apply(&files.registry, &files.name).unwrap();
+    let record = files.record();
+    assert!(!record.removed && record.private && record.was_public && record.claim.is_some());
+}
+
+#[test]
+fn a_shown_name_is_one_short_line_and_no_name_of_another_device() {
+    let files = Files::unclaimed();
+    let hash = files.hash();
+    entry(&token()).apply(&files.registry, &"yard".parse().unwrap()).unwrap();
+    let rename = |text: &str| ProfileChange::renaming(text).apply(&files.registry, &files.name);
+    rename(" Große Halle ").unwrap();
+    for text in ["yard", "two\nlines", "\u{1b}[2J", &"x".repeat(65)] {
+        assert_eq!(rename(text).unwrap_err().code(), ChangeError::INVALID, "{text:?}");
+    }
+    assert_eq!(files.record().shown_name.as_deref(), Some("Große Halle"));
+    rename("hall").unwrap();
+    assert_eq!(files.record().shown_name, None);
+    assert_eq!(files.hash(), hash);
+}
