@@ -1,7 +1,8 @@
 //! Device directory: registry, claims, private devices, blocks and logins of a running gateway.
 //!
-//! Invariant: a name that was private stays private until the process ends, because a device keeps
-//! its connection when its name is removed from the file.
+//! Invariant: a name that was private stays private until `profiles.toml` notes its change to
+//! public, so an edit of `private.toml` alone publishes nothing. A device can keep its connection
+//! over that change, so each later message must have the new token.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,7 +17,7 @@ use weft_core::{
     address::Address,
     device::{AccountRef, Device as LedgerDevice},
 };
-use weft_registry::{Commands, DeviceCommands};
+use weft_registry::{Commands, DeviceCommands, Profiles};
 
 use super::{
     Claim, Claims, Device, DeviceName, EndpointSeed, FileWatch, InputSettings, Inputs, Login,
@@ -49,7 +50,7 @@ pub(crate) struct DeviceDirectory {
     trace: Mutex<Arc<TraceSettings>>,
     claims: watch::Sender<Claims>,
     addresses: Mutex<AddressBook>,
-    private_names: Mutex<BTreeSet<String>>,
+    private_names: Mutex<PrivateNames>,
     endpoint: Mutex<Option<(SocketAddr, EndpointSeed)>>,
     /// Devices that count as disabled because of their state on the ledger.
     blocked: RwLock<BTreeSet<DeviceName>>,
@@ -57,6 +58,14 @@ pub(crate) struct DeviceDirectory {
     /// Incremented when the registry, `blocked` or `logins` changes.
     changes: watch::Sender<u64>,
     clock: Clock,
+}
+
+/// The devices that have private readings.
+#[derive(Default)]
+struct PrivateNames {
+    present: BTreeSet<String>,
+    /// Devices that have changed to public, even if they are private again.
+    former: BTreeSet<String>,
 }
 
 /// Addresses of the claimed devices.
@@ -188,12 +197,19 @@ impl DeviceDirectory {
     }
 
     fn load_private(&self) -> Result<(), RegistryError> {
-        if let Some(PrivateDevices { listen, seed, devices, .. }) =
-            PrivateDevices::load(&self.path)?
-        {
-            lock(&self.private_names).extend(devices.into_iter().map(String::from));
-            *lock(&self.endpoint) = Some((listen, seed));
-        }
+        let Some(PrivateDevices { listen, seed, devices, .. }) = PrivateDevices::load(&self.path)?
+        else {
+            return Ok(());
+        };
+        let listed = BTreeSet::from_iter(devices.into_iter().map(String::from));
+        lock(&self.private_names).present.extend(listed.iter().cloned());
+        *lock(&self.endpoint) = Some((listen, seed));
+        // A change writes the profiles first, so they are at least as new as the list.
+        let profiles = Profiles::load(&self.path)?.devices.into_iter();
+        let changed = profiles.filter(|(_, profile)| profile.was_private);
+        let PrivateNames { present, former } = &mut *lock(&self.private_names);
+        former.extend(changed.map(|(name, _)| String::from(name)));
+        present.retain(|name| listed.contains(name) || !former.contains(name));
         Ok(())
     }
 
@@ -353,11 +369,25 @@ impl DeviceDirectory {
     }
 
     pub(crate) fn is_private(&self, name: &str) -> bool {
-        lock(&self.private_names).contains(name)
+        lock(&self.private_names).present.contains(name)
     }
 
+    /// Whether the device is private, or was private before.
+    pub(crate) fn has_private_readings(&self, name: &str) -> bool {
+        let names = lock(&self.private_names);
+        names.present.contains(name) || names.former.contains(name)
+    }
+
+    /// Whether a message with `token` may become public. The token that a device had while it was
+    /// private never qualifies, whatever the order in which the changed files are loaded.
+    pub(crate) fn may_publish(&self, name: &DeviceName, token: &[u8]) -> bool {
+        !self.has_private_readings(name.as_str()) || self.accepts(name, &TokenHash::of(token))
+    }
+
+    /// Whether any device is private, or was private before.
     pub(crate) fn has_private(&self) -> bool {
-        !lock(&self.private_names).is_empty()
+        let names = lock(&self.private_names);
+        !names.present.is_empty() || !names.former.is_empty()
     }
 
     /// Returns address and seed of the endpoint for readers; `None` without `private.toml`.

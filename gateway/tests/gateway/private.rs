@@ -3,7 +3,12 @@
 use std::{fs, sync::Arc};
 
 use rumqttc::{Packet, QoS};
-use tokio::{task::yield_now, time::timeout};
+use tokio::{
+    io::{AsyncReadExt as _, AsyncWriteExt as _},
+    net::TcpStream,
+    task::yield_now,
+    time::timeout,
+};
 use weft_client::{Builder, host::machine_time};
 use weft_core::{
     address::{Address, NetworkKind},
@@ -23,7 +28,9 @@ use weft_market::{
 
 use crate::{
     mqtt::{next, v4_client},
-    support::{DEADLINE, TestNetwork, final_receipt, post, post_final, readings, unreachable_node},
+    support::{
+        DEADLINE, TestNetwork, final_receipt, post, post_final, readings, texts, unreachable_node,
+    },
 };
 
 const SECRET: &[u8] = b"secret 21.4";
@@ -62,6 +69,41 @@ async fn a_lost_file_publishes_neither_queued_nor_new_readings() {
     let posted = &readings(&client, "hall/temp", 1).await[0];
     assert_eq!(ContentType(posted.content.content_type), ContentType::SEALED_BATCH);
     assert!(!is_secret(&client.transaction_bytes(posted.id).await.unwrap()));
+    gateway.shutdown().await;
+    node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_that_began_with_the_private_token_publishes_nothing() {
+    let network = TestNetwork::new();
+    let old = private_device(&network);
+    let (node, client) = network.node().await;
+    let gateway = network.gateway(client.url()).await;
+    let address = gateway.addresses().http;
+    let mut open = TcpStream::connect(address).await.unwrap();
+    let head = format!(
+        "POST /up/hall/temp HTTP/1.1\r\nhost: gateway\r\nauthorization: Bearer {old}\r\n\
+         expect: 100-continue\r\ncontent-length: {}\r\n\r\n",
+        SECRET.len()
+    );
+    open.write_all(head.as_bytes()).await.unwrap();
+    // The gateway asks for the body after it has accepted the token.
+    let mut interim = [0; 25];
+    open.read_exact(&mut interim).await.unwrap();
+    assert_eq!(&interim, b"HTTP/1.1 100 Continue\r\n\r\n");
+
+    let new = Token::generate().unwrap();
+    let operator = fs::read_to_string(network.path("operator.token")).unwrap();
+    let request = weft_testing::http_client().patch(format!("http://{address}/admin/devices/hall"));
+    let change = serde_json::json!({ "private": false, "token": new }).to_string();
+    let changed = request.bearer_auth(operator.trim()).body(change).send().await.unwrap();
+    assert_eq!(changed.status(), 204);
+    open.write_all(SECRET).await.unwrap();
+    let mut status = [0; 12];
+    open.read_exact(&mut status).await.unwrap();
+    assert_eq!(&status, b"HTTP/1.1 401");
+    post_final(&gateway, "hall/temp", new.as_str(), b"3").await;
+    assert_eq!(texts(&readings(&client, "hall/temp", 1).await), ["3"]);
     gateway.shutdown().await;
     node.shutdown().await;
 }

@@ -22,8 +22,8 @@ use serde::{
 use serde_json::json;
 use weft_formats::form;
 use weft_registry::{
-    ChangeError, CommandChange, DeviceChange, DeviceFiles, DeviceName, NewEntry, PrivateDevices,
-    RetentionChange,
+    ChangeError, CommandChange, DeviceChange, DeviceFiles, DeviceName, NewEntry, PrivacyChange,
+    PrivateDevices, ProfileChange, RetentionChange,
 };
 
 use super::{Http, json_answer, login, problem_text, read_body};
@@ -41,13 +41,16 @@ struct Route {
     handler: MethodRouter<Arc<Http>>,
 }
 
-/// The members that make the body of a change a [`CommandChange`] or a [`RetentionChange`].
+/// The members that make the body of a change another type than a [`DeviceChange`].
 #[derive(Default, Deserialize)]
 struct Members {
     commands: Option<IgnoredAny>,
     max_age_ms: Option<IgnoredAny>,
     keep_ms: Option<IgnoredAny>,
     erase: Option<IgnoredAny>,
+    private: Option<IgnoredAny>,
+    shown_name: Option<IgnoredAny>,
+    remove: Option<IgnoredAny>,
 }
 
 fn table() -> [Route; 5] {
@@ -168,6 +171,10 @@ async fn change(
         http.management.change(move |registry| change.apply(registry, &name)).await
     } else if members.keep_ms.or(members.erase).is_some() {
         change_retention(&http, name, parse_json(&bytes).map_err(refused)?).await
+    } else if members.private.is_some() {
+        change_privacy(&http, name, parse_json(&bytes).map_err(refused)?).await
+    } else if members.shown_name.or(members.remove).is_some() {
+        change_profile(&http, name, parse_json(&bytes).map_err(refused)?).await
     } else {
         change_device(&http, name, parse_json(&bytes).map_err(refused)?).await
     };
@@ -186,6 +193,36 @@ async fn change_device(
             device = %name, enabled = change.enabled, has_new_token,
             "the operator changed a device"
         );
+        Ok(())
+    });
+    changed.await
+}
+
+async fn change_privacy(
+    http: &Http,
+    name: DeviceName,
+    change: PrivacyChange,
+) -> Result<(), ChangeError> {
+    let now = http.clock.date(http.clock.now());
+    let changed = http.management.change(move |registry| {
+        change.apply(registry, &name, now)?;
+        tracing::info!(
+            device = %name, private = change.private,
+            "the operator changed the privacy of a device"
+        );
+        Ok(())
+    });
+    changed.await
+}
+
+async fn change_profile(
+    http: &Http,
+    name: DeviceName,
+    change: ProfileChange,
+) -> Result<(), ChangeError> {
+    let changed = http.management.change(move |registry| {
+        change.apply(registry, &name)?;
+        tracing::info!(device = %name, ?change, "the operator renamed or removed a device");
         Ok(())
     });
     changed.await
