@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 use weft_client::host::{
     Cursor, EventFilter, EventKinds, NodeClient, devices::TokenRequest, machine_time,
+    names::PublishedName,
 };
 use weft_core::{
     codec::Encode as _,
@@ -19,7 +20,7 @@ use weft_core::{
     time::{Span, Time},
     tx::{
         DeviceClaim, DeviceOperation, DevicePurchase, DeviceUpdate, GovernanceProposal,
-        GrantIssuance, GrantUpdate, KeyRotate, Payload, Seal,
+        GrantConfirmation, GrantIssuance, GrantUpdate, KeyRotate, Payload, Seal,
     },
     units::{Amount, Sequence},
 };
@@ -53,8 +54,12 @@ struct Fleet {
 
 impl Fleet {
     async fn start() -> Self {
+        Self::with_protocol(4).await
+    }
+
+    async fn with_protocol(protocol: u16) -> Self {
         let world = World::of_one(&[1, 2]);
-        let node = Self::start_node(&world).await;
+        let node = Self::start_node(&world, protocol).await;
         let token = ReaderToken::generate("operator".parse().unwrap()).unwrap();
         let all = tokens::Scope { all: true, ..tokens::Scope::default() };
         TokenStore::new(&world.data_dir("a")).add(&token, &all).unwrap();
@@ -70,7 +75,8 @@ impl Fleet {
         // A node takes proposals once a commit shows the version of each validator.
         let governor = world.governor("a");
         api.settle(&governor.reading("start", "1")).await.expect(201);
-        assert_eq!(api.outcome(&governor, proposal(ConfigChange::Protocol(4))).await, "applied");
+        let upgrade = proposal(ConfigChange::Protocol(protocol));
+        assert_eq!(api.outcome(&governor, upgrade).await, "applied");
         while events.next().await.unwrap().data["epoch"] != 1 {}
         while api.get("/v1/commits/latest").await.json["epoch"] != 1 {
             events.next().await.unwrap();
@@ -79,9 +85,10 @@ impl Fleet {
         Self { world, node, api, operator, governor, ann, bob, sensor }
     }
 
-    async fn start_node(world: &World) -> Node {
+    async fn start_node(world: &World, protocol_max: u16) -> Node {
         let mut config = world.config("a", &[]);
-        (config.api.readers, config.machine.protocol_max) = (Readers::Tokens, 4);
+        config.api.readers = Readers::Tokens;
+        config.machine.protocol_max = protocol_max;
         world.start_with("a", config).await
     }
 
@@ -216,6 +223,55 @@ async fn a_grant_token_opens_no_reading_before_the_start_of_its_grant() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_grant_token_opens_the_streams_of_a_gateway_that_has_confirmed_the_name() {
+    let fleet = Fleet::with_protocol(8).await;
+    let Fleet { api, ann, bob: gateway, governor: stranger, sensor, .. } = &fleet;
+    for (issuer, stream, text) in [
+        (gateway, "hall/temp", "of the sensor"),
+        (gateway, "yard/temp", "of another sensor"),
+        (stranger, "hall/temp", "of a stranger"),
+        (stranger, "hall/wind", "of a stranger"),
+    ] {
+        assert_eq!(fleet.post(issuer, stream, text).await, "applied");
+    }
+    let device = AccountRef { address: sensor.address(), generation: 1 };
+    let publish = async |signer: &Account| {
+        let rights = PublishedName::rights("hall", device, signer.address()).unwrap();
+        let issuance = GrantIssuance::New { rights, expiry: None };
+        fleet.apply(ann, Payload::GrantIssuance(Box::new(issuance))).await
+    };
+    let lab = Account::new(&fleet.world.genesis, 4);
+    let token = fleet.token(&lab, fleet.apply(ann, fleet.scoped_grant(&lab, 1, "*")).await).await;
+    let get = async |path: &str| api.get_with_token(path, &token).await;
+    publish(stranger).await;
+    let name = publish(gateway).await;
+    let listed = get("/v1/streams").await.expect(200).json;
+    assert_eq!(json!([listed["streams"], listed["next"]]), json!([[], ""]));
+
+    fleet
+        .apply(gateway, Payload::GrantConfirmation(GrantConfirmation { grants: vec![name] }))
+        .await;
+    assert_eq!(fleet.texts(&token).await, ["of the sensor"]);
+    let listed = get("/v1/streams").await.expect(200).json;
+    assert_eq!(listed["streams"].as_array().unwrap().len(), 1);
+    assert_eq!(json!([listed["next"], listed["streams"][0]["readings"]]), json!(["hall/temp", 1]));
+    // A client names the owner or the signer of the first page in its next request.
+    let owner = format!("owner={}", ann.address_text());
+    let signer = format!("issuer={}", gateway.address_text());
+    for (stream, selection, count) in
+        [("hall", &owner, 1), ("hall", &signer, 1), ("yard", &signer, 0)]
+    {
+        let page = get(&format!("/v1/readings?stream={stream}/temp&last=9&{selection}")).await;
+        assert_eq!(page.expect(200).json["readings"].as_array().unwrap().len(), count);
+    }
+    for parameter in ["owner", "issuer"] {
+        let selection = format!("{parameter}={}", stranger.address_text());
+        let page = get(&format!("/v1/readings?stream=hall/temp&last=9&{selection}")).await;
+        assert_eq!(page.code(), (403, "forbidden"));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_state_proof_follows_a_change_on_an_idle_network() {
     let fleet = Fleet::start().await;
     let Fleet { operator, sensor, world, .. } = &fleet;
@@ -270,7 +326,6 @@ async fn a_grant_token_opens_one_device_under_one_owner_while_the_grant_holds() 
         "/v1/readings?stream=hall/temp&last=1&issuer=all",
         &format!("/v1/readings?stream=hall/temp&last=1&issuer={}", fleet.bob.address_text()),
         "/v1/readings?stream=hall/temp",
-        "/v1/streams",
         "/v1/events?after=0",
         "/v1/transactions",
     ] {
@@ -289,7 +344,7 @@ async fn a_grant_token_opens_one_device_under_one_owner_while_the_grant_holds() 
     let grant = fleet.apply(&fleet.bob, fleet.read_grant(&lab, 2)).await;
     let token = fleet.token(&lab, grant).await;
     fleet.node.shutdown().await;
-    fleet.node = Fleet::start_node(&fleet.world).await;
+    fleet.node = Fleet::start_node(&fleet.world, 4).await;
     fleet.api = Api::of(&fleet.node);
     assert_eq!(fleet.texts(&token).await, ["under bob"]);
     let path = "/v1/readings.csv?stream=hall/temp&per=series";

@@ -128,7 +128,8 @@ impl Api {
         if now.since(committed) > AGE_MAX {
             return Err(SubmitRefusal::Behind.into());
         }
-        self.read(move |store| claims.check(Archive::new(store), now.max(committed))).await
+        let names = self.index.names.clone();
+        self.read(move |store| claims.check(Archive::new(store), &names, now.max(committed))).await
     }
 }
 

@@ -84,7 +84,8 @@ async fn access(
 }
 
 /// Takes a request of `weft grant token`, signed by an account with a Grant `read`. The token opens
-/// queries by time for the readings of one device since its last change of owner.
+/// queries by time for the readings of one device since its last change of owner, also those that
+/// its gateway signed after confirming its name.
 #[cfg_attr(test, utoipa::path(
     post, path = "/v1/access/tokens", tag = "devices",
     request_body(content = Vec<u8>, content_type = "application/octet-stream"),

@@ -9,6 +9,9 @@
 //!
 //! A token opens the readings of one device, and none from before its current owner. Any account
 //! can own a device and grant itself `*`, so a token for the stream names alone would open all.
+//! Those readings are the ones that the device signed, or a gateway that has confirmed its name.
+
+use std::sync::Arc;
 
 use aws_lc_rs::{hkdf, hmac};
 use axum::http::StatusCode;
@@ -25,8 +28,8 @@ use weft_core::{
 use weft_keys::Seed;
 use weft_market::access::{ReadScope, check_read};
 
-use super::resolution::{Issuers, NameRequest};
-use crate::api::http::problem::Problem;
+use super::resolution::{GrantedSensor, NameRequest};
+use crate::{api::http::problem::Problem, pipeline::indexer::NameIndex};
 
 /// Start of each grant token. No name of another token contains a colon.
 pub(crate) const PREFIX: &str = "grant:";
@@ -53,7 +56,7 @@ pub(crate) struct Claims {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct GrantAccess {
     pub(crate) grant: BodyId,
-    pub(crate) device: Address,
+    sensor: Arc<GrantedSensor>,
     /// The later of two times: the current owner got the device, and the Grant opens readings.
     pub(crate) since: Time,
     pub(crate) scope: Scope,
@@ -63,18 +66,14 @@ pub(crate) struct GrantAccess {
 impl GrantAccess {
     /// The request for the device of the token. Refuses a request for any other sensor.
     pub(crate) fn restrict(&self, request: &NameRequest) -> Result<NameRequest, Problem> {
-        let is_allowed = [Issuers::Default, Issuers::One(self.device)].contains(&request.issuers);
-        if !is_allowed || request.names_device() {
-            return Err(self.refusal());
-        }
-        Ok(NameRequest::of_issuer(self.device))
+        request.within(&self.sensor).ok_or_else(|| self.refusal())
     }
 
     /// The error for a request that the token does not open.
     pub(crate) fn refusal(&self) -> Problem {
         let detail = format!(
             "this grant token opens only queries by time for the streams {} of its device; use \
-             `weft read` or `weft export` with one stream name, without an owner or --issuer",
+             `weft streams`, `weft read` or `weft export`, without another owner or --issuer",
             self.scope
         );
         Problem::new(StatusCode::FORBIDDEN, codes::FORBIDDEN, detail)
@@ -82,10 +81,12 @@ impl GrantAccess {
 }
 
 impl TokenKey {
-    /// Derives the key from the seed of the node, so that tokens survive a restart.
-    pub(crate) fn derive(seed: &Seed) -> Self {
+    /// Derives the key from the seed of the node, so that tokens survive a restart. Another `salt`
+    /// ends all of them.
+    pub(crate) fn derive(seed: &Seed, salt: &[u8]) -> Self {
         let secret = hkdf::Salt::new(hkdf::HKDF_SHA256, b"weft grant token").extract(&seed.bytes);
-        Self(secret.expand(&[], hmac::HMAC_SHA256).expect("one block is within the limit").into())
+        let info = [salt];
+        Self(secret.expand(&info, hmac::HMAC_SHA256).expect("one block is within the limit").into())
     }
 
     pub(crate) fn seal(&self, Claims { account, grant, device, key }: Claims) -> String {
@@ -113,7 +114,12 @@ impl Decode for Claims {
 
 impl Claims {
     /// Checks the claims against the ledger. The error is the cause of the refusal.
-    pub(crate) fn check(&self, archive: Archive<'_>, now: Time) -> Result<GrantAccess, String> {
+    pub(crate) fn check(
+        &self,
+        archive: Archive<'_>,
+        names: &Arc<NameIndex>,
+        now: Time,
+    ) -> Result<GrantAccess, String> {
         let account = archive.account(&self.account).unwrap_or_default();
         if account.key_in_force(&self.account) != self.key {
             return Err("the key is not the current key of the account".to_owned());
@@ -127,6 +133,7 @@ impl Claims {
             .map_err(|error| error.to_string())?;
         let until = chain.iter().filter_map(|link| link.grant.expiry).min();
         let since = since.max(device.since);
-        Ok(GrantAccess { grant: self.grant, device: device.id, since, scope, until })
+        let sensor = Arc::new(GrantedSensor::of(&device, archive, names));
+        Ok(GrantAccess { grant: self.grant, sensor, since, scope, until })
     }
 }

@@ -11,7 +11,7 @@ use serde::Serialize;
 use weft_client::host::names::{PublishedName, is_device_name};
 use weft_core::{
     address::{Address, NetworkKind},
-    device::AccountRef,
+    device::{AccountRef, Device},
     machine::Archive,
     time::Time,
 };
@@ -34,6 +34,22 @@ pub(crate) struct NameRequest {
     pub(crate) issuers: Issuers,
     owner: Option<Address>,
     callers: Vec<Address>,
+    /// For a grant token: the only sensor that a name can mean.
+    granted: Option<Arc<GrantedSensor>>,
+}
+
+/// The device of a grant token, with the other accounts that sign for it.
+///
+/// Each owner can publish any name with any signer. So a signer counts only if it has confirmed
+/// the name, or if it is the owner.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct GrantedSensor {
+    device: AccountRef,
+    owner: Address,
+    /// The published name.
+    name: Option<String>,
+    /// The signers of the streams `NAME/*`, the present one first. The device is always among them.
+    signers: Vec<Signer>,
 }
 
 /// The parameter `issuer`.
@@ -74,7 +90,7 @@ pub(crate) struct Meaning {
 }
 
 /// An account whose readings count.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Signer {
     pub(crate) account: Address,
     /// Ledger time at which the owner named the next signer.
@@ -129,9 +145,23 @@ impl NameRequest {
         Ok(request)
     }
 
-    /// Selects the readings of one account.
-    pub(crate) fn of_issuer(issuer: Address) -> Self {
-        Self { issuers: Issuers::One(issuer), ..Self::default() }
+    /// Limits the request to `sensor`; `None` if the request names another owner or issuer.
+    pub(crate) fn within(&self, sensor: &Arc<GrantedSensor>) -> Option<Self> {
+        let issuers = match &self.issuers {
+            Issuers::Default => Issuers::Default,
+            Issuers::Device(name) if sensor.name.as_ref() == Some(name) => Issuers::Default,
+            Issuers::One(issuer) if sensor.signers.iter().any(|one| one.account == *issuer) => {
+                Issuers::One(*issuer)
+            }
+            _ => return None,
+        };
+        let is_own = self.owner.is_none_or(|owner| owner == sensor.owner);
+        is_own.then(|| Self { issuers, granted: Some(sensor.clone()), ..Self::default() })
+    }
+
+    /// Gives precedence to the devices and readings of `callers`.
+    pub(crate) fn of_callers(callers: Vec<Address>) -> Self {
+        Self { callers, ..Self::default() }
     }
 
     /// Takes the owner of `OWNER/DEVICE/STREAM`, and returns the name or pattern of the stream. An
@@ -174,6 +204,9 @@ impl Resolver<'_> {
         stream: &str,
         request: &NameRequest,
     ) -> ApiResult<Option<Meaning>> {
+        if let Some(sensor) = &request.granted {
+            return Ok(Some(sensor.meaning(stream, request.issuer(), self.names)));
+        }
         let of_device = |by, device: NamedDevice| Meaning {
             by,
             signers: device.signers(stream),
@@ -269,6 +302,56 @@ impl Resolver<'_> {
             account: found.device,
             names: self.names.clone(),
         })
+    }
+}
+
+impl GrantedSensor {
+    pub(crate) fn of(device: &Device, archive: Archive<'_>, names: &Arc<NameIndex>) -> Self {
+        let account = device.reference();
+        let owner = device.owner;
+        let own = Signer { account: device.id, until: None };
+        let mut sensor = Self { device: account, owner, name: None, signers: vec![own] };
+        let statements = names.of_device(&device.id);
+        let Some(newest) = statements.iter().rfind(|one| one.device == account) else {
+            return sensor;
+        };
+        let name = &newest.name;
+        let limit = |signer: Signer| {
+            if [device.id, owner].contains(&signer.account) {
+                return Some(signer);
+            }
+            let is_stated = |one: &PublishedName| one.name == *name && one.signer == signer.account;
+            let own = statements.iter().filter(|one| one.device == account && is_stated(one));
+            let confirmed = own.filter_map(|one| archive.confirmation(&one.grant)).max()?;
+            // A gateway cannot withdraw a confirmation, but it can give the name to another device.
+            let is_successor = |one: &PublishedName| {
+                is_stated(one) && archive.confirmation(&one.grant) > Some(confirmed)
+            };
+            let successor = names.oldest(name, is_successor, |device| archive.generation(device));
+            let passed = successor.map(|one| one.created.max(confirmed));
+            Some(Signer { until: signer.until.into_iter().chain(passed).min(), ..signer })
+        };
+        let named = NamedDevice { name: name.clone(), owner, account, names: names.clone() };
+        sensor.signers = named.signers(&format!("{name}/")).into_iter().filter_map(limit).collect();
+        sensor.name = Some(name.clone());
+        sensor
+    }
+
+    /// The meaning of `stream`, with only the readings of `issuer` if the request names one.
+    fn meaning(&self, stream: &str, issuer: Option<Address>, names: &Arc<NameIndex>) -> Meaning {
+        let name = self.name.as_ref().filter(|name| *name == device_name(stream));
+        let counts = |signer: &Signer| {
+            (name.is_some() || signer.account == self.device.address)
+                && issuer.is_none_or(|issuer| issuer == signer.account)
+        };
+        let device = name.map(|name| NamedDevice {
+            name: name.clone(),
+            owner: self.owner,
+            account: self.device,
+            names: names.clone(),
+        });
+        let signers = self.signers.iter().copied().filter(counts).collect();
+        Meaning { by: ResolvedBy::Request, device, signers }
     }
 }
 

@@ -106,7 +106,8 @@ struct ReadingOrigin {
     committed: u64,
 }
 
-/// Accounts that post to a stream. For a grant token, none is listed and only its device counts.
+/// Accounts that post to a stream. For a grant token, none is listed and only the signers of
+/// its device count.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct IssuerList {

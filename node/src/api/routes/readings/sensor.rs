@@ -162,7 +162,7 @@ impl IndexedStore<'_> {
     }
 
     /// Searches the stored commits, whose times never decrease.
-    fn first_commit_after(&self, time: Time) -> Result<CommitIndex, IndexError> {
+    pub(super) fn first_commit_after(&self, time: Time) -> Result<CommitIndex, IndexError> {
         let archive = Archive::new(self.store);
         let mut low = archive.lowest().0;
         let mut high = self.index.progress()?.map_or(0, |progress| progress.commit.0 + 1);

@@ -3,11 +3,12 @@
 use axum::{Extension, Json, extract::State};
 use serde::{Deserialize, Serialize};
 use weft_client::host::StreamPattern;
+use weft_core::time::Time;
 use weft_storage::time_index::{Row, RowOrder};
 
 use super::{
     indexed::{FinalReading, IndexedStore, IssuerList},
-    sensor::Resolution,
+    sensor::{Resolution, Sensor, SensorSeries},
 };
 use crate::api::{
     context::SharedApi,
@@ -24,6 +25,9 @@ use crate::api::{
 
 /// Number of newest readings from which the rate is calculated.
 const RATE_SAMPLE: usize = 64;
+
+/// Maximum number of readings that are counted for a grant token that opens a part of a stream.
+const COUNTED_MAX: usize = 10_000;
 
 pub(super) fn routes() -> Routes {
     routes! { get "/v1/streams" => streams }
@@ -69,7 +73,7 @@ struct StreamSummary {
     issuer: String,
     /// The sensor that the name means.
     resolution: Resolution,
-    /// Number of stored readings.
+    /// Number of stored readings. For a grant token that opens only a part of them, at most 10,000.
     readings: u64,
     /// Rate of the newest 64 readings; null without two readings of different times.
     per_minute: Option<f64>,
@@ -90,7 +94,6 @@ async fn streams(
     Params(StreamsParams { pattern, issuer, owner, caller }): Params<StreamsParams>,
     Params(paging): Params<Paging>,
 ) -> ApiResult<Json<StreamPage>> {
-    reader.require_no_grant()?;
     let mut request = NameRequest::parse([&issuer, &owner, &caller], api.genesis.kind)?;
     if request.issuers == Issuers::All {
         return Err(Problem::parameter("a list has the figures of one sensor; omit issuer=all"));
@@ -98,6 +101,9 @@ async fn streams(
     let pattern = pattern.as_deref().map(|text| request.take_owner(text, api.genesis.kind));
     let pattern = pattern.transpose()?.map(str::parse::<StreamPattern>).transpose();
     let pattern = pattern.map_err(|error| Problem::parameter(format!("pattern: {error}")))?;
+    if let Reader::Grant(grant) = &reader {
+        request = grant.restrict(&request)?;
+    }
     let (after, limit) = paging.read_text()?;
     let after = after.filter(|name| !name.is_empty()).map(stream_name).transpose()?;
     if after.is_none() {
@@ -111,7 +117,7 @@ async fn streams(
         let mut more = false;
         for name in store.index.streams(prefix, after) {
             let name = name?;
-            if !reader.reads(&name)
+            if reader.require_query(&name).is_err()
                 || !pattern.as_ref().is_none_or(|pattern| pattern.matches(&name))
             {
                 continue;
@@ -120,7 +126,15 @@ async fn streams(
             if more {
                 break;
             }
-            streams.extend(summarize(store, &name, &request)?);
+            if let Reader::Grant(grant) = &reader {
+                // The cursor must not show the name of another sensor.
+                let Some(summary) = summarize_granted(store, &name, &request, grant.since)? else {
+                    continue;
+                };
+                streams.push(summary);
+            } else {
+                streams.extend(summarize(store, &name, &request)?);
+            }
             next = name;
         }
         Ok(StreamPage { streams, next, more, pruned_before: store.pruned_before() })
@@ -141,15 +155,59 @@ fn summarize(
     if rows.is_empty() && (is_requested || sensor.other_issuers == 0) {
         return Ok(None);
     }
+    let issuers = store.issuers(name)?;
+    let readings = sensor.series.iter().map(|one| one.series.rows).sum();
+    describe(store, name, &sensor, &rows, readings, issuers).map(Some)
+}
+
+/// The figures of the readings that were taken and committed after `since`; `None` without any.
+fn summarize_granted(
+    store: &mut IndexedStore<'_>,
+    name: &str,
+    request: &NameRequest,
+    since: Time,
+) -> ApiResult<Option<StreamSummary>> {
+    let mut sensor = store.sensor(name, request)?;
+    if sensor.series.is_empty() {
+        return Ok(None);
+    }
+    sensor.other_issuers = 0;
+    let first = store.first_commit_after(since)?;
+    let is_earlier = |row: &Row| row.order.position.commit() < first;
+    let rows = store.rows(&sensor.series, &(RowOrder::at(since)..RowOrder::END), true);
+    let mut rows = rows.filter(|row| !row.as_ref().is_ok_and(is_earlier)).take(COUNTED_MAX);
+    let newest: Vec<Row> = rows.by_ref().take(RATE_SAMPLE).collect::<Result<_, _>>()?;
+    if newest.is_empty() {
+        return Ok(None);
+    }
+    let is_whole = |one: &SensorSeries| one.end.is_none() && one.series.first >= since;
+    let readings = if sensor.series.iter().all(is_whole) {
+        sensor.series.iter().map(|one| one.series.rows).sum()
+    } else {
+        (newest.len() + rows.count()) as u64
+    };
+    let issuers = IssuerList::counted(sensor.series.len() as u64);
+    describe(store, name, &sensor, &newest, readings, issuers).map(Some)
+}
+
+/// `rows` are the newest ones of `sensor`, in descending order.
+fn describe(
+    store: &mut IndexedStore<'_>,
+    name: &str,
+    sensor: &Sensor,
+    rows: &[Row],
+    readings: u64,
+    issuers: IssuerList,
+) -> ApiResult<StreamSummary> {
     let ends = rows.first().zip(rows.last());
     let span_ms = ends.map_or(0, |(new, old)| new.order.time.since(old.order.time).as_millis());
-    Ok(Some(StreamSummary {
+    Ok(StreamSummary {
         name: name.to_owned(),
         issuer: sensor.issuer().map(|issuer| issuer.text(store.kind)).unwrap_or_default(),
         resolution: sensor.resolution(store),
-        readings: sensor.series.iter().map(|one| one.series.rows).sum(),
+        readings,
         per_minute: (span_ms > 0).then(|| (rows.len() - 1) as f64 * 60_000.0 / span_ms as f64),
         last: rows.first().map(|newest| store.reading(newest)).transpose()?.flatten(),
-        issuers: store.issuers(name)?,
-    }))
+        issuers,
+    })
 }
