@@ -58,7 +58,24 @@ pub(crate) fn warnings(old: &NetworkConfig, new: &NetworkConfig) -> Vec<String> 
     let verifiers = "released programs that verify bytes cannot read bundles, or agreements after \
                      a halt; upgrade them first. Other clients continue";
     let verifiers = adds_bundles.then(|| verifiers.to_owned());
-    dominance(&old.committee, &new.committee).into_iter().chain(verifiers).collect()
+    let outage = shared_outage(&old.committee, &new.committee);
+    dominance(&old.committee, &new.committee).into_iter().chain(outage).chain(verifiers).collect()
+}
+
+/// A warning if a committee grows to two or three validators, and needs one that joins.
+fn shared_outage(old: &Committee, new: &Committee) -> Option<String> {
+    let count = new.len();
+    if count <= old.len() || count > 3 {
+        return None;
+    }
+    let is_needed = |node: &&NodeId| new.total() - weight_of(node, new) < new.quorum();
+    let joins = |node: &&NodeId| old.author_of(node).is_none();
+    new.nodes().iter().filter(joins).find(is_needed)?;
+    Some(format!(
+        "with {count} validators, each outage of one stops the network for all, and only a \
+         recovery removes a validator that stays away. A follower has all data and stops nobody: \
+         keep the node as a follower until there are four validators"
+    ))
 }
 
 /// A warning if one validator of `new` can decide or halt alone, unless that held for `old`.
@@ -161,6 +178,21 @@ mod tests {
             Validator { key: key.public_key().clone(), weight: *weight }
         };
         Committee::new((0..).zip(weights).map(validator).collect()).unwrap()
+    }
+
+    #[test]
+    fn a_second_or_third_validator_gets_a_warning() {
+        let cases: [(&[u32], &[u32], bool); 5] = [
+            (&[1], &[1, 1], true),
+            (&[1, 1], &[1, 1, 1], true),
+            (&[1, 1, 1], &[1, 1, 1, 1], false),
+            (&[1, 1, 1], &[1, 1], false),
+            (&[9], &[9, 1], false),
+        ];
+        for (old, new, is_warned) in cases {
+            let warning = shared_outage(&committee(old), &committee(new));
+            assert_eq!(warning.is_some(), is_warned, "{old:?} to {new:?}");
+        }
     }
 
     #[test]
