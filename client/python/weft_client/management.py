@@ -64,6 +64,8 @@ class ListedDevice:
     quota: dict[str, int] | None
     """The daily limits; None for a device without an entry at the gateway."""
     input: InputSettings
+    shown_name: str | None = None
+    """The name for people, after `weft device rename`."""
 
 
 class DeviceCalls(Requests):

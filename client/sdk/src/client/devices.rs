@@ -9,20 +9,29 @@ use super::Client;
 use crate::{
     Applied, DeviceToken, Error, ListedDevice, NamedDevice, NewDevice,
     devices::manage::{self, parse_name},
+    site::OWNER_KEY,
 };
 
 /// The gateway of these calls is [`Settings::devices`](crate::Settings::devices). A change applies
 /// at a running gateway when its call returns.
 impl Client {
-    /// Adds a device to the gateway, and returns its token.
+    /// Adds a device to the gateway, and returns its token. A site claims each new device, and
+    /// makes it private unless [`NewDevice::public`] is set.
     pub async fn add_device(&self, device: &NewDevice) -> Result<DeviceToken, Error> {
+        let is_owner = self.key().is_none_or(|key| key == Path::new(OWNER_KEY));
+        if let Some(site) = self.internal().site().filter(|_| is_owner) {
+            return site.post(&["devices"], device).await;
+        }
         let _turn = self.posts.lock().await;
         self.internal().manager()?.add(device, self.offline_advertiser()?).await
     }
 
     /// The devices of the gateway and those that the account owns, in the order of their names.
+    /// Removed devices are left out.
     pub async fn devices(&self) -> Result<Vec<ListedDevice>, Error> {
-        self.internal().manager()?.list().await
+        let mut devices = self.internal().all_devices().await?;
+        devices.retain(|device| !device.removed);
+        Ok(devices)
     }
 
     /// Enables a device. For a claimed device, returns the change on the ledger.
@@ -84,6 +93,9 @@ impl Client {
 
     /// Ends a claimed device for good; its owner gets its balance and its bonds. Refuses a device
     /// on which money, an agreement or another device depends.
+    ///
+    /// The gateway then deletes the private readings of the device. A site refuses such a device;
+    /// retire it with `weft device retire`.
     pub async fn retire_device(&self, device: &str) -> Result<Applied, Error> {
         Ok(self.internal().retire_device(device).await?.applied)
     }

@@ -1,5 +1,6 @@
 //! Device operations: each one keeps the gateway and the ledger in step.
 
+mod correction;
 mod entry;
 mod list;
 mod naming;

@@ -21,7 +21,8 @@ use weft_client::host::{FixedPeer, machine_time};
 use weft_core::{address::Address, message::PeerAddress};
 use weft_registry::{
     ChangeError, Claim, CommandChange, DeviceChange, DeviceFiles, DeviceName, DeviceRecord,
-    NewEntry, OperatorToken, PrivateDevices, Registry, RetentionChange,
+    NewEntry, OperatorToken, PrivacyChange, PrivateDevices, ProfileChange, Profiles, Registry,
+    RetentionChange,
 };
 
 use self::remote::Remote;
@@ -50,6 +51,8 @@ pub(crate) enum Request {
     Change(DeviceChange),
     Retention(RetentionChange),
     Commands(CommandChange),
+    Privacy(PrivacyChange),
+    Profile(ProfileChange),
 }
 
 impl RegistryAccess {
@@ -164,6 +167,52 @@ impl RegistryAccess {
         Ok(remote.record(name).await?.is_some_and(|record| record.private))
     }
 
+    /// Whether the device is private, or was private before.
+    pub async fn has_private_readings(&self, name: &DeviceName) -> Result<bool, Error> {
+        let Some(remote) = &self.remote else {
+            return Ok(self.is_private(name).await?
+                || Profiles::load(&self.location)?.of(name).was_private);
+        };
+        Ok(remote.record(name).await?.is_some_and(|record| record.has_private_readings()))
+    }
+
+    /// Whether a claimed device has changed between private and public; `None` for another name.
+    pub(crate) async fn has_changed_privacy(
+        &self,
+        name: &DeviceName,
+    ) -> Result<Option<bool>, Error> {
+        if let Some(remote) = &self.remote {
+            let record = remote.record(name).await?.filter(|record| record.claim.is_some());
+            return Ok(record.map(|record| record.was_private || record.was_public));
+        }
+        let profile = Profiles::load(&self.location)?.of(name);
+        let is_claimed = self.names().await?.claims().contains_key(name);
+        Ok(is_claimed.then_some(profile.was_private || profile.was_public))
+    }
+
+    /// The devices that have `text` as their shown name, without removed ones if others have it.
+    /// Empty if `text` is the name of a device.
+    pub(crate) async fn shown_as(&self, text: &str) -> Result<Vec<DeviceName>, Error> {
+        let is_text = |shown: &Option<String>| shown.as_deref() == Some(text);
+        // Most names are no shown names, which the small file tells.
+        if !self.is_remote()
+            && !Profiles::load(&self.location)?.devices.values().any(|one| is_text(&one.shown_name))
+        {
+            return Ok(Vec::new());
+        }
+        if let Ok(name) = text.parse()
+            && self.record(&name).await?.is_some()
+        {
+            return Ok(Vec::new());
+        }
+        let mut records = self.records().await?;
+        records.retain(|record| is_text(&record.shown_name));
+        if records.iter().any(|record| !record.removed) {
+            records.retain(|record| !record.removed);
+        }
+        Ok(records.into_iter().map(|record| record.name).collect())
+    }
+
     /// Id and socket of the reader endpoint.
     pub async fn socket(&self) -> Result<PeerAddress, Error> {
         let Some(remote) = &self.remote else { return private::socket(&self.location) };
@@ -171,6 +220,12 @@ impl RegistryAccess {
             Error::usage(format!("the gateway at {} has no reader endpoint", remote.url()))
                 .next("add a device with `weft device new NAME --private`")
         })
+    }
+
+    /// The reader endpoint, for the user who reaches the gateway at its URL.
+    pub(crate) async fn own_endpoint(&self) -> Result<FixedPeer, Error> {
+        let advertiser = Advertiser::without_node(None, false, Notes::NONE)?;
+        Ok(self.reader_endpoint(self.socket().await?, &advertiser))
     }
 
     /// The endpoint at which partners reach `socket`. Without an advertised host, a gateway that
@@ -203,7 +258,7 @@ impl RegistryAccess {
     /// Fails if [`Self::add`] would refuse the name, so that the caller can stop before a claim.
     pub async fn check_new(&self, name: &DeviceName) -> Result<(), Error> {
         self.conflict.clone().map_or(Ok(()), Err)?;
-        if self.is_listed(name).await? {
+        if self.is_listed(name).await? && self.record(name).await?.is_none_or(|one| !one.removed) {
             return Err(explain(&ChangeError::Exists(name.clone()), name));
         }
         Ok(())
@@ -262,6 +317,8 @@ impl RegistryAccess {
             Request::Add(entry) => entry.apply(&registry, &device),
             Request::Change(change) => change.apply(&registry, &device),
             Request::Commands(change) => change.apply(&registry, &device),
+            Request::Privacy(change) => change.apply(&registry, &device, machine_time()),
+            Request::Profile(change) => change.apply(&registry, &device),
             Request::Retention(change) => change.apply(&registry, &device, machine_time()),
         });
         task.await.map_err(Error::failed)?.map_err(|error| explain(&error, name))?;

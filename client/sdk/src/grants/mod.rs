@@ -1,6 +1,7 @@
 //! Grants: gives, lists and revokes access rights to devices.
 
 pub(crate) mod advice;
+pub(crate) mod exposure;
 
 use std::collections::BTreeSet;
 
@@ -15,6 +16,7 @@ use weft_core::{
 use weft_market::access::ReadScope;
 use weft_text::ids::ShortId;
 
+use self::exposure::GrantEvent;
 use crate::{
     Applied, Error, Settings, Share,
     advertise::Advertiser,
@@ -102,6 +104,7 @@ impl GrantDraft {
         let issuance = GrantIssuance::New { rights: rights.clone(), expiry };
         let applied = session.apply(Payload::GrantIssuance(issuance.into())).await?;
         advice::note_history(&session.ledger, &rights);
+        exposure::warn_of_public(&session.ledger, settings, &rights, GrantEvent::Given).await;
         let shared =
             advice::shared_streams(&session.ledger, settings, advertiser, applied.body, &rights)
                 .await;

@@ -2,6 +2,7 @@
 
 pub(crate) mod issuers;
 mod merge;
+mod mixed;
 pub(crate) mod newest;
 mod options;
 pub(crate) mod proof;
@@ -209,18 +210,19 @@ impl Query {
         filter: &SeriesFilter,
         notes: Notes,
     ) -> Result<(TimePage, bool), Error> {
-        let Self { private, selector, stream, selection, .. } = &*self;
-        if let Some(page) = private.page(&selector.node, stream, selection, filter, notes).await? {
+        if let Some(page) = Box::pin(self.opened_page(filter, notes)).await? {
             self.is_complete = true;
             return Ok((page, true));
         }
-        let has_begun = selection.after.is_some();
+        let has_begun = self.selection.after.is_some();
         let (mut page, is_filtered) = retry(has_begun, notes, || self.request_page(filter)).await?;
         if !has_begun {
             if !is_filtered && self.needs_search(&page) {
                 return Ok((self.search(notes).await?, false));
             }
-            self.check_issuers(&page, notes)?;
+            if let Err(error) = self.check_issuers(&page, notes) {
+                return Err(self.with_real_name(error).await);
+            }
             if page.readings.is_empty() && !page.more && !filter.is_all() {
                 self.reveal_sealed(&mut page, notes).await?;
             }

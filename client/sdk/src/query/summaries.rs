@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use weft_client::host::{
-    SeriesRequest, codes,
+    FinalReading, SeriesRequest, codes,
     series::{Intervals, RunningSeries, SeriesPage, SeriesQuery},
 };
 use weft_core::time::Time;
@@ -92,7 +92,7 @@ impl Query {
     }
 
     /// `None` with proofs, and for a zone that has no name.
-    fn series_request(&self, every: Option<&str>) -> Option<SeriesRequest> {
+    pub(crate) fn series_request(&self, every: Option<&str>) -> Option<SeriesRequest> {
         let mut request = SeriesRequest::default();
         request.selector = self.filter.selector.clone();
         request.since = self.selection.since;
@@ -144,6 +144,9 @@ impl Summaries {
                 running.add(&decoded).map_err(Error::usage)?;
             }
         }
+        let issuer = chunks.issuer().text(selector.node.tips().await?.kind);
+        let add = |reading: FinalReading| running.add(&reading.decoded).map_err(Error::usage);
+        Box::pin(query.visit_public_part(&issuer, self.notes, add)).await?;
         self.add_page(running.finish()).map(|()| true)
     }
 

@@ -11,11 +11,11 @@ use weft_registry::{
     CommandChange, DeviceChange, DeviceName, DeviceRecord, InputSettings, Retention,
     RetentionChange,
 };
-use weft_text::ids::ShortId;
+use weft_text::{ids::ShortId, labels};
 
 use super::Internal;
 use crate::{
-    Client, Command, CommandReport, Error, NamedDevice, Notes,
+    Client, Command, CommandReport, DeviceToken, Error, ListedDevice, NamedDevice, Notes,
     account::open_unlocked,
     commands::CommandGateway,
     devices::{
@@ -31,6 +31,70 @@ impl Internal<'_> {
     pub fn gateway_location(&self) -> Result<PathBuf, Error> {
         // That operation explains the selection.
         Ok(RegistryAccess::open(&self.client.settings, Notes::NONE)?.location().to_owned())
+    }
+
+    /// The name of the device that is shown as `text`; `None` for a name, a label or an address,
+    /// and for a gateway that cannot be read, which the next operation reports.
+    pub async fn device_shown_as(&self, text: &str) -> Result<Option<DeviceName>, Error> {
+        if !matches!(labels::find(text), Ok(None)) {
+            return Ok(None);
+        }
+        let Ok(registry) = RegistryAccess::open(&self.client.settings, Notes::NONE) else {
+            return Ok(None);
+        };
+        let mut names = registry.shown_as(text).await.unwrap_or_default();
+        if let [first, second, ..] = names.as_slice() {
+            let cause = format!("{text:?} is ambiguous: {first} and {second} are shown so");
+            return Err(Error::usage(cause).next("write the name of the device"));
+        }
+        Ok(names.pop())
+    }
+
+    /// As [`Client::devices`], with the removed devices.
+    pub async fn all_devices(&self) -> Result<Vec<ListedDevice>, Error> {
+        self.manager()?.list().await
+    }
+
+    /// Sets the name for people. Token, topics and streams stay. Needs no node.
+    pub async fn rename_device(
+        &self,
+        name: &DeviceName,
+        shown_name: &str,
+    ) -> Result<DeviceRecord, Error> {
+        self.manager()?.rename(name, shown_name).await
+    }
+
+    /// Disables and hides a device, and ends its token. Readings and Grants stay. Needs no node.
+    pub async fn remove_device(&self, name: &DeviceName) -> Result<DeviceRecord, Error> {
+        self.manager()?.remove(name).await
+    }
+
+    /// Enables a removed device, and returns its new token; `None` for any other device.
+    pub async fn restore_device(
+        &self,
+        device: &str,
+        grant: Option<&ShortId>,
+    ) -> Result<Option<DeviceToken>, Error> {
+        let _turn = self.client.posts.lock().await;
+        self.manager()?.restore(device, grant).await
+    }
+
+    /// Makes later readings private, and claims a device without an owner. Returns the new token;
+    /// `None` if the device is private already.
+    pub async fn make_device_private(
+        &self,
+        name: &DeviceName,
+    ) -> Result<Option<DeviceToken>, Error> {
+        let _turn = self.client.posts.lock().await;
+        self.manager()?.make_private(name, self.client.offline_advertiser()?).await
+    }
+
+    /// Makes later readings public. Returns the new token; `None` if the device is public already.
+    pub async fn make_device_public(
+        &self,
+        name: &DeviceName,
+    ) -> Result<Option<DeviceToken>, Error> {
+        self.manager()?.make_public(name).await
     }
 
     /// `grant` allows the change of a device of another owner.
@@ -84,12 +148,45 @@ impl Internal<'_> {
 
     pub async fn retire_device(&self, device: &str) -> Result<ChangedDevice, Error> {
         let _turn = self.client.posts.lock().await;
-        let retirement = self.manager()?.check_retirement(device).await?;
-        self.client.ask(&format!(
+        let manager = self.manager()?;
+        let retirement = manager.check_retirement(device).await?;
+        let question = format!(
             "retire {} for good? Its owner gets its balance of {} and its bond of {}",
             retirement.named, retirement.balance, retirement.device.bond
-        ))?;
+        );
+        match manager.with_private_readings(&retirement.address()).await {
+            Some(name) => self.confirm_deletion(&name, "retirement", &question)?,
+            None => self.client.ask(&question)?,
+        }
         retirement.apply().await
+    }
+
+    /// Asks before an offer of the device with `address`, if its sale deletes private readings.
+    pub async fn confirm_device_sale(&self, address: &str) -> Result<(), Error> {
+        let registry = RegistryAccess::open(&self.client.settings, Notes::NONE)?;
+        let manager = self.manager_of(registry);
+        let Some(name) = manager.with_private_readings(address).await else { return Ok(()) };
+        self.confirm_deletion(&name, "sale", &format!("offer {name} for sale?"))
+    }
+
+    /// Warns that `event` deletes the private readings of a device, and asks `question`. A site
+    /// has no other copy, so there a client that cannot ask fails.
+    fn confirm_deletion(
+        &self,
+        name: &DeviceName,
+        event: &str,
+        question: &str,
+    ) -> Result<(), Error> {
+        let loss = format!("the {event} of {name} deletes its private readings at the gateway");
+        let keep = format!(
+            "`weft export '{name}/*'` saves them, and `weft device remove {name}` keeps them"
+        );
+        if self.client.consent.is_none() && self.site().is_some() {
+            let next = format!("{keep}; to delete them, confirm on a terminal or add --yes");
+            return Err(Error::usage(format!("not confirmed: {loss}")).next(next));
+        }
+        self.client.notes.note(&format!("warning: {loss}, for good; {keep}"));
+        self.client.ask(question)
     }
 
     /// Replaces each setting that has a value in `input`, or with `reset` all. Returns the result.
@@ -127,10 +224,10 @@ impl Internal<'_> {
         registry.record(name).await?.ok_or_else(|| registry.unknown(name))
     }
 
-    /// The retention and the erased spans of a device. Fails unless the device is private.
+    /// The retention and the erased spans of a device. Fails unless it has private readings.
     pub async fn retention(&self, name: &DeviceName) -> Result<Option<Retention>, Error> {
         let record = self.device_record(name).await?;
-        if record.private {
+        if record.has_private_readings() {
             return Ok(record.retention);
         }
         let cause = format!("{name} is not private, so its gateway cannot delete its readings");
@@ -189,7 +286,11 @@ impl Internal<'_> {
     }
 
     pub(in crate::client) fn manager(&self) -> Result<Manager, Error> {
+        Ok(self.manager_of(self.registry()?.clone()))
+    }
+
+    fn manager_of(&self, registry: RegistryAccess) -> Manager {
         let key = self.client.settings.key.clone();
-        Ok(Manager { registry: self.registry()?.clone(), node: self.client.node.clone(), key })
+        Manager { registry, node: self.client.node.clone(), key }
     }
 }

@@ -15,10 +15,14 @@ use crate::{
     grants::{
         self, GrantDraft,
         advice::{note_history, shared_streams, warn_of_no_match},
+        exposure::{GrantEvent, warn_of_public},
         limit_scope,
     },
     ids::IdKind,
 };
+
+/// Revoked Grants of one call that are examined for public readings.
+const EXAMINED_MAX: usize = 8;
 
 impl Internal<'_> {
     /// Asks the owner of the device for `grant`. Returns the request and its expiry.
@@ -60,6 +64,7 @@ impl Internal<'_> {
         let applied = session.apply(Payload::GrantIssuance(Box::new(approval))).await?;
         let rights = &requested.decoded().rights;
         note_history(&session.ledger, rights);
+        warn_of_public(&session.ledger, &client.settings, rights, GrantEvent::Given).await;
         let shared =
             shared_streams(&session.ledger, &client.settings, &advertiser, id, rights).await;
         Ok(GivenGrant { id, expiry, shared, applied })
@@ -78,7 +83,19 @@ impl Internal<'_> {
         let _turn = posts.lock().await;
         let mut session = Session::open(ledger, key).await?;
         let ids = grants::find_all(&session.ledger, named).await?;
-        grants::revoke(&mut session, ids, visit).await
+        let mut ended = Vec::new();
+        for id in ids.iter().take(EXAMINED_MAX) {
+            ended.extend(node.grant(*id).await.ok());
+        }
+        grants::revoke(&mut session, ids, visit).await?;
+        let settings = &self.client.settings;
+        for grant in &ended {
+            let rights = &grant.decoded().rights;
+            if warn_of_public(&session.ledger, settings, rights, GrantEvent::Revoked).await {
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// The command with which the receiver of a Grant reads, if the Grant shares private streams.

@@ -41,6 +41,13 @@ pub struct ListedDevice {
     pub quota: Option<Quota>,
     /// Time field, topic rules and reply.
     pub input: InputSettings,
+    /// The name for people, if the device was renamed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shown_name: Option<String>,
+    /// Whether the device is removed. Only the program lists such devices.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub removed: bool,
 }
 
 /// State of a claimed device.
@@ -52,7 +59,7 @@ struct Ownership {
 }
 
 impl Manager {
-    /// The devices in the order of their names.
+    /// The devices in the order of their names, with the removed ones.
     pub async fn list(&self) -> Result<Vec<ListedDevice>, Error> {
         let records = self.registry.records().await?;
         let listed = records.iter().filter(|one| one.entry.is_some() || one.claim.is_some());
@@ -111,6 +118,8 @@ impl ListedDevice {
             batch: entry.is_some_and(|entry| entry.batch),
             quota: entry.map(|entry| entry.quota),
             input: record.map(|record| record.input.clone()).unwrap_or_default(),
+            shown_name: record.and_then(|record| record.shown_name.clone()),
+            removed: record.is_some_and(|record| record.removed),
         }
     }
 }

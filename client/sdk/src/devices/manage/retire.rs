@@ -57,6 +57,11 @@ impl Manager {
 }
 
 impl Retirement {
+    /// The address of the device.
+    pub(crate) fn address(&self) -> String {
+        self.device.id.text(self.session.ledger.kind)
+    }
+
     /// Retires the device, and ends its published name.
     pub async fn apply(self) -> Result<ChangedDevice, Error> {
         let Self { mut session, device, .. } = self;
@@ -125,6 +130,20 @@ async fn check_locks(address: &str, ledger: &Ledger) -> Result<(), Error> {
 
 /// Refuses a party of a running agreement, and a source of a running agreement of the owner.
 async fn check_agreements(device: &Device, ledger: &Ledger) -> Result<(), Error> {
+    let as_party = running(&device.id, ledger).await?.into_iter().next();
+    let as_source = agreement_with_source(device, ledger).await?;
+    let Some(agreement) = as_party.or(as_source) else { return Ok(()) };
+    let id = short(agreement.id);
+    let cause = format!("the payments of agreement {id} depend on the device");
+    Err(Error::new(ErrorKind::Refused, cause)
+        .next(format!("wait for its end, or end it with `weft agree settle {id}`")))
+}
+
+/// A running agreement of the owner that takes the readings of `device`.
+pub(super) async fn agreement_with_source(
+    device: &Device,
+    ledger: &Ledger,
+) -> Result<Option<Agreement>, Error> {
     let sensor = ledger.resolver().sensor_at(&device.id).await?;
     let is_own = |source: &Source| {
         source.account == device.id
@@ -132,14 +151,8 @@ async fn check_agreements(device: &Device, ledger: &Ledger) -> Result<(), Error>
                 sensor.gateway == Some(source.account) && sensor.has_stream(source.stream.as_str())
             })
     };
-    let as_party = running(&device.id, ledger).await?;
     let of_owner = running(&device.owner, ledger).await?;
-    let as_source = of_owner.iter().find(|agreement| agreement.spec.sources.iter().any(is_own));
-    let Some(agreement) = as_party.first().or(as_source) else { return Ok(()) };
-    let id = short(agreement.id);
-    let cause = format!("the payments of agreement {id} depend on the device");
-    Err(Error::new(ErrorKind::Refused, cause)
-        .next(format!("wait for its end, or end it with `weft agree settle {id}`")))
+    Ok(of_owner.into_iter().find(|agreement| agreement.spec.sources.iter().any(is_own)))
 }
 
 /// The running agreements that `account` has accepted. Others can name an account as a party

@@ -89,7 +89,7 @@ impl Manager {
         Ok(Presence { at_gateway, is_claimed })
     }
 
-    async fn is_published(&self, name: &str) -> bool {
+    pub(super) async fn is_published(&self, name: &str) -> bool {
         if address_of(self.key.as_deref()).is_err() {
             return false;
         }

@@ -42,7 +42,7 @@ struct Description {
 }
 
 /// A client without a token, for a URL that protects the token or is marked as insecure.
-pub(super) fn client(url: &Path, settings: &Settings) -> Result<GatewayClient, Error> {
+pub(crate) fn client(url: &Path, settings: &Settings) -> Result<GatewayClient, Error> {
     let text = url.to_string_lossy();
     if text.contains(',') {
         return Err(Error::usage(format!("{text} is a list")).next("write the URL of one gateway"));
@@ -165,15 +165,15 @@ impl Remote {
         name: &DeviceName,
         request: &Request,
     ) -> Result<Result<(), Error>, Error> {
+        let client = &self.client;
+        let device = segment(name)?;
         let sent = match request {
-            Request::Add(entry) => self.client.admin_write(segment(name)?, true, entry).await,
-            Request::Change(change) => self.client.admin_write(segment(name)?, false, change).await,
-            Request::Commands(change) => {
-                self.client.admin_write(segment(name)?, false, change).await
-            }
-            Request::Retention(change) => {
-                self.client.admin_write(segment(name)?, false, change).await
-            }
+            Request::Add(entry) => client.admin_write(device, true, entry).await,
+            Request::Change(change) => client.admin_write(device, false, change).await,
+            Request::Commands(change) => client.admin_write(device, false, change).await,
+            Request::Privacy(change) => client.admin_write(device, false, change).await,
+            Request::Profile(change) => client.admin_write(device, false, change).await,
+            Request::Retention(change) => client.admin_write(device, false, change).await,
         };
         let Err(error) = sent else { return Ok(Ok(())) };
         let refused = error.problem().and_then(|it| refusal(&it.code, &it.detail, name));
