@@ -4,6 +4,7 @@
 //! no node.
 
 mod change;
+mod correct;
 mod entry;
 mod list;
 mod owner;
@@ -16,6 +17,7 @@ use std::path::PathBuf;
 
 use clap::Subcommand;
 use weft_gateway::device::DeviceName;
+use weft_sdk::Client;
 
 use crate::{devices::ManageArgs, failure::Failure, output::Output};
 
@@ -34,11 +36,18 @@ pub(crate) struct Args {
 enum Action {
     /// Add a device and print its token, its password for MQTT, HTTP and CoAP
     New(entry::NewArgs),
-    /// Change or show the time field, topic rules and reply of a device
+    /// Make a device private or public; change or show its time field, topic rules and reply
     Set(entry::SetArgs),
+    /// Change the name that lists show; token, topics and streams stay
+    Rename(correct::RenameArgs),
+    /// Disable and hide a device, and end its token; its readings stay
+    Remove {
+        /// Name of the device
+        name: String,
+    },
     /// List your devices with their state; with --gateway also their last message
     List(list::Args),
-    /// Enable a device; a claimed device also on the ledger
+    /// Enable a device, or bring back a removed one; a claimed device also on the ledger
     #[command(alias = "enable")]
     On(change::SwitchArgs),
     /// Disable a device; a claimed device also on the ledger
@@ -53,7 +62,7 @@ enum Action {
     /// Replace the token of a device; the old token becomes invalid
     Token {
         /// Name of the device
-        name: DeviceName,
+        name: String,
     },
     /// Show or change the endpoint at which the gateway serves the readers of private devices
     Endpoint(private::EndpointArgs),
@@ -75,7 +84,7 @@ enum Action {
     Login(pairing::LoginArgs),
     /// Check that the device whose button you press has the key of its label
     Presence(pairing::PresenceArgs),
-    /// Show owner, state and manufacturer of a claimed device, or list your devices
+    /// Show a device, with owner and manufacturer if it is claimed; or list your claimed devices
     Show(show::ShowArgs),
     /// List the changes of a claimed device
     History(show::HistoryArgs),
@@ -91,14 +100,66 @@ enum Action {
     Batch(owner::BatchArgs),
 }
 
-pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
+impl Action {
+    /// The argument that selects an existing device.
+    const fn device_mut(&mut self) -> Option<&mut String> {
+        match self {
+            Self::Set(entry::SetArgs { name, .. })
+            | Self::Rename(correct::RenameArgs { name, .. })
+            | Self::Remove { name }
+            | Self::Token { name }
+            | Self::On(change::SwitchArgs { name, .. })
+            | Self::Off { device: change::SwitchArgs { name, .. }, .. }
+            | Self::Retention(private::RetentionArgs { name, .. })
+            | Self::Erase(private::EraseArgs { target: name, .. })
+            | Self::Replace(change::ReplaceArgs { name, .. }) => Some(name),
+            Self::Name(change::NameArgs { device, .. })
+            | Self::History(show::HistoryArgs { device, .. })
+            | Self::Key(owner::KeyArgs { device, .. })
+            | Self::Sell(owner::SellArgs { device, .. })
+            | Self::Retire(change::RetireArgs { device, .. }) => Some(device),
+            Self::Show(args) => args.device.as_mut(),
+            _ => None,
+        }
+    }
+
+    /// Replaces the shown name of a device by its name.
+    async fn resolve_shown_name(&mut self, client: &Client) -> Result<(), Failure> {
+        let has_stream = matches!(self, Self::Erase(_));
+        let Some(text) = self.device_mut() else { return Ok(()) };
+        let end = if has_stream { text.find('/') } else { None };
+        let (shown, stream) = text.split_at(end.unwrap_or(text.len()));
+        if let Some(name) = client.internal().device_shown_as(shown).await? {
+            *text = format!("{name}{stream}");
+        }
+        Ok(())
+    }
+}
+
+fn parse_name(text: &str) -> Result<DeviceName, Failure> {
+    text.parse().map_err(|error| {
+        Failure::usage(format!("no device is shown as {text:?}; {error}"))
+            .next("list the devices with `weft device list`")
+    })
+}
+
+pub(crate) async fn run(mut args: Args, output: Output) -> Result<(), Failure> {
     let gateway = &args.registry;
     let client = || gateway.client(args.ca.as_deref(), output);
     let registry = || gateway.open(args.ca.as_deref(), output);
+    // A command that needs this client reports its failure.
+    if let Ok(client) = client() {
+        args.action.resolve_shown_name(&client).await?;
+    }
     match args.action {
         Action::List(args) => list::run(gateway, args, output).await,
         Action::New(args) => entry::add(gateway, args, output).await,
-        Action::Set(args) => entry::set(&client()?, args, output).await,
+        Action::Set(args) => match args.privacy() {
+            Some(privacy) => entry::set_with_privacy(gateway, args, privacy, output).await,
+            None => entry::set(&client()?, args, output).await,
+        },
+        Action::Rename(args) => correct::rename(&client()?, args, output).await,
+        Action::Remove { name } => correct::remove(&client()?, &name, output).await,
         Action::Name(args) => change::name(gateway, args, output).await,
         Action::Replace(args) => change::replace(gateway, args, output).await,
         Action::On(args) => change::on(gateway, args, output).await,
@@ -106,8 +167,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Action::Token { name } => {
             let client = client()?;
             let location = client.internal().gateway_location()?;
-            let token = client.replace_device_token(name.as_str()).await?;
-            entry::show_token(&location, &token, None, output)
+            let token = client.replace_device_token(parse_name(&name)?.as_str()).await?;
+            entry::show_token(&client, &location, &token, None, output).await
         }
         Action::Endpoint(args) => private::endpoint(gateway, &args, output).await,
         Action::Retention(args) => private::retention(&client()?, args, output).await,
@@ -120,7 +181,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Action::Show(args) => show::show(&registry()?, args, output).await,
         Action::History(args) => show::history(&registry()?, args, output).await,
         Action::Key(args) => owner::key(&registry()?, args, output).await,
-        Action::Sell(args) => owner::sell(&registry()?, args, output).await,
+        Action::Sell(args) => owner::sell(gateway, &registry()?, args, output).await,
         Action::Buy(args) => owner::buy(&registry()?, args, output).await,
         Action::Retire(args) => change::retire(gateway, args, output).await,
         Action::Batch(args) => owner::batch(args, output).await,

@@ -1,6 +1,7 @@
 //! `weft device`, `weft grant` and `weft org` on `weft dev`: the life of one sensor.
 
 mod backup;
+mod corrections;
 mod erasure;
 mod names;
 mod private;

@@ -8,7 +8,7 @@ use weft_gateway::device::DeviceName;
 use weft_sdk::{Error, NamedDevice};
 use weft_text::{ids::ShortId, labels::labelled};
 
-use super::entry::show_token;
+use super::{entry::show_token, parse_name};
 use crate::{
     devices::{ManageArgs, SignerArgs},
     failure::Failure,
@@ -18,7 +18,7 @@ use crate::{
 #[derive(Debug, clap::Args)]
 pub(super) struct SwitchArgs {
     /// Name of the device; for a claimed device also its address, or OWNER/NAME
-    name: String,
+    pub(super) name: String,
     /// For a claimed device of another owner: the grant that allows the change
     #[arg(long, value_name = "ID")]
     grant: Option<ShortId>,
@@ -40,7 +40,13 @@ pub(super) async fn on(
     output: Output,
 ) -> Result<(), Failure> {
     let client = args.signer.managing(gateway, output)?;
-    let changed = client.internal().enable_device(&args.name, args.grant.as_ref()).await?;
+    let devices = client.internal();
+    if let Some(token) = devices.restore_device(&args.name, args.grant.as_ref()).await? {
+        show_token(&client, &devices.gateway_location()?, &token, None, output).await?;
+        output.note("the removal ended the old token: enter the new one in the sensor");
+        return Ok(());
+    }
+    let changed = devices.enable_device(&args.name, args.grant.as_ref()).await?;
     changed.map_or(Ok(()), |changed| output.changed_device(&changed, "enabled"))
 }
 
@@ -64,7 +70,7 @@ pub(super) async fn off(
 #[derive(Debug, clap::Args)]
 pub(super) struct NameArgs {
     /// Name or address of the device
-    device: String,
+    pub(super) device: String,
     /// The name, as at the gateway of the device [default: its present name]
     name: Option<DeviceName>,
     #[command(flatten)]
@@ -99,7 +105,7 @@ pub(super) async fn name(
 #[derive(Debug, clap::Args)]
 pub(super) struct ReplaceArgs {
     /// Name of the device
-    name: DeviceName,
+    pub(super) name: String,
     /// For a claimed device that signs by itself: the key file of the new hardware, as in `weft
     /// device key`
     #[arg(long, value_name = "FILE")]
@@ -115,19 +121,21 @@ pub(super) async fn replace(
 ) -> Result<(), Failure> {
     let client = args.signer.managing(gateway, output)?;
     let location = client.internal().gateway_location()?;
-    let replaced = client.internal().replace_device(&args.name, args.to.as_deref()).await?;
+    let name = parse_name(&args.name)?;
+    let replaced = client.internal().replace_device(&name, args.to.as_deref()).await?;
     if let Some(changed) = replaced.key_change
         && (replaced.token.is_none() || !output.is_json())
     {
         output.changed_device(&changed, "replaced")?;
     }
-    replaced.token.map_or(Ok(()), |token| show_token(&location, &token, None, output))
+    let Some(token) = replaced.token else { return Ok(()) };
+    show_token(&client, &location, &token, None, output).await
 }
 
 #[derive(Debug, clap::Args)]
 pub(super) struct RetireArgs {
     /// Name or address of the device
-    device: String,
+    pub(super) device: String,
     /// Do not ask for a confirmation
     #[arg(long)]
     yes: bool,
@@ -141,11 +149,16 @@ pub(super) async fn retire(
     output: Output,
 ) -> Result<(), Failure> {
     let client = args.signer.managing(gateway, output)?;
-    let client = if args.yes { client } else { client.with_consent(confirm) };
+    let client = client.with_consent(if args.yes { agree } else { confirm });
     output.changed_device(&client.internal().retire_device(&args.device).await?, "retired")
 }
 
-fn confirm(question: &str) -> Result<(), Error> {
+/// The consent of `--yes`.
+pub(super) const fn agree(_: &str) -> Result<(), Error> {
+    Ok(())
+}
+
+pub(super) fn confirm(question: &str) -> Result<(), Error> {
     if Output::selected().confirm(question) {
         return Ok(());
     }

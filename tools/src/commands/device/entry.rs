@@ -18,10 +18,13 @@ use weft_sdk::{
     },
     files::contexts::{self, Context, Contexts, VARIABLE},
 };
+use weft_site::SiteStatus;
 
 use super::{
     change::SignedBy,
+    correct::{Privacy, set_privacy},
     pairing::{gateway_failure, gateway_url},
+    parse_name,
 };
 use crate::{
     devices::{ManageArgs, SignerArgs},
@@ -61,6 +64,10 @@ pub(super) struct NewArgs {
     /// each access leaves a receipt. The device must be claimed under this name
     #[arg(long)]
     private: bool,
+    /// At a site, where a new device is owned and private: put its readings on the ledger, where
+    /// each node has them for good
+    #[arg(long, conflicts_with = "sealed")]
+    public: bool,
     /// UDP address on which the gateway serves the readers of all private devices [default:
     /// unchanged; at first 127.0.0.1:4884, and all interfaces with an advertised host]
     #[arg(long, value_name = "ADDRESS:PORT", requires = "sealed", value_parser = parse_listen)]
@@ -91,6 +98,7 @@ pub(super) async fn add(
     device.signed_by = args.signed_by.signed_by;
     device.batch = args.batch || is_company;
     device.private = args.private || is_company;
+    device.public = args.public;
     device.listen = args.listen;
     device.input = args.input.into_settings();
     let quota = &mut device.quota;
@@ -100,7 +108,7 @@ pub(super) async fn add(
     let location = client.internal().gateway_location()?;
     let token = client.add_device(&device).await?;
     let epcis = context.as_ref().and_then(|context| context.company.as_deref());
-    show_token(&location, &token, epcis, output)?;
+    show_token(&client, &location, &token, epcis, output).await?;
     let advertiser = Advertiser::offline(NetworkKind::Test, output.notes())?;
     if let Some(url) = epcis.and_then(|url| advertiser.url(url)) {
         output
@@ -110,7 +118,8 @@ pub(super) async fn add(
 }
 
 /// Prints a new token. `epcis` is the address of a company.
-pub(super) fn show_token(
+pub(super) async fn show_token(
+    client: &Client,
     location: &Path,
     DeviceToken { name, token, address, endpoint, .. }: &DeviceToken,
     epcis: Option<&str>,
@@ -124,7 +133,15 @@ pub(super) fn show_token(
     fields.extend(endpoint.map(|endpoint| ("gateway", endpoint)));
     fields.extend(address.map(|address| ("address", address)));
     fields.extend(epcis.map(|url| ("epcis", url)));
-    output.show(&serde_json::Value::from_iter(fields), || {
+    let value = serde_json::Value::from_iter(fields);
+    // The token is in force already, so no failure may hide it.
+    if epcis.is_none()
+        && let Ok(site) = client.internal().site_status().await
+    {
+        let is_private = endpoint.is_some();
+        return output.show(&value, || sensor_settings(name, token, is_private, &site));
+    }
+    output.show(&value, || {
         let mut lines = vec![format!("device  {name}\ntoken   {token}  (shown only once)")];
         lines.extend(address.map(|address| format!("claimed {address}")));
         let claim = format!("weft device claim {name} --plain");
@@ -154,6 +171,25 @@ pub(super) fn show_token(
         ));
     }
     Ok(())
+}
+
+/// What to enter in a sensor of a site.
+fn sensor_settings(name: &str, token: &str, is_private: bool, site: &SiteStatus) -> String {
+    let host = site.hosts.first().map_or("127.0.0.1", String::as_str);
+    let mqtt = site.ports.mqtt;
+    let http = site.ports.http;
+    let readers = match is_private {
+        true => "private: only you read it, until you share it",
+        false => "public: each node of the network gets its readings",
+    };
+    format!(
+        "device  {name}, {readers}\n\
+         token   {token}  (shown only once)\n\
+         MQTT    host {host}, port {mqtt}, user {name}, the token as password, topic up/{name}/temp\n\
+         HTTP    POST http://{host}:{http}/up/{name}/temp, with Authorization: Bearer TOKEN\n\
+         try     mosquitto_pub -h {host} -p {mqtt} -u {name} -P {token} -t up/{name}/temp -q 1 -m 21.4\n\
+         then    weft read {name}/temp"
+    )
 }
 
 #[derive(Debug, clap::Args)]
@@ -264,12 +300,30 @@ pub(super) struct InputArgs {
 #[derive(Debug, clap::Args)]
 pub(super) struct SetArgs {
     /// Name of the device
-    name: DeviceName,
+    pub(super) name: String,
+    /// Keep later readings at the gateway, and print a new token; claims a device without an owner
+    #[arg(long, conflicts_with = "public")]
+    private: bool,
+    /// Post later readings to the ledger, where anybody can read them, and print a new token
+    #[arg(long)]
+    public: bool,
     /// Remove the settings that this command does not repeat
     #[arg(long)]
     reset: bool,
     #[command(flatten)]
     input: InputArgs,
+    #[command(flatten)]
+    signer: SignerArgs,
+}
+
+impl SetArgs {
+    pub(super) const fn privacy(&self) -> Option<Privacy> {
+        match (self.private, self.public) {
+            (true, _) => Some(Privacy::Private),
+            (_, true) => Some(Privacy::Public),
+            _ => None,
+        }
+    }
 }
 
 impl InputArgs {
@@ -286,9 +340,26 @@ impl InputArgs {
     }
 }
 
+/// Changes the settings first, so that they apply to the first reading with the new token.
+pub(super) async fn set_with_privacy(
+    gateway: &ManageArgs,
+    args: SetArgs,
+    privacy: Privacy,
+    output: Output,
+) -> Result<(), Failure> {
+    let name = parse_name(&args.name)?;
+    let client = args.signer.managing(gateway, output)?;
+    let input = args.input.into_settings();
+    if args.reset || input != InputSettings::default() {
+        client.internal().set_device_input(&name, input, args.reset).await?;
+    }
+    set_privacy(&client, &name, privacy, output).await
+}
+
 /// Changes and prints the settings of a device.
 pub(super) async fn set(client: &Client, args: SetArgs, output: Output) -> Result<(), Failure> {
-    let SetArgs { name, reset, input } = args;
+    let SetArgs { name, reset, input, .. } = args;
+    let name = parse_name(&name)?;
     let settings = client.internal().set_device_input(&name, input.into_settings(), reset).await?;
     let settings = json!(settings);
     output.show(&json!({ "device": name, "settings": settings }), || {

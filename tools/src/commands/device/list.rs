@@ -19,14 +19,16 @@ use crate::{
 /// Metric with the Unix time of the last message of each enabled device.
 const METRIC: &str = "weft_gateway_last_message_seconds";
 
-const HEADER: [&str; 7] = ["DEVICE", "SWITCH", "MESSAGES", "LEDGER", "READINGS", "POSTS", "QUOTA"];
+const HEADER: [&str; 8] =
+    ["DEVICE", "SWITCH", "MESSAGES", "LEDGER", "READINGS", "POSTS", "QUOTA", "SHOWN AS"];
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
     /// HTTP address of a running gateway, such as 127.0.0.1:4880
     #[arg(long, value_name = "URL")]
     gateway: Option<String>,
-    /// With --json: also list claimed devices without an entry at the gateway, as the text does
+    /// Also list removed devices; with --json, also claimed devices without an entry at the
+    /// gateway, as the text does
     #[arg(long)]
     all: bool,
     #[command(flatten)]
@@ -42,7 +44,8 @@ pub(super) async fn run(registry: &ManageArgs, args: Args, output: Output) -> Re
         Some(url) => Some(fetch_last_messages(url, args.signer.authorities()?).await?),
         None => None,
     };
-    let listed = client.devices().await?.into_iter();
+    let listed = client.internal().all_devices().await?.into_iter();
+    let listed = listed.filter(|device| args.all || !device.removed);
     let mut devices = BTreeMap::from_iter(listed.map(|device| (device.name.clone(), device)));
     // Programs expect the devices of the gateway, which is a released interface.
     let is_at_gateway = |name: &str| {
@@ -78,7 +81,10 @@ fn add(
         ("address", json!(address)),
         ("private", json!(private)),
     ];
+    fields.extend(device.shown_name.iter().map(|shown| ("shown_name", json!(shown))));
+    fields.extend(device.removed.then_some(("removed", json!(true))));
     let switch = match (enabled, state.as_str()) {
+        _ if device.removed => "removed",
         (false, _) => "off",
         (true, UNKNOWN_STATE) => "?",
         (true, _) => "on",
@@ -101,7 +107,8 @@ fn add(
     }
     let quota = quota.as_ref().map(quota_text).unwrap_or_default();
     list.add(&serde_json::Value::from_iter(fields), || {
-        [name.as_str(), &format!("{switch:<3}"), &messages, state, readings, posts, &quota]
+        let shown = device.shown_name.as_deref().unwrap_or_default();
+        [name.as_str(), &format!("{switch:<3}"), &messages, state, readings, posts, &quota, shown]
             .map(str::to_owned)
     })
 }

@@ -1,6 +1,9 @@
 //! `weft device key`, `sell`, `buy` and `batch`: the key, the owner and the maker of a device.
 
-use std::path::PathBuf;
+use std::{
+    io::{self, IsTerminal as _},
+    path::PathBuf,
+};
 
 use weft_core::{
     device::{Actions, Sale, Scope},
@@ -27,8 +30,9 @@ use weft_text::{
     parse::{parse_expiry, parse_scope},
 };
 
+use super::change::{agree, confirm};
 use crate::{
-    devices::{SignerArgs, address_list::AddressList},
+    devices::{ManageArgs, SignerArgs, address_list::AddressList},
     failure::{Exit, Failure},
     output::Output,
 };
@@ -36,7 +40,7 @@ use crate::{
 #[derive(Debug, clap::Args)]
 pub(super) struct KeyArgs {
     /// Name or address of the device
-    device: String,
+    pub(super) device: String,
     /// Key file with the new key; created if missing, as NAME.seed in the form of the C and Python
     /// clients. The device needs FILE and FILE.account
     #[arg(long, value_name = "FILE")]
@@ -51,7 +55,7 @@ pub(super) struct KeyArgs {
 #[derive(Debug, clap::Args)]
 pub(super) struct SellArgs {
     /// Name or address of the device
-    device: String,
+    pub(super) device: String,
     /// Price in base units, for the device and its bond; 0 gives the device away and needs --to
     #[arg(long, value_name = "AMOUNT", required_unless_present = "cancel")]
     price: Option<u64>,
@@ -64,6 +68,9 @@ pub(super) struct SellArgs {
     /// End the sale
     #[arg(long, conflicts_with_all = ["price", "to", "until"])]
     cancel: bool,
+    /// Do not ask, although the sale deletes the private readings of the device
+    #[arg(long)]
+    yes: bool,
     #[command(flatten)]
     signer: SignerArgs,
 }
@@ -108,6 +115,7 @@ pub(super) async fn key(
 }
 
 pub(super) async fn sell(
+    gateway: &ManageArgs,
     registry: &RegistryAccess,
     args: SellArgs,
     output: Output,
@@ -125,6 +133,13 @@ pub(super) async fn sell(
         "the buyer also gets the account of the device: balance {balance}, {channels} open \
          channels, {offers} offers"
     ));
+    let mut client = args.signer.managing(gateway, output)?;
+    if args.yes {
+        client = client.with_consent(agree);
+    } else if io::stdin().is_terminal() && io::stderr().is_terminal() {
+        client = client.with_consent(confirm);
+    }
+    client.internal().confirm_device_sale(&device.id.text(session.ledger.kind)).await?;
     let sale = DeviceOperation::Sell(Some(Sale { buyer, price, expiry: args.until }));
     let applied = session.apply(update(&device, None, sale)).await?;
     let ledger = &session.ledger;

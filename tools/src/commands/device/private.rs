@@ -13,7 +13,7 @@ use weft_text::{
     parse::parse_start,
 };
 
-use super::entry::parse_listen;
+use super::{entry::parse_listen, parse_name};
 use crate::{
     devices::ManageArgs,
     failure::Failure,
@@ -26,7 +26,7 @@ use crate::{
 pub(super) struct EraseArgs {
     /// Name of a private device, or one of its streams as DEVICE/STREAM
     #[arg(value_name = "NAME")]
-    target: String,
+    pub(super) target: String,
     /// First time of the span: a date or time in UTC, or a span before now (2h) [default: the
     /// first reading]
     #[arg(long, value_name = "TIME", group = "span", value_parser = parse_start)]
@@ -42,7 +42,7 @@ pub(super) struct EraseArgs {
 #[derive(Debug, clap::Args)]
 pub(super) struct RetentionArgs {
     /// Name of a private device
-    name: DeviceName,
+    pub(super) name: String,
     /// Age from which readings are deleted, such as 90d; or `forever` [default: show the retention
     /// and the erased spans]
     #[arg(value_name = "SPAN", value_parser = parse_retention)]
@@ -102,6 +102,7 @@ pub(super) async fn retention(
     output: Output,
 ) -> Result<(), Failure> {
     let RetentionArgs { name, keep_ms, yes } = args;
+    let name = parse_name(&name)?;
     let gateway = client.internal();
     let mut rules = gateway.retention(&name).await?;
     if let Some(ms @ 1..) = keep_ms {

@@ -1,4 +1,4 @@
-//! `weft device show` and `history`: the state of claimed devices, their changes and their keys.
+//! `weft device show` and `history`: the state of devices, their changes and their keys.
 
 use std::{
     collections::BTreeMap,
@@ -23,6 +23,7 @@ use weft_core::{
     time::Time,
     tx::{DeviceOperation, Payload, Transaction},
 };
+use weft_registry::DeviceRecord;
 use weft_sdk::{
     devices::{Ledger, PAGE, await_proof, registry::RegistryAccess, try_for_each},
     files::committee_file,
@@ -32,6 +33,7 @@ use weft_text::{
     labels::labelled,
 };
 
+use super::correct::{privacy_line, record_fields, record_lines};
 use crate::{
     devices::SignerArgs,
     failure::{Exit, Failure},
@@ -42,7 +44,7 @@ use crate::{
 #[derive(Debug, clap::Args)]
 pub(super) struct ShowArgs {
     /// Name or address of the device, or OWNER/NAME [default: list the devices of your account]
-    device: Option<String>,
+    pub(super) device: Option<String>,
     /// Verify the state against this genesis or committee file, instead of trusting the node
     #[arg(long, value_name = "FILE", requires = "device")]
     committee: Option<PathBuf>,
@@ -55,17 +57,46 @@ pub(super) async fn show(
     args: ShowArgs,
     output: Output,
 ) -> Result<(), Failure> {
-    let ledger = args.signer.manager(registry)?.ledger().await?;
+    let manager = args.signer.manager(registry)?;
+    if let (Some(name), None) = (&args.device, &args.committee)
+        && let Some(record) = manager.unclaimed(name).await
+    {
+        return show_unclaimed(&record, output);
+    }
+    let ledger = manager.ledger().await?;
     match (&args.device, &args.committee) {
         (None, _) => list(&ledger, &args.signer.address()?.text(ledger.kind), output).await,
         (Some(device), Some(file)) => {
             show_proven(&ledger, ledger.account(device).await?, file, output).await
         }
-        (Some(device), None) => show_device(&ledger, &ledger.device(device).await?, output).await,
+        (Some(device), None) => {
+            let device = ledger.device(device).await?;
+            let record = manager.record_of(&device, &ledger).await;
+            show_device(&ledger, &device, record.as_ref(), output).await
+        }
     }
 }
 
-async fn show_device(ledger: &Ledger, device: &Device, output: Output) -> Result<(), Failure> {
+fn show_unclaimed(record: &DeviceRecord, output: Output) -> Result<(), Failure> {
+    let name = &record.name;
+    let is_enabled = record.entry.is_some_and(|entry| entry.enabled) && !record.private;
+    let fields = [("name", json!(name)), ("owner", Value::Null), ("enabled", json!(is_enabled))];
+    output.show(&Value::from_iter(fields.into_iter().chain(record_fields(record))), || {
+        let mut lines = vec![format!("device     {name}")];
+        lines.extend(record_lines(record));
+        lines.push(privacy_line(record));
+        lines.push(format!("owner      none; `weft device claim {name} --plain` makes it yours"));
+        lines.join("\n")
+    })
+}
+
+async fn show_device(
+    ledger: &Ledger,
+    device: &Device,
+    record: Option<&DeviceRecord>,
+    output: Output,
+) -> Result<(), Failure> {
+    let mut signs_for_itself = false;
     let mut value = device_value(ledger, device, ledger.time);
     let mut lines = vec![device_text(ledger, device, ledger.time)];
     let address = device.id.text(ledger.kind);
@@ -75,6 +106,7 @@ async fn show_device(ledger: &Ledger, device: &Device, output: Output) -> Result
         let PublishedName { name, signer, .. } = published;
         let account = signer.text(ledger.kind);
         let confirmed = ledger.node.signer_confirmed(&address, &name, &account).await?;
+        signs_for_itself = signer == device.id;
         let is_third_party = ![device.id, device.owner].contains(&signer);
         let state = match confirmed {
             Some(time) => format!(", confirmed {}", minute(time)),
@@ -87,6 +119,15 @@ async fn show_device(ledger: &Ledger, device: &Device, output: Output) -> Result
         fields.insert("name".to_owned(), json!(name));
         fields.insert("signer".to_owned(), json!(account));
         fields.extend(confirmed.map(|at| ("signer_confirmed".to_owned(), json!(at.as_millis()))));
+    }
+    if let (Some(record), Some(fields)) = (record, value.as_object_mut()) {
+        fields.extend(record_fields(record).map(|(key, value)| (key.to_owned(), value)));
+        lines.extend(record_lines(record));
+    }
+    if signs_for_itself && record.is_none_or(|record| !record.private) {
+        lines.push("readings   public, because the device signs for itself".to_owned());
+    } else {
+        lines.extend(record.map(privacy_line));
     }
     output.show(&value, || lines.join("\n"))
 }
@@ -174,7 +215,7 @@ fn device_text(ledger: &Ledger, device: &Device, now: Time) -> String {
 #[derive(Debug, clap::Args)]
 pub(super) struct HistoryArgs {
     /// Name or address of the device
-    device: String,
+    pub(super) device: String,
     /// List each key of the device with its period; reads all transactions of the device
     #[arg(long)]
     keys: bool,
