@@ -91,6 +91,11 @@ impl CloseFrame {
         Self::new(CloseCode::Duplicate, "duplicate connection closed; nothing to do")
     }
 
+    /// Has the code of a full node, because released nodes know no better one.
+    pub(crate) fn not_admitted() -> Self {
+        Self::new(CloseCode::Full, "only invited nodes are peers; ask its owner for a ticket")
+    }
+
     pub(crate) fn shutdown() -> Self {
         Self::new(CloseCode::Shutdown, "the node is shutting down")
     }

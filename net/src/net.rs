@@ -1,6 +1,7 @@
 //! Network handle: opens the endpoint, executes the machine's commands, reports peer status.
 
 use std::{
+    collections::BTreeSet,
     io,
     net::SocketAddr,
     sync::{
@@ -54,7 +55,18 @@ impl Net {
     pub async fn open(
         config: NetConfig,
         identity: Identity,
+        hello: Hello,
+    ) -> Result<(Self, Events), NetError> {
+        Self::open_for(config, identity, hello, None).await
+    }
+
+    /// As [`Self::open`]. With `admitted`, no other node becomes a peer.
+    #[doc(hidden)]
+    pub async fn open_for(
+        config: NetConfig,
+        identity: Identity,
         mut hello: Hello,
+        admitted: Option<BTreeSet<NodeId>>,
     ) -> Result<(Self, Events), NetError> {
         config.check()?;
         let own = identity.node_id();
@@ -79,6 +91,7 @@ impl Net {
             limiter: ConnectionLimiter::new(&config),
             pending_dials: PendingDials::default(),
             fixed: others.map(|fixed| (fixed.id, Fixed::new(fixed.address))).collect(),
+            admitted: Mutex::new(admitted),
             events: sender,
             alpn_queue: OnceLock::new(),
             runtime: Handle::current(),
@@ -93,6 +106,16 @@ impl Net {
         }
         tracing::info!(node = %own, address = %local, "listening");
         Ok((Self { shared, tasks: Mutex::new(tasks) }, events))
+    }
+
+    /// Admits only these nodes from now on, and disconnects all others.
+    #[doc(hidden)]
+    pub fn admit_only(&self, nodes: BTreeSet<NodeId>) {
+        let mut admitted = self.shared.admitted();
+        let admitted = admitted.insert(nodes);
+        for peer in self.shared.registry.all().iter().filter(|it| !admitted.contains(&it.id)) {
+            peer.close(CloseFrame::not_admitted());
+        }
     }
 
     /// Executes a command of the machine. Never blocks; callable from any thread.

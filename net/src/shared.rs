@@ -3,7 +3,7 @@
 //! Invariant: no method here blocks, because the machine's thread calls them.
 
 use std::{
-    collections::HashMap,
+    collections::{BTreeSet, HashMap},
     sync::{
         Arc, Mutex, MutexGuard, OnceLock, PoisonError,
         atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
@@ -53,6 +53,8 @@ pub(crate) struct Shared {
     pub(crate) limiter: Arc<ConnectionLimiter>,
     pub(crate) pending_dials: PendingDials,
     pub(crate) fixed: HashMap<NodeId, Fixed>,
+    /// The only nodes that may be peers; `None` admits all. Locked while a peer is registered.
+    pub(crate) admitted: Mutex<Option<BTreeSet<NodeId>>>,
     pub(crate) events: EventSender,
     /// Accepts connections of another protocol, once one is registered.
     pub(crate) alpn_queue: OnceLock<AlpnQueue>,
@@ -63,6 +65,10 @@ pub(crate) struct Shared {
 impl Shared {
     pub(crate) fn server(&self) -> MutexGuard<'_, ServerConfig> {
         self.server.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn admitted(&self) -> MutexGuard<'_, Option<BTreeSet<NodeId>>> {
+        self.admitted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn send(&self, to: &NodeId, message: &Message) {
@@ -143,6 +149,11 @@ impl Shared {
         let no_certificate = || rustls::Error::NoCertificatesPresented;
         let certificate = endpoint::certificate(&connection).ok_or_else(no_certificate)?;
         let id = node_id_of(&certificate)?;
+        let admitted = self.admitted();
+        if admitted.as_ref().is_some_and(|admitted| !admitted.contains(&id)) {
+            CloseFrame::not_admitted().close(&connection);
+            return Err(HandshakeError::Refused(CloseFrame::not_admitted()));
+        }
         let remote = endpoint::remote(&connection);
         let inbound = permit.is_some();
         if let Some(permit) = &mut permit {
