@@ -6,7 +6,7 @@
 //! The released structs cannot grow, so a new setting is one field below the internal
 //! `AddedConfig`. The type of the field checks its value.
 
-use std::{net::SocketAddr, path::PathBuf};
+use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
 use serde::{Deserialize, Serialize};
 use weft_client::host::{DEFAULT_NODES, time_text::parse_span};
@@ -44,6 +44,56 @@ pub struct Config {
 pub struct AddedConfig {
     /// HTTP listener.
     pub http: AddedHttpConfig,
+    /// Message queue.
+    pub queue: AddedQueueConfig,
+}
+
+/// Further keys of `[queue]`.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct AddedQueueConfig {
+    /// Time for which private readings gather, from `1s` to `1h`. The batches of all streams then
+    /// share bundles, which costs far less disk. Readers with a Grant get each reading that much
+    /// later. Default `off`; `60s` at a site.
+    pub proof_interval: ProofInterval,
+}
+
+/// A span from one second to one hour, or `off`.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct ProofInterval {
+    seconds: u64,
+}
+
+impl ProofInterval {
+    /// The interval of a site.
+    pub const MINUTE: Self = Self { seconds: 60 };
+
+    /// Zero if the interval is off.
+    pub const fn duration(self) -> Duration {
+        Duration::from_secs(self.seconds)
+    }
+}
+
+impl TryFrom<String> for ProofInterval {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        if matches!(text.trim(), "off" | "0" | "0s") {
+            return Ok(Self::default());
+        }
+        match parse_span(text.trim()).map(|span| span.as_millis() / 1_000) {
+            Some(seconds @ 1..=3_600) => Ok(Self { seconds }),
+            _ => Err(format!("invalid interval {text:?}; write off, or 1s to 1h, such as 60s")),
+        }
+    }
+}
+
+impl From<ProofInterval> for String {
+    fn from(ProofInterval { seconds }: ProofInterval) -> Self {
+        if seconds == 0 { "off".to_owned() } else { format!("{seconds}s") }
+    }
 }
 
 /// Further keys of `[http]`.

@@ -36,7 +36,11 @@ mod epcis;
 mod files;
 mod follow;
 mod front;
+#[doc(hidden)]
+pub mod hosted;
 mod ingest;
+#[doc(hidden)]
+pub mod live;
 mod lock;
 mod management;
 mod metrics;

@@ -44,13 +44,13 @@ impl Management {
         node: NodeClient,
         devices: Arc<DeviceDirectory>,
         reported: Arc<ReportedStreams>,
-        chunks: ChunkStore,
+        chunks: Arc<ChunkStore>,
     ) -> Self {
         let registry = registry.to_owned();
         Self {
             registry,
             account,
-            chunks: Arc::new(chunks),
+            chunks,
             devices,
             reported,
             node,

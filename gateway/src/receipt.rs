@@ -65,7 +65,7 @@ impl Stage {
         }
     }
 
-    fn of_member(self, index: u16) -> Self {
+    pub(crate) fn of_member(self, index: u16) -> Self {
         match self {
             Self::Attached { body, tx } => {
                 Self::Attached { body: body.member(index), tx: tx.member(index) }

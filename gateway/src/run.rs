@@ -12,17 +12,19 @@ use tokio::{runtime::Handle, sync::watch, task::JoinSet};
 use weft_client::host::{Attach, ClientError, NodeClient};
 use weft_core::{address::Address, keys::Sign};
 
-use self::shared::Shared;
+use self::shared::{HostedConfig, Shared};
 use crate::{
     account::GatewayAccount,
     admission::ledger::{self, Blocks},
     agreements::{self, ReportedStreams},
     clock::Clock,
-    config::{AddedConfig, Config, QueueConfig},
+    config::{AddedConfig, Config},
     epcis::{Context, Epcis},
     files::GatewayFiles,
+    hosted::{Host, QueueHandle},
+    live::LiveReadings,
     preflight::{Tls, check_data_dir, node, not_whole},
-    private::PrivateService,
+    private::{PrivateService, series::maintain_index},
     queue::{CurrentStore, Limits, StoreError},
     start_error::StartError,
     supervise::{QueueSupervisor, monitor_disk_and_clock},
@@ -35,6 +37,8 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(40);
 pub struct Gateway {
     addresses: Addresses,
     account: Address,
+    queue: QueueHandle,
+    live: LiveReadings,
     stop: watch::Sender<bool>,
     listeners: JoinSet<()>,
     watcher: tokio::task::JoinHandle<()>,
@@ -70,10 +74,10 @@ impl Gateway {
         key: Arc<dyn Sign>,
         clock: Clock,
     ) -> Result<Self, StartError> {
-        Self::open_with(config, AddedConfig::default(), key, clock).await
+        Self::open_with(config, AddedConfig::default(), Host::default(), key, clock).await
     }
 
-    /// As [`Self::open_at`], with the added settings.
+    /// As [`Self::open_at`], with the added settings and the additions of a site.
     ///
     /// Boxed, so that this package compiles all listeners, and no caller compiles them again.
     #[doc(hidden)]
@@ -81,15 +85,17 @@ impl Gateway {
     pub fn open_with(
         config: Config,
         added: AddedConfig,
+        host: Host,
         key: Arc<dyn Sign>,
         clock: Clock,
     ) -> BoxFuture<'static, Result<Self, StartError>> {
-        Box::pin(Self::start(config, added, key, clock))
+        Box::pin(Self::start(config, added, host, key, clock))
     }
 
     async fn start(
         config: Config,
         added: AddedConfig,
+        host: Host,
         key: Arc<dyn Sign>,
         clock: Clock,
     ) -> Result<Self, StartError> {
@@ -102,20 +108,22 @@ impl Gateway {
         let account = key.signs_for();
         let reported = Arc::new(ReportedStreams::open(&config, account)?);
         let (stuck, is_stuck) = watch::channel(None);
-        let shared = Shared::open(&config, &key, &node, &reported, clock, &stuck)?;
+        let hosted = HostedConfig { config: &config, added: &added, host: &host };
+        let (stop, stopping) = watch::channel(false);
+        let shared = Shared::open(&hosted, &key, &node, &reported, clock, &stuck, &stopping)?;
+        let node = shared.node.clone();
         let devices = shared.ingest.devices.clone();
         let claims = shared.ingest.devices.claims();
         let blocks = Blocks::restore(devices.clone(), shared.current.clone(), &claims);
         let blocks = blocks.map_err(|error| not_opened(&config, &error))?;
         bind_network(&config, &shared.current, &node).await?;
         files.record();
-        let (stop, stopping) = watch::channel(false);
         let engine = QueueSupervisor {
             current: shared.current.clone(),
             chunks: shared.management.chunks.clone(),
             reported: reported.clone(),
             backlog: shared.backlog.clone(),
-            limits: limits(&config.queue),
+            limits: limits(&config, &added),
             wakeup: Arc::default(),
             ingest: Arc::downgrade(&shared.ingest),
             confirmed_acks: shared.ingest.confirmed_acks.clone(),
@@ -125,6 +133,8 @@ impl Gateway {
             key,
             attach: if config.gateway.attach_at_node { Attach::AtNode } else { Attach::Here },
             bundle: config.devices.bundle,
+            counter: host.counter.clone(),
+            is_node_behind: host.is_node_behind.clone(),
             clock: shared.clock.clone(),
             stop: stopping.clone(),
             stuck: stuck.clone(),
@@ -137,9 +147,12 @@ impl Gateway {
         let epcis = epcis.map_err(|error| not_opened(&config, &error.into()))?;
         let mut listeners = JoinSet::new();
         let addresses =
-            shared.open_listeners(&config, &added, tls, &epcis, &stopping, &mut listeners).await?;
+            shared.open_listeners(hosted, tls, &epcis, &stopping, &mut listeners).await?;
         let downlink = shared.connections.clone();
+        let live = shared.live.clone();
         let Shared { ingest, metrics, logins, current, backlog, clock, incoming, .. } = shared;
+        let wakeup = engine.wakeup.clone();
+        let queue = QueueHandle { current: current.clone(), backlog: backlog.clone(), wakeup };
         let keep = config.queue.fleet_keep.span();
         let chunks = engine.chunks.clone();
         let files = files.watch(metrics.clone(), stuck.clone());
@@ -153,6 +166,9 @@ impl Gateway {
             keep,
         );
         listeners.spawn(private.run(epcis.clone(), current.clone(), stopping.clone()));
+        if host.opens_private {
+            listeners.spawn(maintain_index(engine.chunks.clone(), stopping.clone()));
+        }
         listeners.spawn(epcis.run(stopping));
         let thread = thread::Builder::new().name("gateway-queue".to_owned());
         let runtime = Handle::current();
@@ -169,7 +185,17 @@ impl Gateway {
                 monitor_disk_and_clock(current, backlog, clock, stuck),
             );
         });
-        Ok(Self { addresses, account, stop, listeners, watcher, engine, stuck: is_stuck })
+        Ok(Self {
+            addresses,
+            account,
+            queue,
+            live,
+            stop,
+            listeners,
+            watcher,
+            engine,
+            stuck: is_stuck,
+        })
     }
 
     /// Returns the addresses of the listeners.
@@ -180,6 +206,18 @@ impl Gateway {
     /// Returns the account for which the gateway posts.
     pub const fn account(&self) -> Address {
         self.account
+    }
+
+    /// Returns the queue, for a site.
+    #[doc(hidden)]
+    pub fn queue(&self) -> QueueHandle {
+        self.queue.clone()
+    }
+
+    /// Returns the private readings, for a site.
+    #[doc(hidden)]
+    pub fn live(&self) -> LiveReadings {
+        self.live.clone()
     }
 
     /// Returns the cause once the gateway cannot store or deliver readings and must stop. A full
@@ -227,12 +265,14 @@ fn not_opened(config: &Config, error: &StoreError) -> StartError {
     StartError::Queue { dir, cause: error.to_string() }
 }
 
-const fn limits(queue: &QueueConfig) -> Limits {
+const fn limits(config: &Config, added: &AddedConfig) -> Limits {
+    let queue = &config.queue;
     Limits {
         count: queue.messages_max,
         bytes: queue.bytes_max,
         drain_per_second: queue.drain_per_second,
         batch: queue.batch_messages,
         batch_wait: Duration::from_millis(queue.batch_wait_ms),
+        proof_interval: added.queue.proof_interval.duration(),
     }
 }

@@ -27,6 +27,7 @@ use crate::{
     agreements::{Deriver, ReportedStreams},
     clock::Clock,
     config::BundleMode,
+    hosted::StreamCounter,
     ingest::Ingest,
     lock::lock,
     metrics::Metrics,
@@ -72,6 +73,7 @@ pub(crate) struct QueueSupervisor {
     pub(crate) key: Arc<GatewayAccount>,
     pub(crate) attach: Attach,
     pub(crate) bundle: BundleMode,
+    pub(crate) counter: Option<Arc<dyn StreamCounter>>,
     pub(crate) clock: Clock,
     /// Set at shutdown.
     pub(crate) stop: watch::Receiver<bool>,
@@ -95,7 +97,7 @@ impl QueueSupervisor {
             });
             let failure = match self.writer(store.clone()) {
                 Ok(writer) => {
-                    incoming = writer.run(incoming, runtime);
+                    incoming = writer.run(incoming, &self.current.arrivals, runtime);
                     store.failure()
                 }
                 Err(error) => Some(error),
@@ -167,6 +169,7 @@ impl QueueSupervisor {
             node: self.node.clone(),
             key: self.key.clone(),
             attach: self.attach,
+            counter: self.counter.clone(),
             clock: self.clock.clone(),
             stuck: self.stuck.clone(),
             wrong_clocks: Mutex::default(),

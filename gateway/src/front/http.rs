@@ -77,6 +77,7 @@ use crate::{
     decode::FormatError,
     device::{DeviceName, OperatorToken},
     epcis::Epcis,
+    hosted::Front,
     ingest::Ingest,
     management::Management,
     metrics::Metrics,
@@ -156,6 +157,14 @@ impl HttpHandler {
             .layer(from_fn(unread_body::discard_after_refusal))
             .with_state(http);
         Self(router)
+    }
+
+    /// Lets the front of a site see each request first.
+    pub(crate) fn behind(self, front: Option<&Front>) -> Self {
+        match front {
+            Some(front) => Self(front(self.0)),
+            None => self,
+        }
     }
 }
 

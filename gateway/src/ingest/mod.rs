@@ -36,6 +36,7 @@ use crate::{
     device::{DeviceDirectory, DeviceName},
     lock::lock,
     metrics::Metrics,
+    private::ChunkStore,
     queue::{Backlog, ConfirmedAcks, Incoming},
     signed::{Finding, Lookup},
     upload::{Accepted, Refusal, Upload},
@@ -51,10 +52,11 @@ const BUSY_PAUSE: Duration = Duration::from_secs(1);
 /// Interval of checks for free space in a full queue, while senders wait.
 const ROOM_PERIOD: Duration = Duration::from_millis(100);
 
-/// The channel to the writer, and the backlog that limits new messages.
+/// The channel to the writer, the backlog that limits new messages, and the store of their chunks.
 pub(crate) struct WriterLink {
     pub(crate) queue: mpsc::Sender<Incoming>,
     pub(crate) backlog: Arc<Mutex<Backlog>>,
+    pub(crate) chunks: Arc<ChunkStore>,
 }
 
 /// Entry point for messages of all protocols.
@@ -64,6 +66,7 @@ pub(crate) struct Ingest {
     reported: Arc<ReportedStreams>,
     pub(crate) queue: mpsc::Sender<Incoming>,
     backlog: Arc<Mutex<Backlog>>,
+    chunks: Arc<ChunkStore>,
     /// Held by the one sender that waits for space in the queue. The others wait for this lock, in
     /// order of arrival.
     next_waiter: AsyncMutex<()>,
@@ -142,7 +145,7 @@ impl Ingest {
         reported: Arc<ReportedStreams>,
         seal: SealMode,
         lookup: Lookup,
-        WriterLink { queue, backlog }: WriterLink,
+        WriterLink { queue, backlog, chunks }: WriterLink,
         metrics: Arc<Metrics>,
         clock: Clock,
     ) -> Self {
@@ -153,6 +156,7 @@ impl Ingest {
             devices,
             queue,
             backlog,
+            chunks,
             next_waiter: AsyncMutex::new(()),
             confirmed_acks: Arc::default(),
             network: OnceLock::new(),

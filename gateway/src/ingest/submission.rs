@@ -47,6 +47,11 @@ impl Ingest {
         let is_transfer = sealed.as_ref().is_some_and(|it| !it.body.payload.has_readings());
         let content =
             if is_transfer { content } else { self.privacy.protect(&device, content, now)? };
+        // A connection can outlast the change of its device from private to public.
+        let is_public = !matches!(content, Content::Private { .. }) && !is_transfer;
+        if is_public && !self.devices.may_publish(&device, upload.token) {
+            return Err(Refusal::Login);
+        }
         let packing = if is_bulk { Packing::Batch } else { self.packing(&device, &content) };
         let (answer, pending) = oneshot::channel();
         let settings = Arc::new(settings);
@@ -104,6 +109,13 @@ impl Ingest {
         let is_immediate = self.devices.input(device).is_some_and(|it| it.immediate == Some(true));
         match content {
             _ if settings.batch => Packing::Batch,
+            Content::Private { device, stream, .. }
+                if is_immediate
+                    || self.reported.lists(stream.as_str())
+                    || self.chunks.is_followed(*device, stream) =>
+            {
+                Packing::Prompt
+            }
             // A derived reading needs the check of its period, also after its report has ended.
             Content::Reading { stream, .. }
                 if !is_immediate && !has_derived_name(stream) && !self.reported.lists(stream) =>

@@ -9,6 +9,7 @@ use std::{
     sync::{Arc, OnceLock, Weak},
 };
 
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::{
     runtime::Handle,
     sync::{OnceCell, watch},
@@ -16,10 +17,11 @@ use tokio::{
 };
 use weft_core::{
     codec::Encode as _,
+    device::AccountRef,
     digest::BodyId,
     market::batch::{CHUNK_BYTES_MAX, Reading},
     time::Time,
-    tx::ContentType,
+    tx::{ContentType, StreamName},
 };
 use weft_market::{
     access::{AccessService, FLEET_BYTES_MAX, PendingChunk, PrivateStore, PrivateStream},
@@ -30,6 +32,7 @@ use weft_tls::wait_until_set;
 use super::DeletionRules;
 use crate::{
     Config,
+    device::DeviceName,
     metrics::Metrics,
     queue::{BodyContent, Content, Entry, NextBody, Store, StoreError, next_body},
     upload::MessageId,
@@ -37,6 +40,23 @@ use crate::{
 
 /// Maximum size of the messages of one chunk, in bytes. Further messages wait for the next chunk.
 const MESSAGE_BYTES_MAX: u64 = CHUNK_BYTES_MAX as u64 / 4;
+
+/// Chunks of a bundle that are written at the same time. They share a sync.
+const WRITES_MAX: usize = 32;
+
+/// The batch of a stored chunk, with its messages.
+type SealedChunk = (BodyContent, Vec<Entry>);
+
+/// A chunk whose batch is in a signed body.
+pub(crate) struct PostedChunk {
+    pub(crate) stream: PrivateStream,
+    pub(crate) sequence: u64,
+    /// The place of the batch, if the body is a bundle.
+    pub(crate) member: Option<u16>,
+    /// The device of the first message.
+    pub(crate) device: DeviceName,
+    pub(crate) messages: Vec<MessageId>,
+}
 
 /// The private store in the folder `private` of the queue. Created at its first use.
 pub(crate) struct ChunkStore {
@@ -106,38 +126,76 @@ impl ChunkStore {
     pub(crate) fn next_body(
         &self,
         queue: &Store,
-        mut entries: Vec<Entry>,
+        entries: Vec<Entry>,
         now: Time,
     ) -> Result<Option<NextBody>, String> {
+        if entries.first().and_then(parts).is_none() {
+            return Ok(next_body(entries));
+        }
+        let chunk = Handle::current().block_on(self.next_chunk(queue, entries, now))?;
+        Ok(chunk.map(|(content, entries)| NextBody::Reading(content, entries)))
+    }
+
+    /// As [`Self::next_body`], for the private messages of several streams. Blocks.
+    pub(crate) fn next_chunks(
+        &self,
+        queue: &Store,
+        streams: Vec<Vec<Entry>>,
+        now: Time,
+    ) -> Result<Vec<Option<SealedChunk>>, String> {
+        let chunks = stream::iter(streams).map(|entries| self.next_chunk(queue, entries, now));
+        // No early return: a write that was dropped could land after the next attempt has begun.
+        let chunks = Handle::current().block_on(chunks.buffered(WRITES_MAX).collect::<Vec<_>>());
+        chunks.into_iter().collect()
+    }
+
+    async fn next_chunk(
+        &self,
+        queue: &Store,
+        entries: Vec<Entry>,
+        now: Time,
+    ) -> Result<Option<SealedChunk>, String> {
         let Some((first, (stream, _))) = entries.first().and_then(|one| Some((one, parts(one)?)))
         else {
-            return Ok(next_body(entries));
+            return Ok(None);
         };
         let next = queue.next_chunk(&stream).map_err(|error| error.to_string())?;
-        let chunk = Handle::current().block_on(async {
+        let chunk = async {
             self.skip_to(&stream, next).await?;
             self.chunk_of(&stream, first.id, &entries, now).await
-        });
-        let PendingChunk { batch, messages } = chunk.map_err(|error| self.report(&error))?;
+        };
+        let PendingChunk { batch, messages } = chunk.await.map_err(|error| self.report(&error))?;
         let messages = Vec::from_iter(messages.into_iter().map(MessageId));
         if messages.first() != Some(&first.id) {
             return Ok(None);
         }
         // A chunk of an earlier attempt can have other messages than this batch.
-        entries = queue.entries(first.flow(), &messages).map_err(|error| error.to_string())?;
+        let entries = queue.members(messages.iter().map(|id| (first.flow(), *id)));
+        let entries = entries.map_err(|error| error.to_string())?;
         let stream = stream.name.to_string();
         let content_type = ContentType::SEALED_BATCH;
         let content =
             BodyContent { stream, content_type, time: batch.last, bytes: batch.to_bytes() };
-        Ok(Some(NextBody::Reading(content, entries)))
+        Ok(Some((content, entries)))
     }
 
-    /// Makes the chunk of `entries` readable, if they are private. `body` took effect. Blocks.
-    pub(crate) fn finish(&self, body: BodyId, entries: &[Entry]) -> Result<(), StoreError> {
-        let Some(first) = entries.first() else { return Ok(()) };
-        let Some((stream, _)) = parts(first) else { return Ok(()) };
-        let finished = async { self.open().await?.finish(&stream, first.id.0, body).await };
+    /// Makes `chunks` readable, because `body` took effect. Blocks.
+    pub(crate) fn finish(&self, body: BodyId, chunks: &[PostedChunk]) -> Result<(), StoreError> {
+        if chunks.is_empty() {
+            return Ok(());
+        }
+        let finish = async |chunk: &PostedChunk| {
+            let first = chunk.messages.first().map_or(0, |id| id.0);
+            self.open().await?.finish(&chunk.stream, first, body.member(chunk.member)).await
+        };
+        let finished = stream::iter(chunks).map(finish).buffered(WRITES_MAX).try_collect();
         Handle::current().block_on(finished).map_err(|error| StoreError::Disk(self.report(&error)))
+    }
+
+    /// Whether a reader, such as a seller, waits for the next chunk of `stream`.
+    pub(crate) fn is_followed(&self, device: AccountRef, name: &StreamName) -> bool {
+        let stream = || PrivateStream { device, name: name.clone() };
+        self.store.get().is_some_and(|store| store.is_followed(&stream()))
     }
 
     /// Whether this run or an earlier one has created the store.

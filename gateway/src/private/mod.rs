@@ -7,18 +7,18 @@
 //! ```
 //!
 //! **Invariant: a reading of a private device leaves the gateway only in a session of
-//! `weft_market::access`,** or as an EPCIS event to its own company. The queue record marks the
-//! reading, so no later change of a file publishes it. Subscribers over MQTT get their readings
-//! from the node.
+//! `weft_market::access`,** as an EPCIS event to its own company, or as a [live
+//! reading](crate::live) of a site. The queue record marks the reading, so no later change of a
+//! file publishes it.
 
 mod chunks;
 mod deletion;
 mod rules;
-mod series;
+pub(crate) mod series;
 mod service;
 mod upkeep;
 
-pub(crate) use chunks::{ChunkStore, chunk_stream};
+pub(crate) use chunks::{ChunkStore, PostedChunk, chunk_stream};
 pub(crate) use rules::DeletionRules;
 pub(crate) use series::{PrivateSeries, QueryError};
 pub(crate) use service::PrivateService;

@@ -14,9 +14,10 @@
 
 mod bundles;
 mod clock_steps;
+mod interval;
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     ops::Bound,
     time::Duration,
 };
@@ -25,7 +26,7 @@ use weft_core::time::Time;
 use weft_market::access::FLEET_READINGS_MAX;
 
 pub(crate) use self::bundles::ScheduledMember;
-use self::bundles::Traffic;
+use self::{bundles::Traffic, interval::Gathered};
 use super::{Content, Entry, has_derived_name, member_of};
 use crate::{
     device::{DeviceName, EventStream},
@@ -59,6 +60,8 @@ pub(crate) struct Limits {
     pub(crate) batch: usize,
     /// Maximum time that the first message of a batch waits for others.
     pub(crate) batch_wait: Duration,
+    /// Time for which private readings gather; zero if they are sent like public ones.
+    pub(crate) proof_interval: Duration,
 }
 
 /// The kind of body that a message may share with others.
@@ -70,6 +73,8 @@ pub(crate) enum Packing {
     Batch,
     /// A bundle with the readings of all devices, while the gateway is busy.
     Bundle,
+    /// None, and a private reading does not wait for the end of the proof interval.
+    Prompt,
 }
 
 /// Queue statistics.
@@ -146,6 +151,7 @@ pub(crate) struct Backlog {
     was_lagging: bool,
     refilled: Time,
     traffic: Traffic,
+    gathered: Gathered,
     /// Bytes that may still be added before the disk is measured again.
     disk_allowance: u64,
     /// Time at which the waiting messages were loaded. It limits their times of arrival.
@@ -174,6 +180,7 @@ impl Backlog {
             was_lagging: false,
             refilled: Time::ZERO,
             traffic: Traffic::new(),
+            gathered: Gathered::new(),
             disk_allowance: u64::MAX,
             loaded: Time::ZERO,
         }
@@ -193,6 +200,13 @@ impl Backlog {
 
     /// Adds a waiting message. A requeued message returns to its old position.
     pub(crate) fn add(&mut self, entry: &Entry, packing: Packing) {
+        let bytes = entry.bytes();
+        self.count += 1;
+        self.bytes += bytes;
+        self.disk_allowance = self.disk_allowance.saturating_sub(bytes);
+        if let Some(stream) = self.gathered_stream(entry) {
+            return self.gathered.add(stream, entry, packing);
+        }
         let is_batched = packing == Packing::Batch;
         let queue = self.queues.entry(entry.flow().clone()).or_default();
         queue.is_fleet = matches!(entry.content, Content::Fleet(_));
@@ -206,7 +220,6 @@ impl Backlog {
             _ => is_event,
         };
         queue.last_urgent = queue.last_urgent.max(is_urgent.then_some(entry.id));
-        let bytes = entry.bytes();
         let member = (packing == Packing::Bundle).then(|| member_of(entry)).flatten();
         let member_bytes = member.and_then(|member| member.encoded_bytes().try_into().ok());
         match member_bytes {
@@ -216,14 +229,18 @@ impl Backlog {
         let waiting = Waiting { id: entry.id, received: entry.received, bytes, member_bytes };
         let at = queue.waiting.partition_point(|other| other.id < entry.id);
         queue.waiting.insert(at, waiting);
-        self.count += 1;
-        self.bytes += bytes;
-        self.disk_allowance = self.disk_allowance.saturating_sub(bytes);
     }
 
     /// Removes messages that are in flight now.
     pub(crate) fn remove(&mut self, entries: &[Entry]) {
         for entry in entries {
+            if let Some(stream) = self.gathered_stream(entry) {
+                if let Some(removed) = self.gathered.remove(stream, entry.id) {
+                    self.count -= 1;
+                    self.bytes -= removed.bytes;
+                }
+                continue;
+            }
             let Some(queue) = self.queues.get_mut(entry.flow()) else { continue };
             let at = queue.waiting.partition_point(|other| other.id < entry.id);
             if queue.waiting.get(at).is_none_or(|found| found.id != entry.id) {
@@ -337,22 +354,25 @@ impl Backlog {
         }
     }
 
-    /// Delays the next batch of a device until `not_before`, because a body took no effect.
-    pub(crate) fn defer(&mut self, device: &DeviceName, not_before: Time) {
-        if let Some(queue) = self.queues.get_mut(device) {
+    /// Delays the next body with `entry` until `not_before`, because a body took no effect.
+    pub(crate) fn defer(&mut self, entry: &Entry, not_before: Time) {
+        if self.gathered_stream(entry).is_some() {
+            self.gathered.not_before = self.gathered.not_before.max(not_before);
+        } else if let Some(queue) = self.queues.get_mut(entry.flow()) {
             queue.not_before = queue.not_before.max(not_before);
         }
     }
 
     /// Returns the queue statistics.
     pub(crate) fn stats(&self) -> QueueStats {
-        let queues = self.queues.values();
-        let oldest = queues.filter_map(|queue| queue.waiting.front()).map(|oldest| oldest.received);
+        let queues = self.queues.iter();
+        let firsts = queues.filter_map(|(device, queue)| Some((device, queue.waiting.front()?)));
+        let firsts = Vec::from_iter(firsts.chain(self.gathered.oldest()));
         QueueStats {
             count: self.count,
             bytes: self.bytes,
-            devices: self.queues.values().filter(|queue| !queue.waiting.is_empty()).count(),
-            oldest: oldest.min(),
+            devices: BTreeSet::from_iter(firsts.iter().map(|(device, _)| device)).len(),
+            oldest: firsts.iter().map(|(_, first)| first.received).min(),
         }
     }
 }

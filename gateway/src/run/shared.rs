@@ -31,7 +31,9 @@ use crate::{
         http::{Http, HttpHandler, PaymentProofs},
         mqtt::{Connections, Mqtt, OwnDevices, Readers},
     },
+    hosted::Host,
     ingest::{Ingest, WriterLink},
+    live::{LiveContext, LiveReadings},
     management::Management,
     metrics::Metrics,
     preflight::Tls,
@@ -47,18 +49,27 @@ const INGEST_QUEUE_MAX: usize = 4_096;
 /// Time for connections to end at shutdown.
 const DRAIN_TIME: Duration = Duration::from_secs(3);
 
+/// All settings of a start.
+#[derive(Clone, Copy)]
+pub(super) struct HostedConfig<'a> {
+    pub(super) config: &'a Config,
+    pub(super) added: &'a AddedConfig,
+    pub(super) host: &'a Host,
+}
+
 /// State that all listeners share.
 pub(super) struct Shared {
     account: Arc<GatewayAccount>,
     pub(super) ingest: Arc<Ingest>,
     pub(super) control: Arc<Control>,
-    node: NodeClient,
+    pub(super) node: NodeClient,
     pub(super) logins: Arc<LoginService>,
     pub(super) management: Arc<Management>,
     pub(super) current: Arc<CurrentStore>,
     pub(super) backlog: Arc<Mutex<Backlog>>,
     pub(super) metrics: Arc<Metrics>,
     pub(super) connections: Arc<Connections>,
+    pub(super) live: LiveReadings,
     mqtt: Arc<Mqtt>,
     pub(super) clock: Clock,
     pub(super) incoming: mpsc::Receiver<Incoming>,
@@ -66,23 +77,30 @@ pub(super) struct Shared {
 
 impl Shared {
     pub(super) fn open(
-        config: &Config,
+        config: &HostedConfig<'_>,
         key: &Arc<GatewayAccount>,
         node: &NodeClient,
         reported: &Arc<ReportedStreams>,
         clock: Clock,
         stuck: &watch::Sender<Option<String>>,
+        stop: &watch::Receiver<bool>,
     ) -> Result<Self, StartError> {
+        let HostedConfig { config, added, host } = *config;
+        let anonymous = node;
+        let node = &host.node_client(node);
         let metrics = Arc::new(Metrics::new());
         let (queue, incoming) = mpsc::channel(INGEST_QUEUE_MAX);
-        let backlog = Arc::new(Mutex::new(Backlog::new(limits(&config.queue))));
+        let backlog = Arc::new(Mutex::new(Backlog::new(limits(config, added))));
         let devices = Arc::new(DeviceDirectory::open(&config.gateway.devices_file, clock.clone())?);
+        let registry = &config.gateway.devices_file;
+        let chunks = ChunkStore::new(config, DeletionRules::open(registry)?, &metrics, stuck);
+        let chunks = Arc::new(chunks);
         let ingest = Ingest::new(
             devices.clone(),
             reported.clone(),
             config.queue.seal,
             Lookup::new(node.clone()),
-            WriterLink { queue, backlog: backlog.clone() },
+            WriterLink { queue, backlog: backlog.clone(), chunks: chunks.clone() },
             metrics.clone(),
             clock.clone(),
         );
@@ -92,10 +110,19 @@ impl Shared {
         let connections = Connections::new(current.clone(), metrics.clone(), clock.clone());
         let connections = Arc::new(connections);
         let own = OwnDevices::new(key.signs_for(), devices.clone());
-        let readers = Readers::new(node, own, config.mqtt.anonymous_readers, metrics.clone());
+        let live = LiveReadings::new(LiveContext {
+            account: key.signs_for(),
+            current: Arc::downgrade(&current),
+            chunks: Arc::downgrade(&chunks),
+            backlog: backlog.clone(),
+            devices: devices.clone(),
+            clock: clock.clone(),
+            stop: stop.clone(),
+        });
+        let opened = host.opens_private.then(|| live.clone());
+        let readers =
+            Readers::new(anonymous, own, opened, config.mqtt.anonymous_readers, metrics.clone());
         let issuer = key.signs_for();
-        let registry = &config.gateway.devices_file;
-        let chunks = ChunkStore::new(config, DeletionRules::open(registry)?, &metrics, stuck);
         let management = Management::new(
             registry,
             issuer,
@@ -140,6 +167,7 @@ impl Shared {
             backlog,
             metrics,
             connections,
+            live,
             mqtt,
             clock,
             incoming,
@@ -148,8 +176,7 @@ impl Shared {
 
     pub(super) async fn open_listeners(
         &self,
-        config: &Config,
-        added: &AddedConfig,
+        HostedConfig { config, added, host }: HostedConfig<'_>,
         tls: Option<Tls>,
         epcis: &Arc<Epcis>,
         stop: &watch::Receiver<bool>,
@@ -176,7 +203,7 @@ impl Shared {
             stop: stop.clone(),
         });
         let origins = [added.http.cors_origins.as_slice(), &config.devices.cors_origins].concat();
-        let http = Arc::new(http.allow_origins(&origins));
+        let http = Arc::new(http.allow_origins(&origins).behind(host.front.as_deref()));
         let for_mqtt = ConnectionLimits::new(mqtt_slots, usize::MAX, DRAIN_TIME);
         let slots = ConnectionSlots::new(config.http.connections_max);
         let for_http = ConnectionLimits::new(slots, config.http.connections_per_client, DRAIN_TIME);

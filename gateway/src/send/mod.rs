@@ -39,6 +39,7 @@ use crate::{
     agreements::ReportedStreams,
     clock::Clock,
     device::DeviceName,
+    hosted::StreamCounter,
     ingest::Ingest,
     metrics::Metrics,
     private::ChunkStore,
@@ -73,6 +74,8 @@ pub(crate) struct Sender {
     pub(crate) attach: Attach,
     /// Whether readings share bundles, once the network has them.
     pub(crate) uses_bundles: bool,
+    pub(crate) counter: Option<Arc<dyn StreamCounter>>,
+    pub(crate) is_node_behind: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
     pub(crate) clock: Clock,
     /// Set to the cause when the gateway must stop.
     pub(crate) stuck: watch::Sender<Option<String>>,
@@ -111,6 +114,10 @@ impl Sender {
 
     /// Waits for the node, and reads the state of the gateway's account.
     async fn open(self) -> DeliveryPipeline {
+        // The restore check would miss the bodies that the node has not fetched yet.
+        while self.is_node_behind.as_ref().is_some_and(|is_behind| is_behind()) {
+            sleep(BEAT).await;
+        }
         let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
         loop {
             match self.try_open().await {

@@ -58,6 +58,7 @@ use crate::{
     device::DeviceName,
     lock::lock,
     metrics::Flight,
+    private::{PostedChunk, chunk_stream},
     queue::{Backlog, Outgoing, StoreError},
     receipt::{Receipt, Stage},
 };
@@ -127,14 +128,45 @@ impl InFlightBody {
         self.outgoing.sequence.is_some() && self.sealed.body.payload.is_agreement_operation()
     }
 
-    /// Whether the gateway signed the body as a bundle, with one member per message.
+    /// Whether the gateway signed the body as a bundle.
     fn is_bundle(&self) -> bool {
         self.outgoing.sequence.is_some() && self.sealed.body.payload.bundle().is_some()
     }
 
     fn receipts(&self, stage: &Stage) -> Vec<Receipt> {
-        let receipts = if self.is_bundle() { Receipt::per_member } else { Receipt::per_device };
-        receipts(&self.outgoing.entries, stage)
+        let entries = &self.outgoing.entries;
+        if !self.is_bundle() {
+            return Receipt::per_device(entries, stage);
+        }
+        let chunks = self.chunks();
+        if chunks.is_empty() {
+            return Receipt::per_member(entries, stage);
+        }
+        let receipt = |chunk: PostedChunk| Receipt {
+            device: chunk.device,
+            messages: chunk.messages,
+            stage: stage.clone().of_member(chunk.member.unwrap_or(0)),
+        };
+        chunks.into_iter().map(receipt).collect()
+    }
+
+    /// The chunks whose batches the body has: at most one of each stream.
+    fn chunks(&self) -> Vec<PostedChunk> {
+        let mut streams = BTreeMap::<_, (_, Vec<_>)>::new();
+        for entry in &self.outgoing.entries {
+            let Some(stream) = chunk_stream(entry) else { continue };
+            let first = (stream, entry.device.clone());
+            streams.entry(first.0.name.clone()).or_insert((first, Vec::new())).1.push(entry.id);
+        }
+        if streams.is_empty() {
+            return Vec::new();
+        }
+        let chunks = self.sealed.body.readings().filter_map(|reading| {
+            let sequence = reading.data.sealed_batch()?.chunk;
+            let ((stream, device), messages) = streams.remove(&reading.data.stream)?;
+            Some(PostedChunk { stream, sequence, member: reading.member, device, messages })
+        });
+        chunks.collect()
     }
 }
 
@@ -264,8 +296,13 @@ impl DeliveryPipeline {
             if self.sender.clock.is_unverified() {
                 return;
             }
-            // Bundles and other batches take turns, so that neither kind starves the other.
             let now = self.now();
+            let chunks = backlog.next_chunks(now);
+            if !chunks.is_empty() {
+                tasks.spawn(self.clone().deliver_chunks(chunks, permit, submitting));
+                continue;
+            }
+            // Bundles and other batches take turns, so that neither kind starves the other.
             let was_bundle = self.was_bundle.load(Ordering::Relaxed);
             let batch = was_bundle.then(|| backlog.next_batch(now, is_idle)).flatten();
             let members = if batch.is_none() { backlog.next_bundle(now) } else { Vec::new() };

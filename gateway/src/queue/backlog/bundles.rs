@@ -29,7 +29,7 @@ pub(crate) struct ScheduledMember {
 /// Rate of the messages that can be members.
 #[derive(Debug)]
 pub(super) struct Traffic {
-    is_allowed: bool,
+    pub(super) is_allowed: bool,
     waiting: usize,
     /// The last times of arrival, oldest first.
     arrivals: [Time; QUIET_READINGS_MAX + 1],

@@ -19,7 +19,9 @@ impl Backlog {
         let after = now.before(Span::from_secs(2))..=now;
         // A pause must not grow by a step back.
         self.queues.values_mut().for_each(|queue| queue.not_before = Time::ZERO);
-        for waiting in self.queues.values_mut().flat_map(|queue| &mut queue.waiting) {
+        self.gathered.not_before = Time::ZERO;
+        let queued = self.queues.values_mut().flat_map(|queue| &mut queue.waiting);
+        for waiting in queued.chain(self.gathered.messages_mut()) {
             if !after.contains(&waiting.received) {
                 let shifted = waiting.received.as_millis().saturating_add_signed(step_ms);
                 waiting.received = Time::from_millis(shifted);

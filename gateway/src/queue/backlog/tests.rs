@@ -17,6 +17,7 @@ const LIMITS: Limits = Limits {
     drain_per_second: 10,
     batch: 4,
     batch_wait: Duration::from_secs(10),
+    proof_interval: Duration::ZERO,
 };
 
 fn at(ms: u64) -> Time {

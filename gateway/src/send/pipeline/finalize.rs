@@ -236,7 +236,7 @@ impl DeliveryPipeline {
         let mut backlog = self.backlog();
         for entry in &body.outgoing.entries {
             backlog.add(entry, self.sender.ingest.packing(&entry.device, &entry.content));
-            backlog.defer(entry.flow(), not_before);
+            backlog.defer(entry, not_before);
         }
     }
 
@@ -257,8 +257,9 @@ impl DeliveryPipeline {
         let id = body.id;
         let kept = receipts.clone();
         let outgoing = body.outgoing.clone();
+        let chunks = body.chunks();
         let ended = self.write(move || {
-            pipeline.sender.chunks.finish(id, &outgoing.entries)?;
+            pipeline.sender.chunks.finish(id, &chunks)?;
             let mut writes = pipeline.sender.store.write_batch();
             writes.finish(id, &outgoing);
             kept.iter().for_each(|receipt| writes.keep_receipt(receipt));

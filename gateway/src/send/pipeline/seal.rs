@@ -30,7 +30,6 @@ use crate::{
     agreements::ActiveReport,
     device::DeviceName,
     lock::lock,
-    private::chunk_stream,
     queue::{
         BodyContent, Content, Entry, NextBody, NextChunk, Outgoing, Packing, ScheduledBatch,
         ScheduledMember, StoreError, WriteBatch, member_of,
@@ -122,7 +121,7 @@ impl DeliveryPipeline {
         }
         let mut writes = store.write_batch();
         bodies.iter().for_each(|body| writes.mark_in_flight(body.id, &body.outgoing));
-        bodies.iter().for_each(|body| count_chunk(body, &mut writes));
+        bodies.iter().for_each(|body| count_chunks(body, &mut writes));
         let tries = bodies.iter().map(|body| self.tries(body)).fold(0, u64::saturating_add);
         self.charge(&batch.device, tries, &mut writes)?;
         writes.commit(bodies.iter().filter_map(|body| body.outgoing.sequence).max())?;
@@ -286,14 +285,59 @@ impl DeliveryPipeline {
         }
         let members = entries.iter().map(member_of).collect::<Option<Vec<_>>>();
         let members = members.ok_or_else(|| SealFailure::of("a message is no public reading"))?;
+        let senders = entries.iter().map(|entry| entry.device.clone());
+        let members = senders.zip(members).collect();
+        self.sign_bundle(members, entries, permit).map(Some)
+    }
+
+    /// Seals one chunk from each of the `scheduled` lists, and signs their batches as one body.
+    pub(super) fn seal_chunks(
+        &self,
+        scheduled: &[ScheduledBatch],
+        permit: OwnedSemaphorePermit,
+    ) -> Result<InFlightBody, SealFailure> {
+        let store = &self.sender.store;
+        let mut streams = Vec::new();
+        for ScheduledBatch { device, messages, .. } in scheduled {
+            let mut entries = store.members(messages.iter().map(|(id, _)| (device, *id)))?;
+            self.sender.date(&mut entries, messages);
+            streams.push(entries);
+        }
+        let now = self.sender.clock.date(self.now());
+        let chunks = self.sender.chunks.next_chunks(store, streams, now).map_err(SealFailure)?;
+        let mut members = Vec::new();
+        let mut entries = Vec::new();
+        for (chunk, ScheduledBatch { device, .. }) in chunks.into_iter().zip(scheduled) {
+            let lacking = || SealFailure::of("the first messages of a pending chunk are missing");
+            let (BodyContent { stream, content_type, time, bytes }, messages) =
+                chunk.ok_or_else(lacking)?;
+            let stream = StreamName::parse(&stream).map_err(SealFailure::of)?;
+            let data = Data { stream, content_type, bytes: bytes.into() };
+            members.push((device.clone(), BundleMember { time, data }));
+            entries.extend(messages);
+        }
+        entries.sort_by_key(|entry| entry.id);
+        self.sign_bundle(members, entries, permit)
+    }
+
+    /// Signs `members`, which contain `entries`, and marks those in flight. Each device pays the
+    /// proof of work of its members.
+    fn sign_bundle(
+        &self,
+        members: Vec<(DeviceName, BundleMember)>,
+        entries: Vec<Entry>,
+        permit: OwnedSemaphorePermit,
+    ) -> Result<InFlightBody, SealFailure> {
+        let (senders, members): (Vec<_>, Vec<_>) = members.into_iter().unzip();
         let mut shares = BTreeMap::<_, u64>::new();
-        for (entry, member) in entries.iter().zip(&members) {
-            *shares.entry(entry.device.clone()).or_default() += member.encoded_bytes() as u64;
+        for (device, member) in senders.into_iter().zip(&members) {
+            *shares.entry(device).or_default() += member.encoded_bytes() as u64;
         }
         let (bundle, time) = bundle_payload(members)?;
         let body = self.sign_messages(bundle, time, entries, Some(permit))?;
-        let mut writes = store.write_batch();
+        let mut writes = self.sender.store.write_batch();
         writes.mark_in_flight(body.id, &body.outgoing);
+        count_chunks(&body, &mut writes);
         let tries = self.tries(&body);
         let total = shares.values().sum();
         for (device, bytes) in &shares {
@@ -301,7 +345,7 @@ impl DeliveryPipeline {
         }
         writes.commit(body.outgoing.sequence)?;
         self.backlog().remove(&body.outgoing.entries);
-        Ok(Some(body))
+        Ok(body)
     }
 
     /// Keeps messages out of bundles whose report began after their arrival. Returns whether
@@ -428,14 +472,12 @@ impl DeliveryPipeline {
     }
 }
 
-/// Notes the chunk of `body` in the queue, which reveals a private store from an older copy.
-fn count_chunk(body: &InFlightBody, writes: &mut WriteBatch<'_>) {
-    if let Some(stream) = body.outgoing.entries.first().and_then(chunk_stream)
-        && let Some(batch) = body.sealed.body.payload.reading().and_then(|data| data.sealed_batch())
-    {
-        let next =
-            NextChunk { sequence: batch.chunk.saturating_add(1), device: Some(stream.device) };
-        writes.set_next_chunk(&stream.name, next);
+/// Notes the chunks of `body` in the queue, which reveals a private store from an older copy.
+fn count_chunks(body: &InFlightBody, writes: &mut WriteBatch<'_>) {
+    for chunk in body.chunks() {
+        let sequence = chunk.sequence.saturating_add(1);
+        let next = NextChunk { sequence, device: Some(chunk.stream.device) };
+        writes.set_next_chunk(&chunk.stream.name, next);
     }
 }
 

@@ -16,7 +16,10 @@ use tokio::{
 use weft_client::host::{Attach, ClientError, Obstacle, Posted, Problem, Submitted, codes};
 use weft_core::time::{Backoff, Span, Time};
 
-use super::{DeliveryPipeline, FAILURE_PAUSE, InFlightBody, PAUSE_MAX, PAUSE_MIN, PendingOutcome};
+use super::{
+    DeliveryPipeline, FAILURE_PAUSE, InFlightBody, PAUSE_MAX, PAUSE_MIN, PendingOutcome,
+    seal::SealFailure,
+};
 use crate::{
     queue::{ScheduledBatch, ScheduledMember},
     receipt::Stage,
@@ -81,24 +84,58 @@ impl DeliveryPipeline {
         let pipeline = self.clone();
         let sealed = spawn_blocking(move || pipeline.seal_bundle(&members, permit)).await;
         let Ok(sealed) = sealed else { return };
-        let mut not_before = Time::ZERO;
-        let mut submitted = None;
-        match sealed {
-            Ok(Some(body)) => {
-                let pending = self.outcomes.subscribe(body.id);
-                let posted = self.submit(&body, Some(Instant::now())).await;
-                submitted = posted.ok().map(|posted| (body, posted, pending));
-            }
-            Ok(None) => {}
+        let release = |not_before| {
+            drop(submitting);
+            devices.iter().for_each(|device| self.release(device, not_before));
+        };
+        self.submit_bundle(sealed, release).await;
+    }
+
+    /// As [`Self::deliver_bundle`], for the chunks of a proof interval.
+    pub(super) async fn deliver_chunks(
+        self: Arc<Self>,
+        chunks: Vec<ScheduledBatch>,
+        permit: OwnedSemaphorePermit,
+        submitting: OwnedSemaphorePermit,
+    ) {
+        let pipeline = self.clone();
+        let sealed = spawn_blocking(move || pipeline.seal_chunks(&chunks, permit)).await;
+        let Ok(sealed) = sealed else { return };
+        let release = |not_before| {
+            drop(submitting);
+            self.backlog().release_chunks(not_before);
+            self.sender.wakeup.notify_one();
+        };
+        self.submit_bundle(sealed.map(Some), release).await;
+    }
+
+    /// Submits a bundle and follows it. In between, `release` gets the earliest time of the next.
+    async fn submit_bundle(
+        self: &Arc<Self>,
+        sealed: Result<Option<InFlightBody>, SealFailure>,
+        release: impl FnOnce(Time),
+    ) {
+        let body = match sealed {
+            Ok(Some(body)) => body,
+            Ok(None) => return release(Time::ZERO),
             Err(error) => {
                 tracing::error!(%error, "cannot seal a bundle; its messages stay queued");
-                not_before = self.now() + FAILURE_PAUSE;
+                return release(self.now() + FAILURE_PAUSE);
             }
+        };
+        let pending = self.outcomes.subscribe(body.id);
+        let posted = self.submit(&body, Some(Instant::now())).await;
+        release(Time::ZERO);
+        if let Ok(posted) = posted {
+            self.clone().follow(body, posted, Some(pending)).await;
         }
-        drop(submitting);
-        devices.iter().for_each(|device| self.release(device, not_before));
-        if let Some((body, posted, pending)) = submitted {
-            self.follow(body, posted, Some(pending)).await;
+    }
+
+    /// Waits until the streams of a body of the gateway have the counts that they get.
+    async fn await_counts(&self, body: &InFlightBody) {
+        if let (Some(counter), Some(_)) = (&self.sender.counter, body.outgoing.sequence) {
+            let readings = body.sealed.body.readings();
+            counter.prepare(&Vec::from_iter(readings.map(|one| one.data.stream.clone()))).await;
         }
     }
 
@@ -154,6 +191,9 @@ impl DeliveryPipeline {
         &self,
         bodies: &VecDeque<(PendingOutcome, InFlightBody)>,
     ) -> (Vec<Posted>, bool) {
+        for (_, body) in bodies {
+            self.await_counts(body).await;
+        }
         let sealed = bodies.iter().map(|(_, body)| body.sealed.clone()).collect();
         let answer = match self.poster.send_batch(sealed).await {
             Ok(answer) => answer,
@@ -182,6 +222,7 @@ impl DeliveryPipeline {
         body: &InFlightBody,
         sealed_at: Option<Instant>,
     ) -> Result<Posted, NotPosted> {
+        self.await_counts(body).await;
         let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
         let mut has_warned = false;
         loop {

@@ -101,14 +101,16 @@ impl Sender {
         bodies: &mut UnknownBodies,
         waiting: &mut WaitingMessages,
     ) -> Result<(), RestoreError> {
+        let has_chunks = self.chunks.exists() || self.ingest.seals_readings();
         let readings = match &entry.content {
             BodyView::Data(view) => Vec::from_iter(data_of(view).map(|data| ShownReading {
                 id: entry.body,
                 time_ms: entry.time,
                 data,
             })),
-            // Bundles and reports have only public readings, and each costs a request.
-            BodyView::Other if bodies.shown > 0 && !waiting.has_public() => {
+            // Each bundle or report costs a request, and matters only for waiting public readings
+            // and for chunks.
+            BodyView::Other if bodies.shown > 0 && !waiting.has_public() && !has_chunks => {
                 bodies.shown += 1;
                 return Ok(());
             }

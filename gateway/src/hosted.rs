@@ -1,0 +1,125 @@
+//! Hosted gateway: the interface for a site, which runs a gateway and its node in one process.
+
+use std::{
+    path::Path,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use axum::{Router, extract::Request, http::header::AUTHORIZATION};
+use futures_util::future::BoxFuture;
+use tokio::{sync::Notify, task::spawn_blocking, time::sleep};
+use weft_client::host::NodeClient;
+use weft_core::{digest::BodyId, tx::StreamName};
+use weft_market::{
+    access::{PrivateStore, QueryToken},
+    store::{FjallStore, StoreError as ChunkError},
+};
+
+use crate::{
+    lock::lock,
+    private::chunk_stream,
+    queue::{Backlog, CurrentStore, StoreError},
+};
+
+/// Interval at which a flush looks for the end of its messages.
+const FLUSH_POLL: Duration = Duration::from_millis(50);
+
+/// The additions of a site. The default is a plain gateway.
+#[derive(Default)]
+pub struct Host {
+    /// Reader token for all content of the node. Readers over MQTT never get its rights.
+    pub node_token: Option<String>,
+    /// Whether a reader token of the node also opens the private streams that it matches.
+    pub opens_private: bool,
+    /// Starts the counts of new streams.
+    pub counter: Option<Arc<dyn StreamCounter>>,
+    /// Whether the owner has ended a Grant, which the ledger may still have.
+    pub is_grant_ended: Option<Arc<dyn Fn(&BodyId) -> bool + Send + Sync>>,
+    /// Whether the node is a copy that can lack bodies of the gateway. Nothing is sent meanwhile.
+    pub is_node_behind: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
+    /// Wraps the HTTP routes of the gateway.
+    pub front: Option<Box<Front>>,
+}
+
+/// Returns the routes that the HTTP ports serve, given those of the gateway.
+pub type Front = dyn Fn(Router) -> Router + Send + Sync;
+
+impl Host {
+    /// The client for the gateway's own requests.
+    pub(crate) fn node_client(&self, node: &NodeClient) -> NodeClient {
+        self.node_token.as_deref().into_iter().fold(node.clone(), NodeClient::with_token)
+    }
+}
+
+/// Counts the streams of a gateway from their first reading on.
+pub trait StreamCounter: Send + Sync {
+    /// Returns when each stream has a final count, or stays without one. The gateway calls this
+    /// before each submission of readings that it has signed.
+    fn prepare<'a>(&'a self, streams: &'a [StreamName]) -> BoxFuture<'a, ()>;
+}
+
+/// The messages that a gateway has acknowledged, and that are not final.
+#[derive(Clone)]
+pub struct QueueHandle {
+    pub(crate) current: Arc<CurrentStore>,
+    pub(crate) backlog: Arc<Mutex<Backlog>>,
+    pub(crate) wakeup: Arc<Notify>,
+}
+
+impl QueueHandle {
+    /// Number of the messages that are in no signed body yet.
+    pub fn waiting(&self) -> usize {
+        lock(&self.backlog).stats().count
+    }
+
+    /// Returns why the queue refuses messages, if it does.
+    pub fn problem(&self) -> Option<String> {
+        self.current.problem(&self.backlog)
+    }
+
+    /// Ends the proof interval, and returns when the private readings of this moment are final.
+    /// That takes as long as the ledger stands still.
+    pub async fn flush(&self) -> Result<(), String> {
+        let end = self.current.store().and_then(|store| store.next_id());
+        let end = end.map_err(|error| error.to_string())?;
+        loop {
+            // In each round, because the writer schedules a message after it has stored it.
+            lock(&self.backlog).end_proof_interval(end);
+            self.wakeup.notify_one();
+            let current = self.current.clone();
+            let looked = spawn_blocking(move || has_private_below(&current, end)).await;
+            let looked = looked.unwrap_or(Err(StoreError::Stopped));
+            if !looked.map_err(|error| error.to_string())? {
+                return Ok(());
+            }
+            sleep(FLUSH_POLL).await;
+        }
+    }
+}
+
+fn has_private_below(current: &CurrentStore, end: u64) -> Result<bool, StoreError> {
+    for entry in current.store()?.messages() {
+        let entry = entry?;
+        if entry.id.0 < end && chunk_stream(&entry).is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Ends all query tokens of the stopped gateway with this data directory. Blocks.
+pub fn end_query_tokens(data_dir: &Path) -> Result<(), ChunkError> {
+    let dir = data_dir.join("private");
+    if !dir.exists() {
+        return Ok(());
+    }
+    PrivateStore::end_query_tokens(Arc::new(FjallStore::open(&dir)?))
+}
+
+/// Whether a request has a query token, which only the gateway can check.
+pub fn has_query_token(request: &Request) -> bool {
+    let header = request.headers().get(AUTHORIZATION).and_then(|value| value.to_str().ok());
+    let token = weft_influxql::token(header, request.uri().query().unwrap_or_default());
+    token.as_deref().and_then(QueryToken::parse).is_some()
+}
