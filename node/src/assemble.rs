@@ -44,10 +44,12 @@ use crate::{
         http::serve::Listeners,
         services::{
             authenticator::Authenticator, body_locks::BodyLocks, market::MarketServices,
-            operator::OperatorAuth, proof_of_work::WorkPool, purchases::Purchases, quota::Quota,
+            operator::OperatorAuth, private_series::PrivateSeries, proof_of_work::WorkPool,
+            purchases::Purchases, quota::Quota,
         },
     },
     clock::{Clock, WallClock},
+    handle::NodeHandle,
     node::StartError,
     ops::{
         config::{Config, added::NodeSettings},
@@ -98,6 +100,8 @@ pub(crate) struct Components {
     pub(crate) api: Listeners,
     pub(crate) authenticator: Authenticator,
     pub(crate) market: Arc<MarketServices>,
+    pub(crate) handle: NodeHandle,
+    pub(crate) private_series: Arc<PrivateSeries>,
 }
 
 impl Components {
@@ -119,11 +123,16 @@ impl Components {
             parameters: genesis.parameter_hash(),
             listening: Some(config.p2p.advertise.unwrap_or(config.p2p.listen)),
         };
-        let (net, events) = Net::open(net_config(&config).await, identity, hello).await?;
+        let listed = || config.p2p.peers.iter().map(|peer| peer.id).collect();
+        let admitted = config.added.p2p.listed_only.then(listed);
+        let settings = net_config(&config).await;
+        let (net, events) = Net::open_for(settings, identity, hello, admitted).await?;
         let p2p = net.local_addr()?;
         let net = Arc::new(net);
         Ok(Self {
             market: MarketServices::new(&config),
+            handle: NodeHandle { router: Arc::default(), net: Arc::downgrade(&net) },
+            private_series: Arc::default(),
             id,
             p2p,
             config,
@@ -198,7 +207,9 @@ impl Components {
             batch_max: limits.batch_max,
         };
         let [machine_ended, ingest_ended] = start_threads(runner, ingest, &self.store, &queue)?;
-        let server = self.api.serve(api::router(api.clone()), connections, stopping.clone());
+        let router = Arc::new(api::router(api.clone()));
+        self.handle.router.get_or_init(|| Arc::downgrade(&router));
+        let server = self.api.serve(router, connections, stopping.clone());
         let watched = Supervisor {
             stopping,
             cause,
@@ -341,6 +352,7 @@ impl Components {
             operator: OperatorAuth::new(self.key.public_key().clone(), secret()?),
             purchases: Purchases::open(&self.config, self.api.plain, token, stopping.clone())?,
             market: self.market.clone(),
+            private_series: self.private_series.clone(),
             stopping: stopping.clone(),
             cause: cause.subscribe(),
             config,

@@ -19,6 +19,7 @@
 mod api;
 mod assemble;
 mod clock;
+mod handle;
 mod lock;
 mod node;
 mod ops;
@@ -29,9 +30,11 @@ mod supervise;
 
 pub use api::services::market::FaucetRequest;
 pub use clock::Clock;
+#[doc(hidden)]
+pub use handle::NodeHandle;
 pub use node::{Node, StartError};
 #[doc(hidden)]
-pub use ops::config::added::NodeSettings;
+pub use ops::{config::added::NodeSettings, copy};
 pub use ops::{
     chain_marker::ChainMarker,
     config::{self, Config, ConfigError, Setting},

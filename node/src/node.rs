@@ -10,16 +10,21 @@ use tokio::{
 use weft_core::{digest::NodeId, epoch::PROTOCOL_GENESIS, genesis::Genesis, keys::Scheme};
 use weft_keys::{Key, Seed, key_file::KeyFileError};
 use weft_net::{AlpnListener, IdentityError, Net, NetError};
+use weft_series::FurtherSeries;
 use weft_storage::StoreError;
 
 use crate::{
-    api::services::market::{FaucetRequest, MarketServices},
+    api::services::{
+        market::{FaucetRequest, MarketServices},
+        private_series::PrivateSeries,
+    },
     assemble::{
         Components,
         node_key::{derive_key, open_key},
     },
     clock::Clock,
     genesis_file::{self, GenesisFileError},
+    handle::NodeHandle,
     ops::{
         config::{Config, ConfigError, added::NodeSettings},
         health::StopCause,
@@ -90,8 +95,10 @@ pub struct Node {
     api_tls: Option<SocketAddr>,
     p2p: SocketAddr,
     net: Arc<Net>,
+    handle: NodeHandle,
     submitter: Submitter,
     market: Arc<MarketServices>,
+    private_series: Arc<PrivateSeries>,
     token: ReaderToken,
     stop: StopSender,
     cause: watch::Receiver<Option<StopCause>>,
@@ -174,12 +181,28 @@ impl Node {
         let api_tls = parts.api.secure;
         let token = parts.authenticator.internal.clone();
         let market = parts.market.clone();
+        let handle = parts.handle.clone();
+        let private_series = parts.private_series.clone();
         let (stop, stopping) = StopSender::new();
         let (told, cause) = watch::channel(None);
         let (supervisor, submitter) = parts.run(clock, stopping, told).await?;
         tracing::info!(node.id = %id, api = %api, p2p = %p2p, "node started");
         let supervisor = Some(supervisor);
-        Ok(Self { id, api, api_tls, p2p, net, submitter, market, token, stop, cause, supervisor })
+        Ok(Self {
+            id,
+            api,
+            api_tls,
+            p2p,
+            net,
+            handle,
+            submitter,
+            market,
+            private_series,
+            token,
+            stop,
+            cause,
+            supervisor,
+        })
     }
 
     /// The id of the node.
@@ -217,6 +240,19 @@ impl Node {
     /// the program that runs the node pays. `None` at a second call.
     pub fn open_faucet(&self) -> Option<mpsc::Receiver<FaucetRequest>> {
         self.market.open_faucet()
+    }
+
+    /// Adds the private series of a gateway in this process to the answers for reader tokens. Only
+    /// the first call has an effect.
+    #[doc(hidden)]
+    pub fn add_series(&self, further: Arc<dyn FurtherSeries>) {
+        self.private_series.set(further);
+    }
+
+    /// Returns the handle for a site.
+    #[doc(hidden)]
+    pub fn handle(&self) -> NodeHandle {
+        self.handle.clone()
     }
 
     /// Returns a handle to submit transactions from this process.

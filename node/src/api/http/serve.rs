@@ -59,7 +59,7 @@ impl Listeners {
     }
 
     /// Serves `router` until the shutdown signal, then completes the requests in flight.
-    pub(crate) async fn serve(self, router: Router, limits: ConnectionLimits, stop: StopSignal) {
+    pub(crate) async fn serve(self, router: Arc<Router>, limits: ConnectionLimits, stop: StopSignal) {
         let handler = Arc::new(HttpHandler(router));
         let serve =
             |Listener { tcp, tls }| listen(tcp, tls, handler.clone(), limits.clone(), stop.flag());
@@ -78,17 +78,18 @@ async fn bind(
 }
 
 /// Serves the requests of each connection.
-struct HttpHandler(Router);
+struct HttpHandler(Arc<Router>);
 
 impl ConnectionHandler for HttpHandler {
     async fn handle_connection<Io>(&self, io: Io, client: Client, stop: watch::Receiver<bool>)
     where
         Io: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
-        serve_http(self.0.clone(), io, client, stop).await;
+        serve_http(Router::clone(&self.0), io, client, stop).await;
     }
 
     fn for_probes(&self) -> Option<Self> {
-        Some(Self(only_probes(self.0.clone(), |cause| Problem::no_files(cause).into_response())))
+        let refuse = |cause: &str| Problem::no_files(cause).into_response();
+        Some(Self(only_probes(Router::clone(&self.0), refuse).into()))
     }
 }

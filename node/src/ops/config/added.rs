@@ -23,6 +23,16 @@ pub type NodeSettings = Extended<Config, AddedConfig>;
 pub struct AddedConfig {
     /// Files.
     pub node: AddedNodeConfig,
+    /// Connections to other nodes.
+    pub p2p: AddedP2pConfig,
+}
+
+/// Further keys of `[p2p]`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct AddedP2pConfig {
+    /// Whether only the nodes of `p2p.peers` become peers, and so get the ledger. A site also
+    /// admits its partners. Default false; true at a site.
+    pub listed_only: bool,
 }
 
 /// Further keys of `[node]`.
