@@ -62,6 +62,12 @@ impl BackendError {
         cause.get_ref()?.downcast_ref()
     }
 
+    /// An error of a back end outside of this package.
+    #[doc(hidden)]
+    pub fn new(fault: Fault, cause: &str, next: &str) -> Self {
+        Self { fault, cause: cause.to_owned(), next: next.to_owned() }
+    }
+
     pub(super) fn setup(cause: impl Into<String>, next: impl Into<String>) -> Self {
         Self { fault: Fault::Setup, cause: cause.into(), next: next.into() }
     }

@@ -5,6 +5,7 @@
 //! | a path | in a key file |
 //! | `credential:NAME` | in a key file that systemd passes to the service |
 //! | `agent:SOCKET` | in the process of `weft key serve` |
+//! | `site:owner`, `site:node` | in the site of the context, which `weft-sdk` asks |
 //! | `pkcs11:token=..;object=..?module-path=..` | in a token with `CKM_ML_DSA` (RFC 7512) |
 //!
 //! Invariant: a signature of an agent or a token is verified before use, with the public key that
@@ -67,6 +68,11 @@ fn open_secret(uri: &Path) -> Result<Key, OpenError> {
         }
         Location::Agent(socket) => Ok(agent::open(socket)?),
         Location::Pkcs11(attributes) => Ok(pkcs11::open(attributes, None)?),
+        Location::Site => Err(BackendError::setup(
+            format!("{} is a key of a site, and works only in commands", uri.display()),
+            "name a key file",
+        )
+        .into()),
     }
 }
 
@@ -85,7 +91,7 @@ pub fn create(uri: &Path, scheme: Scheme) -> Result<Key, OpenError> {
             seed.store(path)?;
             Ok(key)
         }
-        Location::Credential(_) | Location::Agent(_) => Err(BackendError::setup(
+        Location::Credential(_) | Location::Agent(_) | Location::Site => Err(BackendError::setup(
             format!("cannot create a key at {}", uri.display()),
             "create a key file, and pass it to LoadCredential= or `weft key serve`",
         )
@@ -125,6 +131,14 @@ trait Backend: Send + Sync {
     }
 }
 
+struct Remote<F>(F);
+
+impl<F: Fn(&[u8]) -> Result<Vec<u8>, BackendError> + Send + Sync> Backend for Remote<F> {
+    fn sign(&self, message: &[u8]) -> Result<Vec<u8>, BackendError> {
+        self.0(message)
+    }
+}
+
 impl Key {
     const fn of(secret: Secret) -> Self {
         Self { secret, account: None }
@@ -161,6 +175,16 @@ impl Key {
             last_failure,
             is_failing,
         }))
+    }
+
+    /// A key whose signatures come from `sign`, such as a request to a site.
+    #[doc(hidden)]
+    pub fn remote(
+        public: PublicKey,
+        account: Address,
+        sign: impl Fn(&[u8]) -> Result<Vec<u8>, BackendError> + Send + Sync + 'static,
+    ) -> Self {
+        Self::external(Remote(sign), public, Some(account))
     }
 
     /// The seed, unless an agent or a token keeps the secret. A key of Dilithium2 has none.

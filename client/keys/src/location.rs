@@ -19,6 +19,8 @@ pub enum Location<'a> {
     Agent(&'a Path),
     /// The attributes of a PKCS #11 URI.
     Pkcs11(&'a str),
+    /// A key that a site keeps for its owner.
+    Site,
 }
 
 impl<'a> Location<'a> {
@@ -28,6 +30,7 @@ impl<'a> Location<'a> {
             Some(("credential", name)) => Self::Credential(name),
             Some(("agent", socket)) => Self::Agent(Path::new(socket)),
             Some(("pkcs11", attributes)) => Self::Pkcs11(attributes),
+            Some(("site", "owner" | "node")) => Self::Site,
             _ => Self::File(uri),
         }
     }

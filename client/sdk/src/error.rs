@@ -15,7 +15,7 @@ use weft_keys::{
 use weft_registry::RegistryError;
 use weft_text::{error::TextError, labels::OTHER_FORM};
 
-use crate::{
+use crate::{site::finder, 
     addresses::is_about_other_form,
     argument::{NODES, TOKEN},
 };
@@ -189,6 +189,7 @@ impl From<ClientError> for Error {
             (ClientError::Unreachable { url, .. }, Some(next)) if url.starts_with("https") => {
                 failure.next(next)
             }
+            (ClientError::Unreachable { .. }, _) if let Some(site) = finder::unusable_site() => site,
             (ClientError::Unreachable { .. }, _) => failure.next(format!(
                 "run `weft dev` for a local network, or select a node with {NODES:#}"
             )),

@@ -10,7 +10,7 @@ use weft_core::keys::{Scheme, Sign as _};
 use weft_keys::{Key, Location, account_file};
 use weft_text::files::is_taken;
 
-use crate::Error;
+use crate::{Error, site};
 
 /// The keys that this command opened by URI: at most one per argument. A token then gets one
 /// login, and [`explain`] finds the cause of a failed signature.
@@ -25,7 +25,7 @@ pub fn open(uri: &Path) -> Result<Arc<Key>, Error> {
     if let Some((_, key)) = opened.iter().find(|(known, _)| known == uri) {
         return Ok(key.clone());
     }
-    let key = Arc::new(weft_keys::open(uri)?);
+    let key = Arc::new(site::key::open(uri).unwrap_or_else(|| Ok(weft_keys::open(uri)?))?);
     opened.push((uri.to_owned(), key.clone()));
     Ok(key)
 }

@@ -115,6 +115,8 @@ pub mod private;
 pub mod query;
 #[doc(hidden)]
 pub mod session;
+#[doc(hidden)]
+pub mod site;
 
 #[doc(hidden)]
 pub use self::client::{FollowEvent, internal};

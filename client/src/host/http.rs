@@ -37,7 +37,7 @@ use super::{
 pub use accounts::{AccountState, Obstacle};
 pub use epcis::{CaptureJob, EpcisClient, EpcisCompany, EventPreview, EventState};
 pub use failover::DEFAULT_NODES;
-pub use gateway::{GatewayClient, GatewayLogin, LoginError};
+pub use gateway::{GatewayClient, GatewayLogin, LoginError, SiteAnswer, SiteRequest};
 pub use readings::{CsvDownload, SeriesFilter, SeriesRequest};
 pub use status::{Access, Readers};
 

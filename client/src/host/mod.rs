@@ -96,6 +96,8 @@ pub use final_answers::{
     SequenceGap, TxOutcome, TxState, TxStatus,
 };
 pub use fixed_peer::{FixedPeer, ParsePeerError};
+#[doc(hidden)]
+pub use http::{SiteAnswer, SiteRequest};
 pub use http::{
     Access, AccountState, CaptureJob, CsvDownload, DEFAULT_NODES, EpcisClient, EpcisCompany,
     EventPreview, EventState, GatewayClient, GatewayLogin, LoginError, NodeClient, Obstacle,

@@ -53,15 +53,25 @@ impl Authorities {
     pub fn load(path: &Path) -> Result<Self, AuthoritiesError> {
         let wrong = |cause: String| AuthoritiesError { path: path.to_owned(), cause };
         let found = CertificateDer::pem_file_iter(path).and_then(Iterator::collect);
-        let found: Vec<CertificateDer<'_>> = found.map_err(|error| wrong(error.to_string()))?;
+        Self::of(found.map_err(|error| wrong(error.to_string()))?).map_err(wrong)
+    }
+
+    /// For `weft-sdk`: reads the certificates in a PEM text.
+    #[doc(hidden)]
+    pub fn from_pem(pem: &[u8]) -> Result<Self, String> {
+        let found = CertificateDer::pem_slice_iter(pem).collect::<Result<_, _>>();
+        Self::of(found.map_err(|error| error.to_string())?)
+    }
+
+    fn of(found: Vec<CertificateDer<'static>>) -> Result<Self, String> {
         if found.is_empty() {
-            return Err(wrong("the file contains no certificate".to_owned()));
+            return Err("the file contains no certificate".to_owned());
         }
         let mut store = RootCertStore::empty();
         let authority = |der: CertificateDer<'static>| {
-            let made = Certificate::from_der(&der).map_err(|error| wrong(error.to_string()))?;
-            store.add(der).map_err(|error| wrong(error.to_string()))?;
-            Ok(made)
+            let made = Certificate::from_der(&der).map_err(|error| error.to_string())?;
+            store.add(der).map_err(|error| error.to_string())?;
+            Ok::<_, String>(made)
         };
         Ok(Self(found.into_iter().map(authority).collect::<Result<_, _>>()?))
     }
@@ -134,6 +144,11 @@ impl Transport {
     fn secure_builder(&self) -> ClientBuilder {
         builder(self.is_local).tls_certs_merge(self.authorities.0.clone())
     }
+}
+
+/// Creates a client that accepts each certificate. Only for an answer that its caller verifies.
+pub(super) fn unauthenticated(url: &Url) -> Result<Client, reqwest::Error> {
+    builder(is_local(url)).tls_certs_only([]).tls_danger_accept_invalid_certs(true).build()
 }
 
 fn builder(is_local: bool) -> ClientBuilder {

@@ -63,6 +63,15 @@ pub fn beside(file: &Path, ending: &str) -> PathBuf {
     path.into()
 }
 
+/// As [`fs::canonicalize`], but without the prefix `\\?\` of Windows where the path needs none.
+/// A path with that prefix does not compare equal to the path that a user writes.
+pub fn canonical_path(path: impl AsRef<Path>) -> io::Result<PathBuf> {
+    let full = fs::canonicalize(path)?;
+    let plain = full.to_str().and_then(|text| text.strip_prefix(r"\\?\")).map(PathBuf::from);
+    let is_same = |plain: &PathBuf| fs::canonicalize(plain).is_ok_and(|found| found == full);
+    Ok(plain.filter(is_same).unwrap_or(full))
+}
+
 /// Whether a file, a folder or a broken link exists at `path`.
 pub fn is_taken(path: &Path) -> bool {
     fs::symlink_metadata(path).is_ok()

@@ -3,7 +3,10 @@
 //! Invariant: a label never looks like an address, so no label can redirect a payment to a written
 //! address. JSON output contains no labels.
 
-use std::{collections::BTreeMap, sync::LazyLock};
+use std::{
+    collections::BTreeMap,
+    sync::{LazyLock, OnceLock},
+};
 
 use weft_core::address::NetworkKind;
 
@@ -23,6 +26,8 @@ const RESERVED: &str = "all";
 /// The next step after an address of the other form.
 pub const OTHER_FORM: &str = "ask the owner for the output of `weft address --node URL` with a \
     node of this network; weft1 belongs to public networks, and tweft1 to test networks";
+
+static SOURCE: OnceLock<fn() -> Labels> = OnceLock::new();
 
 /// Addresses by label.
 pub type Labels = BTreeMap<String, String>;
@@ -79,7 +84,19 @@ pub fn parse_name(text: &str) -> Result<String, String> {
 
 /// Reads the address book. A user without a home folder has no labels.
 pub fn load() -> Result<Labels, TextError> {
-    FILE.load()
+    static ADDED: LazyLock<Labels> =
+        LazyLock::new(|| SOURCE.get().map_or(Labels::new(), |it| it()));
+    let mut labels: Labels = FILE.load()?;
+    if SOURCE.get().is_some() {
+        // The owner of a site expects its partner, whatever an old label of that name says.
+        labels.extend(ADDED.clone());
+    }
+    Ok(labels)
+}
+
+/// Adds the labels of `source`, which is called at most once: the partners of a site.
+pub fn add_source(source: fn() -> Labels) {
+    SOURCE.get_or_init(|| source);
 }
 
 /// Applies `change` to the address book atomically. Concurrent changes wait for each other.

@@ -97,6 +97,7 @@ pub fn named_or_default_key(named: Option<&Path>, notes: Notes) -> Result<PathBu
         None => default_key_file()?,
     };
     if named.is_none() && !path.exists() {
+        crate::site::finder::unusable_site().map_or(Ok(()), Err)?;
         let seed = Seed::generate(Scheme::MlDsa44)?;
         seed.store(&path)?;
         let address = Address::of(seed.key()?.public_key().id());

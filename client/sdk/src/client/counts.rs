@@ -7,6 +7,7 @@ use crate::{
     CountOptions, Error, ReadOptions,
     counts::{CountManager, download},
     devices::registry::RegistryAccess,
+    site::{OWNER_KEY, api::CountRequest},
 };
 
 impl Client {
@@ -21,6 +22,14 @@ impl Client {
         streams: &[&str],
         options: &CountOptions,
     ) -> Result<Vec<StreamCount>, Error> {
+        let is_owner = self.key() == Some(OWNER_KEY.as_ref());
+        if let Some(site) = self.internal().site().filter(|_| is_owner)
+            && let CountOptions { issuer: None, issuer_key: None } = options
+        {
+            // Only the site has the key of its gateway, which must consent.
+            let streams = streams.iter().map(|stream| (*stream).to_owned()).collect();
+            return site.post(&["counts"], &CountRequest { streams }).await;
+        }
         let _turn = self.posts.lock().await;
         self.count_manager(options).await?.start(streams).await
     }

@@ -72,10 +72,17 @@ impl Settings {
     pub fn complete(self) -> Result<Self, Error> {
         let variable = |name| env::var(name).ok().filter(|value| !value.is_empty());
         let saved = &contexts::active()?.node;
+        // A program that names its own node keeps its key and its gateway when a site starts.
+        let path = |name| match contexts::is_other_site(self.nodes.as_deref()) {
+            true => variable(name).map(PathBuf::from),
+            false => contexts::path(name),
+        };
+        let key = self.key.or_else(|| path("WEFT_KEY"));
+        let devices = self.devices.or_else(|| path("WEFT_DEVICES"));
         Ok(Self {
             nodes: self.nodes.or_else(|| variable("WEFT_NODE")).or_else(|| saved.clone()),
-            key: self.key.or_else(|| contexts::path("WEFT_KEY")),
-            devices: self.devices.or_else(|| contexts::path("WEFT_DEVICES")),
+            key,
+            devices,
             operator_token: self.operator_token.or_else(|| variable("WEFT_OPERATOR_TOKEN")),
             token: self.token.or_else(|| variable("WEFT_TOKEN")),
             ca_file: self.ca_file.or_else(|| contexts::path("WEFT_CA_FILE")),
@@ -103,10 +110,17 @@ impl Settings {
             None => node,
         };
         let node = node.with_outcome_timeout(self.timeout).with_committee_file(committee);
-        Ok(match self.token.as_deref() {
-            None | Some("") => node,
-            Some(token) => node.with_token(token),
-        })
+        Ok(self.reader_token().into_iter().fold(node, NodeClient::with_token))
+    }
+
+    /// The token for the nodes: [`Self::token`], or else the login if the node is that of a site.
+    #[doc(hidden)]
+    pub fn reader_token(&self) -> Option<&str> {
+        let login = || {
+            let (url, login) = contexts::active().ok()?.site()?;
+            (self.nodes.as_deref() == Some(url)).then_some(login)
+        };
+        self.token.as_deref().filter(|token| !token.is_empty()).or_else(login)
     }
 }
 

@@ -14,9 +14,16 @@ use std::{
 use serde::{Deserialize, Serialize};
 use weft_core::address::NetworkKind;
 use weft_keys::Location;
-use weft_text::files::SettingsFile;
+use weft_text::{
+    files::SettingsFile,
+    labels::{self, Labels},
+};
 
-use crate::{Error, devices::names::is_url};
+use crate::{
+    Error,
+    devices::names::is_url,
+    site::{LOGIN_PREFIX, OWNER_KEY, SiteClient, api::ListedPartner, finder},
+};
 
 /// Variable that selects a context in one terminal. The empty value selects none.
 pub const VARIABLE: &str = "WEFT_CONTEXT";
@@ -57,13 +64,53 @@ pub struct Context {
     pub network: Option<NetworkKind>,
 }
 
-/// The context of this process; without values if none is selected.
+/// The reason why a process has its context.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    Absent,
+    Saved,
+    RunningSite,
+}
+
+static ACTIVE: LazyLock<Result<(Context, Origin), Error>> = LazyLock::new(|| {
+    let all = Contexts::load()?;
+    // A variable is more specific than the saved selection.
+    let has_folder = finder::selected_folder().is_some() && env::var_os(VARIABLE).is_none();
+    let (context, origin) = match all.active_name().filter(|_| !has_folder) {
+        Some(name) => (all.named(&name)?.clone(), Origin::Saved),
+        None => match finder::running_context()? {
+            Some(context) => (context, Origin::RunningSite),
+            None => (Context::default(), Origin::Absent),
+        },
+    };
+    if context.site().is_some() {
+        labels::add_source(partner_labels);
+    }
+    Ok((context, origin))
+});
+
+/// The context of this process: the selected one, or that of the user's running site. Without
+/// values if there is neither.
 pub fn active() -> Result<&'static Context, Error> {
-    static ACTIVE: LazyLock<Result<Context, Error>> = LazyLock::new(|| {
-        let all = Contexts::load()?;
-        all.active_name().map_or(Ok(Context::default()), |name| all.named(&name).cloned())
-    });
-    ACTIVE.as_ref().map_err(Error::clone)
+    ACTIVE.as_ref().map(|(context, _)| context).map_err(Error::clone)
+}
+
+/// Whether the process has no context.
+pub(crate) fn is_absent() -> bool {
+    matches!(*ACTIVE, Ok((_, Origin::Absent)))
+}
+
+/// Whether the context is that of a running site, which the user has not selected for `nodes`.
+pub(crate) fn is_other_site(nodes: Option<&str>) -> bool {
+    let Ok((context, Origin::RunningSite)) = &*ACTIVE else { return false };
+    nodes.is_some() && nodes != context.node.as_deref()
+}
+
+/// The partners of the site. A site that does not answer has none, and the command reports that.
+fn partner_labels() -> Labels {
+    let partners = SiteClient::blocking(async |site| site.get(&["partners"]).await);
+    let label = |partner: ListedPartner| Some((partner.name, partner.card?.owner));
+    partners.unwrap_or_else(|_| Vec::new()).into_iter().filter_map(label).collect()
 }
 
 /// The path in `variable`, or else in the context, for a command without the flag.
@@ -96,6 +143,24 @@ impl Contexts {
 }
 
 impl Context {
+    /// The context of the owner of the site at `url`.
+    pub fn of_site(url: &str, login: &str) -> Self {
+        Self {
+            node: Some(url.to_owned()),
+            key: Some(OWNER_KEY.into()),
+            devices: Some(url.into()),
+            operator_token: Some(login.to_owned()),
+            ..Self::default()
+        }
+    }
+
+    /// The URL and the login, if this is the context of a site. A login is no device token, so it
+    /// marks such a context also after the user has saved another key in it.
+    pub fn site(&self) -> Option<(&str, &str)> {
+        let url = self.node.as_deref().filter(|url| self.devices == Some(url.into()))?;
+        Some((url, self.operator_token.as_deref().filter(|it| it.starts_with(LOGIN_PREFIX))?))
+    }
+
     /// Makes the paths independent of the current folder.
     pub fn absolute(self) -> Result<Self, Error> {
         let absolute =

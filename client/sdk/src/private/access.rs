@@ -1,7 +1,7 @@
 //! Access to a private stream: from its name to the device, the gateway and the user's Grant.
 //!
-//! Invariant: only the registry of this machine and a share that the user passed select a device.
-//! A received Grant selects none, because each account can give one.
+//! Invariant: only the user's gateway, a share that the user passed, and a partner of the user's
+//! site select a device. Another received Grant selects none, because each account can give one.
 
 use std::{
     collections::HashMap,
@@ -22,11 +22,12 @@ use weft_core::{
     tx::StreamName,
 };
 use weft_market::access::{AccessClientError, ChunkQuery, Query, ReadScope, Request, check_read};
-use weft_registry::{DeviceName, PrivateDevices};
+use weft_registry::{DeviceName, PrivateDevices, Profiles, parse_address};
 
 use super::{
     chunks::ChunkReader,
     gateway::{RemoteGateway, local_endpoint},
+    places,
     share::{SavedShare, Share},
 };
 use crate::{
@@ -34,7 +35,11 @@ use crate::{
     account::{address_of, open_unlocked},
     advertise::Advertiser,
     argument::{KEY, SHARE},
-    devices::{PAGE, Resolver, for_each, names::DeviceNames, registry::RegistryAccess},
+    devices::{
+        PAGE, Resolver, for_each,
+        names::{DeviceNames, is_url},
+        registry::RegistryAccess,
+    },
     ids::IdKind,
 };
 
@@ -64,8 +69,8 @@ pub(crate) async fn known_gateway(
     advertiser: &Advertiser,
 ) -> Result<Option<FixedPeer>, Error> {
     let is_own = match registry.is_remote() {
-        true => registry.is_private(name).await?,
-        false => is_private(registry.location(), name),
+        true => registry.has_private_readings(name).await?,
+        false => has_private_readings(registry.location(), name),
     };
     if is_own {
         return Ok(Some(registry.reader_endpoint(registry.socket().await?, advertiser)));
@@ -74,16 +79,27 @@ pub(crate) async fn known_gateway(
 }
 
 /// The file may belong to the user of the service. Other users then need a share.
-fn is_private(registry: &Path, name: &DeviceName) -> bool {
-    matches!(PrivateDevices::load(registry), Ok(Some(file)) if file.devices.contains(name))
+fn has_private_readings(registry: &Path, name: &DeviceName) -> bool {
+    let Ok(Some(file)) = PrivateDevices::load(registry) else { return false };
+    file.devices.contains(name)
+        || Profiles::load(registry).is_ok_and(|all| all.of(name).was_private)
 }
 
 impl AccessSearch<'_> {
     /// `None` if `stream` is of no known private device, or the user never had access to it.
     pub(crate) async fn find(&self, stream: &StreamName) -> Result<Option<StreamAccess>, Error> {
+        self.find_signed_by(stream, None).await
+    }
+
+    /// As [`Self::find`]. `signer` selects among the devices with the name that a site knows.
+    pub(crate) async fn find_signed_by(
+        &self,
+        stream: &StreamName,
+        signer: Option<&str>,
+    ) -> Result<Option<StreamAccess>, Error> {
         let first = stream.as_str().split('/').next().unwrap_or_default();
         let Ok(name) = first.parse::<DeviceName>() else { return Ok(None) };
-        let Some((share, is_shared)) = self.locate(&name).await? else { return Ok(None) };
+        let Some((share, is_shared)) = self.locate(&name, signer).await? else { return Ok(None) };
         let device = match self.node.device(&share.device).await {
             Ok(device) => device,
             // The device is retired, or of another network.
@@ -126,19 +142,33 @@ impl AccessSearch<'_> {
     pub(crate) async fn knows(&self, stream: &StreamName) -> bool {
         let first = stream.as_str().split('/').next().unwrap_or_default();
         let Ok(name) = first.parse::<DeviceName>() else { return false };
-        self.share.is_some() || !matches!(self.locate(&name).await, Ok(None))
+        self.share.is_some() || !matches!(self.locate(&name, None).await, Ok(None))
     }
 
     /// The place of the device `name`, and whether a share names that place.
-    async fn locate(&self, name: &DeviceName) -> Result<Option<(SavedShare, bool)>, Error> {
+    async fn locate(
+        &self,
+        name: &DeviceName,
+        signer: Option<&str>,
+    ) -> Result<Option<(SavedShare, bool)>, Error> {
         if let Some(share) = self.share {
             return Ok(Some((self.resolve(share, name).await?, true)));
+        }
+        if is_url(self.registry) {
+            if let Some((own, gateway)) = places::own(self.registry, name).await
+                && signer.is_none_or(|signer| parse_address(signer) == Ok(gateway))
+            {
+                return Ok(Some((own, false)));
+            }
+            if let Some(received) = places::received(self.registry, name, signer).await? {
+                return Ok(Some((received, true)));
+            }
         }
         let names = DeviceNames::load(self.registry).unwrap_or_default();
         let claimed = names.address(name.as_str());
         let saved = SavedShare::find(name.as_str())?
             .filter(|saved| claimed.is_none_or(|own| own == saved.device));
-        let Some(device) = claimed.filter(|_| is_private(self.registry, name)) else {
+        let Some(device) = claimed.filter(|_| has_private_readings(self.registry, name)) else {
             return Ok(saved.map(|saved| (saved, true)));
         };
         let gateway = local_endpoint(self.registry)?;

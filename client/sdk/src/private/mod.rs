@@ -5,4 +5,5 @@ pub mod chunks;
 pub mod gateway;
 pub(crate) mod opener;
 pub(crate) mod page;
+mod places;
 pub(crate) mod share;

@@ -103,6 +103,17 @@ impl MergedQuery {
         }
     }
 
+    /// Leaves out the private readings of the streams for which `has_public` has an answer, and so
+    /// the whole stream if that answer is false.
+    pub(crate) fn leave_private(&mut self, has_public: impl Fn(&str) -> Option<bool>) {
+        for (query, _) in &mut self.streams {
+            if let Some(has_public) = has_public(query.stream.as_str()) {
+                query.private.sealed = true;
+                query.is_complete |= !has_public;
+            }
+        }
+    }
+
     /// The query of each stream, sorted by name.
     pub fn queries(&self) -> impl Iterator<Item = &Query> {
         self.streams.iter().map(|(query, _)| query)

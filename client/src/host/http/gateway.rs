@@ -2,12 +2,16 @@
 
 mod commands;
 mod login;
+mod site;
 
 use bytes::Bytes;
 use reqwest::{Method, StatusCode, header::CONTENT_TYPE};
 use serde::{Serialize, de::DeserializeOwned};
 
-pub use self::login::{GatewayLogin, LoginError};
+pub use self::{
+    login::{GatewayLogin, LoginError},
+    site::{SiteAnswer, SiteRequest},
+};
 use super::{NodeClient, OCTETS, SUBMIT_TIMEOUT};
 use crate::{
     host::{Authorities, ClientError, transport::is_local},

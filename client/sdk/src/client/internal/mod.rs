@@ -9,8 +9,10 @@
 pub mod agreements;
 mod devices;
 mod grants;
+mod live;
 mod market;
 pub mod read;
+pub mod site;
 pub mod tail;
 pub mod wallet;
 
@@ -42,6 +44,13 @@ impl Client {
     #[must_use]
     pub fn with_consent(self, consent: Consent) -> Self {
         Self { consent: Some(consent), ..self }
+    }
+
+    /// A client with exactly these settings, which takes nothing from variables or a context.
+    #[doc(hidden)]
+    pub fn without_context(settings: Settings) -> Result<Self, Error> {
+        let node = settings.node_client()?;
+        Ok(Self::with_node(settings, node))
     }
 
     /// A client that only asks a gateway, and so cannot fail over the settings of a node.

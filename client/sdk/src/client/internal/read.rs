@@ -67,6 +67,7 @@ impl Internal<'_> {
         options: &ReadOptions,
         committee: Option<&Path>,
     ) -> Result<Query, Error> {
+        self.note_unproved(stream).await;
         self.client.query(stream, options).await?.with_proofs(committee).await
     }
 
@@ -106,6 +107,7 @@ impl Internal<'_> {
         committee: Option<&Path>,
         patience: Duration,
     ) -> Result<RangeFile, Error> {
+        self.flush_site().await;
         let mut client = self.client.clone();
         if let Some(file) = committee {
             client.node = client.node.with_committee_file(Some(file.to_owned()));

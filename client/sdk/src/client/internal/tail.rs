@@ -47,6 +47,8 @@ pub struct TailOptions {
     /// Returns sealed batches unopened.
     pub is_sealed: bool,
     pub series: SeriesSelector,
+    /// An account whose sealed batches are left out, because their readings arrive another way.
+    pub skips_sealed_of: Option<String>,
 }
 
 /// A reading with its selected values.
@@ -87,6 +89,10 @@ impl Internal<'_> {
             match event {
                 NodeEvent::Reading(reading) => {
                     is_inside_bundle = continues;
+                    let is_sealed = reading.content.content_type == ContentType::SEALED_BATCH.0;
+                    if is_sealed && options.skips_sealed_of.as_ref() == Some(&reading.issuer) {
+                        continue;
+                    }
                     let name = &reading.content.stream;
                     // A reading may lack its commit, so only the present signer counts.
                     if !selected.admit(name, &reading.issuer, u64::MAX, notes).await {

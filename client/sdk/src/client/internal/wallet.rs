@@ -16,6 +16,7 @@ use weft_core::{
     time::Span,
 };
 use weft_text::ids::ShortId;
+use weft_keys::Location;
 
 use super::Internal;
 use crate::{
@@ -86,6 +87,10 @@ impl Internal<'_> {
     /// Replaces the key of the account by that in `file`. The file that links the new key to the
     /// account is on disk before the transaction is sent, so no active key is unusable.
     pub async fn rotate(&self, file: &Path) -> Result<Rotation, Error> {
+        if self.client.key().is_some_and(|key| Location::of(key) == Location::Site) {
+            return Err(Error::usage("the site keeps this key, and could not sign with a new one")
+                .next("stop the site, run this with --key and its owner.key, and replace that file"));
+        }
         let node = &self.client.node;
         let notes = self.client.notes;
         let _turn = self.client.posts.lock().await;

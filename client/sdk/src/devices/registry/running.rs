@@ -52,7 +52,7 @@ pub(crate) fn find_registry(notes: Notes) -> (PathBuf, Option<Error>) {
         found.insert(SERVICE_REGISTRY.to_owned());
     }
     match Vec::from_iter(found).as_slice() {
-        [] => (nearby.into(), None),
+        [] => (nearby.into(), crate::site::finder::unusable_site()),
         [only] if !(is_closed && only == SERVICE_REGISTRY) => {
             notes.note(&format!("using {only} of the gateway; {DEVICES} selects another registry"));
             (only.into(), None)
@@ -67,6 +67,11 @@ pub(crate) fn find_registry(notes: Notes) -> (PathBuf, Option<Error>) {
             (nearby.into(), Some(Error::usage(cause).next(next)))
         }
     }
+}
+
+/// Whether a gateway of this user runs outside of a site.
+pub(crate) fn has_any() -> bool {
+    run_files().any(|file| RunFile::read(&file).is_some())
 }
 
 fn folder() -> Option<PathBuf> {

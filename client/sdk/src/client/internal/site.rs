@@ -1,0 +1,178 @@
+//! Internal operations of a site's owner: logins, partners and shares. Each is one request.
+
+use std::{fs, path::Path};
+
+use weft_core::time::Time;
+use weft_text::{
+    files::replace_file,
+    labels,
+    parse::{parse_expiry, parse_start},
+};
+
+use super::Internal;
+pub use crate::site::api::SiteReading;
+use crate::{
+    Error, NewGrant,
+    account::default_key_file,
+    argument::parse_optional,
+    files::contexts::{Context, Contexts},
+    site::{
+        SiteClient,
+        api::{
+            Changed, CodeRequest, EndedShares, IssuedCode, ListedLogin, ListedPartner, ListedShare,
+            LoginRequest, NewLogin, ShareRequest, SiteStatus,
+        },
+        code::SiteCode,
+        finder,
+    },
+};
+
+/// The result of [`Internal::log_in`].
+pub struct SavedLogin {
+    /// Name of the context.
+    pub context: String,
+    pub url: String,
+    /// False if a variable selects another context in this terminal.
+    pub is_active: bool,
+}
+
+impl Internal<'_> {
+    /// The site of the context, unless the client has another node or gateway.
+    pub fn site(&self) -> Option<SiteClient> {
+        SiteClient::of(&self.client.settings)
+    }
+
+    pub fn require_site(&self) -> Result<SiteClient, Error> {
+        self.site().ok_or_else(finder::missing)
+    }
+
+    pub async fn site_status(&self) -> Result<SiteStatus, Error> {
+        self.require_site()?.get(&["status"]).await
+    }
+
+    /// The site chooses a name for an empty `name`.
+    pub async fn new_login_code(
+        &self,
+        name: String,
+        host: Option<String>,
+    ) -> Result<IssuedCode, Error> {
+        let request = CodeRequest { name, host, ..CodeRequest::default() };
+        self.require_site()?.post(&["login-codes"], &request).await
+    }
+
+    /// Uses a login code, and saves and selects the context of its site.
+    pub async fn log_in(&self, code: &str) -> Result<SavedLogin, Error> {
+        let code: SiteCode = code.parse()?;
+        if code.network.is_some() {
+            return Err(Error::usage("this is the ticket of a partner, and no login code")
+                .next("start your own site with `weft up --join TICKET`"));
+        }
+        // Before the code is used up.
+        let folder = default_key_file()?.with_file_name("authorities");
+        fs::create_dir_all(&folder)
+            .map_err(|error| Error::failed(error).during(folder.display()))?;
+        Contexts::load()?;
+
+        let reached = code.reach().await?;
+        let request = LoginRequest { secret: code.secret_text() };
+        let login: NewLogin = reached.site.post(&["logins"], &request).await?;
+        let id = data_encoding::HEXLOWER.encode(code.authority.split_at(8).0);
+        let ca = folder.join(format!("{id}.pem"));
+        replace_file(&ca, &reached.authority)?;
+        let url = reached.site.url().to_owned();
+        let network = reached.client.site_node().tips().await.ok().map(|tips| tips.kind);
+        let context =
+            Context { ca: Some(ca.clone()), network, ..Context::of_site(&url, &login.token) };
+        let site = parse_name(&login.site)?;
+        Contexts::update(|all| {
+            let name = free_name(all, site, &ca, &id);
+            all.contexts.insert(name.clone(), context);
+            all.selected = Some(name.clone());
+            Ok(SavedLogin { context: name, url, is_active: all.active_name() == all.selected })
+        })
+    }
+
+    pub async fn logins(&self) -> Result<Vec<ListedLogin>, Error> {
+        self.require_site()?.get(&["logins"]).await
+    }
+
+    pub async fn end_login(&self, name: &str) -> Result<ListedLogin, Error> {
+        self.require_site()?.delete(&["logins", &parse_name(name)?], &[]).await
+    }
+
+    pub async fn invite(
+        &self,
+        name: String,
+        host: Option<String>,
+        until: Option<Time>,
+        balance: Option<u64>,
+    ) -> Result<IssuedCode, Error> {
+        let request = CodeRequest { name, host, until: until.map(Time::as_millis), balance };
+        self.require_site()?.post(&["tickets"], &request).await
+    }
+
+    pub async fn partners(&self) -> Result<Vec<ListedPartner>, Error> {
+        self.require_site()?.get(&["partners"]).await
+    }
+
+    /// Ends a partner's ticket, connection and shares.
+    pub async fn remove_partner(&self, name: &str) -> Result<EndedShares, Error> {
+        let site = self.require_site()?;
+        Ok(self.noted(site.delete(&["partners", &parse_name(name)?], &[]).await?))
+    }
+
+    /// Shares the device of `grant` with the partner `grant.to`. Uses only these two, the span, and
+    /// the commands.
+    pub async fn share(&self, grant: NewGrant) -> Result<ListedShare, Error> {
+        let since = parse_optional("since", grant.since.as_deref(), parse_start)?;
+        let until = parse_optional("until", grant.until.as_deref(), parse_expiry)?;
+        let request = ShareRequest {
+            device: grant.device.unwrap_or_default(),
+            with: grant.to,
+            since: since.map(Time::as_millis),
+            until: until.map(Time::as_millis),
+            commands: grant.command,
+        };
+        Ok(self.noted(self.require_site()?.post(&["shares"], &request).await?))
+    }
+
+    pub async fn shares(&self) -> Result<Vec<ListedShare>, Error> {
+        self.require_site()?.get(&["shares"]).await
+    }
+
+    /// Ends the suspension of all Grants after a restore.
+    pub async fn confirm_shares(&self) -> Result<Vec<ListedShare>, Error> {
+        self.require_site()?.post(&["shares", "confirmation"], &()).await
+    }
+
+    /// Ends the shares of `device` with one partner, or with all.
+    pub async fn end_shares(&self, device: &str, with: Option<&str>) -> Result<EndedShares, Error> {
+        let mut query = vec![("device", device.to_owned())];
+        query.extend(with.map(|partner| ("with", partner.to_owned())));
+        Ok(self.noted(self.require_site()?.delete(&["shares"], &query).await?))
+    }
+
+    /// Lets a site post its waiting private readings. Gives a note if they do not become final.
+    pub async fn flush_site(&self) {
+        if let Some(site) = self.site()
+            && let Err(error) = site.post::<()>(&["flush"], &()).await
+        {
+            self.client.notes.note(&format!("note: {}", error.cause()));
+        }
+    }
+
+    fn noted<T>(&self, changed: Changed<T>) -> T {
+        changed.notes.iter().for_each(|note| self.client.notes.note(note));
+        changed.value
+    }
+}
+
+fn parse_name(name: &str) -> Result<String, Error> {
+    labels::parse_name(name).map_err(|cause| Error::usage(format!("invalid name: {cause}")))
+}
+
+/// The name of the site, unless a context of something else has that name.
+fn free_name(all: &Contexts, site: String, ca: &Path, id: &str) -> String {
+    let is_taken = all.contexts.get(&site).is_some_and(|old| old.ca.as_deref() != Some(ca));
+    if is_taken { format!("{site}-{id:.4}") } else { site }
+}

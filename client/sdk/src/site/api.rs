@@ -1,0 +1,323 @@
+//! JSON types of the routes below `/site/v1`, for the site and for its clients.
+//!
+//! Times are in ms since the Unix epoch, amounts in base units, and bytes in hexadecimal.
+
+use serde::{Deserialize, Serialize};
+use weft_client::host::{
+    FixedPeer,
+    content::{Decoded, foreign},
+};
+use weft_text::format::date;
+
+use crate::{Error, ErrorKind};
+
+/// A refusal: a problem document (RFC 9457) with the parts of an [`Error`].
+#[derive(Serialize, Deserialize)]
+pub struct SiteProblem {
+    pub status: u16,
+    pub code: String,
+    pub detail: String,
+    pub next: Option<String>,
+    /// The exit code of a command with this error.
+    pub exit: u8,
+}
+
+/// Answer of `GET /status`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct SiteStatus {
+    pub name: String,
+    /// Address of the owner's account.
+    pub owner: String,
+    pub balance: u64,
+    /// Address of the account that signs the readings.
+    pub gateway: String,
+    /// Names and IP addresses at which other machines reach the site.
+    pub hosts: Vec<String>,
+    pub ports: SitePorts,
+    /// Whether the network has started, and a site that has joined has got its starting balance.
+    pub usable: bool,
+    /// Acknowledged messages that are in no transaction yet.
+    pub waiting: u64,
+    /// Time of the newest commit, if the ledger stands still.
+    pub stalled_since: Option<u64>,
+    /// Problems that need the owner, each with its next step.
+    pub warnings: Vec<String>,
+}
+
+/// The ports of a site. The last three are UDP ports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SitePorts {
+    pub http: u16,
+    pub https: u16,
+    pub mqtt: u16,
+    pub mqtts: u16,
+    pub coap: u16,
+    /// For the nodes of partners.
+    pub peers: u16,
+    /// For the readers of shared devices.
+    pub readers: u16,
+}
+
+/// Answer of `GET /keys/{name}`.
+#[derive(Serialize, Deserialize)]
+pub struct SiteKey {
+    /// The encoded public key.
+    pub key: String,
+    pub account: String,
+}
+
+/// Request and answer of `POST /keys/{name}/signatures`: the message, and then its signature.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct HexBytes {
+    pub bytes: String,
+}
+
+/// Request of `POST /counts`.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct CountRequest {
+    pub streams: Vec<String>,
+}
+
+/// Request of `POST /readings/search`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct ReadingsRequest {
+    /// A name or a pattern.
+    pub stream: String,
+    pub since: Option<u64>,
+    /// Exclusive.
+    pub until: Option<u64>,
+    /// Only so many of the newest readings of each stream.
+    pub last: Option<u32>,
+    /// Whether `last` applies to each set of tags.
+    pub per_series: bool,
+    pub tags: Vec<(String, String)>,
+    pub fields: Vec<String>,
+}
+
+/// The private readings of the site's own devices.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct ReadingsPage {
+    /// The private streams that match, also those without a selected reading.
+    pub streams: Vec<LiveStream>,
+    /// By stream, and then by time.
+    pub readings: Vec<SiteReading>,
+    /// As in [`SiteStatus`].
+    pub stalled_since: Option<u64>,
+}
+
+/// A stream with private readings.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct LiveStream {
+    pub name: String,
+    /// Whether the ledger can have public readings of this stream too.
+    pub has_public: bool,
+    /// Start and end of each span in the range that the owner has erased.
+    pub erased: Vec<(u64, u64)>,
+}
+
+/// A reading that is on the disk of the site.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct SiteReading {
+    #[serde(flatten)]
+    pub decoded: Decoded,
+    pub stream: String,
+    /// Whether the ledger has made the reading final.
+    pub proved: bool,
+}
+
+/// A line of `GET /readings/feed`. A line without readings shows that the site still runs.
+#[derive(Serialize, Deserialize)]
+pub struct FeedLine {
+    /// The value of `after` that continues behind this line.
+    pub position: String,
+    pub readings: Vec<SiteReading>,
+}
+
+/// Request of `POST /login-codes` and of `POST /tickets`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct CodeRequest {
+    /// The name of the login or of the partner.
+    pub name: String,
+    /// The end of the code's validity.
+    pub until: Option<u64>,
+    /// For a ticket: the starting balance of the partner.
+    pub balance: Option<u64>,
+    /// The name or IP address at which the receiver reaches the site.
+    pub host: Option<String>,
+}
+
+/// A new ticket or login code. Nobody can show it again.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct IssuedCode {
+    pub name: String,
+    pub code: String,
+    pub until: u64,
+    pub balance: u64,
+    pub hosts: Vec<String>,
+    pub ports: SitePorts,
+}
+
+/// Request of `POST /logins`.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct LoginRequest {
+    pub secret: String,
+}
+
+/// Answer of `POST /logins`.
+#[derive(Serialize, Deserialize)]
+pub struct NewLogin {
+    /// Name of the site.
+    pub site: String,
+    pub token: String,
+}
+
+/// An entry of `GET /logins`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ListedLogin {
+    pub name: String,
+    pub created: u64,
+}
+
+/// The public facts of a site, which two partners exchange.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SiteCard {
+    /// Address of the owner's account.
+    pub owner: String,
+    /// Address of the account that signs the readings.
+    pub gateway: String,
+    /// The encoded public key of the node.
+    pub node_key: String,
+    /// The node, for peers.
+    pub node: FixedPeer,
+    /// The endpoint for the readers of shared devices.
+    pub readers: FixedPeer,
+}
+
+/// Request of `POST /partners`.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct JoinRequest {
+    pub secret: String,
+    pub card: SiteCard,
+}
+
+/// Answer of `POST /partners`.
+#[derive(Serialize, Deserialize)]
+pub struct Welcome {
+    /// Name of the inviting site.
+    pub name: String,
+    /// The name that the inviting site has for the new partner.
+    pub partner: String,
+    pub card: SiteCard,
+    /// The starting balance, which the inviting site sends.
+    pub balance: u64,
+}
+
+/// An entry of `GET /partners`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ListedPartner {
+    pub name: String,
+    /// `None` until the partner has used its ticket.
+    pub card: Option<SiteCard>,
+    /// The end of an open ticket.
+    pub invited_until: Option<u64>,
+    pub connected: bool,
+}
+
+/// Request of `POST /shares`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct ShareRequest {
+    pub device: String,
+    /// Name of the partner.
+    pub with: String,
+    /// The earliest reading that the share opens. The default is now.
+    pub since: Option<u64>,
+    pub until: Option<u64>,
+    /// A name or pattern of the commands that the partner may send too.
+    pub commands: Option<String>,
+}
+
+/// All Grants on one device between the site and one partner.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ListedShare {
+    /// The name under which the owner has published the device.
+    pub device: String,
+    /// Address of the device.
+    pub address: String,
+    pub partner: String,
+    /// Whether the partner owns the device.
+    pub received: bool,
+    /// Whether the share opens nothing until the owner confirms it after a restore.
+    pub suspended: bool,
+    /// The earliest reading that the share opens; 0 for all history, and `None` for no readings.
+    pub since: Option<u64>,
+    pub until: Option<u64>,
+    pub commands: Option<String>,
+    pub grants: Vec<String>,
+}
+
+/// The result of a change that can take effect in part.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Changed<T> {
+    #[serde(flatten)]
+    pub value: T,
+    /// What the owner should know, each with its next step.
+    pub notes: Vec<String>,
+}
+
+/// Answer of the routes that end shares or a partnership.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct EndedShares {
+    pub ended: Vec<ListedShare>,
+}
+
+impl ListedShare {
+    /// The readings that the share opens, for people.
+    pub fn period(&self) -> String {
+        let start = match self.since {
+            None => "no readings".to_owned(),
+            Some(0) => "all readings".to_owned(),
+            Some(since) => format!("readings from {}", date(since)),
+        };
+        start + &self.until.map(|until| format!(" until {}", date(until))).unwrap_or_default()
+    }
+}
+
+impl From<&Error> for SiteProblem {
+    fn from(error: &Error) -> Self {
+        let (status, code) = match error.kind() {
+            ErrorKind::Usage => (400, "parameter"),
+            ErrorKind::NotFound => (404, "not_found"),
+            ErrorKind::Refused if error.code() == Some("login") => (401, "login"),
+            ErrorKind::Refused | ErrorKind::NotProven => (409, "refused"),
+            ErrorKind::Unreachable => (503, "unavailable"),
+            ErrorKind::Failed => (500, "failed"),
+        };
+        Self {
+            status,
+            code: error.code().unwrap_or(code).to_owned(),
+            detail: error.cause().to_owned(),
+            next: error.next_step().map(str::to_owned),
+            exit: error.kind() as u8,
+        }
+    }
+}
+
+impl From<SiteProblem> for Error {
+    fn from(SiteProblem { code, detail, next, exit, .. }: SiteProblem) -> Self {
+        use ErrorKind::{Failed, NotFound, NotProven, Refused, Unreachable, Usage};
+        let mut kinds = [Usage, Unreachable, Refused, NotFound, NotProven].into_iter();
+        let kind = kinds.find(|kind| *kind as u8 == exit).unwrap_or(Failed);
+        // The inviting site is a stranger to the program that joins it.
+        let line = |text: &str| foreign::line(text).into_owned();
+        let error = Self::new(kind, line(&detail)).with_code(&line(&code));
+        next.iter().fold(error, |error, next| error.next(line(next)))
+    }
+}

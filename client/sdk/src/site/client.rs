@@ -1,0 +1,201 @@
+//! Client of the routes below `/site/v1`.
+//!
+//! Invariant: a login crosses a network only inside of TLS, and only to the URL of its context.
+
+use std::{path::Path, thread, time::Duration};
+
+use serde::{Serialize, de::DeserializeOwned};
+use tokio::time::{sleep, timeout};
+use weft_client::host::{ClientError, GatewayClient, SiteAnswer, SiteRequest};
+
+use super::api::{FeedLine, SiteProblem, SiteReading};
+use crate::{Error, ErrorKind, Notes, Settings, devices::registry::remote, files::contexts};
+
+/// Limit of a request. A change waits up to a minute for each of its transactions.
+const REQUEST_TIME: Duration = Duration::from_secs(200);
+
+/// Silence after which a feed counts as lost. A site sends a line every 10 s.
+const SILENCE_MAX: Duration = Duration::from_secs(30);
+
+/// Pause before a feed connects again.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+/// Maximum length of a line of a feed, in bytes.
+const LINE_BYTES_MAX: usize = 64 << 20;
+
+/// A site, with the login of its owner or without one.
+#[derive(Clone, Debug)]
+pub struct SiteClient(GatewayClient);
+
+/// The new private readings of a site. Each one arrives once, also across lost connections.
+pub struct SiteFeed {
+    site: SiteClient,
+    stream: String,
+    position: Option<String>,
+    answer: Option<SiteAnswer>,
+    buffer: Vec<u8>,
+    notes: Notes,
+}
+
+impl SiteClient {
+    pub const fn new(client: GatewayClient) -> Self {
+        Self(client)
+    }
+
+    /// The site of the context, unless `settings` select another node or gateway.
+    pub fn of(settings: &Settings) -> Option<Self> {
+        let context = contexts::active().ok()?;
+        let (url, token) = context.site()?;
+        let has_other_node = settings.nodes.as_deref().is_some_and(|nodes| nodes != url);
+        let has_other_gateway = settings.devices.as_deref().is_some_and(|it| it != Path::new(url));
+        if has_other_node || has_other_gateway {
+            return None;
+        }
+        let settings = Settings { ca_file: context.ca.clone(), ..Settings::default() };
+        Some(Self(remote::client(Path::new(url), &settings).ok()?.with_token(token)))
+    }
+
+    /// Makes a request of the context's site for code that cannot await, also inside of a runtime.
+    pub(crate) fn blocking<T: Send>(
+        call: impl AsyncFnOnce(&Self) -> Result<T, Error> + Send,
+    ) -> Result<T, Error> {
+        let run = || {
+            let site = Self::of(&Settings::default()).ok_or_else(super::finder::missing)?;
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            runtime.map_err(Error::failed)?.block_on(call(&site))
+        };
+        let ended = thread::scope(|scope| scope.spawn(run).join());
+        ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    }
+
+    pub fn url(&self) -> &str {
+        self.0.url()
+    }
+
+    pub fn host(&self) -> &str {
+        self.0.host()
+    }
+
+    pub async fn get<T: DeserializeOwned>(&self, path: &[&str]) -> Result<T, Error> {
+        self.call("GET", path, &[], None).await
+    }
+
+    pub async fn post<T: DeserializeOwned>(
+        &self,
+        path: &[&str],
+        body: &(impl Serialize + Sync),
+    ) -> Result<T, Error> {
+        let body = serde_json::to_vec(body).map_err(Error::usage)?;
+        self.call("POST", path, &[], Some(body)).await
+    }
+
+    pub async fn delete<T: DeserializeOwned>(
+        &self,
+        path: &[&str],
+        query: &[(&'static str, String)],
+    ) -> Result<T, Error> {
+        self.call("DELETE", path, query, None).await
+    }
+
+    /// Starts a download without a limit of time.
+    pub async fn download(
+        &self,
+        path: &[&str],
+        query: &[(&'static str, String)],
+    ) -> Result<SiteAnswer, Error> {
+        self.send(SiteRequest { method: "GET", path, query, body: None, timeout: None }).await
+    }
+
+    /// Follows the private streams that match `stream`, from the return of this call on.
+    pub async fn feed(&self, stream: &str, notes: Notes) -> Result<SiteFeed, Error> {
+        let site = self.clone();
+        let stream = stream.to_owned();
+        let mut feed =
+            SiteFeed { site, stream, position: None, answer: None, buffer: Vec::new(), notes };
+        // The first line has only the position.
+        feed.next_line().await?;
+        Ok(feed)
+    }
+
+    async fn call<T: DeserializeOwned>(
+        &self,
+        method: &'static str,
+        path: &[&str],
+        query: &[(&'static str, String)],
+        body: Option<Vec<u8>>,
+    ) -> Result<T, Error> {
+        let request = SiteRequest { method, path, query, body, timeout: Some(REQUEST_TIME) };
+        let bytes = self.send(request).await?.bytes().await.map_err(|error| self.failure(error))?;
+        serde_json::from_slice(&bytes).map_err(|error| self.not_a_site(error))
+    }
+
+    async fn send(&self, request: SiteRequest<'_>) -> Result<SiteAnswer, Error> {
+        let answer = self.0.site_request(request).await.map_err(|error| self.failure(error))?;
+        let status = answer.status();
+        if (200..300).contains(&status) {
+            return Ok(answer);
+        }
+        let bytes = answer.bytes().await.map_err(|error| self.failure(error))?;
+        Err(match serde_json::from_slice::<SiteProblem>(&bytes) {
+            Ok(problem) => problem.into(),
+            Err(_) => self.not_a_site(format!("status {status}")),
+        })
+    }
+
+    /// Converts the error of a request to this site.
+    pub fn failure(&self, error: ClientError) -> Error {
+        let ClientError::Unreachable { reason, .. } = error else { return error.into() };
+        let cause = format!("cannot reach the site at {}: {reason}", self.url());
+        Error::new(ErrorKind::Unreachable, cause)
+            .next("check that `weft up` runs there; after a new address, run `weft login` again")
+    }
+
+    fn not_a_site(&self, cause: impl std::fmt::Display) -> Error {
+        Error::new(ErrorKind::Unreachable, format!("{} answers as no site: {cause}", self.url()))
+            .next("check that `weft up` runs there, in this or a later version")
+    }
+}
+
+impl SiteFeed {
+    /// Returns the readings of the next message. Waits for a lost site. Cancel safe.
+    pub async fn next(&mut self) -> Result<Vec<SiteReading>, Error> {
+        loop {
+            match self.next_line().await {
+                Ok(readings) if readings.is_empty() => {}
+                Err(error) if error.kind() == ErrorKind::Unreachable => {
+                    self.answer = None;
+                    self.buffer.clear();
+                    self.notes.note(&format!("waiting: {}", error.cause()));
+                    sleep(RETRY_PAUSE).await;
+                }
+                result => return result,
+            }
+        }
+    }
+
+    async fn next_line(&mut self) -> Result<Vec<SiteReading>, Error> {
+        loop {
+            if let Some(end) = self.buffer.iter().position(|byte| *byte == b'\n') {
+                let line = Vec::from_iter(self.buffer.drain(..=end));
+                let line = serde_json::from_slice::<FeedLine>(&line);
+                let line = line.map_err(|error| self.site.not_a_site(error))?;
+                self.position = Some(line.position);
+                return Ok(line.readings);
+            }
+            let answer = match &mut self.answer {
+                Some(answer) => answer,
+                None => {
+                    let mut query = vec![("stream", self.stream.clone())];
+                    query.extend(self.position.clone().map(|position| ("after", position)));
+                    self.answer.insert(self.site.download(&["readings", "feed"], &query).await?)
+                }
+            };
+            match timeout(SILENCE_MAX, answer.next_bytes()).await {
+                Ok(Ok(Some(bytes))) if self.buffer.len() < LINE_BYTES_MAX => {
+                    self.buffer.extend(bytes);
+                }
+                _ => return Err(Error::new(ErrorKind::Unreachable, "the feed of the site ended")),
+            }
+        }
+    }
+}

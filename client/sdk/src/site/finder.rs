@@ -1,0 +1,165 @@
+//! Finder: the running site of this user or machine, for commands without a selected context.
+//!
+//! Invariant: the local login goes only to a port that the site holds at this moment. A command that
+//! selects a node, or runs beside another gateway, finds no site, and so works as it did before.
+
+use std::{
+    collections::BTreeSet,
+    env, fs, io,
+    path::{Path, PathBuf},
+    sync::atomic::{AtomicBool, Ordering},
+};
+
+use data_encoding::HEXLOWER;
+use weft_client::host::{Authorities, GatewayClient};
+use weft_keys::account_file::user_folder;
+use weft_registry::RunFile;
+
+use super::{SiteClient, api::SiteStatus, code::fingerprint};
+use crate::{
+    Error, ErrorKind,
+    devices::{names::nearby_registry, registry::running},
+    files::contexts::{self, Context},
+};
+
+/// Variable with the folder of a site.
+pub const VARIABLE: &str = "WEFT_SITE";
+
+/// Folder of the site of the shipped systemd unit.
+pub const SERVICE_FOLDER: &str = "/var/lib/weft-site";
+
+/// File with the settings, which marks a folder as that of a site.
+pub const SETTINGS_FILE: &str = "site.toml";
+
+/// [`RunFile`] with the URL of the running site.
+pub const URL_FILE: &str = "site.url";
+
+/// File with the login of the users who can read the folder.
+pub const LOGIN_FILE: &str = "local.token";
+
+static IS_OFF: AtomicBool = AtomicBool::new(false);
+
+/// Lets this process find no site. Must precede the first use of the context.
+pub fn ignore_sites() {
+    IS_OFF.store(true, Ordering::Relaxed);
+}
+
+/// The folder of `weft up` without `--dir`.
+pub fn default_folder() -> Option<PathBuf> {
+    let set = |name| env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
+    let data = set("XDG_DATA_HOME").or_else(|| Some(set("HOME")?.join(".local/share")));
+    Some(data.or_else(|| set("LOCALAPPDATA"))?.join("weft").join("site"))
+}
+
+/// Notes that this user has a site in `folder`, an absolute path. Does nothing without a home.
+pub fn remember(folder: &Path) {
+    let Some((list, text)) = list_folder().zip(folder.to_str()) else { return };
+    let name = HEXLOWER.encode(fingerprint(text).split_at(8).0);
+    let _ = fs::create_dir_all(&list);
+    let _ = weft_durable::replace_file(&list.join(name), text.as_bytes());
+}
+
+/// The folders of the sites that this user can open: that of [`VARIABLE`], or else all known ones.
+pub fn folders() -> Vec<PathBuf> {
+    if let Some(folder) = selected_folder() {
+        return vec![folder];
+    }
+    let entries = list_folder().and_then(|list| fs::read_dir(list).ok()).into_iter().flatten();
+    let listed = entries.filter_map(|entry| weft_durable::read_text(entry.ok()?.path()).ok());
+    let all = BTreeSet::from_iter(listed.chain([SERVICE_FOLDER.to_owned()]).map(PathBuf::from));
+    all.into_iter().filter(|folder| folder.join(SETTINGS_FILE).exists()).collect()
+}
+
+/// The context of the site in `folder`; `None` unless it runs and this user can read its login.
+pub fn context_of(folder: &Path) -> Option<Context> {
+    let url = RunFile::read_local(&folder.join(URL_FILE))?;
+    let login = weft_durable::read_text(folder.join(LOGIN_FILE)).ok()?;
+    Some(Context::of_site(&url, login.trim()))
+}
+
+/// The status of the site that runs in `folder`, whatever the context is.
+pub async fn status_of(folder: &Path) -> Result<SiteStatus, Error> {
+    client_of(folder)?.get(&["status"]).await
+}
+
+/// The client of the site that runs in `folder`, whatever the context is.
+pub fn client_of(folder: &Path) -> Result<SiteClient, Error> {
+    let context = context_of(folder).unwrap_or_default();
+    let stopped = || Error::failed(format!("no site runs in {}", folder.display()));
+    let (url, login) = context.site().ok_or_else(stopped)?;
+    let client = GatewayClient::new(url, Authorities::default())?.with_token(login);
+    Ok(SiteClient::new(client))
+}
+
+/// The context of the one running site.
+pub(crate) fn running_context() -> Result<Option<Context>, Error> {
+    if !is_wanted() {
+        return Ok(None);
+    }
+    let found = folders().into_iter().filter_map(|dir| Some((context_of(&dir)?, dir)));
+    let mut found = Vec::from_iter(found);
+    if found.len() > 1 {
+        let folders = Vec::from_iter(found.iter().map(|(_, dir)| dir.display().to_string()));
+        return Err(Error::usage(format!("several sites run: {}", folders.join(", ")))
+            .next(format!("select one with {VARIABLE}=FOLDER")));
+    }
+    Ok(found.pop().map(|(context, _)| context))
+}
+
+/// The error for a command that is meant for a site which it cannot use. Such a command must create
+/// no key and no registry. `None` if the user has no site, or works with something else.
+pub fn unusable_site() -> Option<Error> {
+    if !is_wanted() || !contexts::is_absent() || running::has_any() {
+        return None;
+    }
+    let other = format!("for another network, pass --node, or set {}=", contexts::VARIABLE);
+    let service = Path::new(SERVICE_FOLDER);
+    let denied = |folder: &Path| {
+        let found = folder.join(SETTINGS_FILE).try_exists();
+        found.is_err_and(|it| it.kind() == io::ErrorKind::PermissionDenied) && folder.exists()
+    };
+    let stopped = folders().into_iter().next().filter(|folder| !denied(folder));
+    if let Some(folder) = stopped {
+        let start = match folder == service {
+            true => "`sudo systemctl start weft-site`".to_owned(),
+            false => format!("`weft up --dir {}`", folder.display()),
+        };
+        let cause = format!("the site in {} does not run", folder.display());
+        return Some(
+            Error::new(ErrorKind::Unreachable, cause)
+                .next(format!("start it with {start}; {other}")),
+        );
+    }
+    let closed = selected_folder().unwrap_or_else(|| service.to_owned());
+    denied(&closed).then(|| {
+        Error::usage(format!("this user is not logged in to the site in {}", closed.display()))
+            .next(format!("run `weft login $(sudo weft login --new)` once; {other}"))
+    })
+}
+
+/// The error for an operation that only a site has.
+pub fn missing() -> Error {
+    unusable_site().unwrap_or_else(|| {
+        Error::usage("this needs a site, and none is selected").next(
+            "start one with `weft up`, or log in with `weft login CODE`; omit --node and --devices",
+        )
+    })
+}
+
+fn is_wanted() -> bool {
+    let has_node = env::var_os("WEFT_NODE").is_some_and(|node| !node.is_empty());
+    let has_gateway_here = || running::url_of(nearby_registry()).is_some();
+    !IS_OFF.load(Ordering::Relaxed)
+        && !has_node
+        && env::var_os(contexts::VARIABLE).is_none()
+        && (selected_folder().is_some() || !has_gateway_here())
+}
+
+/// The folder that [`VARIABLE`] names.
+pub fn selected_folder() -> Option<PathBuf> {
+    env::var_os(VARIABLE).filter(|folder| !folder.is_empty()).map(PathBuf::from)
+}
+
+fn list_folder() -> Option<PathBuf> {
+    Some(user_folder()?.join("sites"))
+}

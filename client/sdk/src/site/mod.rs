@@ -1,0 +1,18 @@
+//! Sites, as their owner's programs see them: the API, the login, and the key that the site keeps.
+//!
+//! A site is one process with node, gateway and the owner's account (docs/spec/site.md). Its context
+//! has one URL for node and gateway, the login as operator token, and the key `site:owner`.
+
+pub mod api;
+mod client;
+pub mod code;
+pub mod finder;
+pub(crate) mod key;
+
+pub use self::{
+    client::{SiteClient, SiteFeed},
+    key::{NODE_KEY, OWNER_KEY},
+};
+
+/// Start of each login token. No other kind of token has it.
+pub const LOGIN_PREFIX: &str = "login_";
