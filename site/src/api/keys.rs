@@ -1,0 +1,46 @@
+//! Keys of the site: the owner's commands sign with them, from any machine with a login.
+
+use std::sync::Arc;
+
+use axum::{
+    Json,
+    extract::{Path, State},
+};
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
+use weft_core::{codec::Encode as _, keys::Sign as _};
+use weft_keys::Key;
+use weft_sdk::{
+    Error, ErrorKind,
+    site::api::{HexBytes, SiteKey},
+};
+
+use super::{Answer, JsonBody};
+use crate::site::Site;
+
+pub(super) async fn show(
+    State(site): State<Arc<Site>>,
+    Path(name): Path<String>,
+) -> Answer<SiteKey> {
+    let key = open(&site, &name)?;
+    let account = key.signs_for().text(site.plan.kind);
+    Ok(Json(SiteKey { key: HEXLOWER.encode(&key.public_key().to_bytes()), account }))
+}
+
+pub(super) async fn sign(
+    State(site): State<Arc<Site>>,
+    Path(name): Path<String>,
+    JsonBody(message): JsonBody<HexBytes>,
+) -> Answer<HexBytes> {
+    let message = HEXLOWER_PERMISSIVE.decode(message.bytes.as_bytes());
+    let message = message.map_err(|error| Error::usage(format!("invalid bytes: {error}")))?;
+    let signature = open(&site, &name)?.sign(&message).map_err(Error::failed)?;
+    Ok(Json(HexBytes { bytes: HEXLOWER.encode(signature.as_bytes()) }))
+}
+
+fn open(site: &Site, name: &str) -> Result<Key, Error> {
+    match name {
+        "owner" => Ok(weft_keys::open(&site.plan.owner_key)?),
+        "node" => Ok(weft_keys::open(&site.plan.node_key)?),
+        _ => Err(Error::new(ErrorKind::NotFound, "a site has the keys owner and node")),
+    }
+}

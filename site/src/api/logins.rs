@@ -1,0 +1,144 @@
+//! Logins of the owner, and the codes that lead to a login or to a partnership.
+
+use std::sync::Arc;
+
+use axum::{
+    Json,
+    extract::{Path, State},
+};
+use data_encoding::HEXLOWER;
+use weft_client::host::machine_time;
+use weft_registry::TokenHash;
+use weft_sdk::{
+    Error, ErrorKind,
+    site::{
+        LOGIN_PREFIX,
+        api::{CodeRequest, IssuedCode, ListedLogin, LoginRequest, NewLogin},
+        code::{InvitingNetwork, SiteCode, fingerprint, is_host},
+    },
+};
+use weft_text::labels::parse_name;
+
+use super::{Answer, JsonBody, Refusal};
+use crate::{
+    access::{Login, OpenCode, take_code},
+    folder::cannot_use,
+    site::{Site, new_secret},
+    tls,
+};
+
+/// Default validity of a login code, in ms.
+const LOGIN_CODE_MS: u64 = 15 * 60_000;
+
+/// Longest validity of any code, in ms.
+const CODE_MS_MAX: u64 = 366 * 86_400_000;
+
+pub(super) async fn authority(State(site): State<Arc<Site>>) -> Result<String, Refusal> {
+    Ok(read_authority(&site)?)
+}
+
+pub(super) async fn issue_code(
+    State(site): State<Arc<Site>>,
+    JsonBody(mut request): JsonBody<CodeRequest>,
+) -> Answer<IssuedCode> {
+    let known = site.access.get();
+    if request.name.is_empty() {
+        let is_free = |name: &String| {
+            !known.logins.contains_key(name) && !known.login_codes.contains_key(name)
+        };
+        request.name = (1..).map(|it| format!("login-{it}")).find(is_free).unwrap_or_default();
+    }
+    request.until.get_or_insert(machine_time().as_millis() + LOGIN_CODE_MS);
+    request.balance = Some(0);
+    let (issued, code) = new_code(&site, &request, None)?;
+    site.access.update(|access| Ok(access.login_codes.insert(request.name, code)))?;
+    Ok(Json(issued))
+}
+
+/// A login replaces an earlier one of its name.
+pub(super) async fn log_in(
+    State(site): State<Arc<Site>>,
+    JsonBody(request): JsonBody<LoginRequest>,
+) -> Answer<NewLogin> {
+    let token = format!("{LOGIN_PREFIX}{}", new_secret()?.as_str());
+    let login =
+        Login { token: TokenHash::of(token.as_bytes()), created: machine_time().as_millis() };
+    site.access.update(|access| {
+        let (name, _) = take_code(&mut access.login_codes, &request.secret)?;
+        tracing::info!(login = name, "the owner has logged in");
+        Ok(access.logins.insert(name, login))
+    })?;
+    Ok(Json(NewLogin { site: site.name().to_owned(), token }))
+}
+
+pub(super) async fn list(State(site): State<Arc<Site>>) -> Json<Vec<ListedLogin>> {
+    let listed = |(name, login): (&String, &Login)| ListedLogin {
+        name: name.clone(),
+        created: login.created,
+    };
+    Json(site.access.get().logins.iter().map(listed).collect())
+}
+
+pub(super) async fn end(
+    State(site): State<Arc<Site>>,
+    Path(name): Path<String>,
+) -> Answer<ListedLogin> {
+    let created = site.access.update(|access| {
+        let code = access.login_codes.remove(&name).map(|_| 0);
+        access.logins.remove(&name).map(|login| login.created).or(code).ok_or_else(|| {
+            Error::new(ErrorKind::NotFound, format!("the site has no login {name:?}"))
+                .next("`weft login --list` shows the names")
+        })
+    })?;
+    Ok(Json(ListedLogin { name, created }))
+}
+
+/// Creates a code for its receiver, and the entry for the site. A ticket has a `network`.
+pub(super) fn new_code(
+    site: &Site,
+    request: &CodeRequest,
+    network: Option<InvitingNetwork>,
+) -> Result<(IssuedCode, OpenCode), Error> {
+    let settings = site.settings()?;
+    let name = parse_name(&request.name);
+    let name = name.map_err(|cause| Error::usage(format!("invalid name: {cause}")))?;
+    let now = machine_time().as_millis();
+    let until = request.until.filter(|until| (now..=now + CODE_MS_MAX).contains(until));
+    let until = until.ok_or_else(|| Error::usage("a code must end within the next 366 days"))?;
+
+    let mut hosts = site.hosts();
+    if let Some(host) = &request.host {
+        if !is_host(host) {
+            return Err(Error::usage(format!("invalid host {host:?}"))
+                .next("write a name or an IP address, without a scheme and a port"));
+        }
+        site.access.update(|access| Ok(access.hosts.insert(host.clone())))?;
+        hosts = vec![host.clone()];
+    } else if network.is_none() {
+        // Another user of this machine then keeps its login over a new address.
+        hosts.insert(0, "127.0.0.1".to_owned());
+        hosts.dedup();
+    }
+    let named = site.access.get().hosts.iter().chain(&settings.host).cloned().collect::<Vec<_>>();
+    tls::renew(&site.plan.folder, &named)?;
+
+    let text = new_secret()?;
+    let secret = HEXLOWER.decode(text.as_str().as_bytes()).ok().and_then(|it| it.try_into().ok());
+    let code = SiteCode {
+        authority: fingerprint(&read_authority(site)?),
+        secret: secret.expect("a token has 20 bytes in hexadecimal"),
+        https_port: settings.ports.https,
+        hosts: hosts.clone(),
+        network,
+    };
+    let balance = request.balance.unwrap_or(0);
+    let issued =
+        IssuedCode { name, code: code.to_string(), until, balance, hosts, ports: settings.ports };
+    Ok((issued, OpenCode { secret: text.hash(), until, balance }))
+}
+
+fn read_authority(site: &Site) -> Result<String, Error> {
+    site.settings()?;
+    let path = site.plan.folder.tls(tls::AUTHORITY);
+    weft_durable::read_text(&path).map_err(|error| cannot_use(&path, &error))
+}

@@ -1,0 +1,267 @@
+//! Shares: the Grants on a device between the site and a partner.
+//!
+//! The ledger has the shares, and the site only those Grants that it has ended ahead of the ledger.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use axum::{
+    Json,
+    extract::{Query, State, rejection::QueryRejection},
+};
+use serde::Deserialize;
+use tokio::time::timeout;
+use weft_client::host::{
+    machine_time,
+    time_text::{self, TimeZone},
+};
+use weft_core::{
+    device::{Actions, Grant, GrantState},
+    time::Time,
+};
+use weft_registry::{DeviceFiles, DeviceRecord, parse_address};
+use weft_sdk::{
+    Error, ErrorKind, NewGrant,
+    devices::{PAGE, for_each},
+    grants::start_of,
+    site::api::{Changed, EndedShares, ListedShare, ShareRequest},
+};
+
+use super::{Answer, JsonBody, readings::prove_waiting};
+use crate::{
+    access::Partner,
+    site::{Site, stalled_since},
+};
+
+/// Longest wait for the ledger, after a share has ended at the site.
+const REVOCATION_TIME: Duration = Duration::from_secs(20);
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct EndParams {
+    device: String,
+    with: Option<String>,
+}
+
+/// A further share of the same device with the same partner replaces the earlier one.
+pub(super) async fn give(
+    State(site): State<Arc<Site>>,
+    JsonBody(request): JsonBody<ShareRequest>,
+) -> Answer<Changed<ListedShare>> {
+    let access = site.access.get();
+    let partner = access.partner(&request.with)?;
+    let (record, address) = find_device(&site, &request.device)?;
+    let name = &record.name;
+    let mut notes = Vec::new();
+    if !record.private {
+        let cause = format!("{name} is public, so each partner has its readings without a share");
+        let next = format!("make it private with `weft device set {name} --private`");
+        if !record.was_private && request.commands.is_none() {
+            return Err(Error::usage(cause).next(next).into());
+        }
+        notes.push(format!("warning: {cause}; {next}"));
+    }
+    if request.commands.is_some() && record.commands.is_none() {
+        notes.push(format!("warning: {name} has no commands yet; see `weft command define`"));
+    }
+    site.require_progress().await?;
+
+    let mut earlier = given_to(&site, &request.with, partner).await?;
+    earlier.retain(|share| share.address == address);
+    let now = machine_time().as_millis();
+    let since = request.since.or(earlier.first().and_then(|share| share.since)).unwrap_or(now);
+    // No chunk then has readings from both sides of the start, which could not be proved.
+    prove_waiting(&site).await?;
+
+    let mut grant = NewGrant::new(&address, &partner.card.owner);
+    grant.until = request.until.map(time_as_text);
+    let mut reading = grant.clone().with_read(format!("{name}/*"));
+    reading.since = (since > 0).then(|| time_as_text(since));
+    // First the Grant whose pattern the user wrote, so that a refusal leaves no half of a share.
+    let mut grants = Vec::new();
+    if request.commands.is_some() {
+        grant.command.clone_from(&request.commands);
+        grants.push(site.client.grant(&grant).await?.id.to_string());
+    }
+    match site.client.grant(&reading).await {
+        Ok(given) => grants.push(given.id.to_string()),
+        Err(error) => {
+            end_grants(&site, &grants)?;
+            return Err(error.into());
+        }
+    }
+    site.access.update(|access| {
+        access.suspension.iter_mut().for_each(|it| it.except.extend(grants.iter().cloned()));
+        Ok(())
+    })?;
+    notes.extend(end_all(&site, earlier).await?.notes);
+
+    let ShareRequest { with: partner, until, commands, .. } = request;
+    let value = ListedShare {
+        device: name.to_string(),
+        address,
+        partner,
+        received: false,
+        suspended: false,
+        since: Some(since),
+        until,
+        commands,
+        grants,
+    };
+    Ok(Json(Changed { value, notes }))
+}
+
+pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedShare>> {
+    let access = site.access.get();
+    let received = grants_to(&site, &site.owner).await?;
+    let mut shares = Vec::new();
+    for (name, partner) in &access.partners {
+        shares.extend(given_to(&site, name, partner).await?);
+        shares.extend(group(&site, &received, &partner.card.owner, name).await?);
+    }
+    Ok(Json(shares))
+}
+
+pub(super) async fn end(
+    State(site): State<Arc<Site>>,
+    params: Result<Query<EndParams>, QueryRejection>,
+) -> Answer<Changed<EndedShares>> {
+    let Query(EndParams { device, with }) = params.map_err(Error::usage)?;
+    let (record, address) = find_device(&site, &device)?;
+    let access = site.access.get();
+    with.as_deref().map(|name| access.partner(name)).transpose()?;
+    let mut shares = Vec::new();
+    for (name, partner) in &access.partners {
+        if with.as_ref().is_none_or(|with| with == name) {
+            shares.extend(given_to(&site, name, partner).await?);
+        }
+    }
+    shares.retain(|share| share.address == address);
+    if shares.is_empty() {
+        let cause = format!("{} has no such share", record.name);
+        return Err(Error::new(ErrorKind::NotFound, cause).next("`weft share` lists all").into());
+    }
+    Ok(Json(end_all(&site, shares).await?))
+}
+
+/// Ends the suspension of all Grants after a restore. Returns the shares.
+pub(super) async fn confirm(State(site): State<Arc<Site>>) -> Answer<Vec<ListedShare>> {
+    let access = site.access.get();
+    if access.suspension.is_some() && access.is_behind {
+        let cause = "the site has not caught up with the ledger, which can have further shares";
+        let next = "wait, and check `weft share` again; `weft doctor` shows what the site waits for";
+        return Err(Error::new(ErrorKind::Refused, cause).next(next).into());
+    }
+    site.access.update(|access| Ok(access.suspension.take()))?;
+    list(State(site)).await
+}
+
+/// Ends shares at the site at once. The upkeep then revokes their Grants.
+pub(super) async fn end_all(
+    site: &Site,
+    ended: Vec<ListedShare>,
+) -> Result<Changed<EndedShares>, Error> {
+    let grants = Vec::from_iter(ended.iter().flat_map(|share| share.grants.clone()));
+    end_grants(site, &grants)?;
+    let is_stalled = stalled_since(site.node_client()).await.is_some();
+    let limit = if is_stalled { Duration::ZERO } else { REVOCATION_TIME };
+    let mut changes = site.access.changes();
+    let revoked = changes.wait_for(|access| grants.iter().all(|id| !access.ending.contains(id)));
+    let mut notes = Vec::new();
+    if timeout(limit, revoked).await.is_err() {
+        notes.push("note: the end applies at this site; the ledger gets it when it can".to_owned());
+    }
+    Ok(Changed { value: EndedShares { ended }, notes })
+}
+
+fn end_grants(site: &Site, grants: &[String]) -> Result<(), Error> {
+    site.access.update(|access| {
+        access.ending.extend(grants.iter().cloned());
+        Ok(())
+    })
+}
+
+/// The shares of the site's devices with one partner.
+pub(super) async fn given_to(
+    site: &Site,
+    name: &str,
+    partner: &Partner,
+) -> Result<Vec<ListedShare>, Error> {
+    group(site, &grants_to(site, &partner.card.owner).await?, &site.owner, name).await
+}
+
+/// The Grants in force to `receiver` that let it read or command one device.
+async fn grants_to(site: &Site, receiver: &str) -> Result<Vec<Grant>, Error> {
+    let node = site.node_client();
+    let access = site.access.get();
+    let now = machine_time();
+    let mut grants = Vec::new();
+    let page = async |after: Option<String>| node.grants_to(receiver, after.as_deref(), PAGE).await;
+    for_each(page, |info| {
+        let grant = info.decoded();
+        let actions = grant.rights.actions;
+        let is_share = actions.includes(Actions::READ) || actions.includes(Actions::COMMAND);
+        let has_ended = grant.expiry.is_some_and(|expiry| expiry <= now)
+            || access.ending.contains(&grant.id.to_string());
+        if is_share && !has_ended && !info.void && grant.state != GrantState::Requested {
+            grants.push(grant.clone());
+        }
+        Ok(())
+    })
+    .await?;
+    Ok(grants)
+}
+
+/// Joins those of `grants` that `giver` gave to one share per device.
+async fn group(
+    site: &Site,
+    grants: &[Grant],
+    giver: &str,
+    partner: &str,
+) -> Result<Vec<ListedShare>, Error> {
+    let received = giver != site.owner;
+    let access = site.access.get();
+    let giver = parse_address(giver).map_err(Error::failed)?;
+    let mut by_device = BTreeMap::<_, Vec<_>>::new();
+    for grant in grants.iter().filter(|grant| grant.giver == giver) {
+        if let Some(device) = grant.rights.device {
+            by_device.entry(device.address.text(site.plan.kind)).or_default().push(grant);
+        }
+    }
+    let mut shares = Vec::new();
+    for (address, grants) in by_device {
+        let published = site.node_client().name_of(&address).await?;
+        let with = |action| grants.iter().filter(move |it| it.rights.actions.includes(action));
+        let start = |grant: &&Grant| start_of(&grant.rights).map_or(0, Time::as_millis);
+        let ends = grants.iter().map(|grant| grant.expiry.map(Time::as_millis));
+        shares.push(ListedShare {
+            device: published.map_or_else(|| address.clone(), |published| published.name),
+            address,
+            partner: partner.to_owned(),
+            received,
+            suspended: !received && grants.iter().any(|it| access.is_suspended(&it.id.to_string())),
+            since: with(Actions::READ).map(start).min(),
+            until: ends.collect::<Option<Vec<_>>>().and_then(|ends| ends.into_iter().max()),
+            commands: with(Actions::COMMAND).next().map(|grant| grant.rights.scope.to_string()),
+            grants: grants.iter().map(|grant| grant.id.to_string()).collect(),
+        });
+    }
+    Ok(shares)
+}
+
+/// The record and the address of a device with this name or shown name.
+fn find_device(site: &Site, name: &str) -> Result<(DeviceRecord, String), Error> {
+    let records = DeviceFiles::load(&site.plan.registry)?.page(None, usize::MAX).devices;
+    let is_shown = |record: &&DeviceRecord| record.shown_name.as_deref() == Some(name);
+    let shown = Vec::from_iter(records.iter().filter(is_shown));
+    let only_shown = if let [only] = *shown { Some(only) } else { None };
+    let record = records.iter().find(|record| record.name.as_str() == name).or(only_shown);
+    let found = record.and_then(|it| Some((it.clone(), it.claim.as_ref()?.address.clone())));
+    found.ok_or_else(|| {
+        Error::new(ErrorKind::NotFound, format!("the site has no device {name:?}"))
+            .next("name a whole device, without a stream; `weft device list` shows the names")
+    })
+}
+
+fn time_as_text(ms: u64) -> String {
+    time_text::format(Time::from_millis(ms), &TimeZone::UTC)
+}

@@ -1,0 +1,63 @@
+//! Status of the site, with the problems that need its owner.
+
+use std::sync::Arc;
+
+use axum::{Json, extract::State};
+use weft_sdk::{Error, site::api::SiteStatus};
+use weft_text::format::date;
+
+use super::Answer;
+use crate::{
+    site::{Site, stalled_since},
+    warnings::{of_restore, of_running},
+};
+
+/// Waiting messages from which the queue counts as filling: a tenth of its default limit.
+const FILLING_MESSAGES: usize = 100_000;
+
+pub(super) async fn show(State(site): State<Arc<Site>>) -> Answer<SiteStatus> {
+    Ok(Json(of(&site).await?))
+}
+
+pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
+    let parts = site.parts()?;
+    let stalled_since = stalled_since(site.node_client()).await;
+    let waiting = parts.queue.waiting();
+
+    let mut warnings = Vec::from_iter(parts.queue.problem());
+    warnings.extend(of_restore(site));
+    warnings.extend(stalled_since.map(|since| {
+        format!(
+            "the ledger stands still since {}: readings are stored, but not proved or shared; \
+             check that the validators run, and that this site reaches their UDP ports",
+            date(since)
+        )
+    }));
+    if waiting >= FILLING_MESSAGES {
+        warnings.push(format!(
+            "{waiting} readings wait for the ledger, and a full queue refuses further ones; check \
+             the log of the site"
+        ));
+    }
+    warnings.extend(of_running(site).await?);
+    warnings.extend(site.counter.warning());
+    for (name, partner) in site.access.get().partners.iter().filter(|(_, it)| !it.is_paid) {
+        let balance = partner.balance;
+        warnings.push(format!(
+            "{name} still waits for its starting balance of {balance}; check `weft balance`"
+        ));
+    }
+
+    Ok(SiteStatus {
+        name: site.name().to_owned(),
+        owner: site.owner.clone(),
+        balance: site.client.balance().await?,
+        gateway: site.gateway.clone(),
+        hosts: site.hosts(),
+        ports: parts.ports,
+        usable: site.is_usable().await,
+        waiting: waiting as u64,
+        stalled_since,
+        warnings,
+    })
+}

@@ -1,0 +1,184 @@
+//! Writer of backup files.
+//!
+//! Invariant: the file has mode 0600 from its creation on, and gets its name only when complete.
+
+use std::{
+    fs::{self, File},
+    io::{self, BufWriter, Read, Write},
+    path::{self, Path, PathBuf},
+};
+
+use tar::{Builder, EntryType, Header};
+use tempfile::NamedTempFile;
+use weft_client::host::machine_time;
+use weft_durable::{OpenFiles, SnapshotEntry, snapshot_files};
+use weft_sdk::Error;
+use weft_text::files::canonical_path;
+
+use super::{CheckedBackup, DigestWriter, FILES, FORMAT, MANIFEST, Manifest, Place};
+
+/// The files of a service at one instant.
+pub struct Backup {
+    pub manifest: Manifest,
+    entries: Vec<SnapshotEntry>,
+}
+
+/// A backup file that has no name yet. The drop removes it.
+pub(crate) struct Draft {
+    file: NamedTempFile,
+    path: PathBuf,
+}
+
+impl Backup {
+    /// Takes a snapshot of `paths`. A restore creates them in this order.
+    pub fn take(kind: &str, paths: &[PathBuf]) -> Result<Self, Error> {
+        let unreadable = |error: io::Error| {
+            Error::failed(format!("cannot read the files: {error}"))
+                .next("run this as the user of the service; a large store needs a high `ulimit -n`")
+        };
+        let paths = paths.iter().map(|path| resolve(path)).collect::<io::Result<Vec<_>>>();
+        let paths = paths.map_err(unreadable)?;
+        let mut places = Vec::<Place>::new();
+        for path in &paths {
+            let is_inside = paths.iter().any(|other| other != path && path.starts_with(other));
+            if is_inside || places.iter().any(|place| place.path == *path) {
+                continue;
+            }
+            let mut name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+            while name.is_empty() || places.iter().any(|place| place.name == name) {
+                name.insert(0, '_');
+            }
+            places.push(Place { name, path: path.clone(), is_registry: false });
+        }
+        let roots = Vec::from_iter(places.iter().map(|place| place.path.clone()));
+        // Raises the limit of open files, because a snapshot keeps each file open.
+        OpenFiles::of_process();
+        let entries = snapshot_files(&roots).map_err(unreadable)?;
+        let kind = kind.to_owned();
+        let time = machine_time().as_millis();
+        Ok(Self { manifest: Manifest { format: FORMAT, kind, time, places }, entries })
+    }
+
+    /// Marks the places at `paths` as the files of the registry.
+    pub fn mark_registry(&mut self, paths: &[PathBuf]) {
+        let paths = Vec::from_iter(paths.iter().filter_map(|path| resolve(path).ok()));
+        self.manifest.places.iter_mut().for_each(|it| it.is_registry = paths.contains(&it.path));
+    }
+
+    /// Creates `file`, or replaces an earlier backup. Returns the size in bytes.
+    pub fn write(&self, file: &Path) -> Result<u64, Error> {
+        let mut draft = Draft::create(file)?;
+        draft.require_outside(&self.manifest)?;
+        draft.append(|file| self.pack(file))?;
+        draft.finish()
+    }
+
+    pub(crate) fn pack(&self, output: impl Write) -> io::Result<()> {
+        let mut archive = Builder::new(DigestWriter::new(BufWriter::new(output)));
+        let header = |kind, mode, size| {
+            let mut header = Header::new_gnu();
+            header.set_entry_type(kind);
+            header.set_mode(mode);
+            header.set_size(size);
+            header.set_mtime(self.manifest.time / 1_000);
+            header
+        };
+        let manifest = serde_json::to_vec_pretty(&self.manifest)?;
+        let mut first = header(EntryType::Regular, 0o600, manifest.len() as u64);
+        archive.append_data(&mut first, MANIFEST, manifest.as_slice())?;
+        for entry in &self.entries {
+            let place = self.manifest.places.get(entry.root).expect("each root is a place");
+            let name = Path::new(FILES).join(&place.name).join(&entry.name);
+            let name = PathBuf::from_iter(name.components());
+            let Some((size, bytes)) = entry.content()? else {
+                let mut folder = header(EntryType::Directory, entry.mode, 0);
+                archive.append_data(&mut folder, name, io::empty())?;
+                continue;
+            };
+            let mut bytes = bytes.take(size);
+            archive.append_data(
+                &mut header(EntryType::Regular, entry.mode, size),
+                &name,
+                &mut bytes,
+            )?;
+            if bytes.limit() > 0 {
+                return Err(io::Error::other(format!("{} has shrunk; try again", name.display())));
+            }
+        }
+        let DigestWriter { mut inner, hasher } = archive.into_inner()?;
+        inner.write_all(&hasher.finish())?;
+        inner.flush()
+    }
+}
+
+impl Draft {
+    /// Begins the backup `file`, which may replace an earlier one.
+    pub(crate) fn create(file: &Path) -> Result<Self, Error> {
+        let path = resolve(file).map_err(|error| unwritable(file, &error))?;
+        if !is_replaceable(&path) {
+            return Err(Error::usage(format!("{} exists, and is no backup", file.display()))
+                .next("select another name"));
+        }
+        let draft = NamedTempFile::new_in(path.parent().unwrap_or(&path));
+        Ok(Self { file: draft.map_err(|error| unwritable(file, &error))?, path })
+    }
+
+    /// Refuses a file that would be in the next backup, and be lost with the service.
+    pub(crate) fn require_outside(&self, manifest: &Manifest) -> Result<(), Error> {
+        let around = manifest.places.iter().find(|place| self.path.starts_with(&place.path));
+        let Some(place) = around else { return Ok(()) };
+        let file = self.path.display();
+        Err(Error::usage(format!("{file} would be a part of {}", place.path.display()))
+            .next("select a file outside of the service's files"))
+    }
+
+    pub(crate) fn append(
+        &mut self,
+        write: impl FnOnce(&mut File) -> io::Result<()>,
+    ) -> Result<(), Error> {
+        write(self.file.as_file_mut()).map_err(|error| unwritable(&self.path, &error))
+    }
+
+    /// Returns the manifest, if the content is a whole backup.
+    pub(crate) fn check(&self) -> io::Result<Manifest> {
+        Ok(CheckedBackup::check(self.file.reopen()?)?.manifest)
+    }
+
+    /// Gives the file its name. Returns the size in bytes.
+    pub(crate) fn finish(self) -> Result<u64, Error> {
+        let Self { file, path } = self;
+        let finish = || {
+            file.as_file().sync_all()?;
+            // Also removes the attribute "temporary" on Windows.
+            let (written, draft) = file.keep()?;
+            weft_durable::rename(&draft, &path).inspect_err(|_| drop(fs::remove_file(&draft)))?;
+            Ok(written.metadata()?.len())
+        };
+        finish().map_err(|error| unwritable(&path, &error))
+    }
+}
+
+fn unwritable(file: &Path, error: &io::Error) -> Error {
+    Error::failed(format!("cannot write {}: {error}", file.display()))
+        .next("select a writable folder with free space")
+}
+
+/// Returns the absolute path without `..`. Keeps a link that is the last part.
+fn resolve(path: &Path) -> io::Result<PathBuf> {
+    let path = path::absolute(path)?;
+    match path.parent().zip(path.file_name()) {
+        Some((parent, name)) => Ok(canonical_path(parent)?.join(name)),
+        None => canonical_path(path),
+    }
+}
+
+/// Whether `path` is missing, an empty file, or a backup.
+fn is_replaceable(path: &Path) -> bool {
+    let Ok(found) = path.symlink_metadata() else { return true };
+    let mut start = [0; MANIFEST.len()];
+    let mut is_backup = || {
+        let read = File::open(path).and_then(|mut file| file.read_exact(&mut start));
+        read.is_ok() && start == MANIFEST.as_bytes()
+    };
+    found.is_file() && (found.len() == 0 || is_backup())
+}

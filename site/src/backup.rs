@@ -1,0 +1,94 @@
+//! Backup of a site: its whole folder at one instant, from the folder or from the running site.
+//!
+//! Invariant: node and gateway are in one snapshot, which equals the folder after a kill. So the
+//! ledger of a backup has each body that its gateway knows as final.
+
+use std::{io::Write as _, path::Path, time::Duration};
+
+use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
+use weft_gateway::GatewayFiles;
+use weft_sdk::{Error, ErrorKind, site::SiteClient};
+
+use crate::{
+    archive::{Backup, Draft, Manifest},
+    first_start::require_files,
+    folder::{Folder, read_optional, write_secret},
+    settings::SiteSettings,
+};
+
+/// The kind of a site's backup, in its manifest.
+pub const KIND: &str = "site";
+
+/// Silence after which a download counts as cut.
+const SILENCE_MAX: Duration = Duration::from_secs(60);
+
+/// A complete backup file.
+pub struct WrittenBackup {
+    pub manifest: Manifest,
+    pub bytes: u64,
+    /// Why the site does not know of this backup, if it does not.
+    pub unrecorded: Option<Error>,
+}
+
+/// Request and answer of `POST /last-backup`.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct LastBackup {
+    /// The time in the manifest.
+    pub(crate) time: u64,
+}
+
+/// Writes the backup of a folder whose site this process cannot ask.
+pub fn copy(folder: &Folder, file: &Path) -> Result<WrittenBackup, Error> {
+    let backup = take(folder)?;
+    let bytes = backup.write(file)?;
+    let recorded = record(folder, backup.manifest.time).and(folder.give_files_to_owner());
+    Ok(WrittenBackup { manifest: backup.manifest, bytes, unrecorded: recorded.err() })
+}
+
+/// Writes the backup of a running site. The file gets its name only with the right digest.
+pub async fn download(site: &SiteClient, file: &Path) -> Result<WrittenBackup, Error> {
+    let cut = || {
+        Error::new(ErrorKind::Unreachable, "the download of the backup was cut")
+            .next("repeat the command, or check the log of the site; no file was changed")
+    };
+    let mut draft = Draft::create(file)?;
+    let mut answer = site.download(&["backup"], &[]).await?;
+    loop {
+        match timeout(SILENCE_MAX, answer.next_bytes()).await {
+            Ok(Ok(Some(bytes))) => draft.append(|file| file.write_all(&bytes))?,
+            Ok(Ok(None)) => break,
+            _ => return Err(cut()),
+        }
+    }
+    let manifest = draft.check().map_err(|_| cut())?;
+    draft.require_outside(&manifest)?;
+    let bytes = draft.finish()?;
+    let last = LastBackup { time: manifest.time };
+    let recorded = site.post::<LastBackup>(&["last-backup"], &last).await;
+    Ok(WrittenBackup { manifest, bytes, unrecorded: recorded.err() })
+}
+
+/// Takes the snapshot. Refuses a site that could not start from it. Blocks.
+pub(crate) fn take(folder: &Folder) -> Result<Backup, Error> {
+    let settings = SiteSettings::load(folder)?.filter(|settings| settings.is_created);
+    let settings = settings.ok_or_else(|| {
+        Error::usage(format!("{} has no site", folder.path().display()))
+            .next("pass the folder of `weft up` with --dir DIR")
+    })?;
+    require_files(folder)?;
+    // Under this lock, no change of a device is half written.
+    let gateway = settings.gateway(folder)?;
+    let (_, _registry_lock) = GatewayFiles::of(&gateway).all().map_err(Error::usage)?;
+    Backup::take(KIND, &[folder.path().to_owned()])
+}
+
+pub(crate) fn record(folder: &Folder, time: u64) -> Result<(), Error> {
+    write_secret(&folder.last_backup(), &format!("{time}\n"))
+}
+
+/// The time of the last backup, in ms since the Unix epoch.
+pub(crate) fn last_time(folder: &Folder) -> Option<u64> {
+    read_optional(&folder.last_backup()).ok()??.trim().parse().ok()
+}

@@ -1,0 +1,199 @@
+//! Counter: starts the count of each new stream before the gateway posts its first reading.
+//!
+//! Invariants: a stream that ever had a count gets no further one by itself, so an end by the owner
+//! holds. Counts never take the last of the owner's money. Without a count, readings still arrive.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use futures_util::future::BoxFuture;
+use tokio::{
+    sync::Mutex as AsyncMutex,
+    time::{Instant, sleep},
+};
+use weft_core::tx::StreamName;
+use weft_gateway::hosted::StreamCounter;
+use weft_sdk::{ChangeResult, Client, CountOptions, Error, ErrorKind};
+
+use crate::site::stalled_since;
+
+/// Maximum streams of a device that get a count by themselves.
+const STREAMS_PER_DEVICE: usize = 32;
+
+/// Balance that counts leave to the owner, for the bonds of devices and shares.
+const BALANCE_KEPT: u64 = 1_000_000;
+
+/// The bond of a count, in multiples of the network's dust.
+const BOND_IN_DUST: u64 = 10;
+
+/// Pause while the node or the ledger cannot start a count.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+/// Pause after a lack of money or a refusal, in which streams pass without a count.
+const GIVE_UP_TIME: Duration = Duration::from_secs(600);
+
+/// Maximum names of uncounted streams that are kept for a warning.
+const EXAMPLES_MAX: usize = 5;
+
+pub(crate) struct Counter {
+    client: Client,
+    options: CountOptions,
+    state: Mutex<State>,
+    /// Held while counts start.
+    turn: AsyncMutex<()>,
+}
+
+#[derive(Default)]
+struct State {
+    /// The streams with a running or an ended count, by device; `None` until they are read.
+    counted: Option<BTreeMap<String, BTreeSet<String>>>,
+    paused_until: Option<Instant>,
+    uncounted: BTreeSet<String>,
+}
+
+impl Counter {
+    pub(crate) fn new(client: Client, gateway: String, gateway_key: &Path) -> Self {
+        let mut options = CountOptions::default();
+        options.issuer = Some(gateway);
+        options.issuer_key = Some(gateway_key.to_owned());
+        Self { client, options, state: Mutex::default(), turn: AsyncMutex::new(()) }
+    }
+
+    /// A warning if streams have passed without a count.
+    pub(crate) fn warning(&self) -> Option<String> {
+        let names = Vec::from_iter(self.state().uncounted.iter().cloned()).join(", ");
+        (!names.is_empty()).then(|| {
+            format!(
+                "streams such as {names} are not counted, so no span of them can be proved \
+                 complete: a device has more than {STREAMS_PER_DEVICE} streams, or the balance is \
+                 low; count one with `weft count start STREAM`"
+            )
+        })
+    }
+
+    /// Notes counts that the owner has started.
+    pub(crate) fn note_counted<'a>(&self, streams: impl IntoIterator<Item = &'a str>) {
+        let state = &mut *self.state();
+        for stream in streams {
+            state.uncounted.remove(stream);
+            if let Some(counted) = &mut state.counted {
+                counted.entry(device_of(stream).to_owned()).or_default().insert(stream.to_owned());
+            }
+        }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn count(&self, streams: &[StreamName]) {
+        // A stream without a device is one of the gateway itself.
+        let streams = streams.iter().map(StreamName::as_str).filter(|name| name.contains('/'));
+        let streams = BTreeSet::from_iter(streams);
+        if self.state().select(&streams).is_some_and(|new| new.is_empty()) {
+            return;
+        }
+        let _turn = self.turn.lock().await;
+        while let Err(error) = self.start(&streams).await {
+            if error.kind() != ErrorKind::Unreachable && error.result() != Some(ChangeResult::Open)
+            {
+                tracing::warn!(%error, "new streams get no count for ten minutes");
+                let mut state = self.state();
+                state.paused_until = Some(Instant::now() + GIVE_UP_TIME);
+                state.select(&streams);
+                return;
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    async fn start(&self, streams: &BTreeSet<&str>) -> Result<(), Error> {
+        let node = self.client.node();
+        let network = node.network().await?;
+        // Each try would leave a transaction, and no reading can become final meanwhile.
+        if network.config.protocol < weft_core::epoch::PROTOCOL_BUNDLES
+            || stalled_since(node).await.is_some()
+        {
+            return Err(Error::new(ErrorKind::Unreachable, "the ledger cannot count yet"));
+        }
+        if self.state().counted.is_none() {
+            let counts = self.client.counts(None, &self.options).await?;
+            self.state().counted = Some(BTreeMap::new());
+            self.note_counted(counts.iter().map(|count| count.stream.as_str()));
+        }
+        let new = self.state().select(streams).unwrap_or_default();
+        if new.is_empty() {
+            return Ok(());
+        }
+        let bond = network.config.decoded().params.dust.0.saturating_mul(BOND_IN_DUST);
+        let needed = bond.saturating_mul(new.len() as u64).saturating_add(BALANCE_KEPT);
+        if self.client.balance().await? < needed {
+            return Err(Error::new(ErrorKind::Refused, "the balance of the owner is too low")
+                .next("send money to the address of `weft address`"));
+        }
+        self.client.count_streams(&new, &self.options).await?;
+        self.note_counted(new);
+        Ok(())
+    }
+}
+
+impl State {
+    /// Returns those of `streams` that get a count now, and notes the others that lack one. `None`
+    /// if the present counts must be read first.
+    fn select<'a>(&mut self, streams: &BTreeSet<&'a str>) -> Option<Vec<&'a str>> {
+        let is_paused = self.paused_until.is_some_and(|until| Instant::now() < until);
+        let Some(counted) = &self.counted else { return is_paused.then(Vec::new) };
+        let mut added = BTreeMap::<_, usize>::new();
+        let mut new = Vec::new();
+        for &stream in streams {
+            let device = device_of(stream);
+            let known = counted.get(device);
+            if known.is_some_and(|known| known.contains(stream)) {
+                continue;
+            }
+            let added = added.entry(device).or_default();
+            if !is_paused && known.map_or(0, BTreeSet::len) + *added < STREAMS_PER_DEVICE {
+                *added += 1;
+                new.push(stream);
+            } else if self.uncounted.len() < EXAMPLES_MAX && self.uncounted.insert(stream.into()) {
+                tracing::warn!(stream, "a stream gets no count; `weft doctor` names the cause");
+            }
+        }
+        Some(new)
+    }
+}
+
+impl StreamCounter for Counter {
+    fn prepare<'a>(&'a self, streams: &'a [StreamName]) -> BoxFuture<'a, ()> {
+        Box::pin(self.count(streams))
+    }
+}
+
+fn device_of(stream: &str) -> &str {
+    stream.split_once('/').map_or(stream, |(device, _)| device)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_device_with_endless_topics_gets_a_limited_number_of_counts() {
+        let known = BTreeMap::from([("hub".to_owned(), BTreeSet::from(["hub/old".to_owned()]))]);
+        let mut state = State { counted: Some(known), ..State::default() };
+        let topics = Vec::from_iter((0..1_000).map(|number| format!("hub/{number}")));
+        let streams = topics.iter().map(String::as_str).chain(["hub/old", "probe/temp"]).collect();
+
+        let new = state.select(&streams).unwrap();
+        assert_eq!(new.iter().filter(|it| it.starts_with("hub/")).count(), STREAMS_PER_DEVICE - 1);
+        assert!(new.contains(&"probe/temp") && !new.contains(&"hub/old"));
+        assert_eq!(state.uncounted.len(), EXAMPLES_MAX);
+
+        state.paused_until = Some(Instant::now() + GIVE_UP_TIME);
+        assert_eq!(state.select(&streams), Some(Vec::new()));
+    }
+}

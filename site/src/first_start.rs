@@ -1,0 +1,196 @@
+//! First start: creates the files of a site, or completes those of an interrupted start.
+//!
+//! Invariants: `site.toml` comes first and has the ticket, so a repeat never founds a network in
+//! place of a join. Each other file appears whole, and is kept. Once the site is created, a missing
+//! key is an error, because a new one would be a second account.
+
+use std::path::Path;
+
+use weft_client::host::machine_time;
+use weft_core::{
+    address::{Address, NetworkKind},
+    committee::Committee,
+    epoch::PROTOCOL_NEWEST,
+    genesis::Genesis,
+    keys::{PublicKey, Scheme, Sign as _},
+    params::Params,
+    units::Amount,
+};
+use weft_keys::{Seed, genesis_file};
+use weft_node::{ChainMarker, NodeSettings, Setting, copy};
+use weft_registry::{PrivateDevices, Registrar};
+use weft_sdk::{Error, site::code::SiteCode};
+
+use crate::{
+    access::AccessStore,
+    folder::{Folder, cannot_use},
+    hosts::machine_name,
+    join,
+    settings::{GatewaySettings, SiteSettings, everywhere},
+    tls,
+};
+
+/// The balances of a new network. The owner's pays a million bonds.
+const OWNER_BALANCE: u64 = 10_000_000_000;
+const RESERVE_BALANCE: u64 = 989_999_000_000;
+
+/// The gateway spends nothing, but funded accounts come first at a busy or full node.
+const GATEWAY_BALANCE: u64 = 1_000_000;
+
+/// The flags of `weft up`. Each one that is set changes the site for good.
+#[derive(Default)]
+pub struct StartOptions {
+    pub name: Option<String>,
+    pub port: Option<u16>,
+    pub host: Option<String>,
+    pub ticket: Option<String>,
+    pub set: Vec<Setting>,
+    /// Whether a restored validator signs without the ledger of its partners.
+    pub accepts_rollback: bool,
+}
+
+/// A site that is ready to start.
+pub struct Prepared {
+    pub settings: SiteSettings,
+    pub node: NodeSettings,
+    /// Without the address of the node.
+    pub gateway: GatewaySettings,
+    /// Whether this start has created the site.
+    pub is_new: bool,
+    pub notes: Vec<String>,
+}
+
+/// Creates or changes the files in `folder`, which the caller has locked.
+pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared, Error> {
+    let ticket = options.ticket.as_deref().map(join::parse_ticket).transpose()?;
+    let stored = SiteSettings::load(folder)?;
+    let mut settings = match &stored {
+        Some(stored) => stored.clone(),
+        None => SiteSettings::new(default_name(), options.port),
+    };
+    let is_new = !settings.is_created;
+    let mut notes = if is_new { settings.moved_ports() } else { Vec::new() };
+    settings.name = options.name.clone().unwrap_or(settings.name);
+    settings.ports.http = options.port.unwrap_or(settings.ports.http);
+    settings.host = options.host.or(settings.host).filter(|host| !host.is_empty());
+    let mut partner_hosts = Vec::new();
+    for Setting { key, value, .. } in &options.set {
+        match key.strip_prefix("partners.") {
+            Some(name) => partner_hosts.push((name, value.as_str())),
+            None => settings.change(key, value)?,
+        }
+    }
+    if options.set.iter().any(|setting| setting.key == "ports.mqtt") {
+        notes.clear();
+    }
+    if is_new {
+        settings.joining = ticket.as_ref().map(SiteCode::to_string).or(settings.joining);
+    }
+    settings.check(folder)?;
+    if stored.as_ref() != Some(&settings) {
+        settings.store(folder)?;
+    }
+
+    let access = AccessStore::open(folder)?;
+    if is_new {
+        let given_name = create(folder, &settings, &access).await?;
+        settings.name = options.name.or(given_name).unwrap_or(settings.name);
+        settings.joining = None;
+        settings.is_created = true;
+        settings.store(folder)?;
+    } else {
+        require_files(folder)?;
+        open_reader_endpoint(folder, &settings)?;
+        if let Some(ticket) = &ticket {
+            notes.extend(join::join_again(folder, &settings, &access, ticket).await?);
+        }
+    }
+
+    access.update(|access| {
+        access.is_behind |= copy::is_unchecked(&folder.node());
+        partner_hosts.iter().try_for_each(|(name, host)| join::move_partner(access, name, host))
+    })?;
+    if options.accepts_rollback {
+        copy::accept(&folder.node()).map_err(|error| cannot_use(&folder.node(), &error))?;
+    }
+
+    let access = access.get();
+    tls::renew(folder, &Vec::from_iter(access.hosts.iter().chain(&settings.host).cloned()))?;
+    let mut node = settings.node(folder)?;
+    // A partner that this site has invited can be behind NAT, so the partner dials.
+    let inviters = access.partners.values().filter(|partner| partner.ticket.is_none());
+    node.p2p.peers.extend(inviters.map(|partner| partner.card.node.clone()));
+    // A validator with a copied store signs only once it has the commits of all configured peers.
+    if copy::is_unchecked(&folder.node()) {
+        node.p2p.peers.extend(access.invited().map(|(_, partner)| partner.card.node.clone()));
+    }
+    Ok(Prepared { gateway: settings.gateway(folder)?, node, settings, is_new, notes })
+}
+
+/// Returns the name that an inviting site has for this one.
+async fn create(
+    folder: &Folder,
+    settings: &SiteSettings,
+    access: &AccessStore,
+) -> Result<Option<String>, Error> {
+    let node = open_or_create_key(&folder.node_key())?;
+    let owner = open_or_create_key(&folder.owner_key())?;
+    let gateway = open_or_create_key(&folder.gateway_key())?;
+    open_reader_endpoint(folder, settings)?;
+    if let Some(ticket) = &settings.joining {
+        let joined = join::join(folder, settings, access, &join::parse_ticket(ticket)?).await;
+        return joined.map(Some);
+    }
+    if folder.genesis().exists() {
+        return Ok(None);
+    }
+    let reserve = open_or_create_key(&folder.reserve_key())?;
+    let funded = [(owner, OWNER_BALANCE), (gateway, GATEWAY_BALANCE), (reserve, RESERVE_BALANCE)];
+    let mut accounts = funded.map(|(key, amount)| (Address::of(key.id()), Amount(amount)));
+    accounts.sort_unstable();
+    let genesis = Genesis {
+        label: settings.name.clone(),
+        kind: NetworkKind::Public,
+        created: machine_time(),
+        params: Params::dev(),
+        committee: Committee::of(vec![node]).map_err(Error::failed)?,
+        accounts: accounts.into(),
+    };
+    genesis.check().map_err(Error::usage)?;
+    ChainMarker::New.write(&folder.node()).map_err(|error| cannot_use(&folder.node(), &error))?;
+    genesis_file::store_with_protocol(&genesis, PROTOCOL_NEWEST, &folder.genesis())?;
+    Ok(None)
+}
+
+fn default_name() -> String {
+    let name = machine_name().and_then(|name| weft_text::labels::parse_name(&name).ok());
+    name.unwrap_or_else(|| "site".to_owned())
+}
+
+fn open_or_create_key(path: &Path) -> Result<PublicKey, Error> {
+    if !weft_text::files::is_taken(path) {
+        Seed::generate(Scheme::MlDsa44)?.store(path)?;
+    }
+    Ok(weft_keys::open(path)?.public_key().clone())
+}
+
+/// The endpoint exists before the first private device, because partners get it when they join.
+fn open_reader_endpoint(folder: &Folder, settings: &SiteSettings) -> Result<(), Error> {
+    let registry = folder.registry();
+    let listen = everywhere(settings.ports.readers);
+    let stored = PrivateDevices::load(&registry)?;
+    if stored.as_ref().is_some_and(|private| private.listen == listen) {
+        return Ok(());
+    }
+    let private = stored.or_else(PrivateDevices::generate);
+    let mut private = private.ok_or_else(|| Error::failed("the system has no random source"))?;
+    private.listen = listen;
+    Ok(Registrar::open(&registry)?.store_private(&private)?)
+}
+
+pub(crate) fn require_files(folder: &Folder) -> Result<(), Error> {
+    let files = [folder.genesis(), folder.node_key(), folder.owner_key(), folder.gateway_key()];
+    let Some(missing) = files.iter().find(|file| !file.exists()) else { return Ok(()) };
+    Err(Error::usage(format!("the site has lost {}", missing.display()))
+        .next("put the file back, or run `weft restore BACKUP`"))
+}

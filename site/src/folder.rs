@@ -1,0 +1,196 @@
+//! Folder of a site: the places of its files, and the lock of its one process.
+//!
+//! ```text
+//! site.toml        name, ports and changed settings        access.toml   logins, codes, partners
+//! genesis.toml     the network                             local.token   login of this machine
+//! owner.key        the owner's account                     node/         key and store of the node
+//! reserve.key      the rest of a new network's money       gateway/      queue, private readings
+//! tls/             the site's authority and certificate    devices/      registry, gateway's key
+//! last-backup      time of the last backup
+//! ```
+
+use std::{
+    fs::{self, File, TryLockError},
+    io,
+    path::{Path, PathBuf},
+};
+
+use weft_sdk::{Error, site::finder};
+
+const LOCK_FILE: &str = "site.lock";
+
+/// Entries that an empty volume or mount point has.
+const FOREIGN_ENTRIES: [&str; 1] = ["lost+found"];
+
+/// The absolute path of a site's folder.
+#[derive(Clone, Debug)]
+pub struct Folder(PathBuf);
+
+/// Keeps other processes out of a folder, until the drop.
+pub struct FolderLock {
+    _file: File,
+}
+
+impl Folder {
+    pub fn at(path: &Path) -> Result<Self, Error> {
+        std::path::absolute(path).map(Self).map_err(|error| cannot_use(path, &error))
+    }
+
+    pub fn path(&self) -> &Path {
+        &self.0
+    }
+
+    /// Creates the folder if it is missing, and locks it. Refuses a folder with other content.
+    pub fn lock(&self) -> Result<FolderLock, Error> {
+        let failed = |error| cannot_use(&self.0, &error);
+        fs::create_dir_all(&self.0).map_err(failed)?;
+        let path = self.0.join(LOCK_FILE);
+        if !path.exists() && !self.settings().exists() {
+            let mut entries = fs::read_dir(&self.0).map_err(failed)?.flatten();
+            if entries.any(|entry| !FOREIGN_ENTRIES.iter().any(|name| entry.file_name() == *name)) {
+                let cause = format!("{} has other files; nothing was changed", self.0.display());
+                return Err(Error::usage(cause).next("select a new folder with --dir DIR"));
+            }
+        }
+        let file = File::options().create(true).append(true).open(path).map_err(failed)?;
+        match file.try_lock() {
+            Ok(()) => {}
+            Err(TryLockError::Error(error)) => return Err(failed(error)),
+            Err(TryLockError::WouldBlock) => {
+                return Err(Error::failed(format!("a site runs in {}", self.0.display()))
+                    .next("use it, stop it, or select another folder with --dir DIR"));
+            }
+        }
+        // The private readings are as secret as the keys. Some file systems have no modes.
+        #[cfg(unix)]
+        let _ = fs::set_permissions(&self.0, std::os::unix::fs::PermissionsExt::from_mode(0o700));
+        Ok(FolderLock { _file: file })
+    }
+
+    /// Gives all files to the owner of the folder, after root has written some for a service.
+    pub fn give_files_to_owner(&self) -> Result<(), Error> {
+        #[cfg(unix)]
+        {
+            let owner = fs::metadata(&self.0).map_err(|error| cannot_use(&self.0, &error))?;
+            give_entries(&self.0, &owner).map_err(|error| cannot_use(&self.0, &error))?;
+        }
+        Ok(())
+    }
+
+    /// Gives the folder and all files to the owner of `other`.
+    pub(crate) fn give_to(&self, other: &fs::Metadata) -> Result<(), Error> {
+        cfg_select! {
+            unix => {
+                use std::os::unix::fs::{MetadataExt as _, chown};
+
+                let failed = |error| cannot_use(&self.0, &error);
+                // The entries first, so that the new owner cannot exchange one meanwhile.
+                give_entries(&self.0, other).map_err(failed)?;
+                if fs::metadata(&self.0).map_err(failed)?.uid() == other.uid() {
+                    return Ok(());
+                }
+                chown(&self.0, Some(other.uid()), Some(other.gid())).map_err(failed)
+            }
+            _ => {
+                let _ = other;
+                Ok(())
+            }
+        }
+    }
+
+    pub fn settings(&self) -> PathBuf {
+        self.0.join(finder::SETTINGS_FILE)
+    }
+
+    pub fn genesis(&self) -> PathBuf {
+        self.0.join("genesis.toml")
+    }
+
+    pub fn owner_key(&self) -> PathBuf {
+        self.0.join("owner.key")
+    }
+
+    pub fn reserve_key(&self) -> PathBuf {
+        self.0.join("reserve.key")
+    }
+
+    pub fn node(&self) -> PathBuf {
+        self.0.join("node")
+    }
+
+    pub fn node_key(&self) -> PathBuf {
+        self.node().join("node.key")
+    }
+
+    pub fn gateway(&self) -> PathBuf {
+        self.0.join("gateway")
+    }
+
+    pub fn registry(&self) -> PathBuf {
+        self.0.join("devices").join("devices.toml")
+    }
+
+    /// Beside the registry, where `weft-sdk` looks for the consent to a count.
+    pub fn gateway_key(&self) -> PathBuf {
+        self.registry().with_file_name("gateway.key")
+    }
+
+    pub(crate) fn tls(&self, name: &str) -> PathBuf {
+        self.0.join("tls").join(name)
+    }
+
+    pub(crate) fn access(&self) -> PathBuf {
+        self.0.join("access.toml")
+    }
+
+    pub(crate) fn last_backup(&self) -> PathBuf {
+        self.0.join("last-backup")
+    }
+
+    pub(crate) fn local_login(&self) -> PathBuf {
+        self.0.join(finder::LOGIN_FILE)
+    }
+
+    pub(crate) fn url_file(&self) -> PathBuf {
+        self.0.join(finder::URL_FILE)
+    }
+}
+
+/// Follows no link and changes no file with a second name, which could lie outside of the folder.
+#[cfg(unix)]
+fn give_entries(folder: &Path, owner: &fs::Metadata) -> io::Result<()> {
+    use std::os::unix::fs::{MetadataExt as _, lchown};
+
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        let found = entry.metadata()?;
+        if found.is_dir() {
+            give_entries(&entry.path(), owner)?;
+        }
+        if found.uid() != owner.uid() && (found.is_dir() || found.nlink() == 1) {
+            lchown(entry.path(), Some(owner.uid()), Some(owner.gid()))?;
+        }
+    }
+    Ok(())
+}
+
+/// Creates or replaces a file that only its owner reads, and a missing folder around it.
+pub(crate) fn write_secret(path: &Path, text: &str) -> Result<(), Error> {
+    let written = path.parent().map_or(Ok(()), fs::create_dir_all);
+    let written = written.and_then(|()| weft_durable::replace_private_file(path, text.as_bytes()));
+    written.map_err(|error| cannot_use(path, &error))
+}
+
+/// Reads a file; `None` if it does not exist.
+pub(crate) fn read_optional(path: &Path) -> Result<Option<String>, Error> {
+    match weft_durable::read_text(path) {
+        Ok(text) => Ok(Some(text)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(cannot_use(path, &error)),
+    }
+}
+
+pub(crate) fn cannot_use(path: &Path, error: &io::Error) -> Error {
+    Error::failed(format!("cannot use {}: {error}", path.display()))
+        .next("check the free space, and run the site as the user who owns its folder")
+}

@@ -1,0 +1,135 @@
+//! Front: one HTTP port for the site's API, its node and its gateway.
+//!
+//! A login stands for the reader token of the node and for the operator token of the gateway. The
+//! front checks the login, and passes the request on with that token.
+//!
+//! Invariants: only a header authenticates, so loopback, a cookie or a page of another origin gains
+//! nothing. A login counts only over TLS or from this machine. An open answer ends with its login.
+
+use std::sync::Arc;
+
+use axum::{
+    Router,
+    body::{Body, HttpBody as _},
+    extract::{Request, State},
+    http::{HeaderValue, header::AUTHORIZATION},
+    response::{IntoResponse as _, Response},
+};
+use futures_util::StreamExt as _;
+use hyper::service::Service as _;
+use hyper_util::service::TowerToHyperService;
+use weft_gateway::hosted::has_query_token;
+use weft_registry::{OperatorToken, TokenHash};
+use weft_sdk::{Error, ErrorKind, site::LOGIN_PREFIX};
+use weft_tls::Accepted;
+
+use crate::{
+    api::{self, Refusal},
+    site::{Role, Site},
+};
+
+/// Marks a request with a valid login.
+#[derive(Clone, Copy)]
+pub(crate) struct LoggedIn;
+
+struct Front {
+    site: Arc<Site>,
+    api: Router,
+    gateway: Router,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Part {
+    Api,
+    Node,
+    Gateway,
+}
+
+pub(crate) fn router(site: Arc<Site>, gateway: Router) -> Router {
+    let front = Front { api: api::router(site.clone()), site, gateway };
+    Router::new().fallback(handle).with_state(Arc::new(front))
+}
+
+async fn handle(
+    State(front): State<Arc<Front>>,
+    mut request: Request,
+) -> Result<Response, Refusal> {
+    let site = &front.site;
+    let login = authenticate(site, &request)?;
+    let serves_node = login.is_some() || matches!(site.plan.role, Role::Lasting(_));
+    let router = match part_of(request.uri().path()) {
+        Part::Api => {
+            if login.is_some() {
+                request.extensions_mut().insert(LoggedIn);
+            }
+            front.api.clone()
+        }
+        Part::Node if serves_node && !has_query_token(&request) => {
+            if login.is_some() {
+                replace_token(&mut request, &site.node_token)?;
+            }
+            if let Some(client) = request.extensions().get::<Accepted>().map(|it| it.client) {
+                request.extensions_mut().insert(client);
+            }
+            let stopped = || Error::new(ErrorKind::Unreachable, "the node of the site has stopped");
+            site.node.router().ok_or_else(stopped)?
+        }
+        Part::Node | Part::Gateway => {
+            if login.is_some() {
+                let operator = OperatorToken::beside(&site.plan.registry).load_or_create();
+                replace_token(&mut request, &operator.map_err(Error::from)?)?;
+            }
+            front.gateway.clone()
+        }
+    };
+    let response = TowerToHyperService::new(router).call(request).await.into_response();
+    Ok(match login.filter(|login| !login.equals(&site.local_login)) {
+        Some(login) if response.body().size_hint().exact().is_none() => {
+            let mut changes = site.access.changes();
+            let ended = async move { changes.wait_for(|it| !it.has_login(&login)).await.is_ok() };
+            response.map(|body| Body::from_stream(body.into_data_stream().take_until(ended)))
+        }
+        _ => response,
+    })
+}
+
+fn part_of(path: &str) -> Part {
+    match path.split('/').nth(1).unwrap_or_default() {
+        "site" => Part::Api,
+        "" | "v1" | "query" | "explorer" | "market" | "openapi.json" | "readyz" => Part::Node,
+        _ => Part::Gateway,
+    }
+}
+
+/// Returns the valid login of a request; `None` if it has no login.
+fn authenticate(site: &Site, request: &Request) -> Result<Option<TokenHash>, Error> {
+    let header = request.headers().get(AUTHORIZATION).and_then(|value| value.to_str().ok());
+    let bearer = header.and_then(|header| header.split_once(' '));
+    let token = bearer.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
+    let token = token.map(|(_, token)| token.trim());
+    let Some(token) = token.filter(|token| token.starts_with(LOGIN_PREFIX)) else {
+        return Ok(None);
+    };
+    require_confidential(request)?;
+    let token = TokenHash::of(token.as_bytes());
+    if token.equals(&site.local_login) || site.access.get().has_login(&token) {
+        return Ok(Some(token));
+    }
+    Err(api::no_login("the login has ended, or is that of another site"))
+}
+
+/// Refuses a request whose secret others could read on the way.
+pub(crate) fn require_confidential(request: &Request) -> Result<(), Error> {
+    if request.extensions().get::<Accepted>().is_some_and(|it| it.is_confidential) {
+        return Ok(());
+    }
+    Err(api::no_login("logins and codes work from other machines only over HTTPS")
+        .next("use the HTTPS port of the site, and replace a secret that has crossed a network"))
+}
+
+fn replace_token(request: &mut Request, token: &str) -> Result<(), Error> {
+    let mut value = HeaderValue::try_from(format!("Bearer {token}")).map_err(Error::failed)?;
+    value.set_sensitive(true);
+    request.headers_mut().insert(AUTHORIZATION, value);
+    Ok(())
+}

@@ -1,0 +1,169 @@
+//! Join: uses a ticket, and so makes this site the partner of another one.
+//!
+//! Invariants: the genesis and the inviting node are those of the ticket, whatever the network
+//! answers. Each check that can fail comes before the ticket is used, and a repeat with the same
+//! keys gets the same answer.
+
+use data_encoding::HEXLOWER;
+use weft_client::host::FixedPeer;
+use weft_core::{
+    address::NetworkKind,
+    codec::{Decode as _, Encode as _},
+    digest::NodeId,
+    keys::{PublicKey, Sign as _},
+};
+use weft_keys::genesis_file;
+use weft_registry::parse_address;
+use weft_sdk::{
+    Error,
+    account::address_of,
+    devices::private,
+    site::{
+        api::{JoinRequest, SiteCard, Welcome},
+        code::{InvitingNetwork, SiteCode, is_host},
+    },
+};
+use weft_text::labels::parse_name;
+
+use crate::{
+    access::{Access, AccessStore, Partner},
+    folder::Folder,
+    hosts::lan_addresses,
+    settings::SiteSettings,
+};
+
+pub(crate) fn parse_ticket(text: &str) -> Result<SiteCode, Error> {
+    let ticket = text.parse()?;
+    network_of(&ticket).map(|_| ticket)
+}
+
+fn network_of(ticket: &SiteCode) -> Result<InvitingNetwork, Error> {
+    ticket.network.ok_or_else(|| {
+        Error::usage("this is a login code, and no ticket").next("use it with `weft login CODE`")
+    })
+}
+
+/// Stores the genesis and the inviting site. Returns the name that the other site has for this one.
+pub(crate) async fn join(
+    folder: &Folder,
+    settings: &SiteSettings,
+    access: &AccessStore,
+    ticket: &SiteCode,
+) -> Result<String, Error> {
+    let network = network_of(ticket)?;
+    require_network(folder, &network)?;
+    let reached = ticket.reach().await?;
+    let genesis = reached.client.site_node().genesis().await?;
+    if genesis.id() != network.genesis {
+        return Err(Error::failed("the inviting site has another network than its ticket")
+            .next("ask its owner for a new ticket"));
+    }
+    let own_host = lan_addresses().first().map(ToString::to_string);
+    let own_host = settings.host.clone().or(own_host).unwrap_or_else(|| "127.0.0.1".to_owned());
+    let card = card(folder, settings, network.kind, &own_host)?;
+    let request = JoinRequest { secret: ticket.secret_text(), card };
+    let Welcome { name, partner, mut card, balance } =
+        reached.site.post(&["partners"], &request).await?;
+
+    // The host of the ticket has worked, whatever addresses the other site has for itself.
+    reached.site.host().clone_into(&mut card.node.host);
+    reached.site.host().clone_into(&mut card.readers.host);
+    let names = parse_name(&name).and(parse_name(&partner));
+    if check_card(&card).is_err() || card.node.id != network.node || names.is_err() {
+        return Err(Error::failed("the answer of the inviting site does not fit its ticket")
+            .next("ask its owner for a new ticket"));
+    }
+    access.update(|access| {
+        access.partners.retain(|_, known| known.card.node.id != card.node.id);
+        let mut names = (2..).map(|number| format!("{name:.24}-{number}"));
+        let is_free = |name: &String| !access.partners.contains_key(name);
+        let name = Some(name.clone()).filter(is_free).or_else(|| names.find(is_free));
+        let partner = Partner { ticket: None, balance, is_paid: true, card };
+        access.partners.insert(name.expect("the numbers have no end"), partner);
+        Ok(())
+    })?;
+    if !folder.genesis().exists() {
+        genesis_file::store(&genesis, &folder.genesis())?;
+    }
+    Ok(partner)
+}
+
+/// Uses a ticket at a site that exists. Returns a note if there is nothing to do, because a unit or
+/// a container passes the same ticket at each start.
+pub(crate) async fn join_again(
+    folder: &Folder,
+    settings: &SiteSettings,
+    access: &AccessStore,
+    ticket: &SiteCode,
+) -> Result<Option<String>, Error> {
+    let node = network_of(ticket)?.node;
+    let known = access.get();
+    let partner = known.partners.iter().find(|(_, partner)| partner.card.node.id == node);
+    match (join(folder, settings, access, ticket).await, partner) {
+        (Ok(_), _) => Ok(None),
+        (Err(error), Some((name, _))) => Ok(Some(format!(
+            "note: {name} stays a partner, without this ticket: {}",
+            error.cause()
+        ))),
+        (Err(error), None) => Err(error),
+    }
+}
+
+/// Stores the new `host` of a partner. Its keys stay, so no other machine can answer for it.
+pub(crate) fn move_partner(access: &mut Access, name: &str, host: &str) -> Result<(), Error> {
+    if !is_host(host) {
+        return Err(Error::usage(format!("invalid host {host:?} for the partner {name}"))
+            .next("write a name or an IP address, without a scheme and a port"));
+    }
+    let mut partner = access.partner(name)?.clone();
+    partner.card.node.host = peer_host(host);
+    partner.card.readers.host = peer_host(host);
+    access.partners.insert(name.to_owned(), partner);
+    Ok(())
+}
+
+fn peer_host(host: &str) -> String {
+    if host.contains(':') { format!("[{host}]") } else { host.to_owned() }
+}
+
+fn require_network(folder: &Folder, network: &InvitingNetwork) -> Result<(), Error> {
+    if !folder.genesis().exists() || genesis_file::load(&folder.genesis())?.id() == network.genesis
+    {
+        return Ok(());
+    }
+    let cause = format!("the site in {} has a network of its own", folder.path().display());
+    Err(Error::usage(cause).next(
+        "two networks cannot merge; join from a further site with `weft up --dir DIR --join TICKET`",
+    ))
+}
+
+/// The card of the site in `folder`, as it is reached at `host`.
+pub(crate) fn card(
+    folder: &Folder,
+    settings: &SiteSettings,
+    kind: NetworkKind,
+    host: &str,
+) -> Result<SiteCard, Error> {
+    let node_key = weft_keys::open(&folder.node_key())?.public_key().clone();
+    let host = peer_host(host);
+    let peer = |id, port| FixedPeer { id, host: host.clone(), port };
+    Ok(SiteCard {
+        owner: address_of(Some(&folder.owner_key()))?.text(kind),
+        gateway: address_of(Some(&folder.gateway_key()))?.text(kind),
+        node_key: HEXLOWER.encode(&node_key.to_bytes()),
+        node: peer(node_key.id().into(), settings.ports.peers),
+        readers: peer(private::socket(&folder.registry())?.id, settings.ports.readers),
+    })
+}
+
+/// Refuses a card with an invalid part. A card is the text of a stranger.
+pub(crate) fn check_card(card: &SiteCard) -> Result<(), Error> {
+    let key = HEXLOWER.decode(card.node_key.as_bytes()).ok();
+    let key = key.and_then(|bytes| PublicKey::from_bytes(&bytes).ok());
+    let has_host = |peer: &FixedPeer| is_host(peer.host.trim_matches(['[', ']']));
+    let is_valid = key.is_some_and(|key| NodeId::from(key.id()) == card.node.id)
+        && [&card.owner, &card.gateway].iter().all(|address| parse_address(address).is_ok())
+        && has_host(&card.node)
+        && has_host(&card.readers);
+    if is_valid { Ok(()) } else { Err(Error::usage("the card of the site is invalid")) }
+}

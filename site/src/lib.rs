@@ -1,0 +1,43 @@
+//! Site: the installation of one household or company, in one process and one folder.
+//!
+//! ```text
+//! sensors -> gateway -> node <-> nodes of partners
+//!               ^         ^
+//! owner ----> front -> api -> weft-sdk, with the owner's key
+//! ```
+//!
+//! The package has no rule of the ledger and no second implementation of anything. It chooses the
+//! defaults of node and gateway, and calls `weft-sdk` for the owner (docs/spec/site.md).
+//!
+//! All items are internal to the program `weft`.
+
+#![forbid(unsafe_code)]
+#![doc(hidden)]
+#![allow(missing_docs, reason = "the items are no released interface")]
+
+mod access;
+mod api;
+pub mod archive;
+pub mod backup;
+mod counter;
+mod first_start;
+mod folder;
+mod front;
+mod hosts;
+mod join;
+pub mod restore;
+mod settings;
+mod site;
+mod tls;
+mod upkeep;
+pub mod warnings;
+
+pub use weft_sdk::site::{SiteClient, api::SiteStatus, finder};
+
+pub use self::{
+    first_start::{Prepared, StartOptions, prepare},
+    folder::{Folder, FolderLock},
+    hosts::lan_addresses,
+    settings::SiteSettings,
+    site::{Announcement, Role, Site, SitePlan},
+};

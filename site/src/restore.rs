@@ -1,0 +1,150 @@
+//! Restore of a site, and its way back to the ledger.
+//!
+//! A backup knows no later revocation, commit or reading. So a restore ends each secret except the
+//! tokens of devices, and suspends all Grants. The validator then waits for the partners, and the
+//! gateway for the ledger.
+//!
+//! Invariant: the folder gets its name only after those secrets have ended.
+
+use std::{fs, io, path::Path, time::Duration};
+
+use tokio::time::sleep;
+use weft_client::host::machine_time;
+use weft_registry::OperatorToken;
+use weft_sdk::Error;
+use weft_text::files::canonical_path;
+
+use crate::{
+    access::{Access, AccessStore, Suspension},
+    archive::{CheckedBackup, Existing, RestoredPlace, install},
+    backup,
+    folder::{Folder, cannot_use},
+    settings::SiteSettings,
+    site::Site,
+};
+
+/// Pause between two looks at a ledger that is behind.
+const LEDGER_POLL: Duration = Duration::from_millis(200);
+
+/// The result of [`restore`].
+pub struct RestoredSite {
+    pub place: RestoredPlace,
+    /// What the owner must know before the start, each with its next step.
+    pub notes: Vec<String>,
+}
+
+/// Creates `folder` from the backup of a site. An existing folder passes its owner on.
+pub fn restore(
+    backup: &CheckedBackup,
+    folder: &Folder,
+    existing: Existing,
+) -> Result<RestoredSite, Error> {
+    if existing == Existing::Keep || backup.manifest.places.len() != 1 {
+        return Err(Error::usage("the files of a site fit only together")
+            .next("omit --missing; --replace moves an existing site aside"));
+    }
+    // The folder behind a link is replaced, and the link stays.
+    let path = canonical_path(folder.path()).unwrap_or_else(|_| folder.path().to_owned());
+    let place = RestoredPlace::replacing(path);
+    let mut lock = None;
+    if place.moved_to.is_some() {
+        if existing == Existing::Refuse {
+            return Err(Error::usage(format!("{} has other data", folder.path().display())).next(
+                "--replace moves a stopped site aside, and --to FOLDER selects another folder; \
+                 nothing was changed",
+            ));
+        }
+        let advice = "--replace needs the folder of a stopped site; or pass --to FOLDER";
+        lock = Some(folder.lock().map_err(|error| error.next(advice))?);
+    }
+    // Windows renames no folder with an open file.
+    lock.take_if(|_| cfg!(windows));
+    let owner = fs::metadata(folder.path()).ok();
+    let mut notes = Vec::new();
+    install(backup, std::slice::from_ref(&place), |draft| {
+        let draft = Folder::at(draft)?;
+        notes = end_access(&draft, backup.manifest.time)?;
+        owner.iter().try_for_each(|owner| draft.give_to(owner))
+    })?;
+    Ok(RestoredSite { place, notes })
+}
+
+/// Ends all that the owner can have ended after `time`. Returns the notes for the owner.
+fn end_access(folder: &Folder, time: u64) -> Result<Vec<String>, Error> {
+    let settings = SiteSettings::load(folder)?;
+    let settings = settings.ok_or_else(|| Error::usage("the backup has no site"))?;
+    remove(&folder.local_login())?;
+    remove(&OperatorToken::beside(&folder.registry()).path())?;
+    weft_node::copy::renew(&folder.node()).map_err(|error| cannot_use(&folder.node(), &error))?;
+    weft_gateway::hosted::end_query_tokens(&folder.gateway()).map_err(Error::failed)?;
+    backup::record(folder, time)?;
+    AccessStore::open(folder)?.update(|access| {
+        let notes = notes(access, &settings);
+        // Names what stays, so that a further kind of secret ends by default.
+        *access = Access {
+            ending: access.ending.clone(),
+            hosts: access.hosts.clone(),
+            partners: access.partners.clone(),
+            suspension: Some(Suspension::default()),
+            ..Access::default()
+        };
+        access.partners.values_mut().for_each(|partner| partner.is_paid = true);
+        Ok(notes)
+    })
+}
+
+fn notes(access: &Access, settings: &SiteSettings) -> Vec<String> {
+    let mut notes = vec![
+        "warning: never start the site from which this backup comes again".to_owned(),
+        "note: tickets, logins and the tokens of readers have ended. Devices are as in the backup, \
+         with their tokens: repeat each later `weft device` command, above all an erasure"
+            .to_owned(),
+        "note: all shares are suspended; check `weft invite` and `weft share`, then run \
+         `weft share --confirm`"
+            .to_owned(),
+    ];
+    let invited = Vec::from_iter(access.invited().map(|(name, _)| name.as_str())).join(", ");
+    if access.partners.is_empty() {
+        notes.push(
+            "warning: the backup has no partner, so the ledger continues from the backup at once; \
+             a partner that has joined since is cut off, and needs a new site and a new ticket"
+                .to_owned(),
+        );
+    } else if !invited.is_empty() {
+        notes.push(format!(
+            "note: the site signs again once it has the ledger of {invited}. If it has a new \
+             address, each partner runs `weft up --set partners.{}=HOST`",
+            settings.name
+        ));
+    }
+    for (name, _) in access.partners.iter().filter(|(_, partner)| !partner.is_paid) {
+        notes.push(format!("note: if {name} lacks its starting balance, pay it with `weft send`"));
+    }
+    notes.extend(settings.host.iter().map(|host| {
+        format!("note: tickets name the host {host}; `weft up --host NAME` changes that")
+    }));
+    notes
+}
+
+fn remove(path: &Path) -> Result<(), Error> {
+    let removed = fs::remove_file(path).and_then(|()| weft_durable::sync_parent(path));
+    match removed {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(cannot_use(path, &error)),
+        _ => Ok(()),
+    }
+}
+
+/// Returns once the ledger of a copied site has a commit from after this call. It then has all
+/// bodies of the lost site, and the gateway can continue above them.
+pub(crate) async fn await_ledger(site: &Site) {
+    let start = machine_time().as_millis();
+    while site.access.get().is_behind {
+        let network = site.node_client().network().await;
+        if network.is_ok_and(|network| network.last_commit.time > start) {
+            let updated = site.access.update(|access| Ok(std::mem::take(&mut access.is_behind)));
+            let Err(error) = updated else { return };
+            tracing::debug!(%error, "the gateway still waits");
+        }
+        sleep(LEDGER_POLL).await;
+    }
+}

@@ -1,0 +1,265 @@
+//! Settings of a site: `site.toml`, and the settings of node and gateway that follow from it.
+//!
+//! Invariant: a port stays once it is chosen, because sensors and partners have it.
+
+use std::{
+    collections::BTreeMap,
+    net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket},
+};
+
+use serde::{Deserialize, Serialize};
+use weft_gateway::config::{AddedConfig, ProofInterval};
+use weft_node::{
+    NodeSettings, Setting,
+    config::{self, Readers, added::Extended},
+};
+use weft_sdk::{
+    Error,
+    site::{api::SitePorts, code::is_host},
+};
+
+use crate::{
+    folder::{Folder, read_optional, write_secret},
+    tls,
+};
+
+const FORMAT: u32 = 1;
+
+const DEFAULT_PORTS: SitePorts = SitePorts {
+    http: 4880,
+    https: 4883,
+    mqtt: 1883,
+    mqtts: 8883,
+    coap: 5683,
+    peers: 4810,
+    readers: 4884,
+};
+
+/// The node of a site shares its machine, and sees little traffic.
+const NODE_CACHE_BYTES: u64 = 16 << 20;
+const NODE_LIVE_BYTES: u64 = 128 << 20;
+
+/// Settings that follow from the folder and the ports, or that keep readings from strangers.
+const FIXED: [&str; 17] = [
+    "node.node.data_dir",
+    "node.node.key_file",
+    "node.node.genesis_file",
+    "node.api.listen",
+    "node.api.readers",
+    "node.p2p.listen",
+    "node.p2p.listed_only",
+    "gateway.gateway.data_dir",
+    "gateway.gateway.key_file",
+    "gateway.gateway.devices_file",
+    "gateway.gateway.node",
+    "gateway.mqtt.listen",
+    "gateway.mqtt.tls_listen",
+    "gateway.http.listen",
+    "gateway.http.tls_listen",
+    "gateway.coap.listen",
+    "gateway.queue.seal",
+];
+
+/// All settings of a gateway.
+pub(crate) type GatewaySettings = Extended<weft_gateway::Config, AddedConfig>;
+
+/// Content of `site.toml`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SiteSettings {
+    format: u32,
+    pub name: String,
+    /// Whether the first start has created all files. After that, none is created again.
+    pub(crate) is_created: bool,
+    /// The ticket of a first start that has not ended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) joining: Option<String>,
+    /// The name or address at which partners reach the site, in place of its own addresses.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
+    pub ports: SitePorts,
+    /// Changed settings of the parts, as `node.SECTION.KEY` or `gateway.SECTION.KEY`.
+    #[serde(default)]
+    set: BTreeMap<String, String>,
+}
+
+impl SiteSettings {
+    /// The settings of a new site. Each port is its default if that is free. `port` moves those
+    /// ports that no sensor knows by default.
+    pub(crate) fn new(name: String, port: Option<u16>) -> Self {
+        let mut wanted = DEFAULT_PORTS;
+        if let Some(http) = port.filter(|port| *port != wanted.http) {
+            let after = |offset| http.saturating_add(offset);
+            wanted =
+                SitePorts { http, peers: after(1), https: after(3), readers: after(4), ..wanted };
+        }
+        let mut taken = Vec::new();
+        let mut choose = |wanted: u16, is_free: fn(u16) -> bool| {
+            let free = (wanted..=u16::MAX).find(|port| !taken.contains(port) && is_free(*port));
+            taken.extend(free);
+            free.unwrap_or(wanted)
+        };
+        let ports = SitePorts {
+            http: port.unwrap_or_else(|| choose(wanted.http, is_tcp_free)),
+            https: choose(wanted.https, is_tcp_free),
+            readers: choose(wanted.readers, is_udp_free),
+            peers: choose(wanted.peers, is_udp_free),
+            mqtt: choose(wanted.mqtt, is_tcp_free),
+            mqtts: choose(wanted.mqtts, is_tcp_free),
+            coap: choose(wanted.coap, is_udp_free),
+        };
+        let set = BTreeMap::new();
+        Self { format: FORMAT, name, is_created: false, joining: None, host: None, ports, set }
+    }
+
+    /// Reads the file of `folder`; `None` if the folder has no site.
+    pub fn load(folder: &Folder) -> Result<Option<Self>, Error> {
+        let path = folder.settings();
+        let Some(text) = read_optional(&path)? else { return Ok(None) };
+        let invalid = |cause: &str| {
+            Error::usage(format!("cannot read {}: {cause}", path.display()))
+                .next("correct the file, or restore a backup")
+        };
+        let table: toml::Table = toml::from_str(&text).map_err(|it| invalid(it.message()))?;
+        if table.get("format").and_then(toml::Value::as_integer) > Some(FORMAT.into()) {
+            return Err(invalid("a later version wrote it").next("install that version of weft"));
+        }
+        table.try_into().map(Some).map_err(|error: toml::de::Error| invalid(error.message()))
+    }
+
+    pub(crate) fn store(&self, folder: &Folder) -> Result<(), Error> {
+        let text = toml::to_string_pretty(self).map_err(Error::failed)?;
+        let head = "# Settings of a site. `weft up --set KEY=VALUE` changes them.\n\n";
+        write_secret(&folder.settings(), &format!("{head}{text}"))
+    }
+
+    /// Notes on the default ports that another program had at the first start.
+    pub(crate) fn moved_ports(&self) -> Vec<String> {
+        let ports = [("MQTT", DEFAULT_PORTS.mqtt, self.ports.mqtt)];
+        let moved = ports.into_iter().filter(|(_, default, port)| default != port);
+        let note = |(what, default, port)| {
+            format!(
+                "note: another program has port {default}, so {what} has port {port} from now on"
+            )
+        };
+        moved.map(note).collect()
+    }
+
+    /// Applies `--set KEY=VALUE`. An empty value brings the default of a part back.
+    pub(crate) fn change(&mut self, key: &str, value: &str) -> Result<(), Error> {
+        let ports = &mut self.ports;
+        let port = match key.strip_prefix("ports.") {
+            Some("http") => &mut ports.http,
+            Some("https") => &mut ports.https,
+            Some("mqtt") => &mut ports.mqtt,
+            Some("mqtts") => &mut ports.mqtts,
+            Some("coap") => &mut ports.coap,
+            Some("peers") => &mut ports.peers,
+            Some("readers") => &mut ports.readers,
+            _ => return self.change_part(key, value),
+        };
+        let parsed = value.trim().parse().ok().filter(|port| *port != 0);
+        *port = parsed.ok_or_else(|| {
+            Error::usage(format!("invalid port {value:?} for {key}")).next("write 1 to 65535")
+        })?;
+        Ok(())
+    }
+
+    fn change_part(&mut self, key: &str, value: &str) -> Result<(), Error> {
+        let is_of_part = key.starts_with("node.") || key.starts_with("gateway.");
+        if !is_of_part || FIXED.contains(&key) {
+            return Err(Error::usage(format!("a site has no setting {key} to change")).next(
+                "write ports.NAME with http, https, mqtt, mqtts, coap, peers or readers, or a \
+                 setting of a part, such as gateway.queue.proof_interval or node.node.disk_max",
+            ));
+        }
+        match value {
+            "" => self.set.remove(key),
+            _ => self.set.insert(key.to_owned(), value.to_owned()),
+        };
+        Ok(())
+    }
+
+    pub(crate) fn check(&self, folder: &Folder) -> Result<(), Error> {
+        weft_text::labels::parse_name(&self.name)
+            .map_err(|cause| Error::usage(format!("invalid name of the site: {cause}")))?;
+        if let Some(host) = self.host.as_deref().filter(|host| !is_host(host)) {
+            return Err(Error::usage(format!("invalid host {host:?}"))
+                .next("write a name or an IP address, without a scheme and a port"));
+        }
+        if let Some(key) = self.set.keys().find(|key| FIXED.contains(&key.as_str())) {
+            return Err(Error::usage(format!("a site chooses {key} by itself"))
+                .next(format!("remove it from {}", folder.settings().display())));
+        }
+        self.node(folder)?;
+        self.gateway(folder).map(drop)
+    }
+
+    /// The settings of the node. Its own port is for this process; the front serves all others.
+    pub(crate) fn node(&self, folder: &Folder) -> Result<NodeSettings, Error> {
+        let defaults = [
+            Setting::new("store.cache_bytes", NODE_CACHE_BYTES.to_string()),
+            Setting::new("machine.live_bytes", NODE_LIVE_BYTES.to_string()),
+        ];
+        let given = [&defaults[..], &self.of_part("node.")].concat();
+        let mut node = NodeSettings::load(None, [], &given).map_err(invalid_part)?;
+        node.node.data_dir = folder.node();
+        node.node.key_file = folder.node_key();
+        node.node.genesis_file = folder.genesis();
+        node.api.listen = (Ipv4Addr::LOCALHOST, 0).into();
+        node.api.readers = Readers::Tokens;
+        node.p2p.listen = everywhere(self.ports.peers);
+        node.added.p2p.listed_only = true;
+        Ok(node)
+    }
+
+    /// The settings of the gateway, without the address of its node.
+    pub(crate) fn gateway(&self, folder: &Folder) -> Result<GatewaySettings, Error> {
+        let defaults = [Setting::new("queue.proof_interval", String::from(ProofInterval::MINUTE))];
+        let given = [&defaults[..], &self.of_part("gateway.")].concat();
+        let gateway = config::load::<GatewaySettings>(None, "WEFT_GATEWAY_", [], &given);
+        let mut gateway = gateway.map_err(invalid_part)?;
+        let limits = gateway.check();
+        limits.map_err(|(key, actual, rule)| {
+            invalid_part(format!("{key} is {actual}, but {rule}"))
+        })?;
+        gateway.gateway.data_dir = folder.gateway();
+        gateway.gateway.key_file = folder.gateway_key();
+        gateway.gateway.devices_file = folder.registry();
+        gateway.mqtt.listen = everywhere(self.ports.mqtt);
+        gateway.mqtt.tls_listen = everywhere(self.ports.mqtts);
+        gateway.http.listen = everywhere(self.ports.http);
+        gateway.http.tls_listen = everywhere(self.ports.https);
+        gateway.coap.listen = everywhere(self.ports.coap);
+        if !gateway.tls.is_on() {
+            gateway.tls.certificate_file = folder.tls(tls::CERTIFICATE);
+            gateway.tls.key_file = folder.tls(tls::KEY);
+        }
+        Ok(gateway)
+    }
+
+    fn of_part(&self, prefix: &str) -> Vec<Setting> {
+        let setting = |(key, value): (&String, &String)| {
+            Some(Setting::new(key.strip_prefix(prefix)?, value.clone()))
+        };
+        self.set.iter().filter_map(setting).collect()
+    }
+}
+
+fn invalid_part(cause: impl std::fmt::Display) -> Error {
+    Error::usage(cause).next("correct the value with --set KEY=VALUE; --set KEY= removes a setting")
+}
+
+pub(crate) fn everywhere(port: u16) -> SocketAddr {
+    (Ipv4Addr::UNSPECIFIED, port).into()
+}
+
+/// Some systems let a socket on all interfaces share its port with one on loopback.
+fn is_tcp_free(port: u16) -> bool {
+    let is_free = |ip| TcpListener::bind((ip, port)).is_ok();
+    is_free(Ipv4Addr::UNSPECIFIED) && is_free(Ipv4Addr::LOCALHOST)
+}
+
+fn is_udp_free(port: u16) -> bool {
+    UdpSocket::bind(everywhere(port)).is_ok()
+}

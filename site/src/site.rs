@@ -1,0 +1,309 @@
+//! The running site: its node, its gateway and the owner's client, as the routes and tasks see them.
+
+use std::{
+    path::PathBuf,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use tokio::time::sleep;
+use weft_client::host::{NodeClient, machine_time};
+use weft_core::{address::NetworkKind, digest::NodeId, epoch::PROTOCOL_BUNDLES};
+use weft_gateway::{
+    Gateway,
+    hosted::{Host, QueueHandle},
+    live::LiveReadings,
+};
+use weft_node::{Node, NodeHandle};
+use weft_registry::{RunFile, Token, TokenHash};
+use weft_sdk::{
+    Client, Error, ErrorKind, Notes, Settings,
+    account::address_of,
+    site::{
+        LOGIN_PREFIX,
+        api::{SitePorts, SiteStatus},
+        finder,
+    },
+};
+
+use crate::{
+    access::AccessStore,
+    api,
+    counter::Counter,
+    folder::{Folder, cannot_use, read_optional, write_secret},
+    front,
+    hosts::lan_addresses,
+    restore,
+    settings::SiteSettings,
+    upkeep,
+};
+
+/// Age of the newest commit from which the ledger stands still, in ms. At rest, a network commits
+/// three times in 8 s.
+const STALLED_MS: u64 = 15_000;
+
+/// Pause between two looks at a network that starts.
+const START_POLL: Duration = Duration::from_millis(50);
+
+/// The parts of a site that differ between `weft up` and `weft dev`.
+pub struct SitePlan {
+    /// The folder for logins and partners.
+    pub folder: Folder,
+    pub role: Role,
+    pub kind: NetworkKind,
+    pub owner_key: PathBuf,
+    pub node_key: PathBuf,
+    pub gateway_key: PathBuf,
+    pub registry: PathBuf,
+}
+
+pub enum Role {
+    /// The site of `weft up`.
+    Lasting(SiteSettings),
+    /// The site of `weft dev`, whose node and gateway keep their released behaviour for everybody
+    /// without a login. It has no partners.
+    Demo,
+}
+
+pub struct Site {
+    pub(crate) plan: SitePlan,
+    pub(crate) access: AccessStore,
+    /// The client of the owner's account, with full access to the node.
+    pub(crate) client: Client,
+    pub(crate) owner: String,
+    pub(crate) gateway: String,
+    pub(crate) node: NodeHandle,
+    pub(crate) node_id: NodeId,
+    pub(crate) node_token: String,
+    pub(crate) local_login: TokenHash,
+    /// The peers of the settings, which stay admitted.
+    listed_peers: Vec<NodeId>,
+    pub(crate) counter: Arc<Counter>,
+    parts: OnceLock<GatewayParts>,
+}
+
+/// What a site has once its gateway runs.
+pub(crate) struct GatewayParts {
+    pub(crate) live: LiveReadings,
+    pub(crate) queue: QueueHandle,
+    pub(crate) ports: SitePorts,
+}
+
+/// Lets the commands of this machine find a site, until the drop.
+pub struct Announcement {
+    _url: RunFile,
+}
+
+impl SitePlan {
+    /// The plan of `weft up`.
+    pub fn lasting(folder: &Folder, settings: SiteSettings) -> Result<Self, Error> {
+        Ok(Self {
+            kind: weft_keys::genesis_file::load(&folder.genesis())?.kind,
+            owner_key: folder.owner_key(),
+            node_key: folder.node_key(),
+            gateway_key: folder.gateway_key(),
+            registry: folder.registry(),
+            folder: folder.clone(),
+            role: Role::Lasting(settings),
+        })
+    }
+}
+
+impl Site {
+    /// Creates the site of a running node. [`Self::host`] is for the start of its gateway.
+    pub fn new(plan: SitePlan, node: &Node) -> Result<Arc<Self>, Error> {
+        let mut settings = Settings::default().with_nodes(node_url(node)).with_key(&plan.owner_key);
+        settings.token = Some(node.reader_token().to_owned());
+        settings.devices = Some(plan.registry.clone());
+        let log = Notes::to(&|note| tracing::debug!(note = note.text, "note of a change"));
+        let client = Client::without_context(settings)?.with_notes(log);
+        let gateway = address_of(Some(&plan.gateway_key))?.text(plan.kind);
+        let mut listed_peers = Vec::new();
+        if let Role::Lasting(settings) = &plan.role {
+            listed_peers.extend(settings.node(&plan.folder)?.p2p.peers.iter().map(|peer| peer.id));
+        }
+        let site = Self {
+            access: AccessStore::open(&plan.folder)?,
+            counter: Arc::new(Counter::new(client.clone(), gateway.clone(), &plan.gateway_key)),
+            owner: address_of(Some(&plan.owner_key))?.text(plan.kind),
+            gateway,
+            client,
+            node: node.handle(),
+            node_id: node.id(),
+            node_token: node.reader_token().to_owned(),
+            local_login: open_local_login(&plan.folder)?,
+            listed_peers,
+            parts: OnceLock::new(),
+            plan,
+        };
+        site.admit_partners();
+        Ok(Arc::new(site))
+    }
+
+    /// The URL of the node, for the gateway.
+    pub fn node_url(&self) -> &str {
+        self.client.node().url()
+    }
+
+    /// The additions of this site to its gateway.
+    pub fn host(self: &Arc<Self>) -> Host {
+        let site = self.clone();
+        let front = move |gateway| front::router(site.clone(), gateway);
+        let mut host = Host { front: Some(Box::new(front)), ..Host::default() };
+        if let Role::Lasting(_) = self.plan.role {
+            host.node_token = Some(self.node_token.clone());
+            host.opens_private = true;
+            host.counter = Some(self.counter.clone());
+            let access = self.access.changes();
+            host.is_node_behind = Some(Arc::new(move || access.borrow().is_behind));
+        }
+        host
+    }
+
+    /// Joins the started gateway with the node.
+    pub fn attach(&self, node: &Node, gateway: &Gateway) {
+        let addresses = gateway.addresses();
+        let ports = match &self.plan.role {
+            Role::Lasting(settings) => {
+                node.add_series(gateway.live().series());
+                settings.ports
+            }
+            Role::Demo => SitePorts {
+                http: addresses.http.port(),
+                https: 0,
+                mqtt: addresses.mqtt.port(),
+                mqtts: 0,
+                coap: addresses.coap.port(),
+                peers: node.p2p_addr().port(),
+                readers: 0,
+            },
+        };
+        self.parts.get_or_init(|| GatewayParts {
+            live: gateway.live(),
+            queue: gateway.queue(),
+            ports,
+        });
+    }
+
+    /// Writes the URL for the commands of this machine.
+    pub fn announce(&self) -> Result<Announcement, Error> {
+        let folder = &self.plan.folder;
+        let url = format!("http://127.0.0.1:{}", self.parts()?.ports.http);
+        let file = RunFile::create_local(&folder.url_file(), &url);
+        let file = file.map_err(|error| cannot_use(&folder.url_file(), &error))?;
+        if let Role::Lasting(_) = self.plan.role {
+            finder::remember(folder.path());
+        }
+        Ok(Announcement { _url: file })
+    }
+
+    /// Returns once the owner can add devices. Does not return while that lacks a validator.
+    pub async fn await_usable(&self) {
+        while !self.is_usable().await {
+            sleep(START_POLL).await;
+        }
+    }
+
+    /// Whether the network has its protocol, and the owner has the balance of a ticket. An account
+    /// that has spent all is registered.
+    pub(crate) async fn is_usable(&self) -> bool {
+        let access = self.access.get();
+        let is_promised = access.partners.values().any(|it| it.ticket.is_none() && it.balance > 0);
+        let node = self.node_client();
+        let has_protocol =
+            node.network().await.is_ok_and(|it| it.config.protocol >= PROTOCOL_BUNDLES);
+        has_protocol
+            && (!is_promised
+                || self.client.balance().await.is_ok_and(|balance| balance > 0)
+                || node.account(&self.owner).await.is_ok_and(|account| account.registered))
+    }
+
+    pub async fn status(&self) -> Result<SiteStatus, Error> {
+        api::status::of(self).await
+    }
+
+    /// Pays starting balances and revokes ended shares, until the future is dropped.
+    pub async fn maintain(&self) -> std::convert::Infallible {
+        restore::await_ledger(self).await;
+        upkeep::run(self).await
+    }
+
+    /// The names and addresses for other machines, the best one first.
+    pub(crate) fn hosts(&self) -> Vec<String> {
+        let chosen = self.settings().ok().and_then(|settings| settings.host.clone());
+        let own = lan_addresses().into_iter().map(|address| address.to_string());
+        let hosts = Vec::from_iter(chosen.into_iter().chain(own).take(4));
+        if hosts.is_empty() { vec!["127.0.0.1".to_owned()] } else { hosts }
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        self.settings().map_or("dev", |settings| &settings.name)
+    }
+
+    /// Fails at a demo, which has no TLS and no port for partners.
+    pub(crate) fn settings(&self) -> Result<&SiteSettings, Error> {
+        match &self.plan.role {
+            Role::Lasting(settings) => Ok(settings),
+            Role::Demo => Err(Error::usage("`weft dev` has no partners and no remote logins")
+                .next("start a site with `weft up`")),
+        }
+    }
+
+    pub(crate) fn parts(&self) -> Result<&GatewayParts, Error> {
+        let starting = || Error::new(ErrorKind::Unreachable, "the site starts").next("retry soon");
+        self.parts.get().ok_or_else(starting)
+    }
+
+    pub(crate) const fn node_client(&self) -> &NodeClient {
+        self.client.node()
+    }
+
+    /// Lets exactly the partners be peers of the node.
+    pub(crate) fn admit_partners(&self) {
+        if let Role::Lasting(_) = self.plan.role {
+            // Under the lock of the file, so that no older list replaces a newer one.
+            self.access.with_latest(|access| {
+                let partners = access.partners.values().map(|partner| partner.card.node.id);
+                self.node.admit_only(partners.chain(self.listed_peers.iter().copied()).collect());
+            });
+        }
+    }
+
+    /// Fails while a change of the ledger could only stay open.
+    pub(crate) async fn require_progress(&self) -> Result<(), Error> {
+        let Some(since) = stalled_since(self.node_client()).await else { return Ok(()) };
+        let cause = format!("the ledger stands still since {}", weft_text::format::date(since));
+        Err(Error::new(ErrorKind::Refused, cause)
+            .with_code("stalled")
+            .next("nothing was changed; retry when the validators run again, see `weft doctor`"))
+    }
+}
+
+/// The time of the newest commit, if the ledger stands still.
+pub(crate) async fn stalled_since(node: &NodeClient) -> Option<u64> {
+    let newest = node.network().await.ok()?.last_commit.time;
+    (machine_time().as_millis().saturating_sub(newest) > STALLED_MS).then_some(newest)
+}
+
+fn node_url(node: &Node) -> String {
+    format!("http://127.0.0.1:{}", node.api_addr().port())
+}
+
+pub(crate) fn new_secret() -> Result<Token, Error> {
+    Token::generate().ok_or_else(|| Error::failed("the system has no random source"))
+}
+
+/// Reads the login of this machine, and first creates a missing one.
+fn open_local_login(folder: &Folder) -> Result<TokenHash, Error> {
+    let path = folder.local_login();
+    let stored = read_optional(&path)?.map(|text| text.trim().to_owned());
+    let token = match stored.filter(|token| token.len() > LOGIN_PREFIX.len()) {
+        Some(token) => token,
+        None => {
+            let token = format!("{LOGIN_PREFIX}{}", new_secret()?.as_str());
+            write_secret(&path, &format!("{token}\n"))?;
+            token
+        }
+    };
+    Ok(TokenHash::of(token.as_bytes()))
+}

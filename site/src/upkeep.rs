@@ -1,0 +1,66 @@
+//! Upkeep: brings the ledger in line with `access.toml`, also after a crash or a standstill.
+
+use std::{convert::Infallible, time::Duration};
+
+use tokio::time::timeout;
+use weft_sdk::{Error, ErrorKind, Transfer};
+
+use crate::{
+    access::{Access, Partner},
+    site::Site,
+};
+
+/// Pause after a change that failed.
+const RETRY_PAUSE: Duration = Duration::from_secs(3);
+
+pub(crate) async fn run(site: &Site) -> Infallible {
+    let mut changes = site.access.changes();
+    loop {
+        let access = changes.borrow_and_update().clone();
+        let pause = if catch_up(site, &access).await { Duration::MAX } else { RETRY_PAUSE };
+        // A timeout begins the next run, too.
+        let _ = timeout(pause, changes.changed()).await;
+    }
+}
+
+/// Returns whether nothing is left. One failure does not hold up the other changes.
+async fn catch_up(site: &Site, access: &Access) -> bool {
+    let unpaid = Vec::from_iter(access.partners.iter().filter(|(_, partner)| !partner.is_paid));
+    if access.ending.is_empty() && unpaid.is_empty() {
+        return true;
+    }
+    if site.require_progress().await.is_err() {
+        return false;
+    }
+    let mut results = Vec::new();
+    for grant in &access.ending {
+        results.push(revoke(site, grant).await);
+    }
+    for (name, partner) in unpaid {
+        results.push(pay(site, name, partner).await);
+    }
+    let errors = results.iter().filter_map(|result| result.as_ref().err());
+    errors.inspect(|error| tracing::debug!(%error, "a change of the site waits")).count() == 0
+}
+
+async fn revoke(site: &Site, grant: &str) -> Result<(), Error> {
+    match site.client.revoke(grant).await {
+        // The ledger deletes a Grant at its end.
+        Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
+        _ => site.access.update(|access| Ok(access.ending.remove(grant))).map(drop),
+    }
+}
+
+/// The ticket is the id of the payment, so a repeat pays nothing.
+async fn pay(site: &Site, name: &str, partner: &Partner) -> Result<(), Error> {
+    if let Some(ticket) = partner.ticket.filter(|_| partner.balance > 0) {
+        let transfer = Transfer::new(&partner.card.owner, partner.balance);
+        let id = format!("ticket-{:.32}", String::from(ticket));
+        weft_sdk::once(&id, site.client.send(&transfer)).await?;
+    }
+    site.access.update(|access| {
+        let stored = access.partners.get_mut(name).filter(|it| it.ticket == partner.ticket);
+        stored.into_iter().for_each(|stored| stored.is_paid = true);
+        Ok(())
+    })
+}

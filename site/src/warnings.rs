@@ -1,0 +1,143 @@
+//! Warnings about the loss of data or of the network. Each is a cause, a semicolon and a next step.
+
+use weft_client::host::machine_time;
+use weft_durable::DiskSpace;
+use weft_node::config::{ByteSize, Retention};
+use weft_sdk::Error;
+use weft_text::format::span;
+
+use crate::{backup, first_start::require_files, folder::Folder, settings::SiteSettings, site::Site};
+
+/// Age from which a backup is old, in ms.
+const BACKUP_AGE_MAX_MS: u64 = 7 * 86_400_000;
+
+/// Free share of the disk below which it counts as filling. The node prunes below 10 %.
+const FREE_PERCENT_MIN: u64 = 15;
+const FREE_BYTES_MIN: u64 = 1 << 30;
+
+/// Time after a start in which the partners connect, in ms.
+const CONNECT_TIME_MS: u64 = 30_000;
+
+/// Checks the files of a stopped site, and returns its warnings.
+pub fn of_stopped(folder: &Folder) -> Result<Vec<String>, Error> {
+    let settings = SiteSettings::load(folder)?.filter(|settings| settings.is_created);
+    let Some(settings) = settings else { return Ok(Vec::new()) };
+    settings.check(folder)?;
+    require_files(folder)?;
+    let warnings = [disk(folder), old_backup(folder), pruning(folder, &settings)];
+    Ok(warnings.into_iter().flatten().collect())
+}
+
+/// The warnings after a restore. They explain a standstill, so they precede all others.
+pub(crate) fn of_restore(site: &Site) -> Vec<String> {
+    let access = site.access.get();
+    let invited = Vec::from_iter(access.invited().map(|(name, _)| name.as_str())).join(", ");
+    let mut warnings = Vec::new();
+    if !invited.is_empty() && weft_node::copy::is_unchecked(&site.plan.folder.node()) {
+        warnings.push(format!(
+            "the restored site signs nothing until it has the ledger of {invited}; start each \
+             partner, after a new address with `weft up --set partners.{}=HOST`; if one is gone \
+             for good, run `weft invite NAME --end` and restart; `weft up --accept-rollback` \
+             continues without them, and cuts off each partner that is ahead",
+            site.name()
+        ));
+    }
+    if access.suspension.is_some() {
+        warnings.push(
+            "shares and other Grants are suspended since the restore; end those in `weft share` \
+             and `weft invite` that you ended after the backup, then run `weft share --confirm`"
+                .to_owned(),
+        );
+    }
+    warnings
+}
+
+/// The warnings about disk, backup, partners and committee. A demo has none.
+pub(crate) async fn of_running(site: &Site) -> Result<Vec<String>, Error> {
+    let Ok(settings) = site.settings() else { return Ok(Vec::new()) };
+    let folder = &site.plan.folder;
+    let mut warnings = Vec::from_iter(disk(folder));
+    if let Some(warning) = old_backup(folder)
+        && site.parts()?.live.streams("").await.is_ok_and(|streams| !streams.is_empty())
+    {
+        warnings.push(warning);
+    }
+    warnings.extend(pruning(folder, settings));
+    warnings.extend(missing_partners(site).await?);
+    let validators = site.node_client().network().await?.config.decoded().committee.len();
+    if matches!(validators, 2 | 3) {
+        warnings.push(format!(
+            "the network has {validators} validators, so the outage of any one stops the ledger \
+             for all; use `weft committee` to go back to one validator, or up to four"
+        ));
+    }
+    Ok(warnings)
+}
+
+async fn missing_partners(site: &Site) -> Result<Vec<String>, Error> {
+    let node = site.node_client();
+    let access = site.access.get();
+    if access.partners.is_empty() || node.status().await?.uptime_ms < CONNECT_TIME_MS {
+        return Ok(Vec::new());
+    }
+    let peers = node.peers().await?;
+    let mut warnings = Vec::new();
+    for (name, partner) in &access.partners {
+        let address = &partner.card.node;
+        if peers.iter().any(|peer| peer.id == address.id.to_string()) {
+            continue;
+        }
+        let next = match partner.ticket {
+            Some(_) => format!("and reaches UDP port {} of this one", site.parts()?.ports.peers),
+            None => format!(
+                "at {}, UDP port {}; name a new address with `weft up --set partners.{name}=HOST`",
+                address.host, address.port
+            ),
+        };
+        warnings.push(format!("{name} is not connected; check that its site runs {next}"));
+    }
+    Ok(warnings)
+}
+
+fn old_backup(folder: &Folder) -> Option<String> {
+    let age_ms = backup::last_time(folder).map(|at| machine_time().as_millis().saturating_sub(at));
+    let cause = match age_ms {
+        None => "the site has no backup".to_owned(),
+        Some(age_ms) if age_ms > BACKUP_AGE_MAX_MS => {
+            format!("the last backup is {} old", span(age_ms))
+        }
+        Some(_) => return None,
+    };
+    Some(format!(
+        "{cause}, and only its folder has the private readings; run `weft backup site FILE`, and \
+         keep the file on another disk"
+    ))
+}
+
+fn disk(folder: &Folder) -> Option<String> {
+    let DiskSpace { free, total, .. } = DiskSpace::of(folder.path())?;
+    (free < FREE_BYTES_MIN.max(total / 100 * FREE_PERCENT_MIN)).then(|| {
+        format!(
+            "the disk has only {} of {} free, and below 10 % the node deletes the proofs of the \
+             oldest readings; free space or enlarge the disk",
+            ByteSize(free).rounded(),
+            ByteSize(total).rounded()
+        )
+    })
+}
+
+fn pruning(folder: &Folder, settings: &SiteSettings) -> Option<String> {
+    let node = settings.node(folder).ok()?.node.clone();
+    let (key, limit) = match node.disk_max {
+        _ if node.archive => return None,
+        _ if node.retention != Retention::default() => {
+            ("retention", format!("after {}", span(node.retention.span().as_millis())))
+        }
+        Some(size) => ("disk_max", format!("above {}", size.rounded())),
+        None => return None,
+    };
+    Some(format!(
+        "the node deletes the proofs of old readings {limit}; save those that you need with \
+         `weft proof`, or keep all with `weft up --set node.node.{key}=`"
+    ))
+}
