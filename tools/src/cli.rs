@@ -2,19 +2,19 @@
 //!
 //! Invariant: the arguments of a command are defined in the module of that command.
 
-use std::env;
+use std::{env, ffi::OsString};
 
 use clap::{Arg, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
-use weft_sdk::{advertise, devices::names::nearby_registry, files::contexts};
+use weft_sdk::{advertise, devices::names::nearby_registry, files::contexts, site::finder};
 
 use crate::{
     args::{environment, once::Once},
     commands::{
         address, agree, backup, balance, bench, clock, command, committee, completions, config,
         context, count, dev, device, doctor, export, faucet, firmware, forward, gateway, get,
-        grant, history, init, key, label, market, network, node, org, peer, post, proof, read,
-        recovery, restore, rotate, send, sql, statement, status, streams, tail, token, trace,
-        verify, watch,
+        grant, history, init, invite, key, label, login, market, network, node, org, peer, post,
+        proof, read, recovery, restore, rotate, send, share, sql, statement, status, streams, tail,
+        token, trace, up, verify, watch,
     },
     failure::Failure,
     help,
@@ -43,6 +43,14 @@ pub(crate) struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
+    /// Run your site: sensors, their private readings, proofs and partners, in one folder
+    Up(up::Args),
+    /// Log in to a site from another machine or user
+    Login(login::Args),
+    /// Add a partner to your site with one ticket, list the partners, or remove one
+    Invite(invite::Args),
+    /// Let a partner read a device, list the shares, or end one
+    Share(share::Args),
     /// Run a local test network with a gateway and a demo sensor
     Dev(dev::Args),
     /// Create the files of a lasting network, or of a node that joins one; to try Weft, use `dev`
@@ -59,7 +67,7 @@ pub(crate) enum Command {
     Network(network::Args),
     /// Run a gateway that accepts readings from devices over MQTT, HTTP and CoAP
     Gateway(gateway::Args),
-    /// Write all files of a running or stopped gateway, seller or buyer into one file
+    /// Write all files of a running or stopped site, gateway, seller or buyer into one file
     Backup(backup::Args),
     /// Put the files of such a backup back, on this or on another host
     Restore(restore::Args),
@@ -134,7 +142,7 @@ pub(crate) enum Command {
     Bench(bench::Args),
     /// Show node status
     Status(status::Args),
-    /// Diagnose a node and print how to fix problems
+    /// Diagnose a site or a node, and print how to fix problems
     Doctor(doctor::Args),
     /// Print a completion script for a shell
     Completions(completions::Args),
@@ -143,6 +151,9 @@ pub(crate) enum Command {
 impl Cli {
     /// Parses the arguments of this process, with the values of the context as defaults.
     pub(crate) fn from_process(commit: &str) -> Result<Self, clap::Error> {
+        if !may_use_site(env::args_os().skip(1)) {
+            finder::ignore_sites();
+        }
         let mut command = Self::command();
         if !commit.is_empty() {
             command = command.version(&*format!("{} ({commit})", weft_node::VERSION).leak());
@@ -170,7 +181,7 @@ impl Command {
 
     const fn uses_context(&self) -> bool {
         !matches!(self, Self::Context(_) | Self::Dev(_) | Self::Node(_) | Self::Gateway(_))
-            && !matches!(self, Self::Backup(_) | Self::Restore(_))
+            && !matches!(self, Self::Backup(_) | Self::Restore(_) | Self::Up(_) | Self::Login(_))
     }
 
     /// Whether a closed output ends the command. All others finish first, so that exit code 0 means
@@ -186,6 +197,16 @@ impl Command {
             _ => false,
         }
     }
+}
+
+/// Whether the running site of the user can be the context. A service has settings of its own, and
+/// a command with another node keeps the defaults that it had before the site.
+fn may_use_site(arguments: impl Iterator<Item = OsString>) -> bool {
+    let words = Vec::from_iter(arguments.map(|word| word.to_string_lossy().into_owned()));
+    let command = words.iter().find(|word| !word.starts_with('-')).map(String::as_str);
+    let is_own_choice = |word: &String| matches!(word.split('=').next(), Some("--node"));
+    !matches!(command, Some("up" | "dev" | "init" | "node" | "gateway" | "context"))
+        && !words.iter().any(is_own_choice)
 }
 
 /// Gives each command with one of [`CREATING_VERBS`], as its name or an alias, the other ones.

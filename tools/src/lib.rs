@@ -13,7 +13,6 @@
 
 pub mod account;
 mod args;
-mod backup;
 mod cli;
 mod commands;
 mod data;
@@ -99,6 +98,10 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
     command.check_environment(output)?;
     let output = if command.is_for_its_output() { output } else { output.of_change() };
     match command {
+        Command::Up(args) => commands::up::run(args, output).await,
+        Command::Login(args) => commands::login::run(args, output).await,
+        Command::Invite(args) => commands::invite::run(args, output).await,
+        Command::Share(args) => commands::share::run(args, output).await,
         Command::Dev(args) => dev::run(args, output).await,
         Command::Init(args) => init::run(args, output).await,
         Command::Node(args) => node::run(args, output).await,
@@ -107,7 +110,7 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         Command::Committee(args) => committee::run(args, output).await,
         Command::Network(args) => commands::network::run(args, output).await,
         Command::Gateway(args) => gateway::run(args, output).await,
-        Command::Backup(args) => commands::backup::run(args, output),
+        Command::Backup(args) => commands::backup::run(args, output).await,
         Command::Restore(args) => commands::restore::run(&args, output),
         Command::Device(args) => device::run(args, output).await,
         Command::Command(args) => command::run(args, output).await,

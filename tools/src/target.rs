@@ -60,7 +60,7 @@ impl Target {
     /// The checked arguments, for `weft-data`.
     pub(crate) fn job(&self) -> Result<weft_job::Node, Failure> {
         self.client()?;
-        let token = self.token.clone().filter(|token| !token.is_empty());
+        let token = self.settings().reader_token().map(str::to_owned);
         Ok(weft_job::Node { url: self.node.clone(), ca: self.ca.clone(), token })
     }
 

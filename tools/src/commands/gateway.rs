@@ -17,7 +17,7 @@ use std::{
 use serde_json::json;
 use weft_client::host::FixedPeer;
 use weft_core::{address::NetworkKind, keys::Sign as _};
-use weft_gateway::{Addresses, Config, Gateway, GatewayFiles, config::SealMode};
+use weft_gateway::{hosted::Host, Addresses, Config, Gateway, GatewayFiles, config::SealMode};
 use weft_node::config::LogConfig;
 use weft_sdk::{
     Error, Settings,
@@ -100,7 +100,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let fleet = fleet_endpoint(&config, &settings, output).await?;
     let mut ended = pin!(shutdown_signal());
     let is_stopping = Arc::new(AtomicBool::new(false));
-    let gateway = open(config, is_stopping.clone(), output).await?;
+    let gateway = open(config, Host::default(), is_stopping.clone(), output).await?;
     program::warn_if_unoptimised(output);
     let printed = show_ready(gateway.addresses(), fleet, &settings, output).await;
     let asked = match &printed {

@@ -5,7 +5,11 @@ use std::path::PathBuf;
 use weft_client::host::{content::foreign, time_text};
 use weft_core::time::Time;
 use weft_sdk::{ALL_ISSUERS, Client, ReadOptions};
-use weft_text::{format::selected_values, labels::labelled, parse::time_zone};
+use weft_text::{
+    format::selected_values,
+    labels::labelled,
+    parse::{time_zone, wildcard_filter},
+};
 
 use crate::{
     args::{query::QueryArgs, summary::Statistic},
@@ -27,12 +31,23 @@ pub(crate) struct Args {
     /// without --last and --committee]
     #[arg(long, conflicts_with_all = ["committee", "summary"])]
     per_series: bool,
+    /// At a site: include your private readings that are not proved yet; JSON then has `proved`
+    /// [default: on for text without --committee]
+    #[arg(long, conflicts_with = "committee")]
+    live: bool,
     /// Key file whose devices come first, and that opens a private stream [default:
     /// ~/.config/weft/key]
     #[arg(long, value_name = "FILE", env = "WEFT_KEY")]
     key: Option<PathBuf>,
     #[command(flatten)]
     query: QueryArgs,
+}
+
+impl Args {
+    /// Released JSON has only final readings.
+    const fn is_live(&self, output: Output) -> bool {
+        self.live || (!output.is_json() && self.query.committee.is_none())
+    }
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
@@ -43,7 +58,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         return summarise(&client, &args, &options, &statistics, output).await;
     }
     let committee = args.query.committee.as_deref();
-    options.at = args.at;
+    options.at.clone_from(&args.at);
     if options.at.is_some() || (options.since.is_none() && options.until.is_none()) {
         // Released programs read one JSON value per stream. No proof covers the newest reading of
         // each series without the whole history.
@@ -53,6 +68,23 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     options.per_series |= args.per_series && options.last.is_some();
     let zone = time_zone(options.local)?;
     let has_all_issuers = options.issuer.as_deref() == Some(ALL_ISSUERS);
+    if args.is_live(output)
+        && let Some(readings) = client.internal().read_live(&args.stream, &options).await?
+    {
+        let is_pattern = options.pattern || wildcard_filter(&args.stream).is_some();
+        for reading in &readings {
+            output.show(reading, || {
+                let mut cells =
+                    vec![time_text::format(Time::from_millis(reading.decoded.time), &zone)];
+                cells.extend(is_pattern.then(|| foreign::line(&reading.stream).into()));
+                cells.push(selected_values(&reading.decoded, &options.series));
+                cells.extend((!reading.proved).then(|| "(not proved yet)".to_owned()));
+                cells.join("  ")
+            })?;
+        }
+        note_if_empty(readings.len(), &options, output);
+        return Ok(());
+    }
     let mut rows = client.internal().read(&args.stream, &options, committee).await?;
     while let Some(reading) = rows.next().await? {
         output.show(&reading, || {
@@ -63,14 +95,18 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             cells.join("  ")
         })?;
     }
-    if rows.finish()? == 0 {
+    note_if_empty(rows.finish()?, &options, output);
+    Ok(())
+}
+
+fn note_if_empty(count: usize, options: &ReadOptions, output: Output) {
+    if count == 0 {
         output.note(if options.series.is_all() {
             "note: no readings in this range"
         } else {
             NO_SUCH_READINGS
         });
     }
-    Ok(())
 }
 
 /// Prints one line per interval and series.
@@ -84,7 +120,14 @@ async fn summarise(
     let zone = time_zone(options.local)?;
     let every = args.query.summary.every.as_deref();
     let committee = args.query.committee.as_deref();
-    let table = client.internal().series(&args.stream, every, options, committee).await?;
+    let mut live = None;
+    if args.is_live(output) {
+        live = client.internal().series_live(&args.stream, every, options).await?;
+    }
+    let table = match live {
+        Some(table) => table,
+        None => client.internal().series(&args.stream, every, options, committee).await?,
+    };
     for row in intervals::rows(&table.page.series) {
         output.show(&row, || {
             let mut cells = vec![time_text::format(Time::from_millis(row.interval.time), &zone)];

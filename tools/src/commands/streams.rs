@@ -1,8 +1,8 @@
 //! `weft streams`: lists streams with their newest reading, rate and issuers, or their series.
 
-use std::{path::PathBuf, slice};
+use std::{collections::BTreeMap, path::PathBuf, slice};
 
-use weft_client::host::{StreamPage, StreamSummary, series::SeriesPage};
+use weft_client::host::{StreamPage, StreamSummary, content::Decoded, series::SeriesPage};
 use weft_sdk::ReadOptions;
 use weft_text::{
     format::{date, values},
@@ -50,13 +50,37 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut is_empty = true;
     let mut pruned_before = None;
     let mut list = List::with_fixed_header(HEADER, output);
+    // The ledger has only sealed batches of a private stream, and none before the first proof.
+    let mut live = BTreeMap::new();
+    let mut received = Vec::new();
+    if !output.is_json() {
+        let newest = client.internal().newest_live(name).await?;
+        live.extend(newest.into_iter().map(|it| (it.stream, it.decoded)));
+        received = client.internal().shares().await.unwrap_or_default();
+        received.retain(|share| share.received);
+    }
+    is_empty &= live.is_empty();
     let show = |page: StreamPage| {
-        page.streams.iter().try_for_each(|stream| list.add(stream, || cells(stream)))?;
+        for stream in &page.streams {
+            let private = live.remove(&stream.name).filter(|private| {
+                let last = stream.last.as_ref().map(|last| &last.decoded);
+                last.is_none_or(|last| last.sealed_batch().is_some() || last.time < private.time)
+            });
+            let share =
+                received.iter().find(|it| stream.name.split('/').next() == Some(&it.device));
+            let row = || match (private, share) {
+                (Some(private), _) => private_cells(&stream.name, &private),
+                (None, Some(share)) => shared_cells(stream, &share.partner),
+                (None, None) => cells(stream),
+            };
+            list.add(stream, row)?;
+        }
         is_empty &= page.streams.is_empty();
         pruned_before = page.pruned_before;
         Ok::<_, Failure>(())
     };
     client.internal().streams(name, show).await?;
+    live.iter().try_for_each(|(name, newest)| list.add(newest, || private_cells(name, newest)))?;
     list.finish()?;
     if is_empty && args.pattern.is_some() {
         output.note(&format!("note: no stream matches '{name}'; * stands for any characters"));
@@ -95,10 +119,6 @@ fn series_cells(row: &IntervalRow<'_>) -> [String; SERIES_HEADER.len()] {
 
 fn cells(stream: &StreamSummary) -> [String; HEADER.len()] {
     let last = stream.last.as_ref().map(|last| &last.decoded);
-    let mut value = last.map(values).unwrap_or_default();
-    if value.chars().count() > VALUE_CHARACTERS_MAX {
-        value = value.chars().take(VALUE_CHARACTERS_MAX - 1).chain(['…']).collect();
-    }
     let others = stream.resolution.as_ref().map(|resolution| resolution.other_issuers);
     let issuer = match others.unwrap_or(stream.issuer_count.saturating_sub(1)) {
         0 => labelled(&stream.issuer),
@@ -108,11 +128,34 @@ fn cells(stream: &StreamSummary) -> [String; HEADER.len()] {
     [
         stream.name.clone(),
         last.map_or("-".to_owned(), |last| age(now_ms().saturating_sub(last.time) / 1_000)),
-        value,
+        last.map(short_values).unwrap_or_default(),
         stream.per_minute.map_or("-".to_owned(), rate),
         stream.readings.to_string(),
         issuer,
     ]
+}
+
+/// The ledger counts the batches of a private stream, so it knows no rate and no number of readings.
+fn private_cells(name: &str, newest: &Decoded) -> [String; HEADER.len()] {
+    let age = age(now_ms().saturating_sub(newest.time) / 1_000);
+    let unknown = || "-".to_owned();
+    [name.to_owned(), age, short_values(newest), unknown(), unknown(), "private".to_owned()]
+}
+
+fn shared_cells(stream: &StreamSummary, partner: &str) -> [String; HEADER.len()] {
+    let [name, age, mut value, rate, readings, issuer] = cells(stream);
+    if stream.last.as_ref().is_some_and(|last| last.decoded.sealed_batch().is_some()) {
+        value = format!("shared by {partner}; see `weft read`");
+    }
+    [name, age, value, rate, readings, issuer]
+}
+
+fn short_values(decoded: &Decoded) -> String {
+    let text = values(decoded);
+    if text.chars().count() <= VALUE_CHARACTERS_MAX {
+        return text;
+    }
+    text.chars().take(VALUE_CHARACTERS_MAX - 1).chain(['…']).collect()
 }
 
 fn age(seconds: u64) -> String {

@@ -10,7 +10,10 @@ use weft_client::host::{
 use weft_core::time::Time;
 use weft_sdk::{
     ALL_ISSUERS, Share,
-    internal::tail::{TailOptions, TailReading},
+    internal::{
+        site::SiteReading,
+        tail::{TailOptions, TailReading},
+    },
 };
 use weft_text::{format::selected_values, labels::labelled, parse::time_zone};
 
@@ -38,6 +41,10 @@ pub(crate) struct Args {
     /// On a terminal: show times in the time zone of TZ or of this machine [default: UTC]
     #[arg(long)]
     local: bool,
+    /// At a site: print your private readings at their arrival, not after their proof; JSON then has
+    /// only time, stream and values [default: on for a terminal]
+    #[arg(long, conflicts_with_all = ["from", "issuer", "all_issuers", "share", "sealed"])]
+    live: bool,
     /// Stop after this many readings; a batch or a bundle is printed as a whole
     #[arg(long, value_name = "COUNT")]
     limit: Option<u64>,
@@ -62,17 +69,33 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let zone = time_zone(args.local)?;
     args.target.check_cursor(args.from)?;
     let client = args.target.library(args.key.as_deref(), output)?;
+    let is_plain = args.from.is_none() && args.issuer.is_none() && args.share.is_none();
+    let is_plain = is_plain && !args.all_issuers && !args.sealed;
+    let has_site = client.internal().site().is_some();
+    let is_live = args.live || (is_plain && has_site && output.is_for_terminal());
     let options = TailOptions {
         after: args.from,
         issuer: if args.all_issuers { Some(ALL_ISSUERS.to_owned()) } else { args.issuer },
         // Programs receive the readings of all issuers, which is a released interface.
-        hides_others: output.is_for_terminal(),
+        hides_others: output.is_for_terminal() || is_live,
         is_pattern: args.pattern,
         limit: args.limit,
         share: args.share,
         is_sealed: args.sealed,
-        series,
+        series: series.clone(),
+        skips_sealed_of: None,
     };
+    if is_live {
+        let show = |reading: SiteReading| {
+            if !output.is_for_terminal() {
+                return output.value(&reading);
+            }
+            let time = time_text::format(Time::from_millis(reading.decoded.time), &zone);
+            let values = selected_values(&reading.decoded, &series);
+            output.line(&format!("{time}  {}  {values}", foreign::line(&reading.stream)))
+        };
+        return client.internal().tail_live(&args.stream, options, show).await;
+    }
     let show = |reading: TailReading| {
         if !output.is_for_terminal() {
             return output.value(&reading);

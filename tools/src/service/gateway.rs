@@ -1,4 +1,4 @@
-//! Start of a gateway, for `weft gateway` and `weft dev`.
+//! Start of a gateway, for `weft gateway`, `weft up` and `weft dev`.
 
 use std::{
     path::{Path, PathBuf},
@@ -13,6 +13,7 @@ use weft_gateway::{
     Addresses, Clock, Config, FilesError, Gateway, GatewayFiles, StartError,
     config::{AddedConfig, SealMode},
     device::Registry,
+    hosted::Host,
 };
 use weft_keys::RetryingKey;
 use weft_node::{
@@ -195,6 +196,7 @@ pub(crate) fn check(config: &Config) -> Result<(), Failure> {
 /// token that does not sign, until `is_stopping` is set.
 pub(crate) async fn open(
     config: GatewaySettings,
+    host: Host,
     is_stopping: Arc<AtomicBool>,
     output: Output,
 ) -> Result<Gateway, Failure> {
@@ -208,8 +210,8 @@ pub(crate) async fn open(
     let registry = config.gateway.devices_file.clone();
     let id_file = registry.with_file_name(ACCOUNT_FILE);
     let is_fleet = config.queue.seal == SealMode::Fleet;
-    let opening =
-        Gateway::open_with(config.released, config.added, Arc::new(key), Clock::default());
+    let Extended { released, added } = config;
+    let opening = Gateway::open_with(released, added, host, Arc::new(key), Clock::default());
     let gateway = opening.await.map_err(|error| not_started(&error))?;
     let id = format!("{}\n", gateway.account().first_key());
     // The folder may be read-only. Commands then ask for the account of the gateway.

@@ -25,6 +25,7 @@
 //! network    several nodes: same transactions, after crashes and for new nodes
 //! recovery   guardians of an account, and privacy sets
 //! reports    readings from a gateway to an agreement, and steps and alarms to a webhook
+//! site       `weft up`: private readings, logins, partners, kills and backups
 //! tokens     reader tokens from their creation to their removal
 //! units      the commands of the systemd units with their environment
 //! wallet     one account on all nodes: faucet, transfers, history, key rotation
@@ -69,6 +70,7 @@ mod peers;
 mod power;
 mod recovery;
 mod reports;
+mod site;
 mod support;
 mod tokens;
 mod units;

@@ -15,7 +15,11 @@ use weft_gateway::{
     device::{Device, Registrar, Token},
 };
 use weft_registry::{ACCOUNT_FILE, READER_KEYS_FOLDER};
-use weft_text::files::replace_private_file;
+use weft_core::keys::Scheme;
+use weft_keys::Seed;
+use weft_node::Node;
+use weft_site::{Announcement, Folder, Role, Site, SitePlan};
+use weft_text::files::{is_taken, replace_private_file};
 
 use super::reach::Reach;
 use crate::{
@@ -28,7 +32,8 @@ use crate::{
 };
 
 /// Files and folders of the gateway in the folder of the network.
-pub(super) const NAMES: [&str; 21] = [
+pub(super) const NAMES: [&str; 23] = [
+    SITE_FOLDER,
     "gateway",
     "gateway.key",
     ACCOUNT_FILE,
@@ -40,6 +45,7 @@ pub(super) const NAMES: [&str; 21] = [
     "claimed.toml",
     "commands.toml",
     "inputs.toml",
+    "profiles.toml",
     "reports.toml",
     "retention.toml",
     "operator.token",
@@ -51,6 +57,9 @@ pub(super) const NAMES: [&str; 21] = [
     TOKEN_FILE,
     PORTS_FILE,
 ];
+
+/// Folder with the login of the site.
+const SITE_FOLDER: &str = "site";
 
 /// File with the ports of the last run: MQTT, HTTP and CoAP.
 const PORTS_FILE: &str = "gateway-ports.txt";
@@ -67,12 +76,14 @@ pub(super) struct DemoGateway {
     token: String,
     /// Address of the explorer page with the stream of the device.
     page: String,
+    _announcement: Announcement,
 }
 
 impl DemoGateway {
-    /// Starts a gateway that posts through `node`.
+    /// Starts a gateway that posts through `node`, the client of `home`. Both form a site.
     pub(super) async fn open(
         network: &Network,
+        home: &Node,
         node: &NodeClient,
         reach: Reach,
         output: Output,
@@ -100,11 +111,14 @@ impl DemoGateway {
         config.coap.listen = select(config.coap.listen, is_udp_free);
         let token = register(&config.gateway.devices_file, &network.dir().join(TOKEN_FILE))?;
         let page = format!("{}/#/stream/{DEVICE}%2Ftemp", node.url());
-        let server = gateway::open(config.into(), Arc::default(), output).await?;
+        let site = Site::new(site_plan(network, &config)?, home)?;
+        let server = gateway::open(config.into(), site.host(), Arc::default(), output).await?;
+        site.attach(home, &server);
+        let announcement = site.announce()?;
         let Addresses { mqtt, http, coap, .. } = server.addresses();
         let ports = format!("{} {} {}\n", mqtt.port(), http.port(), coap.port());
         replace_private_file(&ports_file, &ports)?;
-        Ok(Self { server, token, page })
+        Ok(Self { server, token, page, _announcement: announcement })
     }
 
     /// The addresses for programs of this machine.
@@ -154,6 +168,25 @@ impl DemoGateway {
         }
         shown
     }
+}
+
+/// The site of node 0, whose owner is the first demo account.
+fn site_plan(network: &Network, config: &Config) -> Result<SitePlan, Failure> {
+    let gateway_key = config.gateway.key_file.clone();
+    // The check comes first, because a lost key must not be replaced.
+    weft_gateway::GatewayFiles::of(config).check()?;
+    if !is_taken(&gateway_key) {
+        Seed::generate(Scheme::MlDsa44)?.store(&gateway_key)?;
+    }
+    Ok(SitePlan {
+        folder: Folder::at(&network.dir().join(SITE_FOLDER))?,
+        role: Role::Demo,
+        kind: network.genesis.kind,
+        owner_key: network.dir().join("demo0.key"),
+        node_key: network.key_file(0),
+        gateway_key,
+        registry: config.gateway.devices_file.clone(),
+    })
 }
 
 /// Returns the stored token if the registry accepts it. Otherwise registers the device anew.

@@ -245,8 +245,8 @@ async fn run_sensor(
     let after = Some(last.status().await?.position);
     let mut events = pin!(last.events(EventFilter { after, kinds, ..EventFilter::default() }));
     let accounts = accounts(network, &last).await?;
-    let gateway = DemoGateway::open(network, &first, args.reach(), output).await?;
     let home = nodes.first().ok_or_else(|| Failure::failed("no node is running"))?;
+    let gateway = DemoGateway::open(network, home, &first, args.reach(), output).await?;
     let sensor = Sensor::open(network.dir(), home).await?;
     let mut arrivals = Arrivals::new(sensor.address(), args.quiet, output);
     let took = started.elapsed();

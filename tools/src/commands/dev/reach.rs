@@ -27,12 +27,7 @@ impl Reach {
 
     /// The addresses at which other machines reach the services; `None` if they cannot.
     pub(super) fn hosts(self) -> Option<Vec<IpAddr>> {
-        if self == Self::Machine {
-            return None;
-        }
-        let interfaces = if_addrs::get_if_addrs().unwrap_or_default();
-        let usable = interfaces.iter().filter(|it| it.is_oper_up() && !it.is_loopback());
-        Some(usable.map(if_addrs::Interface::ip).filter(IpAddr::is_ipv4).collect())
+        (self == Self::Lan).then(weft_site::lan_addresses)
     }
 }
 

@@ -1,0 +1,146 @@
+//! `weft up`: runs a site, and first creates it.
+
+mod banner;
+mod service;
+
+use std::{
+    path::PathBuf,
+    pin::pin,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use clap::value_parser;
+use tokio::time::timeout;
+use weft_node::{Node, Setting, config::LogConfig};
+use weft_site::{Folder, Prepared, Site, SitePlan, StartOptions, finder};
+
+use self::banner::Banner;
+pub(crate) use self::service::require_service_folder;
+use crate::{
+    args::parse_setting,
+    failure::Failure,
+    output::Output,
+    service::{
+        gateway, logs,
+        node::{gone, not_started},
+    },
+    signals::shutdown_signal,
+};
+
+/// Longest wait for the network at the first start, and at a later one.
+const FIRST_START_TIME: Duration = Duration::from_secs(120);
+const LATER_START_TIME: Duration = Duration::from_secs(20);
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// Folder with all files of the site [default: ~/.local/share/weft/site]
+    #[arg(long, value_name = "DIR", env = finder::VARIABLE)]
+    dir: Option<PathBuf>,
+    /// Name by which partners know the site [default: that of this machine, or of the ticket]
+    #[arg(long)]
+    name: Option<String>,
+    /// Join the network of the site that has made this ticket with `weft invite`
+    #[arg(long, value_name = "TICKET", env = "WEFT_JOIN", hide_env_values = true)]
+    join: Option<String>,
+    /// HTTP port. At the first start, the ports for HTTPS and partners follow it [default: 4880]
+    #[arg(long, value_parser = value_parser!(u16).range(1..=65_530))]
+    port: Option<u16>,
+    /// Name or IP address at which partners reach the site [default: those of this machine]
+    #[arg(long, value_name = "NAME")]
+    host: Option<String>,
+    /// Change a setting for good, such as ports.mqtt=1884, gateway.queue.proof_interval=5m, or
+    /// partners.NAME=HOST for the new address of a partner
+    #[arg(long, value_name = "KEY=VALUE", value_parser = parse_setting)]
+    set: Vec<Setting>,
+    /// After a restore: sign without the ledger of the partners, and cut off those that are ahead
+    #[arg(long)]
+    accept_rollback: bool,
+    /// As root: run the site of /var/lib/weft-site as a system service, also after a reboot
+    #[arg(long, conflicts_with_all = ["dir", "log"])]
+    service: bool,
+    /// Log filter: a level such as info, or TARGET=LEVEL, separated by commas [default: warn]
+    #[arg(long, value_name = "FILTER")]
+    log: Option<String>,
+}
+
+pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
+    let Args { dir, name, join, port, host, set, accept_rollback, service, log } = args;
+    let ticket = join.filter(|ticket| !ticket.is_empty());
+    let options = StartOptions { name, port, host, ticket, set, accepts_rollback: accept_rollback };
+    if service {
+        return service::start(options, output).await;
+    }
+    logs::start(log.as_deref(), &LogConfig { filter: "warn".into(), ..LogConfig::default() })?;
+    let mut asked = pin!(shutdown_signal());
+    let dir = dir.or_else(finder::default_folder).ok_or_else(|| {
+        Failure::usage("cannot find the default folder: HOME is not set").next("pass --dir DIR")
+    })?;
+    let folder = Folder::at(&dir)?;
+    let _lock = folder.lock()?;
+    let prepared = tokio::select! {
+        asked = &mut asked => return asked,
+        prepared = weft_site::prepare(&folder, options) => prepared?,
+    };
+    prepared.notes.iter().for_each(|note| output.note(note));
+
+    let node = Node::open_with(prepared.node.clone()).await;
+    let node = node.map_err(|error| with_site_advice(not_started(&error)))?;
+    let served = serve(&folder, prepared, &node, asked, output).await;
+    node.shutdown().await;
+    served
+}
+
+/// Runs the gateway and the API until the process must end.
+async fn serve(
+    folder: &Folder,
+    prepared: Prepared,
+    node: &Node,
+    asked: impl Future<Output = Result<(), Failure>>,
+    output: Output,
+) -> Result<(), Failure> {
+    let Prepared { settings, gateway: mut config, is_new, .. } = prepared;
+    let site = Site::new(SitePlan::lasting(folder, settings.clone())?, node)?;
+    site.node_url().clone_into(&mut config.gateway.node);
+    let is_stopping = Arc::new(AtomicBool::new(false));
+    let gateway = gateway::open(config, site.host(), is_stopping.clone(), output).await;
+    let gateway = gateway.map_err(with_site_advice)?;
+    site.attach(node, &gateway);
+
+    let announced = async {
+        let limit = if is_new { FIRST_START_TIME } else { LATER_START_TIME };
+        let _announcement = site.announce()?;
+        if timeout(limit, site.await_usable()).await.is_err() {
+            output.note("warning: the site does not reach its network yet; see `weft doctor`");
+        }
+        let status = site.status().await?;
+        Banner { folder: folder.path(), status: &status, is_new, sudo: "" }.show(output)?;
+        std::future::pending().await
+    };
+    let ended = tokio::select! {
+        asked = asked => asked,
+        failed = announced => failed,
+        never = site.maintain() => match never {},
+        cause = node.stopped() => Err(gone(&cause)),
+        cause = gateway.failed() => Err(Failure::failed(cause)
+            .next("start the site again; all acknowledged readings are on disk")),
+    };
+    is_stopping.store(true, Ordering::Relaxed);
+    gateway.shutdown().await;
+    ended
+}
+
+/// Replaces the next step of a part, which names flags that `weft up` lacks.
+fn with_site_advice(failure: Failure) -> Failure {
+    let is_port = ["cannot listen", "in use"].iter().any(|text| failure.cause().contains(text));
+    failure.next(match is_port {
+        true => {
+            "stop the program with that port, or move the port with --set ports.NAME=PORT; the \
+             names are http, https, mqtt, mqtts, coap, peers and readers"
+        }
+        false => "remove that cause, or run `weft restore BACKUP`",
+    })
+}

@@ -1,0 +1,78 @@
+//! `weft up --service`: prepares the site of the system, and lets systemd run it.
+//!
+//! The first start happens here, so its errors appear in the terminal and no ticket stays in a unit.
+
+use std::{path::Path, process::Command, time::Duration};
+
+use tokio::time::{Instant, sleep};
+use weft_site::{
+    Folder, StartOptions,
+    finder::{SERVICE_FOLDER, status_of},
+};
+
+use super::{FIRST_START_TIME, banner::Banner};
+use crate::{failure::Failure, output::Output};
+
+const UNIT: &str = "weft-site.service";
+
+/// Pause between two looks at the starting service.
+const POLL: Duration = Duration::from_millis(200);
+
+pub(super) async fn start(options: StartOptions, output: Output) -> Result<(), Failure> {
+    let folder = Folder::at(Path::new(SERVICE_FOLDER))?;
+    require_service_folder()?;
+    let was_running = status_of(folder.path()).await.is_ok();
+    systemctl(&["stop"])?;
+    let lock = folder.lock()?;
+    let prepared = weft_site::prepare(&folder, options).await;
+    folder.give_files_to_owner()?;
+    drop(lock);
+    // A refused flag must not leave the sensors without their site.
+    if prepared.is_ok() || was_running {
+        // Earlier failures would count against the limit of starts. This fails if there were none.
+        let _ = systemctl(&["reset-failed"]);
+        systemctl(&["enable", "--now"])?;
+    }
+    let prepared = prepared?;
+    prepared.notes.iter().for_each(|note| output.note(note));
+
+    let deadline = Instant::now() + FIRST_START_TIME;
+    loop {
+        match status_of(folder.path()).await {
+            Ok(status) if status.usable || Instant::now() > deadline => {
+                let is_new = prepared.is_new;
+                let banner =
+                    Banner { folder: folder.path(), status: &status, is_new, sudo: "sudo " };
+                banner.show(output)?;
+                output.note("for commands without sudo: weft login $(sudo weft login --new)");
+                return Ok(());
+            }
+            Err(_) if Instant::now() > deadline || systemctl(&["is-failed", "--quiet"]).is_ok() => {
+                return Err(Failure::failed("the service of the site does not start")
+                    .next(format!("`journalctl -u {UNIT}` has the cause")));
+            }
+            _ => sleep(POLL).await,
+        }
+    }
+}
+
+/// The package creates the folder, with the user of the service as its owner.
+pub(crate) fn require_service_folder() -> Result<(), Failure> {
+    Path::new(SERVICE_FOLDER).read_dir().map(drop).map_err(|error| {
+        Failure::usage(format!("cannot use {SERVICE_FOLDER}: {error}"))
+            .next("install the Debian package of weft, and run this with sudo")
+    })
+}
+
+fn systemctl(words: &[&str]) -> Result<(), Failure> {
+    let next = format!("without systemd, run `weft up --dir {SERVICE_FOLDER}` as the user weft");
+    let ran = Command::new("systemctl").args(words).arg(UNIT).output();
+    let ran =
+        ran.map_err(|error| Failure::failed(format!("cannot run systemctl: {error}")).next(&next))?;
+    if ran.status.success() {
+        return Ok(());
+    }
+    let cause = String::from_utf8_lossy(&ran.stderr);
+    Err(Failure::failed(format!("systemctl {} failed: {}", words.join(" "), cause.trim()))
+        .next(next))
+}

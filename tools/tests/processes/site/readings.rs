@@ -1,0 +1,48 @@
+//! The owner of a site reads private readings at once, proves them, and logs in from elsewhere.
+
+use super::*;
+
+#[test]
+fn a_private_reading_is_live_at_once_then_proved_in_a_shared_bundle_and_counted() {
+    let mut site = TestSite::start("--name acme --set gateway.queue.proof_interval=1h");
+    let freezer = site.add_sensor("freezer");
+    let fridge = site.add_sensor("fridge");
+    site.publish(&freezer, "-18.5");
+    site.publish(&freezer, "-18.25");
+    site.publish(&fridge, "4");
+
+    let live = site.run("read freezer/temp --since 1h").ok();
+    assert_eq!(live.matches("(not proved yet)").count(), 2, "{live}");
+    assert!(site.run("streams").ok().contains("-18.25"));
+    assert_eq!(site.value("read freezer/temp --live")["proved"], false);
+    site.run("read freezer/temp --json").fails(5, &["not proved yet", "--live"]);
+
+    // The proof sends what waits, and the count has begun before the first batch.
+    assert_eq!(site.value("proof freezer/temp --out freezer.range")["count"], 2);
+    let genesis = site.folder().join("genesis.toml");
+    site.run(&format!("verify freezer.range --committee {}", genesis.display())).ok();
+    assert_eq!(last_words(&site.run("read freezer/temp --since 1h").ok()), ["-18.5", "-18.25"]);
+    let commit = |stream: &str| site.value(&format!("read {stream}"))["commit"].clone();
+    let sequence = |stream: &str| site.value(&format!("read {stream}"))["sequence"].clone();
+    assert_eq!(commit("freezer/temp"), commit("fridge/temp"));
+    assert_eq!(sequence("freezer/temp"), sequence("fridge/temp"));
+
+    // Another user needs one login, and gets no account of its own.
+    let laptop = TestSite::stopped();
+    let code = site.run("login --new laptop").ok();
+    laptop.run(&format!("login {code}")).ok();
+    TestSite::stopped().run(&format!("login {code}")).fails(4, &["was used"]);
+    assert_eq!(laptop.run("address").ok(), site.run("address").ok());
+    assert_eq!(laptop.value("read fridge/temp")["text"], "4");
+    laptop.run("count start fridge/door").ok();
+    laptop.run("device off fridge").ok();
+    site.run("login --end laptop").ok();
+    laptop.run("read fridge/temp").fails(4, &["login has ended"]);
+
+    site.kill();
+    site.run("device new other").fails(3, &["does not run", "weft up"]);
+    site.run("post a/b --data 1").fails(3, &["does not run"]);
+    for home in [&site.home, &laptop.home] {
+        assert!(!home.path().join(".config/weft/key").exists());
+    }
+}
