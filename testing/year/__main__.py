@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 
 import changes
 import first_day
+import sites
 import stages
 from checks import check_all, require_bundle
 from plant import Plant, Record
@@ -109,6 +110,7 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=1, help="selects order, days and nodes")
     parser.add_argument("--short", action="store_true", help="one validator in place of four")
     parser.add_argument("--changes", action="store_true", help="only the table of changes")
+    parser.add_argument("--sites", action="store_true", help="only the year of two sites")
     parser.add_argument("--keep", type=Path, help="new folder that keeps the aged network")
     args = parser.parse_args()
     if args.keep:
@@ -117,6 +119,8 @@ def main() -> int:
     try:
         if args.changes:
             run_changes(args.program, folder, args.seed)
+        elif args.sites:
+            sites.run(args.program, folder)
         else:
             run(args.program, folder, 1 if args.short else 4, args.seed)
     except StepError as error:

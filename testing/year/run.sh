@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs the test of a year; see README.md.
 #
-#     sh testing/year/run.sh target/debug/weft [--seed N] [--short | --changes] [--keep FOLDER]
+#     sh testing/year/run.sh PROGRAM [--seed N] [--short | --changes | --sites] [--keep FOLDER]
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 PYTHONPATH=$here/../compat exec python3 -B "$here" "$@"

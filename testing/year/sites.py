@@ -1,0 +1,219 @@
+"""The year of a site: a farm with a private sensor, and a carrier whose site has joined it.
+
+Both run in a network of their own, and commands find them as a user's commands do.
+"""
+
+from __future__ import annotations
+
+import json
+import time
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from checks import compare
+from clock import DAY, Clock
+from network import CLOCK_TOLERANCE
+from plant import PATIENCE
+from ports import reserve_ports
+from program import StepError, Weft, ask, poll
+from service import Service
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+STREAM = "freezer/temp"
+# The days of the checks. The ticket, the share and the reader token expire between two of them.
+CHECK_DAYS = (0, 1.5, 20, 45, 200, 400)
+TICKET_DAYS = 7
+SHARE_DAYS = 30
+TOKEN_DAYS = 90
+TCP_PORTS = ("http", "https", "mqtt", "mqtts")
+UDP_PORTS = ("coap", "peers", "readers")
+# Exit code of a refused command.
+REFUSED = 4
+
+
+def user(program: Path, folder: Path, clock: Clock) -> Weft:
+    """Returns the commands of a user with a new home."""
+    folder.mkdir()
+    weft = Weft(program, folder, PATIENCE)
+    weft.environment |= clock.environment
+    return weft
+
+
+class Site:
+    """A process of `weft up`, and the commands of its owner."""
+
+    def __init__(self, weft: Weft, first_port: int) -> None:
+        self.weft = weft
+        self.service = Service(weft, "site")
+        self.url = f"http://127.0.0.1:{first_port}"
+        ports = [*enumerate(TCP_PORTS, first_port), *enumerate(UDP_PORTS, first_port)]
+        self.flags = [f"--set=ports.{name}={port}" for port, name in ports]
+        self.flags += ["--dir=site", "--host=127.0.0.1", f"--name={weft.folder.name}"]
+
+    def start(self, *more: str) -> None:
+        """Starts the site, and waits until it is ready."""
+        self.service.start_until("ready", "up", *self.flags, *more)
+
+    def call(self, method: str, path: str) -> Any:
+        """Returns the JSON of an answer to the owner, which can be a problem."""
+        self.service.require_running()
+        login = (self.weft.folder / "site/local.token").read_text().strip()
+        return json.loads(ask(self.url, method, path, {"Authorization": f"Bearer {login}"}).body)
+
+    def settle(self, clock: Clock) -> None:
+        """Waits until the site has a new commit with the time of the clock."""
+        newest = self.call("GET", "/v1/status")["finality"]["committed"]
+
+        def is_settled() -> bool:
+            finality = self.call("GET", "/v1/status")["finality"]
+            is_on_time = abs(finality["time"] / 1000 - clock.now()) < CLOCK_TOLERANCE
+            return is_on_time and finality["committed"] > newest
+
+        poll(f"a commit at {self.weft.folder.name}", is_settled, PATIENCE)
+
+
+@dataclass
+class Secrets:
+    """The secrets that the farm has given out on the first day."""
+
+    device_token: str
+    reader_token: str
+    # Nobody uses these two in time.
+    ticket: str
+    login_code: str
+
+
+class Year:
+    """The parties, and the acknowledged readings."""
+
+    def __init__(self, program: Path, folder: Path) -> None:
+        self.clock = Clock(folder)
+        self.started = self.clock.now()
+        base_port = reserve_ports()
+        self.farm = Site(user(program, folder / "farm", self.clock), base_port)
+        carrier = user(program, folder / "carrier", self.clock)
+        self.carrier = Site(carrier, base_port + len(TCP_PORTS))
+        # The farmer's other machine, which reaches the site over HTTPS.
+        self.laptop = user(program, folder / "laptop", self.clock)
+        self.latecomer = user(program, folder / "latecomer", self.clock)
+        self.sent: list[str] = []
+
+    def day(self) -> float:
+        """Returns the age of the farm's site in days."""
+        return (self.clock.now() - self.started) / DAY
+
+    def set_up(self) -> Secrets:
+        """Leaves both sites running."""
+        owner = self.farm.weft
+        self.farm.start()
+        device_token = owner.value("device", "new", "freezer")["token"]
+        self.carrier.start("--join", owner.value("invite", "carrier")["code"])
+        owner.run("share", "freezer", "--with", "carrier", "--until", f"{SHARE_DAYS}d").ok()
+        self.laptop.run("login", owner.value("login", "--new", "laptop")["code"]).ok()
+        scope = ("--read", "freezer/*", "--until", f"{TOKEN_DAYS}d", "--data-dir", "site/node")
+        return Secrets(
+            device_token=device_token,
+            reader_token=owner.value("token", "new", "dashboard", *scope)["token"],
+            ticket=owner.value("invite", "latecomer", "--until", f"{TICKET_DAYS}d")["code"],
+            login_code=owner.value("login", "--new", "phone")["code"],
+        )
+
+    def pass_days(self, days: float, secrets: Secrets) -> None:
+        """Lets days pass while a reading waits for its proof, and then sends another one."""
+        self.send(secrets)
+        self.clock.advance(days * DAY)
+        self.farm.settle(self.clock)
+        self.carrier.settle(self.clock)
+        self.send(secrets)
+        poll("the proofs", lambda: self.farm.call("POST", "/site/v1/flush") is None, PATIENCE)
+
+    def send(self, secrets: Secrets) -> None:
+        """Sends the next reading of the sensor."""
+        text = f"freezer-{len(self.sent):04}"
+        headers = {"Authorization": f"Bearer {secrets.device_token}"}
+        answer = ask(self.farm.url, "POST", f"/up/{STREAM}", headers, text.encode())
+        if answer.status not in (200, 201, 202):
+            raise StepError(f"the farm refuses {text}: {answer}")
+        self.sent.append(text)
+
+    def check(self, secrets: Secrets) -> None:
+        """Fails unless the owner has each reading, and each secret works exactly until its end."""
+        committee = str(self.farm.weft.folder / "site/genesis.toml")
+        self.require_readings(self.farm.weft, STREAM, "--committee", committee)
+        rows = self.require_readings(self.laptop, STREAM, "--live")
+        if not all(row["proved"] for row in rows):
+            raise StepError(f"readings are not proved: {rows}")
+        self.check_share()
+        headers = {"Authorization": f"Bearer {secrets.reader_token}"}
+        answer = ask(self.farm.url, "GET", f"/v1/series?stream={STREAM}", headers)
+        if answer.status != (200 if self.day() < TOKEN_DAYS else 401):
+            raise StepError(f"the reader token gets {answer} on day {self.day():.0f}")
+        if self.day() > 1:
+            self.require_expired("login", secrets.login_code)
+        if self.day() > TICKET_DAYS:
+            self.require_expired("up", "--join", secrets.ticket)
+
+    def check_share(self) -> None:
+        """The carrier reads the sensor until the share ends, and stays a partner."""
+        shared = f"farm/{STREAM}"
+        is_shared = self.day() < SHARE_DAYS
+        if is_shared:
+            self.require_readings(self.carrier.weft, shared)
+        else:
+            read = self.carrier.weft.run("--json", "read", shared, "--since", "500d")
+            if b"freezer-" in read.out:
+                raise StepError(f"the carrier reads after the end of its share: {read.out!r}")
+        for site in (self.farm, self.carrier):
+            shares = site.call("GET", "/site/v1/shares")
+            partners = site.call("GET", "/site/v1/partners")
+            if bool(shares) != is_shared or not partners[0]["connected"]:
+                raise StepError(f"{site.weft.folder.name} lists {shares} and {partners}")
+
+    def require_readings(self, weft: Weft, stream: str, *flags: str) -> list[Any]:
+        """Waits until a user reads each acknowledged reading once, and returns the rows."""
+        end = time.monotonic() + PATIENCE
+        while True:
+            read = weft.run("--json", "read", stream, "--since", "500d", *flags)
+            rows = [row for row in read.lines() if "text" in row]
+            subject = f"{read.command} as {weft.folder.name}"
+            complaint = compare(subject, [row["text"] for row in rows], self.sent)
+            if read.code == 0 and not complaint:
+                return rows
+            if time.monotonic() > end:
+                raise StepError(f"{complaint or subject}; ended with {read.code}: {read.err}")
+            time.sleep(0.2)
+
+    def require_expired(self, *args: str) -> None:
+        """Fails unless the farm refuses the code in a command of a stranger."""
+        ended = self.latecomer.run(*args)
+        if ended.code != REFUSED or "expired" not in ended.err:
+            raise StepError(f"weft {args[0]} with an old code ended with {ended.code}: {ended.err}")
+
+
+def run(program: Path, folder: Path) -> None:
+    """Runs both sites without a stop until the last day, and then restarts them."""
+    start = time.monotonic()
+    year = Year(program, folder)
+    sites = (year.farm, year.carrier)
+
+    def check(name: str, days: float) -> None:
+        year.pass_days(days, secrets)
+        year.check(secrets)
+        seconds = time.monotonic() - start
+        print(f"day {year.day():3.0f}  {name:<18} ok  {seconds:4.0f} s", flush=True)
+
+    try:
+        secrets = year.set_up()
+        for day in CHECK_DAYS:
+            check("sites", max(day - year.day(), 0))
+        for site in sites:
+            site.service.stop()
+        for site in sites:
+            site.start()
+        check("restart", 1)
+    finally:
+        for site in sites:
+            site.service.kill()
+    print(f"the year of two sites passed: {len(year.sent)} readings")
