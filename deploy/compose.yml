@@ -1,9 +1,15 @@
-# A network of one validator, and a gateway for sensors.
+# A site in one container with one volume. WEFT_HOST is the address of this machine, for sensors and
+# partners. With WEFT_JOIN=TICKET, the first start joins the site of a partner.
+#
+#   WEFT_HOST=192.168.1.20 docker compose -f deploy/compose.yml up --detach --wait site
+#   docker compose -f deploy/compose.yml exec site weft-entry device new freezer
+#
+# Without the name `site`: a network of one validator, and a gateway for sensors.
 #
 #   docker compose -f deploy/compose.yml up --detach --wait
 #   docker compose -f deploy/compose.yml exec gateway weft-entry device new thermo-1
 #
-# The ports are open to this machine only, because they have no TLS. Docker Desktop needs its
+# Their ports are open to this machine only, because they have no TLS. Docker Desktop needs its
 # setting "Enable host networking" for the gateway.
 name: weft
 
@@ -12,6 +18,33 @@ x-weft: &weft
   pull_policy: never
 
 services:
+  site:
+    <<: *weft
+    profiles: [site]
+    build:
+      context: ..
+      dockerfile: deploy/Containerfile
+    # The container knows only its own address, which no other machine reaches.
+    command: [up, "--host=${WEFT_HOST:-localhost}"]
+    environment:
+      WEFT_SITE: /data/site
+      WEFT_JOIN: ${WEFT_JOIN:-}
+    volumes: [site:/data]
+    # Tickets name these numbers, so each port must be the same on both sides.
+    ports:
+      - "1883:1883"
+      - "8883:8883"
+      - "4880:4880"
+      - "4883:4883"
+      - "5683:5683/udp"
+      - "4810:4810/udp"
+      - "4884:4884/udp"
+    healthcheck:
+      test: [CMD, weft-entry, doctor]
+      interval: 30s
+    stop_grace_period: 60s
+    restart: unless-stopped
+
   # Creates keys and genesis at the first start, and keeps them afterwards.
   init:
     <<: *weft
@@ -55,5 +88,6 @@ services:
     restart: unless-stopped
 
 volumes:
+  site:
   node:
   gateway:

@@ -35,13 +35,14 @@ completions=$root/usr/share/bash-completion/completions
 mkdir -p "$units" "$completions" "$root/usr/lib/sysusers.d" "$root/etc/weft" "$root/DEBIAN"
 # In a unit, a single percent sign begins a specifier.
 unit_url=$(echo "$url" | sed 's/%/%%/g')
-for unit in weft-node.service weft-gateway.service weft-seller.service \
+for unit in weft-site.service weft-node.service weft-gateway.service weft-seller.service \
     ${data:+weft-data.service weft-forward@.service}; do
     sed 's|/usr/local/bin/weft|/usr/bin/weft|g' "$here/../$unit" >"$units/$unit"
     [ -z "$url" ] || sed -i "/^Description=/a Documentation=$unit_url" "$units/$unit"
 done
 users=$root/usr/lib/sysusers.d/weft.conf
-echo 'u weft-gateway - "Weft gateway" /var/lib/weft-gateway' >"$users"
+echo 'u weft - "Weft site" /var/lib/weft-site' >"$users"
+echo 'u weft-gateway - "Weft gateway" /var/lib/weft-gateway' >>"$users"
 if [ -n "$data" ]; then
     install -m 755 "$data" "$root/usr/bin/weft-data"
     echo 'u weft-data - "Weft exporter" /var/lib/weft-data' >>"$users"
@@ -61,8 +62,8 @@ Recommends: ca-certificates
 Section: net
 Priority: optional
 Description: feeless ledger for machines
- Node, gateway and command line of Weft. The services are installed, but
- not enabled.
+ Site, node, gateway and command line of Weft. The services are installed,
+ but not enabled. "weft up --service" starts a site.
  .
  The program weft is linked statically against the GNU C Library (LGPL-2.1+).
 END

@@ -27,6 +27,9 @@ def main(program: Path) -> None:
                 raise StepError("the default key is not in the volume")
             _start_gateway(weft, api)
     print("container: the default key is in the volume, and the gateway listens on loopback")
+    with tempfile.TemporaryDirectory() as name:
+        _start_site(_install(program, Path(name)))
+    print("container: the site is in the volume, and its ports are published")
 
 
 def _install(program: Path, folder: Path) -> Weft:
@@ -46,6 +49,17 @@ def _install(program: Path, folder: Path) -> Weft:
     for name, value in re.findall(r"^(?:ENV)? +([A-Z0-9_]+)=(\S+)", image, re.MULTILINE):
         weft.environment[name] = value.replace("/data", str(volume))
     return weft
+
+
+def _start_site(weft: Weft) -> None:
+    compose = (DEPLOY / "compose.yml").read_text()
+    [folder] = re.findall(r"WEFT_SITE: /data/(\S+)", compose)
+    weft.environment.update(WEFT_SITE=str(weft.folder / folder), WEFT_JOIN="")
+    with weft.serve("ready", "up", "--host=localhost") as site:
+        if len(re.findall(r'- "(\d+):\1\b', compose)) != len(site.ready["ports"]):
+            raise StepError(f"compose.yml does not publish each of {site.ready['ports']}")
+        weft.run("device", "new", "freezer").ok()
+        weft.run("doctor").ok()
 
 
 def _start_gateway(weft: Weft, api: str) -> None:

@@ -63,6 +63,9 @@ def main(folder: Path) -> None:
     debian.expect("copyright", *PROGRAM, *DATA)
     debian.expect("control", f"Homepage: {url}", f"Maintainer: {name} <{email}>", "libc6 (>= 2.")
     debian.expect("weft-node.service", f"Documentation={url}")
+    debian.expect("weft-site.service", "ExecStart=/usr/bin/weft up --dir /var/lib/weft-site")
+    debian.expect("sysusers.d/weft.conf", 'u weft - "Weft site" /var/lib/weft-site')
+    debian.expect("postinst", "/var/lib/weft-site", "try-restart weft-site.service")
 
     wheel = Package(folder, "*.whl")
     wheel.expect("licenses/NOTICES.txt", *RUST, *AWS_LC)

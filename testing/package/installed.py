@@ -25,6 +25,18 @@ def main(prefix: Path) -> None:
             if (prefix / "bin/weft-data").exists():
                 _export(weft, (prefix / "lib/systemd/system/weft-data.service").read_text())
                 print(f"{weft.program}: the command of weft-data.service exported the reading")
+        unit = prefix / "lib/systemd/system/weft-site.service"
+        if unit.exists():
+            _run_site(Weft(prefix / "bin/weft", Path(folder)), unit.read_text())
+            print(f"{weft.program}: the command of weft-site.service runs a site")
+
+
+def _run_site(weft: Weft, unit: str) -> None:
+    [line] = re.findall(r"^ExecStart=/usr/bin/weft (.*)$", unit, re.MULTILINE)
+    weft.environment["WEFT_SITE"] = str(weft.folder / "site")
+    with weft.serve("ready", *line.replace("/var/lib/weft-site", "site").split()):
+        weft.run("device", "new", "freezer").ok()
+        weft.run("backup", "site", "site.backup").ok()
 
 
 def _export(weft: Weft, unit: str) -> None:

@@ -12,7 +12,8 @@ use anyhow::{Context as _, Result, bail};
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
-const UNITS: [&str; 5] = [
+const UNITS: [&str; 6] = [
+    "weft-site.service",
     "weft-node.service",
     "weft-gateway.service",
     "weft-seller.service",

@@ -10,20 +10,21 @@ use std::{
 use crate::support::{base_port, run, weft};
 
 /// Runs `ExecStart` of a unit with its environment until it is ready. All folders are below `dir`.
-fn becomes_ready(dir: &Path, name: &str) {
+fn becomes_ready(dir: &Path, name: &str, flags: &[&str], first_word: &str) {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy").join(name);
     let unit = fs::read_to_string(file).unwrap();
     let place = |text: &str| {
         let state = dir.join("state").display().to_string();
         text.replace("%S", &state).replace("/etc/weft", &dir.join("etc").display().to_string())
     };
+    let place = |text: &str| place(&text.replace("/var/lib", "%S"));
     let values = |key: &str| -> Vec<String> {
         let lines = unit.lines().filter_map(|line| line.strip_prefix(key));
         lines.flat_map(|line| line.split(' ').map(place)).collect()
     };
     let command = values("ExecStart=");
     let args: Vec<&str> = command[1..].iter().map(String::as_str).collect();
-    let mut started = weft(dir, &args);
+    let mut started = weft(dir, &[&args, flags].concat());
     for setting in values("Environment=") {
         let (key, value) = setting.split_once('=').unwrap();
         started.env(key, value);
@@ -33,7 +34,7 @@ fn becomes_ready(dir: &Path, name: &str) {
     BufReader::new(child.stdout.take().unwrap()).read_line(&mut line).unwrap();
     child.kill().unwrap();
     child.wait().unwrap();
-    assert!(line.starts_with("ready"), "{name}: {line:?}");
+    assert!(line.starts_with(first_word), "{name}: {line:?}");
 }
 
 #[test]
@@ -48,12 +49,20 @@ fn systemd_units_start_ready_services() {
     weft_durable::rename(&path("net/node0.toml"), &path("etc/node.toml")).unwrap();
     weft_durable::rename(&path("net/genesis.toml"), &path("etc/genesis.toml")).unwrap();
     weft_durable::rename(&path("net/node0/node.key"), &path("state/weft/node.key")).unwrap();
-    becomes_ready(dir.path(), "weft-node.service");
+    becomes_ready(dir.path(), "weft-node.service", &[], "ready");
 
     let listen = "listen = \"127.0.0.1:0\"\n";
     let text = format!("[mqtt]\n{listen}[http]\n{listen}[coap]\n{listen}");
     fs::write(path("etc/gateway.toml"), text).unwrap();
     let devices = path("state/weft-gateway/devices.toml").display().to_string();
     run(dir.path(), &["device", "--devices", &devices, "new", "meter"]).ok();
-    becomes_ready(dir.path(), "weft-gateway.service");
+    becomes_ready(dir.path(), "weft-gateway.service", &[], "ready");
+
+    let port = base_port();
+    let ports = [("http", 0), ("peers", 1), ("mqtt", 2), ("https", 3), ("readers", 4)];
+    let ports = ports.into_iter().chain([("mqtts", 5), ("coap", 6)]);
+    let flags = Vec::from_iter(ports.map(|(name, at)| format!("--set=ports.{name}={}", port + at)));
+    let flags = Vec::from_iter(flags.iter().map(String::as_str));
+    becomes_ready(dir.path(), "weft-site.service", &flags, "site");
+    assert!(path("state/weft-site/site.toml").exists());
 }
