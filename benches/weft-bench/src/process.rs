@@ -104,7 +104,9 @@ pub(super) fn require(name: &str) -> Result<(), Failure> {
 
 /// Starts `weft` with `args`, without a wait. `log` gets its standard error.
 pub(super) fn start_weft(args: &[String], log: &Path) -> Result<ChildProcess, Failure> {
-    start_with(Stdio::null(), args, log)
+    let mut command = weft();
+    command.args(args);
+    start_with(Stdio::null(), command, log)
 }
 
 /// Starts `weft` with `args` and waits for its first line of output, which reports that it accepts
@@ -114,7 +116,18 @@ pub(super) async fn spawn(
     args: &[String],
     log: &Path,
 ) -> Result<ChildProcess, Failure> {
-    let mut child = start_with(Stdio::piped(), args, log)?;
+    let mut command = weft();
+    command.args(args);
+    spawn_command(what, command, log).await
+}
+
+/// As [`spawn`], for a command of [`weft`] with an environment of its own.
+pub(super) async fn spawn_command(
+    what: &str,
+    command: Command,
+    log: &Path,
+) -> Result<ChildProcess, Failure> {
+    let mut child = start_with(Stdio::piped(), command, log)?;
     let (_, output) = child.take_pipes();
     let line = spawn_blocking(move || {
         let mut line = String::new();
@@ -146,8 +159,8 @@ pub(super) async fn command(dir: &Path, line: &str, field: &str) -> Result<Strin
     Ok(value.get(field).and_then(Value::as_str).unwrap_or_default().to_owned())
 }
 
-fn start_with(output: Stdio, args: &[String], log: &Path) -> Result<ChildProcess, Failure> {
-    let mut command = weft();
-    ChildProcess::spawn(command.args(args).stdin(Stdio::null()).stdout(output), log)
-        .map_err(|error| Failure::failed(format!("cannot run `weft {}`: {error}", args.join(" "))))
+fn start_with(output: Stdio, mut command: Command, log: &Path) -> Result<ChildProcess, Failure> {
+    let args = Vec::from_iter(command.get_args().map(|arg| arg.to_string_lossy())).join(" ");
+    ChildProcess::spawn(command.stdin(Stdio::null()).stdout(output), log)
+        .map_err(|error| Failure::failed(format!("cannot run `weft {args}`: {error}")))
 }

@@ -39,6 +39,19 @@ fn wrong_arguments_end_with_code_2() {
 }
 
 #[test]
+fn a_site_refuses_the_options_of_other_fleets() {
+    for (args, cause) in [
+        ("--month", "--site"),
+        ("--site --nodes 4", "--nodes"),
+        ("--site --search", "--search"),
+        ("--site --month --seconds 5", "--seconds"),
+    ] {
+        let (code, text) = run(&Vec::from_iter(["fleet"].into_iter().chain(args.split(' '))));
+        assert!(code == Some(2) && text.contains(cause), "{args}: {text}");
+    }
+}
+
+#[test]
 fn wide_area_refuses_options_without_effect_or_out_of_range() {
     for (args, cause) in [
         ("--queue-ms 100", "--queue-ms has no effect"),

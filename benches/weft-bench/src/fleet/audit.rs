@@ -5,6 +5,7 @@
 //! Invariant: each stream has exactly the readings that its sensor published, in their order.
 
 use std::{
+    fmt::Display,
     pin::pin,
     sync::{Arc, Mutex},
     time::{Duration, Instant},
@@ -15,7 +16,7 @@ use tokio::{task::JoinSet, time::sleep};
 use weft_benches::lock;
 use weft_cli::failure::Failure;
 use weft_client::host::{EventFilter, EventKinds, FinalReading, NodeClient, NodeEvent, TimeQuery};
-use weft_core::{epoch::Trust, keys::HostVerifier, outcome::Outcome};
+use weft_core::{codec::Encode as _, epoch::Trust, keys::HostVerifier, outcome::Outcome};
 
 use super::{deployment::Deployment, sensor};
 use crate::{
@@ -24,7 +25,7 @@ use crate::{
 };
 
 /// Number of sensors whose newest reading is also proved.
-const PROOFS: usize = 50;
+pub(super) const PROOFS: usize = 50;
 
 /// Interval between two queries of a stream that lacks readings.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -87,31 +88,38 @@ pub(super) async fn find_all(
 ) -> Result<Vec<Vec<u64>>, Failure> {
     let until = Instant::now() + patience;
     let sensors = phases.first().map_or(0, |logs| logs.len());
+    let node = deployment.last_node();
+    let trust = Trust::from(&deployment.net.network().genesis);
     let mut commits = Vec::new();
     for (sensor, index) in (0..).zip(0..sensors) {
         let logs = phases.iter().filter_map(|logs| logs.get(index));
         let published: u32 = logs.map(|log| log.published.count()).sum();
-        let mut found = read(deployment, sensor).await?;
+        let mut found = read(node, &deployment.issuer, sensor).await?;
         // The index of a node follows its commits with a delay.
         while found.len() < published as usize && Instant::now() < until {
             sleep(POLL_INTERVAL).await;
-            found = read(deployment, sensor).await?;
+            found = read(node, &deployment.issuer, sensor).await?;
         }
         let texts = Vec::from_iter(found.iter().map(|one| one.decoded.text.as_deref()));
         compare(sensor, published, &texts).map_err(|cause| deployment.net.failure(&cause))?;
         if let Some(newest) = found.last().filter(|_| index % sensors.div_ceil(PROOFS) == 0) {
-            prove(deployment, newest).await?;
+            prove(node, &trust, newest).await.map_err(|cause| deployment.net.failure(&cause))?;
         }
         commits.push(found.iter().map(|one| one.commit).collect());
     }
     Ok(commits)
 }
 
-async fn read(deployment: &Deployment, sensor: u32) -> Result<Vec<FinalReading>, Failure> {
-    let mut query = TimeQuery { issuer: Some(deployment.issuer.clone()), ..TimeQuery::default() };
+/// Returns all final readings of a sensor's stream.
+pub(super) async fn read(
+    node: &NodeClient,
+    issuer: &str,
+    sensor: u32,
+) -> Result<Vec<FinalReading>, Failure> {
+    let mut query = TimeQuery { issuer: Some(issuer.to_owned()), ..TimeQuery::default() };
     let mut readings = Vec::new();
     loop {
-        let page = deployment.last_node().readings_by_time(&stream(sensor), &query).await?;
+        let page = node.readings_by_time(&stream(sensor), &query).await?;
         readings.extend(page.readings);
         if !page.more {
             return Ok(readings);
@@ -121,7 +129,7 @@ async fn read(deployment: &Deployment, sensor: u32) -> Result<Vec<FinalReading>,
 }
 
 /// Fails unless `found` are the first `published` readings of `sensor`.
-fn compare(sensor: u32, published: u32, found: &[Option<&str>]) -> Result<(), String> {
+pub(super) fn compare(sensor: u32, published: u32, found: &[Option<&str>]) -> Result<(), String> {
     let stream = stream(sensor);
     let count = found.len();
     if count != published as usize {
@@ -133,18 +141,22 @@ fn compare(sensor: u32, published: u32, found: &[Option<&str>]) -> Result<(), St
     }
 }
 
-/// Verifies with the genesis that `reading` took effect in its commit.
-async fn prove(deployment: &Deployment, reading: &FinalReading) -> Result<(), Failure> {
-    let proof = deployment.last_node().inclusion_proof(reading.id, 0).await?;
-    let trust = Trust::from(&deployment.net.network().genesis);
-    let invalid =
-        |cause: &str| deployment.net.failure(&format!("proof of {}: {cause}", reading.id));
-    let verified = proof.verify(&trust, &HostVerifier);
-    let (proven, _) = verified.map_err(|error| invalid(&error.to_string()))?;
-    let text = reading.decoded.text.as_deref().unwrap_or_default();
-    let has_text = proof.linked.proof.body.readings().any(|one| one.data.bytes == text.as_bytes());
+/// Verifies that `reading`, a text or a sealed batch, took effect in its commit.
+pub(super) async fn prove(
+    node: &NodeClient,
+    trust: &Trust,
+    reading: &FinalReading,
+) -> Result<(), String> {
+    let invalid = |cause: &dyn Display| format!("proof of {}: {cause}", reading.id);
+    let proof = node.inclusion_proof(reading.id, 0).await.map_err(|error| invalid(&error))?;
+    let (proven, _) = proof.verify(trust, &HostVerifier).map_err(|error| invalid(&error))?;
+    let content = match reading.decoded.sealed_batch() {
+        Some(batch) => batch.to_bytes(),
+        None => reading.decoded.text.clone().unwrap_or_default().into_bytes(),
+    };
+    let has_content = proof.linked.proof.body.readings().any(|one| one.data.bytes == content);
     let is_applied = proven.outcome == Outcome::Applied && proven.commit.0 == reading.commit;
-    if has_text && is_applied { Ok(()) } else { Err(invalid("another reading or outcome")) }
+    if has_content && is_applied { Ok(()) } else { Err(invalid(&"another reading or outcome")) }
 }
 
 #[cfg(test)]

@@ -16,10 +16,13 @@ use serde_json::{Value, json};
 use weft_cli::failure::Failure;
 use weft_core::machine::Table;
 
-use crate::stats::tenths;
+use crate::{gateway::extend, stats::tenths};
 
 /// The folders of the two databases in a store.
 const DATABASES: [&str; 2] = ["data", "index"];
+
+/// The folder of the database in a private store.
+const PRIVATE_DATABASE: &str = "data";
 
 /// Tables whose records a node deletes within minutes, whatever history it keeps.
 const TRANSIENT: [Table; 4] = [Table::Checkpoint, Table::Changed, Table::Snapshot, Table::Before];
@@ -37,16 +40,7 @@ pub(super) struct LastingBytes([u64; 2]);
 impl StoreCopy {
     /// Copies the databases in `store` to `to`. Like a crash, a copy can cut the journal.
     pub(super) fn take(store: &Path, to: PathBuf) -> Result<Self, Failure> {
-        let mut cause = "its files keep changing".to_owned();
-        for _ in 0..TRIES {
-            match copy_unchanged(store, &to) {
-                Ok(true) => return Ok(Self(to)),
-                Ok(false) => {}
-                Err(error) => cause = error.to_string(),
-            }
-        }
-        let failure = Failure::failed(format!("cannot copy {}: {cause}", store.display()));
-        Err(failure.next("check the free space, or select another disk with --dir"))
+        copy(store, &DATABASES, &to).map(|()| Self(to))
     }
 
     /// Counts the records, and deletes the copy.
@@ -70,14 +64,45 @@ impl LastingBytes {
         let index = each(index, index_before);
         json!({ "all": tenths(store + index), "store": tenths(store), "index": tenths(index) })
     }
+
+    /// As [`Self::since`], with the growth of a private store by `private` bytes.
+    pub(super) fn with_private_since(self, before: Self, private: f64, readings: usize) -> Value {
+        let private = private / readings.max(1) as f64;
+        let mut value = self.since(before, readings);
+        let all = value.get("all").and_then(Value::as_f64).unwrap_or_default() + private;
+        extend(&mut value, json!({ "all": tenths(all), "private": tenths(private) }));
+        value
+    }
+}
+
+/// Counts the records of the private store of a running gateway, in a copy at `to`.
+pub(super) fn private_bytes(store: &Path, to: &Path) -> Result<u64, Failure> {
+    copy(store, &[PRIVATE_DATABASE], to)?;
+    let bytes = live_bytes(&to.join(PRIVATE_DATABASE), |_| true)
+        .map_err(|error| Failure::failed(format!("cannot read {}: {error}", to.display())))?;
+    fs::remove_dir_all(to).map_err(Failure::failed)?;
+    Ok(bytes)
+}
+
+fn copy(store: &Path, databases: &[&str], to: &Path) -> Result<(), Failure> {
+    let mut cause = "its files keep changing".to_owned();
+    for _ in 0..TRIES {
+        match copy_unchanged(store, databases, to) {
+            Ok(true) => return Ok(()),
+            Ok(false) => {}
+            Err(error) => cause = error.to_string(),
+        }
+    }
+    let failure = Failure::failed(format!("cannot copy {}: {cause}", store.display()));
+    Err(failure.next("check the free space, or select another disk with --dir"))
 }
 
 /// Copies the databases. Returns whether the same files, but for journals, existed all the time.
-fn copy_unchanged(store: &Path, to: &Path) -> io::Result<bool> {
+fn copy_unchanged(store: &Path, databases: &[&str], to: &Path) -> io::Result<bool> {
     if to.exists() {
         fs::remove_dir_all(to)?;
     }
-    let before = list(store)?;
+    let before = list(store, databases)?;
     for (path, _) in &before {
         let copy = to.join(path);
         copy.parent().map(fs::create_dir_all).transpose()?;
@@ -86,7 +111,7 @@ fn copy_unchanged(store: &Path, to: &Path) -> io::Result<bool> {
             false => copy_uncached(&store.join(path), &copy)?,
         }
     }
-    Ok(list(store)? == before)
+    Ok(list(store, databases)? == before)
 }
 
 /// Reading fills the cache with large pages, and Linux would count a whole one for each later small
@@ -99,8 +124,8 @@ fn copy_uncached(from: &Path, to: &Path) -> io::Result<()> {
 }
 
 /// The files and folders of the databases, with the lengths of files that are no journals.
-fn list(store: &Path) -> io::Result<Vec<(PathBuf, u64)>> {
-    let mut folders = Vec::from(DATABASES.map(PathBuf::from));
+fn list(store: &Path, databases: &[&str]) -> io::Result<Vec<(PathBuf, u64)>> {
+    let mut folders = Vec::from_iter(databases.iter().map(PathBuf::from));
     let mut found = Vec::new();
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(store.join(&folder))? {

@@ -15,6 +15,7 @@ mod relay;
 mod report;
 mod search;
 mod sensor;
+mod site;
 
 use std::{
     path::{Path, PathBuf},
@@ -50,8 +51,9 @@ const WINDOW: u32 = 32;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Number of sensors, each with its own MQTT connection
+    /// Number of sensors, each with its own MQTT connection; 30 with --site
     #[arg(long, value_name = "N", default_value_t = 1_000)]
+    #[arg(default_value_if("site", "true", "30"))]
     #[arg(value_parser = value_parser!(u32).range(1..=20_000))]
     sensors: u32,
     /// Readings per second of all sensors together [default: one per sensor in 30 s]
@@ -71,6 +73,12 @@ pub(crate) struct Args {
     /// Search the highest steady rate, beginning with --rate; each step starts a new network
     #[arg(long)]
     search: bool,
+    /// Measure a site of `weft up`, whose sensors are private and counted
+    #[arg(long, conflicts_with_all = ["nodes", "counted", "search"])]
+    site: bool,
+    /// With --site: measure a query over a month of a private and of a public sensor instead
+    #[arg(long, requires = "site", conflicts_with_all = ["sensors", "rate", "seconds"])]
+    month: bool,
     /// Program that runs the nodes and the gateway, such as an earlier release [default: the weft
     /// beside this program]
     #[arg(long, value_name = "FILE")]
@@ -102,6 +110,12 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let rate = args.rate.unwrap_or((args.sensors / PERIOD_SECONDS).max(1));
     if args.search {
         search::run(&args, rate, folder.path(), output).await?;
+    } else if args.month {
+        let value = site::month::measure(&args, folder.path(), output).await?;
+        output.show(&value, || site::month::text(&value))?;
+    } else if args.site {
+        let value = site::measure(&args, rate, folder.path(), output).await?;
+        output.show(&value, || site::text(&value))?;
     } else {
         let value = measure(&args, rate, folder.path(), output).await?;
         output.show(&value, || text(&value))?;
@@ -134,6 +148,12 @@ async fn measure(args: &Args, rate: u32, dir: &Path, output: Output) -> Result<V
 }
 
 impl Args {
+    /// The load in which each sensor sends its first reading.
+    fn warmup(&self, rate: u32) -> Load {
+        let seconds = self.sensors.div_ceil(rate).min(WARMUP_SECONDS_MAX);
+        self.load(self.sensors.div_ceil(seconds), seconds)
+    }
+
     fn load(&self, rate: u32, seconds: u32) -> Load {
         Load {
             devices: self.sensors,
@@ -153,8 +173,7 @@ impl Fleet {
         if args.counted {
             counts::start(&deployment, args.sensors).await?;
         }
-        let seconds = args.sensors.div_ceil(rate).min(WARMUP_SECONDS_MAX);
-        let load = args.load(args.sensors.div_ceil(seconds), seconds);
+        let load = args.warmup(rate);
         let mut connections = deployment.connect(load).await?;
         let warmup = load.publish_all(&mut connections).await?;
         deployment.wait_until_certified(load.patience).await?;

@@ -66,20 +66,20 @@ impl Measurement {
                 "all": tenths(peers + api + mqtt), "peers": tenths(peers), "api": tenths(api),
                 "mqtt": tenths(mqtt),
             },
-            "publish_to_ack": self.to_acknowledgement().value(),
+            "publish_to_ack": to_acknowledgement(&self.logs).value(),
             "publish_to_provable": self.to_proof.value(),
         })
     }
+}
 
-    fn to_acknowledgement(&self) -> Latencies {
-        let mut latencies = Latencies::default();
-        for DeviceLog { published, acknowledged, .. } in &self.logs {
-            let times =
-                (0..).map_while(|number| published.time(number).zip(acknowledged.time(number)));
-            times.for_each(|(sent, answered)| latencies.record(answered.duration_since(sent)));
-        }
-        latencies
+/// Times from publication to the acknowledgement.
+pub(super) fn to_acknowledgement(logs: &[DeviceLog]) -> Latencies {
+    let mut latencies = Latencies::default();
+    for DeviceLog { published, acknowledged, .. } in logs {
+        let times = (0..).map_while(|number| published.time(number).zip(acknowledged.time(number)));
+        times.for_each(|(sent, answered)| latencies.record(answered.duration_since(sent)));
     }
+    latencies
 }
 
 /// Resident memory, in MiB.

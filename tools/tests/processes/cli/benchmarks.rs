@@ -49,6 +49,17 @@ fn fleet_benchmark_finds_each_reading_of_counted_streams() {
 
 #[test]
 #[ignore = "needs weft-bench"]
+fn site_benchmark_finds_each_private_reading() {
+    let dir = tempfile::tempdir().unwrap();
+    let line = "--json bench fleet --site --sensors 5 --rate 20 --seconds 1";
+    let measured = json(&run(dir.path(), &Vec::from_iter(line.split(' '))).ok());
+    assert_eq!(measured["readings"], 20);
+    assert_eq!(measured["publish_to_subscriber"]["count"], 20);
+    assert!(measured["lasting_bytes"]["private"].as_f64().unwrap() > 20.0, "{measured}");
+}
+
+#[test]
+#[ignore = "needs weft-bench"]
 fn growth_benchmark_compares_two_numbers_of_devices() {
     let dir = tempfile::tempdir().unwrap();
     let out = run(dir.path(), &["--json", "bench", "growth", "--devices", "100"]).ok();
