@@ -52,6 +52,12 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_released_sample_is_read() {
+        let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../testing/compat/files");
+        assert_eq!(update(&samples, &[]).unwrap(), Some(ByteSize(500_000_000)));
+    }
+
+    #[test]
     fn only_a_new_folder_gets_a_limit_unasked_and_each_folder_keeps_its_own() {
         let folder = tempfile::tempdir().unwrap();
         let dir = folder.path();

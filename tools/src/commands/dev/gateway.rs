@@ -98,9 +98,9 @@ impl DemoGateway {
         let is_usual = first.is_some_and(|member| member.ports.api == API_PORT);
         let ports_file = network.dir().join(PORTS_FILE);
         let kept = weft_durable::read_text(&ports_file).unwrap_or_default();
-        let mut kept = kept.split_whitespace().map(str::parse::<u16>);
+        let mut kept = parse_ports(&kept);
         let mut select = |default: SocketAddr, is_free: fn(SocketAddr) -> bool| {
-            let other = kept.next().and_then(Result::ok).filter(|port| *port != default.port());
+            let other = kept.next().flatten().filter(|port| *port != default.port());
             let mut wanted = is_usual.then_some(default.port()).into_iter().chain(other);
             // Some systems let a socket on all interfaces share its port with one on loopback.
             let free = wanted.find(|port| is_free(loopback(*port)) && is_free(reach.listen(*port)));
@@ -213,4 +213,20 @@ fn coap_client() -> &'static str {
     let path = env::var_os("PATH").unwrap_or_default();
     let is_debian = env::split_paths(&path).any(|folder| folder.join(DEBIAN).is_file());
     if is_debian { DEBIAN } else { "coap-client" }
+}
+
+/// The ports in the text of [`PORTS_FILE`]; `None` for an invalid one.
+fn parse_ports(text: &str) -> impl Iterator<Item = Option<u16>> {
+    text.split_whitespace().map(|port| port.parse().ok())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_released_sample_is_read() {
+        let text = include_str!("../../../../testing/compat/files/gateway-ports.txt");
+        assert_eq!(Vec::from_iter(parse_ports(text)), [Some(1883), Some(4880), Some(5683)]);
+    }
 }
