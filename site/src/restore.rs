@@ -76,13 +76,13 @@ fn end_access(folder: &Folder, time: u64) -> Result<Vec<String>, Error> {
     remove(&folder.local_login())?;
     remove(&OperatorToken::beside(&folder.registry()).path())?;
     weft_node::copy::renew(&folder.node()).map_err(|error| cannot_use(&folder.node(), &error))?;
-    weft_gateway::hosted::end_query_tokens(&folder.gateway()).map_err(Error::failed)?;
+    weft_gateway::hosted::end_tokens(&folder.gateway()).map_err(Error::failed)?;
     backup::record(folder, time)?;
     AccessStore::open(folder)?.update(|access| {
         let notes = notes(access, &settings);
         // Names what stays, so that a further kind of secret ends by default.
         *access = Access {
-            ending: access.ending.clone(),
+            ending: access.ending.iter().chain(access.links.keys()).cloned().collect(),
             hosts: access.hosts.clone(),
             partners: access.partners.clone(),
             suspension: Some(Suspension::default()),
@@ -96,7 +96,7 @@ fn end_access(folder: &Folder, time: u64) -> Result<Vec<String>, Error> {
 fn notes(access: &Access, settings: &SiteSettings) -> Vec<String> {
     let mut notes = vec![
         "warning: never start the site from which this backup comes again".to_owned(),
-        "note: tickets, logins and the tokens of readers have ended. Devices are as in the backup, \
+        "note: tickets, logins, links and reader tokens have ended. Devices are as in the backup, \
          with their tokens: repeat each later `weft device` command, above all an erasure"
             .to_owned(),
         "note: all shares are suspended; check `weft invite` and `weft share`, then run \

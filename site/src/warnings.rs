@@ -6,7 +6,9 @@ use weft_node::config::{ByteSize, Retention};
 use weft_sdk::Error;
 use weft_text::format::span;
 
-use crate::{backup, first_start::require_files, folder::Folder, settings::SiteSettings, site::Site};
+use crate::{
+    backup, first_start::require_files, folder::Folder, settings::SiteSettings, site::Site,
+};
 
 /// Age from which a backup is old, in ms.
 const BACKUP_AGE_MAX_MS: u64 = 7 * 86_400_000;

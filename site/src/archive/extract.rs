@@ -32,8 +32,7 @@ impl CheckedBackup {
     pub fn open(path: &Path) -> Result<Self, Error> {
         let name = path.display();
         let file = File::open(path).map_err(|error| {
-            Error::usage(format!("cannot read {name}: {error}"))
-                .next("check the name of the file")
+            Error::usage(format!("cannot read {name}: {error}")).next("check the name of the file")
         })?;
         Self::check(file).map_err(|error| {
             Error::usage(format!("cannot use {name}: {error}"))

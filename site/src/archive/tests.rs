@@ -74,7 +74,7 @@ fn existing_data_is_never_lost_and_a_running_service_is_never_touched() {
     run(Existing::Keep).unwrap();
     assert!(path("b/key").exists() && fs::read(path("a/key")).unwrap() == b"newer");
     lock.unlock().unwrap();
-    let (_, places) = run(Existing::MoveAside).unwrap();
+    let places = run(Existing::MoveAside).unwrap();
     assert_eq!(fs::read(places[0].moved_to.as_ref().unwrap()).unwrap(), b"newer");
     assert_eq!(fs::read(path("a/key")).unwrap(), b"a/key");
 }

@@ -1,13 +1,20 @@
-//! `weft backup`: writes all files of a running or stopped gateway, seller or buyer into one file.
+//! `weft backup`: writes all files of a site, gateway, seller or buyer into one file, also while
+//! that service runs.
 
 use std::path::{Path, PathBuf};
 
 use serde_json::json;
 use weft_gateway::GatewayFiles;
 use weft_keys::Location;
+use weft_site::{
+    Folder, SiteClient,
+    archive::{Backup, Manifest},
+    backup::{self, WrittenBackup},
+    finder,
+};
 use weft_text::files::beside;
 
-use crate::{backup::Backup, failure::Failure, output::Output, service::gateway::FileArgs};
+use crate::{failure::Failure, output::Output, service::gateway::FileArgs};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -17,6 +24,14 @@ pub(crate) struct Args {
 
 #[derive(Debug, clap::Subcommand)]
 enum Service {
+    /// Back up a site: its keys, ledger, devices and readings. Also works with a remote login
+    Site {
+        /// File to write; it contains secrets. An earlier backup is replaced
+        file: PathBuf,
+        /// Folder of the site [default: the site of the context, or the one site of this user]
+        #[arg(long, value_name = "DIR")]
+        dir: Option<PathBuf>,
+    },
     /// Back up a gateway: its key, registry files, queue and stores. Use the flags of the gateway
     Gateway {
         /// File to write; it contains secrets. An earlier backup is replaced
@@ -34,13 +49,45 @@ enum Service {
     },
 }
 
-pub(crate) fn run(args: Args, output: Output) -> Result<(), Failure> {
+pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let (file, backup) = match args.service {
+        Service::Site { file, dir } => {
+            let written = write_site(&file, dir).await?;
+            if let Some(error) = &written.unrecorded {
+                output.note(&format!("note: the site has not noted the backup: {}", error.cause()));
+            }
+            return show(&file, &written.manifest, written.bytes, output);
+        }
         Service::Gateway { file, files } => (file, take_gateway(&files, output)?),
         Service::Market { file, dir } => (file, take_market(&dir, output)?),
     };
-    let bytes = backup.write(&file)?;
-    let manifest = &backup.manifest;
+    show(&file, &backup.manifest, backup.write(&file)?, output)
+}
+
+/// Asks a running site for its backup, and copies the folder of a stopped one.
+async fn write_site(file: &Path, dir: Option<PathBuf>) -> Result<WrittenBackup, Failure> {
+    if dir.is_none()
+        && let Some(site) = SiteClient::of(&weft_sdk::Settings::default())
+    {
+        return Ok(backup::download(&site, file).await?);
+    }
+    let folders = dir.map_or_else(finder::folders, |dir| vec![dir]);
+    let folder = match folders.as_slice() {
+        [] => return Err(finder::missing().into()),
+        [folder] => Folder::at(folder)?,
+        several => {
+            let names = Vec::from_iter(several.iter().map(|folder| folder.display().to_string()));
+            return Err(Failure::usage(format!("there are several sites: {}", names.join(", ")))
+                .next("select one with --dir DIR"));
+        }
+    };
+    Ok(match finder::client_of(folder.path()) {
+        Ok(site) => backup::download(&site, file).await,
+        Err(_) => backup::copy(&folder, file),
+    }?)
+}
+
+fn show(file: &Path, manifest: &Manifest, bytes: u64, output: Output) -> Result<(), Failure> {
     let places = Vec::from_iter(manifest.places.iter().map(|it| it.path.display().to_string()));
     let file = file.display().to_string();
     let value = json!({ "file": file, "kind": manifest.kind, "time": manifest.time,
@@ -82,5 +129,5 @@ fn take_market(dir: &Path, output: Output) -> Result<Backup, Failure> {
             .next("pass the --dir of the seller or buyer"));
     }
     output.note("note: the backup lacks the key of the account; back that key up once");
-    Backup::take("market", &[dir.to_owned()])
+    Ok(Backup::take("market", &[dir.to_owned()])?)
 }

@@ -1,24 +1,29 @@
 //! `weft restore`: puts the files of a backup back, on this or on another host.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use weft_client::host::time_text::{self, TimeZone};
 use weft_core::time::Time;
-
-use crate::{
-    backup::{Existing, restore},
-    failure::Failure,
-    output::Output,
+use weft_site::{
+    Folder,
+    archive::{self, CheckedBackup, Existing, RestoredPlace},
+    finder::{self, SERVICE_FOLDER},
 };
+use weft_text::format::quote;
+
+use crate::{failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// File that `weft backup` wrote
     file: PathBuf,
-    /// Put each file and directory into this folder, under its own name [default: the places that
-    /// were backed up]
+    /// Put each file and directory into this folder, under its own name; for a site, its new folder
+    /// [default: the places that were backed up; for a site, the folder of `weft up`]
     #[arg(long, value_name = "FOLDER")]
     to: Option<PathBuf>,
+    /// As root: restore a site for the system service, in /var/lib/weft-site
+    #[arg(long, conflicts_with = "to")]
+    service: bool,
     /// Restore only the missing files and directories, and keep the existing ones
     #[arg(long, conflicts_with = "replace")]
     missing: bool,
@@ -33,7 +38,15 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
         (_, true) => Existing::MoveAside,
         _ => Existing::Refuse,
     };
-    let (manifest, places) = restore(&args.file, args.to.as_deref(), existing)?;
+    let backup = CheckedBackup::open(&args.file)?;
+    let manifest = &backup.manifest;
+    let places = if manifest.kind == weft_site::backup::KIND {
+        vec![restore_site(&backup, args, existing, output)?]
+    } else if args.service {
+        return Err(Failure::usage("--service needs the backup of a site").next("omit the flag"));
+    } else {
+        archive::restore(&backup, args.to.as_deref(), existing)?
+    };
     if manifest.places.iter().zip(&places).any(|(place, it)| place.is_registry && it.restored) {
         output.note(
             "warning: the registry is that of the backup; before you start the gateway, repeat \
@@ -54,4 +67,29 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
         }
         lines.join("\n")
     })
+}
+
+fn restore_site(
+    backup: &CheckedBackup,
+    args: &Args,
+    existing: Existing,
+    output: Output,
+) -> Result<RestoredPlace, Failure> {
+    let service = args.service.then(|| PathBuf::from(SERVICE_FOLDER));
+    let dir = service.or_else(|| args.to.clone()).or_else(finder::selected_folder);
+    let dir = dir.or_else(finder::default_folder).ok_or_else(|| {
+        Failure::usage("cannot find the default folder: HOME is not set").next("pass --to FOLDER")
+    })?;
+    let folder = Folder::at(&dir)?;
+    let mut start = format!("weft up --dir {}", quote(folder.path().display()));
+    if folder.path() == Path::new(SERVICE_FOLDER) {
+        super::up::require_service_folder()?;
+        "sudo weft up --service".clone_into(&mut start);
+    }
+    let restored = weft_site::restore::restore(backup, &folder, existing)?;
+    // So that commands tell of the stopped site, and make no second account.
+    finder::remember(folder.path());
+    restored.notes.iter().for_each(|note| output.note(note));
+    output.note(&format!("note: start the site with `{start}`"));
+    Ok(restored.place)
 }

@@ -1,8 +1,8 @@
-//! `weft doctor`: finds problems of a node and prints how to fix them.
+//! `weft doctor`: finds problems of a site or a node, and prints how to fix them.
 //!
 //! With `--config`, checks this machine for a node (settings, files, ports, disk, clock), and the
-//! node itself if it is running. Without it, checks the node of `--node`, or the gateway of
-//! `--gateway`.
+//! node itself if it is running. Without it, checks the site of the context, the node of
+//! `--node`, or the gateway of `--gateway`.
 //!
 //! Invariant: the command changes nothing, and each problem comes with the next step.
 
@@ -13,6 +13,7 @@ mod machine;
 mod peers;
 mod ports;
 mod running;
+mod site;
 
 use std::path::PathBuf;
 
@@ -72,7 +73,10 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let findings = match (&args.config, &args.gateway) {
         (Some(file), _) => machine::look(file).await,
         (None, Some(url)) => gateway::look(url, args.target.authorities()?).await?,
-        (None, None) => running::look(&args.target.client()?).await,
+        (None, None) => match site::look(&args.target).await? {
+            Some(findings) => findings,
+            None => running::look(&args.target.client()?).await,
+        },
     };
     let mut wrong = findings.iter().filter(|finding| !finding.ok);
     let first = wrong.next().map(|finding| finding.exit);
@@ -94,7 +98,7 @@ fn text(findings: &[Finding]) -> String {
     for Finding { name, ok, detail, next, .. } in findings {
         let verdict = match (ok, next) {
             (false, _) => "FAIL",
-            (true, Some(_)) if [expiry::NAME, links::NAME].contains(name) => "WARN",
+            (true, Some(_)) if [expiry::NAME, links::NAME, site::WARNING].contains(name) => "WARN",
             (true, _) => "ok",
         };
         text.push_str(&format!("{verdict:<5}  {name:<9}  {detail}\n"));

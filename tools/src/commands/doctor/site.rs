@@ -1,0 +1,53 @@
+//! Checks of a site for `weft doctor`: its own warnings, then those of its node and its gateway.
+
+use weft_site::{Folder, SiteClient, SiteStatus, finder, warnings};
+
+use super::{Finding, expiry, gateway, running};
+use crate::{failure::Failure, target::Target};
+
+/// Name of a finding that needs the owner, but is no failure.
+pub(super) const WARNING: &str = "warning";
+
+/// `None` if the command is not meant for a site.
+pub(super) async fn look(target: &Target) -> Result<Option<Vec<Finding>>, Failure> {
+    let Some(site) = SiteClient::of(&target.settings()) else {
+        return Ok(finder::unusable_site().map(|error| stopped(&error.into())));
+    };
+    let status = match site.get::<SiteStatus>(&["status"]).await {
+        Ok(status) => status,
+        Err(error) => return Ok(Some(vec![Finding::failure("site", &error.into())])),
+    };
+    let detail = format!("{}, {} readings wait for their proof", status.name, status.waiting);
+    let mut findings = vec![Finding::fine("site", detail)];
+    findings.extend(status.warnings.iter().map(|text| warning(text)));
+    findings.extend(running::look(&target.client()?).await.into_iter().map(with_site_advice));
+    // Both parts have one route for metrics, so the node's checks have the expiries.
+    let of_gateway = gateway::look(site.url(), target.authorities()?).await?;
+    findings.extend(of_gateway.into_iter().filter(|finding| finding.name != expiry::NAME));
+    Ok(Some(findings))
+}
+
+/// Names the reason why no site answers, and checks the folder if this user can read it.
+fn stopped(reason: &Failure) -> Vec<Finding> {
+    let mut findings = vec![Finding::failure("site", reason)];
+    let Some(path) = finder::folders().into_iter().find(|path| path.read_dir().is_ok()) else {
+        return findings;
+    };
+    match Folder::at(&path).and_then(|folder| warnings::of_stopped(&folder)) {
+        Ok(warnings) => findings.extend(warnings.iter().map(|text| warning(text))),
+        Err(error) => findings.push(Finding::failure("files", &error.into())),
+    }
+    findings
+}
+
+fn warning(text: &str) -> Finding {
+    Finding { ok: true, ..running::from_node(WARNING, text) }
+}
+
+/// A site lists its partners as peers by itself, and its warnings have the steps for them.
+fn with_site_advice(mut finding: Finding) -> Finding {
+    if let Some(next) = finding.next.as_mut().filter(|next| next.contains("p2p.peers")) {
+        "`weft invite` shows which partners are connected; see the warnings above".clone_into(next);
+    }
+    finding
+}

@@ -1,0 +1,105 @@
+//! Backups of a site, and their restore at another user: alone, and with a partner that is ahead.
+
+use super::*;
+
+/// Writes a backup of `site`, and returns the path of the file.
+fn back_up(site: &TestSite) -> String {
+    let file = site.home.path().join("site.backup").display().to_string();
+    site.run(&format!("backup site {file}")).ok();
+    file
+}
+
+/// Restores `file` for a new user, who has the ports of the stopped site `lost`.
+fn restore(file: &str, lost: &TestSite, note: &str) -> TestSite {
+    let site = TestSite { port: lost.port, ..TestSite::stopped() };
+    let Ended { err, .. } = site.run(&format!("restore {file}"));
+    assert!(err.contains(note), "{err}");
+    site
+}
+
+fn values(site: &TestSite) -> Vec<String> {
+    let text = site.run("read freezer/temp --since 1h").ok();
+    last_words(&text).into_iter().map(str::to_owned).collect()
+}
+
+#[test]
+fn a_restore_keeps_readings_and_sensors_and_ends_logins_and_tickets() {
+    let mut lost = TestSite::start("");
+    let freezer = lost.add_sensor("freezer");
+    lost.publish(&freezer, "1");
+    lost.await_output("doctor", "has no backup");
+    let code = |line: &str| lost.value(line)["code"].as_str().unwrap().to_owned();
+    let ticket = code("invite carrier");
+    let open_code = code("login --new");
+    let laptop = TestSite::stopped();
+    laptop.run(&format!("login {}", code("login --new"))).ok();
+    let file = back_up(&laptop);
+    assert!(!lost.run("doctor").ok().contains("backup"));
+    lost.run(&format!("restore {file} --replace")).fails(1, &["a site runs"]);
+
+    // The backup of a stopped site has a reading that still waits for its proof.
+    lost.publish(&freezer, "2");
+    lost.kill();
+    assert!(lost.run("doctor").out.contains("does not run"));
+    let mut site = restore(&back_up(&lost), &lost, "is cut off");
+    site.run(&format!("restore {file}")).fails(2, &["--replace"]);
+    site.up("");
+    site.publish(&freezer, "3");
+    site.flush_after_restore();
+    assert_eq!(values(&site), ["1", "2", "3"]);
+    assert_eq!(site.value("proof freezer/temp --out all.range")["count"], 3);
+
+    assert_eq!(site.http("GET", "/site/v1/status", &lost.login(), "").unwrap().0, 401);
+    laptop.run("share").fails(4, &["login has ended"]);
+    laptop.run(&format!("login {open_code}")).fails(4, &[]);
+    let late = TestSite::stopped();
+    late.run(&format!("up --port {} --join {ticket}", late.port)).fails(4, &[]);
+}
+
+#[test]
+#[ignore = "long"]
+fn a_restored_validator_continues_the_ledger_of_its_partner_and_suspends_shares() {
+    let mut lost = TestSite::start("--name acme");
+    let freezer = lost.add_sensor("freezer");
+    let mut carrier = lost.add_partner("carrier", "");
+    lost.run("share freezer --with carrier").ok();
+    lost.publish(&freezer, "-1");
+    let file = back_up(&lost);
+    lost.publish(&freezer, "-2");
+    lost.flush();
+    let address = carrier.value("address")["address"].as_str().unwrap().to_owned();
+    lost.run(&format!("send {address} 7000")).ok();
+    carrier.await_output("balance --json", "100007000");
+    carrier.kill();
+    lost.kill();
+
+    let mut site = restore(&file, &lost, "the ledger of carrier");
+    site.up("");
+    site.publish(&freezer, "-3");
+    assert!(site.run("doctor").out.contains("signs nothing until"));
+    assert!(site.run("read freezer/temp").ok().contains("-3  (not proved yet)"));
+    site.run("share --confirm").fails(4, &["not caught up"]);
+
+    carrier.up("--set partners.acme=localhost");
+    site.flush_after_restore();
+    site.run(&format!("send {address} 1000")).ok();
+    carrier.await_output("balance --json", "100008000");
+    assert_eq!(values(&site), ["-1", "-3"]);
+
+    assert_eq!(site.value("share")["suspended"], true);
+    let shared = "read acme/freezer/temp --since 1h";
+    assert!(!last_words(&carrier.run(shared).out).contains(&"-3"));
+    site.run("share --confirm").ok();
+    assert_eq!(last_words(&carrier.await_output(shared, " -3")), ["-1", "-3"]);
+}
+
+impl TestSite {
+    /// As [`Self::flush`], for a site whose ledger first stands still.
+    fn flush_after_restore(&self) {
+        let start = Instant::now();
+        while self.http("POST", "/site/v1/flush", &self.login(), "").is_none_or(|it| it.0 != 200) {
+            assert!(start.elapsed() < 3 * DEADLINE, "{}", self.run("doctor").out);
+            sleep(Duration::from_millis(200));
+        }
+    }
+}
