@@ -319,6 +319,7 @@ impl Components {
             own: self.id,
             genesis: self.genesis.clone(),
             start_protocol: self.start_protocol,
+            opens_offers: self.config.added.api.open_offers,
             machine: self.config.machine.clone(),
             index,
             checks: shared.checks.clone(),

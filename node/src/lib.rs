@@ -33,14 +33,14 @@ pub use clock::Clock;
 #[doc(hidden)]
 pub use handle::NodeHandle;
 pub use node::{Node, StartError};
-#[doc(hidden)]
-pub use ops::{config::added::NodeSettings, copy};
 pub use ops::{
     chain_marker::ChainMarker,
     config::{self, Config, ConfigError, Setting},
     health::StopCause,
     logging, tokens,
 };
+#[doc(hidden)]
+pub use ops::{config::added::NodeSettings, copy};
 pub use pipeline::submit::{Pending, Placed, SubmitError, Submitter};
 pub use weft_keys::{self as keys, Seed, genesis_file, key_file};
 

@@ -39,6 +39,8 @@ mod store;
 mod token;
 mod token_session;
 
+#[doc(hidden)]
+pub use self::store::{ChunkMessages, ErasureFilter, SegmentHead, StreamLayout};
 pub use self::{
     audit::{Finding, ReceiptAudit},
     client::{AccessClient, AccessClientError, ChunkEvent, ReceiptEvent},
@@ -61,6 +63,4 @@ pub use self::{
     token::{QueryToken, TokenQuery},
     token_session::{ReadableStream, TokenSession},
 };
-#[doc(hidden)]
-pub use self::store::{ChunkMessages, ErasureFilter, SegmentHead, StreamLayout};
 use crate::seal::random;

@@ -11,8 +11,8 @@ use std::{
 use weft_core::{address::Address, device::AccountRef, time::Time, tx::StreamName};
 
 use super::{
-    AccessService, Denial, LedgerView, PrivateStore, PrivateStream, QueryToken, permit::Permit,
-    token::Claims,
+    AccessService, Denial, LedgerView, PrivateStore, PrivateStream, QueryToken, TokenQuery,
+    permit::Permit, token::Claims,
 };
 
 /// One query with a valid token.
@@ -43,8 +43,23 @@ impl TokenSession {
         if !secret.is_some_and(|secret| token.is_sealed_with(&secret)) {
             return Err(Denial::BadSignature);
         }
-        let (views, read) = Default::default();
-        let mut session = Self { service, claims: token.claims, views, read };
+        Self::with_claims(service, token.claims).await
+    }
+
+    /// Checks the rights of an account that the caller has authenticated, with its first key.
+    #[doc(hidden)]
+    pub async fn open_authenticated(
+        service: Arc<AccessService>,
+        account: Address,
+        device: AccountRef,
+        query: TokenQuery,
+    ) -> Result<Self, Denial> {
+        let claims = Claims { account, key: account.first_key(), device, query };
+        Self::with_claims(service, claims).await
+    }
+
+    async fn with_claims(service: Arc<AccessService>, claims: Claims) -> Result<Self, Denial> {
+        let mut session = Self { service, claims, views: BTreeMap::new(), read: BTreeMap::new() };
         session.check_token().await?;
         Ok(session)
     }

@@ -56,6 +56,8 @@ pub(crate) struct Api {
     /// The protocol to which the validators upgrade epoch 0.
     pub(crate) start_protocol: u16,
     pub(crate) config: ApiConfig,
+    /// The setting `api.open_offers`.
+    pub(crate) opens_offers: bool,
     pub(crate) machine: MachineConfig,
     pub(crate) index: IndexHandle,
     pub(crate) checks: Arc<Checks>,

@@ -2,6 +2,7 @@
 
 pub(crate) mod chain_marker;
 pub mod config;
+pub mod copy;
 pub(crate) mod health;
 pub mod logging;
 pub(crate) mod metrics;

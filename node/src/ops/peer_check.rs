@@ -19,7 +19,7 @@ use weft_core::{
 
 use super::config::Config;
 
-const FILE: &str = "store.seen";
+pub(super) const FILE: &str = "store.seen";
 
 /// Time for which a validator waits for a silent peer, if the wait has an end.
 const PATIENCE: Span = Span::from_secs(30);
@@ -35,8 +35,8 @@ impl PeerCheck {
     /// Begins the check of an open store. The first start of a chain asks nobody.
     pub(crate) fn begin(machine: &mut Machine, config: &Config, is_new_chain: bool) -> Self {
         let file = config.node.data_dir.join(FILE);
-        let identity = identity(&config.node.data_dir);
-        let is_copy = identity.is_none() || weft_durable::read_text(&file).ok() != identity;
+        let unseen = unseen_identity(&config.node.data_dir);
+        let is_copy = unseen.is_some() || identity(&config.node.data_dir).is_none();
         if !is_new_chain {
             let peers = Vec::from_iter(config.p2p.peers.iter().map(|peer| peer.id));
             machine.check_peers(&peers, is_copy, PATIENCE);
@@ -45,7 +45,7 @@ impl PeerCheck {
         if let Some(wait) = describe_wait(&status) {
             tracing::warn!(is_copy, "{wait}");
         }
-        let unseen = identity.filter(|_| is_copy).map(|identity| (file, identity));
+        let unseen = unseen.map(|identity| (file, identity));
         Self { unseen, awaited: status.awaited_peer }
     }
 
@@ -82,6 +82,12 @@ pub(crate) fn describe_wait(status: &SubmissionStatus) -> Option<String> {
              p2p.peers and restart, which loses the commits that only that peer has"
         )
     })
+}
+
+/// The identity of an existing store, unless one of its starts has passed the check.
+pub(super) fn unseen_identity(data_dir: &Path) -> Option<String> {
+    let seen = weft_durable::read_text(data_dir.join(FILE)).ok();
+    identity(data_dir).filter(|identity| seen.as_ref() != Some(identity))
 }
 
 #[cfg(not(unix))]

@@ -5,15 +5,15 @@
 //!
 //! Invariant: a receipt covers further queries only once it is on disk.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use futures_util::future::try_join_all;
 use weft_core::{address::Address, codec::Encode as _, device::AccountRef, time::Time};
 
-use super::{PrivateStore, single, split_array};
+use super::{PrivateStore, Records, single, split_array};
 use crate::{
     access::{Receipt, permit::Permit, random},
-    store::{StoreError, Table, WriteBatch},
+    store::{Store, StoreError, Table, WriteBatch},
 };
 
 const SECRET: u8 = b'k';
@@ -26,6 +26,17 @@ const RECENT_MAX: usize = 65_536;
 pub(super) struct RecentReceipts(BTreeMap<Vec<u8>, (Time, u64)>);
 
 impl PrivateStore {
+    /// Ends all query tokens of a store that no gateway uses. Blocks.
+    #[doc(hidden)]
+    pub fn end_query_tokens(store: Arc<dyn Store>) -> Result<(), StoreError> {
+        let records = Records(store);
+        let mut writes = WriteBatch::default();
+        for (key, _) in records.all(SECRET)? {
+            writes.remove(Table::Single, &single(SECRET, &key));
+        }
+        records.0.write(&writes)
+    }
+
     /// Returns the secret of the tokens of `account` for `device`, if there are any.
     pub(in crate::access) async fn token_secret(
         &self,

@@ -59,7 +59,12 @@ impl Listeners {
     }
 
     /// Serves `router` until the shutdown signal, then completes the requests in flight.
-    pub(crate) async fn serve(self, router: Arc<Router>, limits: ConnectionLimits, stop: StopSignal) {
+    pub(crate) async fn serve(
+        self,
+        router: Arc<Router>,
+        limits: ConnectionLimits,
+        stop: StopSignal,
+    ) {
         let handler = Arc::new(HttpHandler(router));
         let serve =
             |Listener { tcp, tls }| listen(tcp, tls, handler.clone(), limits.clone(), stop.flag());

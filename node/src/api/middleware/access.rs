@@ -7,7 +7,7 @@ use std::{sync::Arc, time::Duration};
 
 use axum::{
     body::Body,
-    extract::{Query, Request, State},
+    extract::{MatchedPath, Query, Request, State},
     http::{HeaderValue, StatusCode, header},
     middleware::Next,
     response::{IntoResponse as _, Response},
@@ -43,6 +43,8 @@ pub(crate) async fn authorize(
     let check = match RouteClass::of(&request) {
         RouteClass::Public | RouteClass::Paid => return next.run(request).await,
         RouteClass::Redacted => |_: &Reader| Ok(()),
+        // The handler decides by the proven reading.
+        RouteClass::Streams if api.opens_offers && is_proof(&request) => |_: &Reader| Ok(()),
         RouteClass::Streams => Reader::require_token,
         RouteClass::Content => Reader::require_all,
     };
@@ -72,6 +74,11 @@ pub(crate) async fn authorize(
     }
     let revoked = watch_token(&api, token, reader);
     response.map(|body| Body::from_stream(body.into_data_stream().take_until(revoked)))
+}
+
+fn is_proof(request: &Request) -> bool {
+    let route = request.extensions().get::<MatchedPath>();
+    route.is_some_and(|route| route.as_str() == "/v1/proofs/{id}")
 }
 
 /// Returns the token of the header, or else of the query: `EventSource` cannot set headers.

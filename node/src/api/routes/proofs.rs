@@ -87,9 +87,17 @@ async fn proof(
     });
     let absent = || api.absent(&format!("transaction or body {id}"));
     let Some((Located { id: tx, member }, body, place)) = found.await? else {
-        return reader.require_all().and(Err(absent()));
+        // A buyer asks again for a batch that this node has not received yet.
+        if !api.opens_offers {
+            reader.require_all()?;
+        }
+        return Err(absent());
     };
-    require_access(&reader, &body, member)?;
+    if let Err(refusal) = require_access(&reader, &body, member)
+        && !api.is_open_to_buyers(&body, member).await?
+    {
+        return Err(refusal);
+    }
     protocol.require_known(&body.payload)?;
     let not_yet = |detail: String| {
         Problem::new(StatusCode::NOT_FOUND, codes::NOT_FINAL, detail)

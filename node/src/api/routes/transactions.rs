@@ -129,7 +129,9 @@ async fn transaction(
     let accept = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok());
     let raw = matches!(query.raw.as_deref(), Some("1" | "true"));
     if raw || accept.is_some_and(|accept| accept.contains(OCTETS)) {
-        if let Err(refusal) = reader.require_all() {
+        if let Err(refusal) = reader.require_all()
+            && !api.is_open_to_buyers(&tx.body, None).await?
+        {
             return Err(if tx_status.needs_attachment() { resubmit() } else { refusal });
         }
         protocol.require_known(&tx.body.payload)?;

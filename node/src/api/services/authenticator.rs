@@ -6,13 +6,15 @@ use axum::http::StatusCode;
 use tokio::task::spawn_blocking;
 use weft_client::host::codes;
 use weft_core::time::Time;
-use weft_keys::{Seed, key_file::KeyFileError};
+use weft_keys::Seed;
 
 use super::{grant_token::TokenKey, reader::Reader};
 use crate::{
     api::http::problem::{ApiResult, Problem},
+    node::StartError,
     ops::{
         config::Config,
+        copy::token_salt,
         tokens::{ReaderToken, TokenStore},
     },
 };
@@ -28,13 +30,17 @@ pub(crate) struct Authenticator {
 
 impl Authenticator {
     /// Selects the tokens in the data directory, which this node must have locked.
-    pub(crate) fn open(config: &Config, seed: &Seed) -> Result<Self, KeyFileError> {
+    pub(crate) fn open(config: &Config, seed: &Seed) -> Result<Self, StartError> {
         let store = TokenStore::new(&config.node.data_dir);
         if let Err(error) = store.record_setting(config.api.readers) {
             tracing::warn!(%error, "cannot record api.readers for `weft token`");
         }
         let internal = ReaderToken::generate("node".parse().expect("a name of letters"))?;
-        Ok(Self { store, internal, grants: TokenKey::derive(seed) })
+        let salt = token_salt(&config.node.data_dir).map_err(|error| StartError::System {
+            what: "the salt of grant tokens",
+            cause: error.to_string(),
+        })?;
+        Ok(Self { store, internal, grants: TokenKey::derive(seed, &salt) })
     }
 
     /// Identifies the client that sent `token` at the wall time `now`.

@@ -8,6 +8,7 @@ pub(crate) mod grant_token;
 pub(crate) mod market;
 pub(crate) mod members;
 pub(crate) mod offer_index;
+mod open_offers;
 pub(crate) mod operator;
 pub(crate) mod private_series;
 pub(crate) mod proof_of_work;

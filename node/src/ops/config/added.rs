@@ -25,6 +25,16 @@ pub struct AddedConfig {
     pub node: AddedNodeConfig,
     /// Connections to other nodes.
     pub p2p: AddedP2pConfig,
+    /// HTTP API.
+    pub api: AddedApiConfig,
+}
+
+/// Further keys of `[api]`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct AddedApiConfig {
+    /// Whether a buyer needs no reader token for the sealed batches of a listed offer, and for
+    /// their proofs. Default false; true at a site.
+    pub open_offers: bool,
 }
 
 /// Further keys of `[p2p]`.
