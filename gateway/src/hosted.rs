@@ -1,6 +1,7 @@
 //! Hosted gateway: the interface for a site, which runs a gateway and its node in one process.
 
 use std::{
+    error::Error,
     path::Path,
     sync::{Arc, Mutex},
     time::Duration,
@@ -10,16 +11,21 @@ use axum::{Router, extract::Request, http::header::AUTHORIZATION};
 use futures_util::future::BoxFuture;
 use tokio::{sync::Notify, task::spawn_blocking, time::sleep};
 use weft_client::host::NodeClient;
-use weft_core::{digest::BodyId, tx::StreamName};
+use weft_core::{
+    address::Address,
+    device::{AccountRef, Grant, Scope},
+    digest::BodyId,
+    tx::StreamName,
+};
 use weft_market::{
     access::{PrivateStore, QueryToken},
-    store::{FjallStore, StoreError as ChunkError},
+    store::FjallStore,
 };
 
 use crate::{
     lock::lock,
     private::chunk_stream,
-    queue::{Backlog, CurrentStore, StoreError},
+    queue::{Backlog, CurrentStore, Store, StoreError},
 };
 
 /// Interval at which a flush looks for the end of its messages.
@@ -35,7 +41,7 @@ pub struct Host {
     /// Starts the counts of new streams.
     pub counter: Option<Arc<dyn StreamCounter>>,
     /// Whether the owner has ended a Grant, which the ledger may still have.
-    pub is_grant_ended: Option<Arc<dyn Fn(&BodyId) -> bool + Send + Sync>>,
+    pub is_grant_ended: Option<Arc<GrantTest>>,
     /// Whether the node is a copy that can lack bodies of the gateway. Nothing is sent meanwhile.
     pub is_node_behind: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
     /// Wraps the HTTP routes of the gateway.
@@ -50,6 +56,37 @@ impl Host {
     pub(crate) fn node_client(&self, node: &NodeClient) -> NodeClient {
         self.node_token.as_deref().into_iter().fold(node.clone(), NodeClient::with_token)
     }
+
+    pub(crate) fn ended_grants(&self) -> EndedGrants {
+        EndedGrants(self.is_grant_ended.clone())
+    }
+}
+
+/// The Grants that the gateway refuses ahead of the ledger. The default has none.
+#[derive(Clone, Default)]
+pub(crate) struct EndedGrants(Option<Arc<GrantTest>>);
+
+/// A condition on the id of a Grant.
+pub type GrantTest = dyn Fn(&BodyId) -> bool + Send + Sync;
+
+impl EndedGrants {
+    /// Whether `grant` has ended, or the Grant from which it derives.
+    pub(crate) fn contains(&self, grant: &Grant) -> bool {
+        let Some(is_ended) = &self.0 else { return false };
+        is_ended(&grant.id) || grant.rights.parent.is_some_and(|parent| is_ended(&parent))
+    }
+}
+
+/// Extension of a request for `/v1/series` that replaces its query token. The host has
+/// authenticated the reader. The gateway still checks the Grant, and writes access receipts.
+#[derive(Clone, Debug)]
+pub struct HostedReader {
+    /// The receiver of the Grant, with its first key.
+    pub account: Address,
+    pub device: AccountRef,
+    /// The only Grant that counts.
+    pub grant: BodyId,
+    pub streams: Scope,
 }
 
 /// Counts the streams of a gateway from their first reading on.
@@ -108,13 +145,18 @@ fn has_private_below(current: &CurrentStore, end: u64) -> Result<bool, StoreErro
     Ok(false)
 }
 
-/// Ends all query tokens of the stopped gateway with this data directory. Blocks.
-pub fn end_query_tokens(data_dir: &Path) -> Result<(), ChunkError> {
-    let dir = data_dir.join("private");
-    if !dir.exists() {
-        return Ok(());
+/// Ends all command tokens and query tokens of the stopped gateway with this data directory.
+pub fn end_tokens(data_dir: &Path) -> Result<(), Box<dyn Error>> {
+    if data_dir.exists() {
+        let mut secret = [0; 32];
+        aws_lc_rs::rand::fill(&mut secret).map_err(|_| "the system has no random source")?;
+        Store::open(data_dir)?.set_token_secret(secret)?;
     }
-    PrivateStore::end_query_tokens(Arc::new(FjallStore::open(&dir)?))
+    let private = data_dir.join("private");
+    if private.exists() {
+        PrivateStore::end_query_tokens(Arc::new(FjallStore::open(&private)?))?;
+    }
+    Ok(())
 }
 
 /// Whether a request has a query token, which only the gateway can check.

@@ -24,7 +24,7 @@ use crate::{
     hosted::{Host, QueueHandle},
     live::LiveReadings,
     preflight::{Tls, check_data_dir, node, not_whole},
-    private::{PrivateService, series::maintain_index},
+    private::{NodeHost, PrivateService, series::maintain_index},
     queue::{CurrentStore, Limits, StoreError},
     start_error::StartError,
     supervise::{QueueSupervisor, monitor_disk_and_clock},
@@ -156,15 +156,8 @@ impl Gateway {
         let keep = config.queue.fleet_keep.span();
         let chunks = engine.chunks.clone();
         let files = files.watch(metrics.clone(), stuck.clone());
-        let private = PrivateService::new(
-            account,
-            node.clone(),
-            ingest,
-            chunks,
-            metrics,
-            clock.clone(),
-            keep,
-        );
+        let ledger = NodeHost::new(node.clone(), chunks, clock.clone(), host.ended_grants());
+        let private = PrivateService::new(account, ledger, ingest, metrics, keep);
         listeners.spawn(private.run(epcis.clone(), current.clone(), stopping.clone()));
         if host.opens_private {
             listeners.spawn(maintain_index(engine.chunks.clone(), stopping.clone()));

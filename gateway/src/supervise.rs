@@ -74,6 +74,7 @@ pub(crate) struct QueueSupervisor {
     pub(crate) attach: Attach,
     pub(crate) bundle: BundleMode,
     pub(crate) counter: Option<Arc<dyn StreamCounter>>,
+    pub(crate) is_node_behind: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
     pub(crate) clock: Clock,
     /// Set at shutdown.
     pub(crate) stop: watch::Receiver<bool>,
@@ -170,6 +171,7 @@ impl QueueSupervisor {
             key: self.key.clone(),
             attach: self.attach,
             counter: self.counter.clone(),
+            is_node_behind: self.is_node_behind.clone(),
             clock: self.clock.clone(),
             stuck: self.stuck.clone(),
             wrong_clocks: Mutex::default(),

@@ -51,6 +51,7 @@ pub(crate) use self::{
 use crate::{
     clock::Clock,
     device::DeviceDirectory,
+    hosted::EndedGrants,
     lock::lock,
     metrics::Metrics,
     private::ChunkStore,
@@ -71,6 +72,7 @@ pub(crate) struct Commands {
     current: Arc<CurrentStore>,
     metrics: Arc<Metrics>,
     follower: Follower,
+    ended: EndedGrants,
     challenges: Challenges,
     token_secret: OnceCell<[u8; 32]>,
     limits: Limits,
@@ -103,6 +105,7 @@ impl Commands {
             chunks,
             current,
             metrics,
+            ended: EndedGrants::default(),
             challenges: Challenges::new(),
             token_secret,
             limits: Limits::default(),
@@ -112,6 +115,10 @@ impl Commands {
             counting: AsyncMutex::default(),
             stop: watch::Sender::default(),
         })
+    }
+
+    pub(crate) fn with_ended_grants(self, ended: EndedGrants) -> Self {
+        Self { ended, ..self }
     }
 
     /// Follows the ledger until `stop` is set, and then ends the open commands.

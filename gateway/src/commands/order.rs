@@ -167,7 +167,8 @@ impl Commands {
             max_age: Span::from_millis(target.set.max_age_ms),
         };
         let state = self.follower.state();
-        let permit = state.rights.permit(sender, &asked, state.committed, self.follower.now())?;
+        let now = self.follower.now();
+        let permit = state.rights.permit(sender, &asked, &self.ended, state.committed, now)?;
         // A device that logs in has no entry, and no token while it is away.
         let entry = self.devices.registry().devices.get(&target.name).map(|entry| entry.enabled);
         if entry == Some(false) { Err(CommandRefusal::Disabled) } else { Ok(permit) }

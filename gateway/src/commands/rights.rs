@@ -18,6 +18,7 @@ use weft_core::{
 use weft_market::access::ReceiptLog;
 
 use super::{CommandRefusal, limits::LimitKey};
+use crate::hosted::EndedGrants;
 
 /// The devices with commands, the Grants that can cover them, and the keys of their senders.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -65,6 +66,7 @@ impl Rights {
         &self,
         sender: &Sender,
         asked: &Asked<'_>,
+        ended: &EndedGrants,
         committed: Time,
         now: Time,
     ) -> Result<Permit, CommandRefusal> {
@@ -89,6 +91,7 @@ impl Rights {
         }
         let covers = |grant: &&Grant| {
             sender.grant.is_none_or(|only| only == grant.id)
+                && !ended.contains(grant)
                 && is_receiver(grant, is_known.then_some(account))
                 && check_access(
                     device,
@@ -115,10 +118,16 @@ impl Rights {
     }
 
     /// Returns the Grant of a token, if its account holds that Grant at `now`.
-    pub(super) fn grant_of(&self, sender: &Sender, now: Time) -> Result<&Grant, CommandRefusal> {
+    pub(super) fn grant_of(
+        &self,
+        sender: &Sender,
+        ended: &EndedGrants,
+        now: Time,
+    ) -> Result<&Grant, CommandRefusal> {
         let account = self.authenticate(sender)?;
         let known = self.keys.contains_key(&account).then_some(account);
-        let grant = sender.grant.and_then(|id| self.grants.get(&id));
+        let grant =
+            sender.grant.and_then(|id| self.grants.get(&id)).filter(|it| !ended.contains(it));
         grant.filter(|it| is_receiver(it, known) && !it.is_over(now)).ok_or(CommandRefusal::NoGrant)
     }
 

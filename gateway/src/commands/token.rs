@@ -26,7 +26,7 @@ impl Commands {
         let describe = || {
             let state = self.follower.state();
             let mut token = CommandToken::default();
-            let grant = state.rights.grant_of(&sender, self.follower.now())?;
+            let grant = state.rights.grant_of(&sender, &self.ended, self.follower.now())?;
             token.scope = grant.rights.scope.to_string();
             token.until = grant.expiry.map(Time::as_millis);
             Ok((grant.id, token))
@@ -64,7 +64,7 @@ impl Commands {
 
     /// Whether the Grant and the key of a token are in force.
     pub(crate) fn is_in_force(&self, sender: &Sender) -> bool {
-        self.follower.state().rights.grant_of(sender, self.follower.now()).is_ok()
+        self.follower.state().rights.grant_of(sender, &self.ended, self.follower.now()).is_ok()
     }
 
     async fn create_secret(&self) -> Result<[u8; 32], CommandRefusal> {

@@ -21,5 +21,5 @@ mod upkeep;
 pub(crate) use chunks::{ChunkStore, PostedChunk, chunk_stream};
 pub(crate) use rules::DeletionRules;
 pub(crate) use series::{PrivateSeries, QueryError};
-pub(crate) use service::PrivateService;
+pub(crate) use service::{NodeHost, PrivateService};
 pub(crate) use upkeep::ChunkConsumer;

@@ -29,6 +29,7 @@ use super::{ChunkConsumer, ChunkStore, deletion::Deleter, upkeep::Upkeep};
 use crate::{
     clock::Clock,
     device::{EndpointSeed, REGISTRY_POLL_PERIOD},
+    hosted::EndedGrants,
     ingest::Ingest,
     metrics::Metrics,
     queue::CurrentStore,
@@ -52,26 +53,24 @@ pub(crate) struct PrivateService {
 }
 
 /// Clock and node of the gateway.
-pub(super) struct NodeHost {
+pub(crate) struct NodeHost {
     pub(super) node: NodeClient,
     chunks: Arc<ChunkStore>,
     clock: Clock,
+    ended: EndedGrants,
     kind: OnceCell<NetworkKind>,
 }
 
 impl PrivateService {
     pub(crate) fn new(
         account: Address,
-        node: NodeClient,
+        host: NodeHost,
         ingest: Arc<Ingest>,
-        chunks: Arc<ChunkStore>,
         metrics: Arc<Metrics>,
-        clock: Clock,
         fleet_keep: Span,
     ) -> Self {
-        let host =
-            Arc::new(NodeHost { node, chunks: chunks.clone(), clock, kind: OnceCell::new() });
-        Self { ingest, chunks, host, account, metrics, fleet_keep }
+        let chunks = host.chunks.clone();
+        Self { ingest, chunks, host: Arc::new(host), account, metrics, fleet_keep }
     }
 
     /// Runs until `stop` is set.
@@ -180,6 +179,15 @@ async fn accept_readers(
 }
 
 impl NodeHost {
+    pub(crate) fn new(
+        node: NodeClient,
+        chunks: Arc<ChunkStore>,
+        clock: Clock,
+        ended: EndedGrants,
+    ) -> Self {
+        Self { node, chunks, clock, ended, kind: OnceCell::new() }
+    }
+
     /// The time before which data is older than `age`. [`Time::ZERO`] until the clock was compared
     /// with the network, because a wrong clock must delete nothing.
     pub(super) fn cutoff(&self, age: Span) -> Time {
@@ -203,7 +211,12 @@ impl AccessHost for NodeHost {
                 retry_after: None,
             })?;
             self.chunks.wait_until_checked().await;
-            ledger_view(&self.node, kind, request).await
+            let mut view = ledger_view(&self.node, kind, request).await?;
+            // The view is then that of a ledger which has deleted the Grant.
+            if view.chain.iter().any(|link| self.ended.contains(&link.grant)) {
+                view.chain.clear();
+            }
+            Ok(view)
         })
     }
 }

@@ -140,7 +140,8 @@ impl Shared {
             metrics.clone(),
             clock.clone(),
         );
-        let commands = Arc::new(commands.map_err(|error| not_opened(config, &error))?);
+        let commands = commands.map_err(|error| not_opened(config, &error))?;
+        let commands = Arc::new(commands.with_ended_grants(host.ended_grants()));
         let control =
             Arc::new(Control::new(commands, devices.clone(), metrics.clone(), clock.clone()));
         let mqtt =

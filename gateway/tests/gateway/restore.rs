@@ -1,14 +1,18 @@
 //! A queue from an older copy: counters continue above the ledger, and no reading is posted twice.
 
-use std::fs;
+use std::{collections::BTreeSet, fs};
 
 use weft_client::host::{Cursor, NodeClient};
-use weft_core::{codec::Decode as _, market::batch::SealedBatch, tx::ContentType};
+use weft_core::{
+    codec::Decode as _, epoch::PROTOCOL_BUNDLES, market::batch::SealedBatch, tx::ContentType,
+};
 use weft_gateway::{Gateway, config::SealMode};
 use weft_node::{Clock, config::Readers};
 use weft_testing::copy_folder;
 
 use crate::{
+    fleet::{Fleet, upgrade},
+    live::site,
     private::{closed_store, private_device},
     support::{
         TestNetwork, final_receipt, get, post, post_final, readings, texts, unreachable_node,
@@ -118,5 +122,48 @@ async fn without_the_history_known_and_unknown_streams_continue_above_the_ledger
     let (node, api) = network.node_with(Clock::start(), open).await;
     assert_eq!(chunks(&api, "hall/old").await, [0, 1, 3, 5]);
     assert_eq!(chunks(&api, "hall/new").await, [0, 2, 4]);
+    node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_finds_its_chunks_among_the_members_of_bundles() {
+    let fleet = Fleet::start_with(PROTOCOL_BUNDLES, Readers::Open, &[]).await;
+    let Fleet { network, node, api, .. } = fleet;
+    upgrade(&api, PROTOCOL_BUNDLES).await;
+    let token = private_device(&network);
+    let streams = ["hall/a", "hall/b", "hall/c"];
+    let post_bundle = async |gateway: &Gateway| {
+        let mut locations = Vec::new();
+        for stream in [streams, streams].concat() {
+            locations.push(queue(gateway, stream, &token, "1").await);
+        }
+        gateway.queue().flush().await.unwrap();
+        let mut bodies = Vec::new();
+        for location in locations {
+            bodies.push(final_receipt(gateway, &location, &token).await["body"].to_string());
+        }
+        bodies
+    };
+    let gateway = site(&network, Some(&node)).await;
+    // Each receipt has the id of the member with its chunk.
+    let bodies = post_bundle(&gateway).await;
+    assert_eq!(bodies[..3], bodies[3..]);
+    assert_eq!(BTreeSet::from_iter(&bodies).len(), 3);
+    copy(&network, gateway, "gateway", "copy").await;
+
+    let gateway = site(&network, Some(&node)).await;
+    post_bundle(&gateway).await;
+    post_bundle(&gateway).await;
+    copy(&network, gateway, "copy", "gateway").await;
+
+    let gateway = site(&network, Some(&node)).await;
+    post_bundle(&gateway).await;
+    let mut sequences = BTreeSet::new();
+    for stream in streams {
+        assert_eq!(chunks(&api, stream).await, [0, 1, 2, 3]);
+        sequences.extend(readings(&api, stream, 4).await.iter().map(|one| one.sequence));
+    }
+    assert_eq!(sequences.len(), 4);
+    gateway.shutdown().await;
     node.shutdown().await;
 }

@@ -1,6 +1,7 @@
 //! Queries of private streams: `/query` of InfluxDB 1 and `/v1/series`, with a query token.
 //!
-//! Invariant: only a query token reads. The token of a device or of the operator opens nothing.
+//! Invariant: only a query token reads, or a [`HostedReader`]. The token of a device or of the
+//! operator opens nothing.
 
 use std::{fmt::Display, sync::Arc};
 
@@ -19,7 +20,10 @@ use weft_client::host::{SeriesParams, StreamFilter};
 use weft_influxql::{Answer, REQUEST_BYTES_MAX, Request};
 
 use super::{Http, problem_text, read_body};
-use crate::private::{PrivateSeries, QueryError};
+use crate::{
+    hosted::HostedReader,
+    private::{PrivateSeries, QueryError},
+};
 
 pub(super) fn routes(http: &Http) -> Router<Arc<Http>> {
     let chunks = http.management.chunks.clone();
@@ -52,11 +56,15 @@ async fn query(
 async fn series_page(
     State(http): State<Arc<Http>>,
     Extension(series): Extension<Arc<PrivateSeries>>,
+    reader: Option<Extension<HostedReader>>,
     params: Result<Query<SeriesParams>, QueryRejection>,
     headers: HeaderMap,
 ) -> Result<Response, Response> {
-    let token = weft_influxql::token(header(&headers, &AUTHORIZATION), "");
-    let session = series.open(token).await.map_err(|error| problem(&error))?;
+    let session = match reader {
+        Some(Extension(reader)) => series.open_for(reader).await,
+        None => series.open(weft_influxql::token(header(&headers, &AUTHORIZATION), "")).await,
+    };
+    let session = session.map_err(|error| problem(&error))?;
     let Query(params) = params.map_err(invalid)?;
     let filter = params.stream.parse::<StreamFilter>().map_err(invalid)?;
     let query = params.query(http.clock.date(http.clock.now()), &[]).map_err(invalid)?;

@@ -38,7 +38,7 @@ use tokio::{
     time::timeout,
 };
 use weft_market::{
-    access::{Denial, QueryToken, TokenSession},
+    access::{AccessService, Denial, QueryToken, TokenQuery, TokenSession},
     store::StoreError,
 };
 use weft_series::SeriesError;
@@ -53,7 +53,7 @@ pub(crate) use self::{
     view::{LastView, StreamView, clip, erased_spans},
 };
 use super::ChunkStore;
-use crate::device::DeviceDirectory;
+use crate::{device::DeviceDirectory, hosted::HostedReader};
 
 /// Number of queries that run at the same time. Further ones wait.
 const QUERIES_MAX: usize = 2;
@@ -119,8 +119,18 @@ impl PrivateSeries {
     /// Checks a token against the ledger.
     pub(crate) async fn open(&self, token: Option<String>) -> Result<TokenSession, QueryError> {
         let token = token.as_deref().and_then(QueryToken::parse).ok_or(QueryError::Token)?;
-        let service = self.chunks.service.get().and_then(Weak::upgrade);
-        Ok(TokenSession::open(service.ok_or(QueryError::NoService)?, token).await?)
+        Ok(TokenSession::open(self.service()?, token).await?)
+    }
+
+    /// Checks the Grant of a reader against the ledger.
+    pub(crate) async fn open_for(&self, reader: HostedReader) -> Result<TokenSession, QueryError> {
+        let HostedReader { account, device, grant, streams } = reader;
+        let query = TokenQuery::new(Some(grant), streams);
+        Ok(TokenSession::open_authenticated(self.service()?, account, device, query).await?)
+    }
+
+    fn service(&self) -> Result<Arc<AccessService>, QueryError> {
+        self.chunks.service.get().and_then(Weak::upgrade).ok_or(QueryError::NoService)
     }
 
     /// Runs `read` on the streams that the session opens, on a thread that may block.

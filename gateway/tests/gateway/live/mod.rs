@@ -38,7 +38,7 @@ use crate::{
 const DEVICE: AccountRef = AccountRef { address: Address::of(KeyId([1; 32])), generation: 1 };
 
 /// Starts the gateway of a site, whose private readings wait until a flush.
-async fn site(network: &TestNetwork, node: Option<&Node>) -> Gateway {
+pub(crate) async fn site(network: &TestNetwork, node: Option<&Node>) -> Gateway {
     let url = node.map_or_else(unreachable_node, |node| format!("http://{}", node.api_addr()));
     let mut added = AddedConfig::default();
     added.queue.proof_interval = "1h".to_owned().try_into().unwrap();
