@@ -6,6 +6,7 @@ use std::fmt::{self, Display};
 
 use weft_client::{
     DraftError,
+    host::DEFAULT_NODES,
     host::{ClientError, PostError, codes, content::foreign, network::TrustError},
 };
 use weft_core::digest::BodyId;
@@ -15,9 +16,10 @@ use weft_keys::{
 use weft_registry::RegistryError;
 use weft_text::{error::TextError, labels::OTHER_FORM};
 
-use crate::{site::finder, 
+use crate::{
     addresses::is_about_other_form,
     argument::{NODES, TOKEN},
+    site::finder,
 };
 
 /// The kind of an error. Its number is the exit code of the program `weft`.
@@ -189,7 +191,12 @@ impl From<ClientError> for Error {
             (ClientError::Unreachable { url, .. }, Some(next)) if url.starts_with("https") => {
                 failure.next(next)
             }
-            (ClientError::Unreachable { .. }, _) if let Some(site) = finder::unusable_site() => site,
+            (ClientError::Unreachable { url, .. }, _)
+                if DEFAULT_NODES.contains(url.as_str())
+                    && let Some(site) = finder::unusable_site() =>
+            {
+                site
+            }
             (ClientError::Unreachable { .. }, _) => failure.next(format!(
                 "run `weft dev` for a local network, or select a node with {NODES:#}"
             )),

@@ -96,13 +96,13 @@ pub use final_answers::{
     SequenceGap, TxOutcome, TxState, TxStatus,
 };
 pub use fixed_peer::{FixedPeer, ParsePeerError};
-#[doc(hidden)]
-pub use http::{SiteAnswer, SiteRequest};
 pub use http::{
     Access, AccountState, CaptureJob, CsvDownload, DEFAULT_NODES, EpcisClient, EpcisCompany,
     EventPreview, EventState, GatewayClient, GatewayLogin, LoginError, NodeClient, Obstacle,
     Readers, SeriesFilter, SeriesRequest,
 };
+#[doc(hidden)]
+pub use http::{SiteAnswer, SiteRequest};
 pub use market_answers::{
     ChannelEnd, ChannelState, ChannelTerms, DetailedOffer, LedgerChannel, ListedOffer, MarketPage,
     OfferActivity, OfferTerms,
@@ -116,6 +116,8 @@ pub use series_params::{SeriesParams, SeriesParamsError};
 pub use stream_answers::{
     FinalReading, IssuerSummary, StreamPage, StreamSummary, TimePage, TimeQuery,
 };
+#[doc(hidden)]
+pub use transport::guard_url;
 pub use transport::{Authorities, AuthoritiesError};
 pub use weft_formats as content;
 pub use weft_series as series;

@@ -34,6 +34,21 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Maximum number of redirects per request.
 const REDIRECTS_MAX: usize = 5;
 
+/// A local address that only gets requests while its server holds the port.
+struct UrlGuard {
+    url: String,
+    is_held: Box<dyn Fn() -> bool + Send + Sync>,
+}
+
+static GUARD: OnceLock<UrlGuard> = OnceLock::new();
+
+/// For `weft-sdk`: sends requests of this process to `url` only while `is_held` is true, because
+/// they carry a login without TLS. Only the first call has an effect.
+#[doc(hidden)]
+pub fn guard_url(url: String, is_held: impl Fn() -> bool + Send + Sync + 'static) {
+    GUARD.get_or_init(|| UrlGuard { url, is_held: Box::new(is_held) });
+}
+
 /// Certificate authorities that are trusted in addition to those of the system.
 #[derive(Clone, Debug, Default)]
 pub struct Authorities(Vec<Certificate>);
@@ -115,6 +130,9 @@ impl Transport {
         request: RequestBuilder,
         base: &str,
     ) -> Result<Response, ClientError> {
+        if GUARD.get().is_some_and(|guard| guard.url == base && !(guard.is_held)()) {
+            return Err(unreachable(base, "the site does not run".to_owned()));
+        }
         let failed = |error| ClientError::transport(base, &error);
         let mut request = request.build().map_err(failed)?;
         for _ in 0..=REDIRECTS_MAX {

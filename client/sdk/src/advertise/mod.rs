@@ -12,6 +12,7 @@ mod tests;
 use std::{
     env,
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+    sync::LazyLock,
     time::Duration,
 };
 
@@ -24,6 +25,7 @@ use crate::{
     Error, Notes,
     argument::{ADVERTISE, LISTEN},
     files::contexts,
+    site::{SiteClient, api::SiteStatus},
 };
 
 pub use self::host::Host;
@@ -37,9 +39,10 @@ const SELLER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 4812
 /// Longest wait for a node whose answer only improves a text.
 pub const PROBE_TIME: Duration = Duration::from_secs(2);
 
-/// The step that sets the advertised host.
+/// The steps that set the advertised host, without and with a site on this machine.
 const SET_HOST: &str = "save the name or IP address of this machine with `weft context save NAME \
                         --advertise HOST`, or set WEFT_ADVERTISE";
+const SET_SITE_HOST: &str = "start the site with `weft up --host HOST`, or set WEFT_ADVERTISE";
 
 /// Selects the sockets of services, and their addresses for partners.
 #[derive(Clone, Debug)]
@@ -59,13 +62,33 @@ pub fn saved_host() -> Result<Option<String>, Error> {
     }
 }
 
+/// The URL of the context's site, if that site runs on this machine.
+fn local_site() -> Option<&'static str> {
+    let (url, _) = contexts::active().ok()?.site()?;
+    is_local(UrlParts::of(url).host).then_some(url)
+}
+
+/// The host of the site on this machine, if `url` is that site. Blocks for one request.
+pub(crate) fn site_host(url: &str) -> Option<&'static str> {
+    static HOST: LazyLock<Option<String>> = LazyLock::new(|| {
+        let status = SiteClient::blocking(async |site| site.get::<SiteStatus>(&["status"]).await);
+        status.ok()?.hosts.into_iter().next()
+    });
+    if local_site() == Some(url) { HOST.as_deref() } else { None }
+}
+
+fn set_host() -> &'static str {
+    if local_site().is_some() { SET_SITE_HOST } else { SET_HOST }
+}
+
 impl Advertiser {
     /// An advertiser for the network of `node`, with the host of the variable or the context.
     pub fn saved(node: &NodeClient, kind: NetworkKind, notes: Notes) -> Result<Self, Error> {
         Self::new(saved_host()?.as_deref(), node, kind, notes)
     }
 
-    /// An advertiser for the network of `node`. Makes no request.
+    /// An advertiser for the network of `node`. Only a site on this machine gets a request, for
+    /// its host.
     pub fn new(
         host: Option<&str>,
         node: &NodeClient,
@@ -73,6 +96,7 @@ impl Advertiser {
         notes: Notes,
     ) -> Result<Self, Error> {
         let is_far = !is_local(UrlParts::of(node.url()).host);
+        let host = host.or_else(|| site_host(node.url()));
         Self::without_node(host, is_far || kind == NetworkKind::Public, notes)
     }
 
@@ -88,7 +112,7 @@ impl Advertiser {
     ) -> Result<Self, Error> {
         let parse = |text: &str| {
             text.parse::<Host>().map_err(|rule| {
-                Error::usage(format!("invalid advertised host {text:?}: {rule}")).next(SET_HOST)
+                Error::usage(format!("invalid advertised host {text:?}: {rule}")).next(set_host())
             })
         };
         let host = host.map(parse).transpose()?.filter(|host| !host.is_local());
@@ -130,7 +154,7 @@ impl Advertiser {
         let lacks_ipv6 = listen.is_ipv4() && self.host.as_ref().is_some_and(Host::is_ipv6);
         let mut steps = Vec::new();
         if self.host.is_none() && is_local_ip(listen.ip()) {
-            steps.push(SET_HOST.to_owned());
+            steps.push(set_host().to_owned());
         }
         if listen.ip().to_canonical().is_loopback() || lacks_ipv6 {
             let any = if lacks_ipv6 { Ipv6Addr::UNSPECIFIED.into() } else { ANY_IPV4 };
@@ -175,7 +199,8 @@ impl Advertiser {
         };
         if listen.ip().is_unspecified() && addresses.is_empty() && self.host.is_none() {
             let cause = format!("buyers cannot connect to the unspecified address {listen}");
-            return Err(Error::usage(cause).next(format!("{SET_HOST}, or pass {ADVERTISE:#}")));
+            let next = format!("{}, or pass {ADVERTISE:#}", set_host());
+            return Err(Error::usage(cause).next(next));
         }
         let mut endpoint = SellerEndpoint::open(listen, addresses.to_vec(), seed).await?;
         let Some(&first) = endpoint.addresses.first() else { return Ok(endpoint) };

@@ -88,6 +88,8 @@ pub struct Follower {
     opener: BatchOpener,
     /// An admitted transaction that a cancelled call has not queued.
     admitted: Option<FinalReadings>,
+    /// An account whose sealed batches are left out, because their readings arrive another way.
+    pub(super) skips_sealed_of: Option<String>,
 }
 
 impl Client {
@@ -121,6 +123,7 @@ impl Client {
             ready: VecDeque::new(),
             opener,
             admitted: None,
+            skips_sealed_of: None,
         })
     }
 
@@ -182,6 +185,7 @@ impl Follower {
         if let Some(FinalReadings { stream, issuer, body, decoded: rows, .. }) = &mut self.admitted
             && let [decoded] = rows.as_slice()
             && is_sealed(decoded)
+            && self.skips_sealed_of.as_ref() != Some(issuer)
         {
             let record = SealedRecord { stream, issuer, body: *body, decoded };
             *rows =

@@ -9,6 +9,7 @@ use weft_keys::committee_file::watch_recovery;
 use crate::{
     Error, advertise,
     files::{committee_file, contexts},
+    site::finder,
 };
 
 /// The nodes and the key of a [`Client`](crate::Client).
@@ -71,8 +72,11 @@ impl Settings {
     /// Fills the gaps from the variables and the context.
     pub fn complete(self) -> Result<Self, Error> {
         let variable = |name| env::var(name).ok().filter(|value| !value.is_empty());
+        if self.nodes.as_deref().is_some_and(|nodes| nodes != DEFAULT_NODES) {
+            finder::ignore_sites();
+        }
         let saved = &contexts::active()?.node;
-        // A program that names its own node keeps its key and its gateway when a site starts.
+        // An earlier client of this process may have found the site.
         let path = |name| match contexts::is_other_site(self.nodes.as_deref()) {
             true => variable(name).map(PathBuf::from),
             false => contexts::path(name),

@@ -68,7 +68,8 @@ impl RegistryAccess {
 
     /// The source of the reader endpoint for a token. It gives no warning.
     pub(crate) fn silent_advertiser(&self) -> Result<Advertiser, Error> {
-        Advertiser::without_node(self.advertise.as_deref(), false, Notes::NONE)
+        let of_site = || crate::advertise::site_host(self.location.to_str()?);
+        Advertiser::without_node(self.advertise.as_deref().or_else(of_site), false, Notes::NONE)
     }
 
     /// Checks a file or a URL, for a context.

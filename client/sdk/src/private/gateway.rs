@@ -14,9 +14,11 @@ use weft_market::{
 };
 use weft_registry::PrivateDevices;
 
+use super::places;
 use crate::{
     Error, ErrorKind,
     argument::{GATEWAY, GRANT},
+    devices::names::is_url,
     files::committee_file,
 };
 
@@ -111,12 +113,20 @@ impl RemoteGateway {
     }
 }
 
-/// The endpoint of the gateway that reads `registry`, for a reader on this machine.
-pub fn local_endpoint(registry: &Path) -> Result<FixedPeer, Error> {
-    if crate::devices::names::is_url(registry) {
-        return Err(Error::usage(format!("{} is no endpoint for readers", registry.display()))
-            .next(format!("pass {GATEWAY:#}; `weft device new --private` printed the value")));
+/// The endpoint at which the user reads `device`, or its own devices. `registry` can be a URL.
+pub async fn default_endpoint(
+    registry: &Path,
+    device: Option<Address>,
+) -> Result<FixedPeer, Error> {
+    if is_url(registry) {
+        places::endpoint(registry, device).await
+    } else {
+        local_endpoint(registry)
     }
+}
+
+/// The endpoint of the gateway that reads the file `registry`, for a reader on this machine.
+pub(super) fn local_endpoint(registry: &Path) -> Result<FixedPeer, Error> {
     let private = PrivateDevices::load(registry)?.ok_or_else(|| {
         let path = PrivateDevices::path(registry);
         Error::usage(format!("no gateway is selected, and {} does not exist", path.display()))

@@ -157,7 +157,10 @@ impl PrivateAccess {
         if self.sealed || query.after.is_some() || query.issuer.as_deref() == Some(ALL_ISSUERS) {
             return Ok(None);
         }
-        self.find(node, stream, notes).await
+        let key = self.key.as_deref();
+        let share = self.share.as_ref();
+        let search = AccessSearch { node, registry: &self.registry, key, share, notes };
+        search.find_signed_by(stream, query.issuer.as_deref()).await
     }
 
     /// `None` if the gateway has no such stream, or is not the issuer that `query` selects.

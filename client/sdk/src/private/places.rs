@@ -4,9 +4,9 @@
 
 use std::path::Path;
 
-use weft_client::host::content::foreign;
+use weft_client::host::{FixedPeer, content::foreign};
 use weft_core::address::Address;
-use weft_registry::DeviceName;
+use weft_registry::{DeviceName, parse_address};
 
 use super::share::SavedShare;
 use crate::{
@@ -21,12 +21,33 @@ use crate::{
 /// The place of the user's own device `name`, and the account that signs its batches. `None` also
 /// if the gateway does not answer, because public readings need no gateway.
 pub(super) async fn own(url: &Path, name: &DeviceName) -> Option<(SavedShare, Address)> {
-    let settings = Settings { devices: Some(url.to_owned()), ..Settings::default() };
-    let registry = RegistryAccess::open(&settings.complete().ok()?, Notes::NONE).ok()?;
+    let registry = open_registry(url).ok()?;
     let record = registry.record(name).await.ok()?.filter(|it| it.has_private_readings())?;
     let gateway = registry.own_endpoint().await.ok()?;
     let share = SavedShare { device: record.claim?.address, grant: None, gateway };
     Some((share, registry.account().await.ok()??))
+}
+
+/// The endpoint of the partner who shares `device` with the site at `url`, or else that of `url`.
+pub(super) async fn endpoint(url: &Path, device: Option<Address>) -> Result<FixedPeer, Error> {
+    let settings = Settings { devices: Some(url.to_owned()), ..Settings::default() };
+    if let Some((site, device)) = SiteClient::of(&settings).zip(device) {
+        let shares: Vec<ListedShare> = site.get(&["shares"]).await?;
+        let is_source = |it: &&ListedShare| it.received && parse_address(&it.address) == Ok(device);
+        if let Some(share) = shares.iter().find(is_source) {
+            let partners: Vec<ListedPartner> = site.get(&["partners"]).await?;
+            let partner = partners.into_iter().find(|partner| partner.name == share.partner);
+            if let Some(card) = partner.and_then(|partner| partner.card) {
+                return Ok(card.readers);
+            }
+        }
+    }
+    open_registry(url)?.own_endpoint().await
+}
+
+fn open_registry(url: &Path) -> Result<RegistryAccess, Error> {
+    let settings = Settings { devices: Some(url.to_owned()), ..Settings::default() };
+    RegistryAccess::open(&settings.complete()?, Notes::NONE)
 }
 
 /// The place of the device `name` that a partner has shared with the site at `url`. `signer` is the

@@ -163,7 +163,7 @@ impl Selector {
     }
 
     /// A page of the series of a stream or a pattern.
-    pub(super) async fn series(
+    pub(crate) async fn series(
         &self,
         name: &str,
         request: &SeriesRequest,

@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 use weft_client::host::{
-    FixedPeer,
+    FixedPeer, StreamPattern,
     content::{Decoded, foreign},
 };
 use weft_text::format::date;
@@ -28,7 +28,8 @@ pub struct SiteStatus {
     pub name: String,
     /// Address of the owner's account.
     pub owner: String,
-    pub balance: u64,
+    /// `None` while the node catches up with its partners.
+    pub balance: Option<u64>,
     /// Address of the account that signs the readings.
     pub gateway: String,
     /// Names and IP addresses at which other machines reach the site.
@@ -251,9 +252,12 @@ pub struct ListedShare {
     pub device: String,
     /// Address of the device.
     pub address: String,
+    /// The name of the partner or of the link.
     pub partner: String,
     /// Whether the partner owns the device.
     pub received: bool,
+    /// Whether the share is a link.
+    pub link: bool,
     /// Whether the share opens nothing until the owner confirms it after a restore.
     pub suspended: bool,
     /// The earliest reading that the share opens; 0 for all history, and `None` for no readings.
@@ -261,6 +265,54 @@ pub struct ListedShare {
     pub until: Option<u64>,
     pub commands: Option<String>,
     pub grants: Vec<String>,
+}
+
+/// Request of `POST /links`. The fields are those of [`ShareRequest`].
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct LinkRequest {
+    pub device: String,
+    pub since: Option<u64>,
+    pub until: Option<u64>,
+}
+
+/// A new link. Nobody can show its URL again.
+#[derive(Serialize, Deserialize)]
+pub struct NewLink {
+    #[serde(flatten)]
+    pub share: ListedShare,
+    /// Has the secret in its fragment.
+    pub url: String,
+}
+
+/// Answer of `GET /guest/share`.
+#[derive(Serialize, Deserialize)]
+pub struct GuestShare {
+    /// Name of the site.
+    pub site: String,
+    pub device: String,
+    /// The earliest reading that the link opens; 0 for all history.
+    pub since: u64,
+    pub until: Option<u64>,
+    /// The time of the site.
+    pub now: u64,
+}
+
+/// Request of `POST /tokens`, and an entry of `GET /tokens`: a reader token without its secret.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct ListedToken {
+    pub name: String,
+    pub read: Vec<StreamPattern>,
+    /// Whether the token opens all streams and all other content.
+    pub all: bool,
+    pub until: Option<u64>,
+}
+
+/// Answer of `POST /tokens`.
+#[derive(Serialize, Deserialize)]
+pub struct IssuedToken {
+    pub token: String,
 }
 
 /// The result of a change that can take effect in part.

@@ -108,10 +108,19 @@ impl SiteClient {
 
     /// Follows the private streams that match `stream`, from the return of this call on.
     pub async fn feed(&self, stream: &str, notes: Notes) -> Result<SiteFeed, Error> {
+        self.feed_after(stream, None, notes).await
+    }
+
+    /// As [`Self::feed`], but continues after a [position](SiteFeed::position) if there is one.
+    pub async fn feed_after(
+        &self,
+        stream: &str,
+        position: Option<String>,
+        notes: Notes,
+    ) -> Result<SiteFeed, Error> {
         let site = self.clone();
         let stream = stream.to_owned();
-        let mut feed =
-            SiteFeed { site, stream, position: None, answer: None, buffer: Vec::new(), notes };
+        let mut feed = SiteFeed { site, stream, position, answer: None, buffer: Vec::new(), notes };
         // The first line has only the position.
         feed.next_line().await?;
         Ok(feed)
@@ -157,6 +166,11 @@ impl SiteClient {
 }
 
 impl SiteFeed {
+    /// The place after the readings that the feed has returned.
+    pub fn position(&self) -> &str {
+        self.position.as_deref().unwrap_or_default()
+    }
+
     /// Returns the readings of the next message. Waits for a lost site. Cancel safe.
     pub async fn next(&mut self) -> Result<Vec<SiteReading>, Error> {
         loop {

@@ -11,7 +11,7 @@ use std::{
 };
 
 use data_encoding::HEXLOWER;
-use weft_client::host::{Authorities, GatewayClient};
+use weft_client::host::{Authorities, GatewayClient, guard_url};
 use weft_keys::account_file::user_folder;
 use weft_registry::RunFile;
 
@@ -28,6 +28,9 @@ pub const VARIABLE: &str = "WEFT_SITE";
 /// Folder of the site of the shipped systemd unit.
 pub const SERVICE_FOLDER: &str = "/var/lib/weft-site";
 
+/// The link by which systemd starts that unit at boot.
+const SERVICE_LINK: &str = "/etc/systemd/system/multi-user.target.wants/weft-site.service";
+
 /// File with the settings, which marks a folder as that of a site.
 pub const SETTINGS_FILE: &str = "site.toml";
 
@@ -39,7 +42,7 @@ pub const LOGIN_FILE: &str = "local.token";
 
 static IS_OFF: AtomicBool = AtomicBool::new(false);
 
-/// Lets this process find no site. Must precede the first use of the context.
+/// Lets this process find no site. A context that is already in use stays.
 pub fn ignore_sites() {
     IS_OFF.store(true, Ordering::Relaxed);
 }
@@ -103,7 +106,12 @@ pub(crate) fn running_context() -> Result<Option<Context>, Error> {
         return Err(Error::usage(format!("several sites run: {}", folders.join(", ")))
             .next(format!("select one with {VARIABLE}=FOLDER")));
     }
-    Ok(found.pop().map(|(context, _)| context))
+    let Some((context, folder)) = found.pop() else { return Ok(None) };
+    // A command can outlast its site, and any user could then listen on that port.
+    let url = context.node.clone().unwrap_or_default();
+    let file = folder.join(URL_FILE);
+    guard_url(url.clone(), move || RunFile::read_local(&file).as_ref() == Some(&url));
+    Ok(Some(context))
 }
 
 /// The error for a command that is meant for a site which it cannot use. Such a command must create
@@ -130,7 +138,9 @@ pub fn unusable_site() -> Option<Error> {
                 .next(format!("start it with {start}; {other}")),
         );
     }
-    let closed = selected_folder().unwrap_or_else(|| service.to_owned());
+    // The package creates the closed folder also on a machine that never runs a site.
+    let enabled = || Path::new(SERVICE_LINK).is_symlink().then(|| service.to_owned());
+    let closed = selected_folder().or_else(enabled)?;
     denied(&closed).then(|| {
         Error::usage(format!("this user is not logged in to the site in {}", closed.display()))
             .next(format!("run `weft login $(sudo weft login --new)` once; {other}"))

@@ -18,10 +18,10 @@ use super::{
     tail::{TailOptions, TailReading},
 };
 use crate::{
-    Error, ErrorKind, ReadOptions,
+    Error, ErrorKind, FollowOptions, Follower, ReadOptions,
     query::{MergedQuery, Query, is_sealed},
     site::{
-        SiteClient,
+        SiteClient, SiteFeed,
         api::{ReadingsPage, ReadingsRequest, SiteReading, SiteStatus},
     },
 };
@@ -156,6 +156,29 @@ impl Internal<'_> {
             ended = of_site => ended,
             () = done.notified() => Ok(()),
         }
+    }
+
+    /// Follows the ledger, and beside it the private readings of a site, after the position
+    /// `site_after` or from now on. Without a feed, the follower has all readings.
+    pub async fn follow_live(
+        &self,
+        stream: &str,
+        options: &FollowOptions,
+        site_after: Option<String>,
+    ) -> Result<(Follower, Option<SiteFeed>), Error> {
+        let mut follower = self.client.follow(stream, options).await?;
+        let selection = ReadOptions {
+            issuer: options.issuer.clone(),
+            share: options.share.clone(),
+            ..ReadOptions::default()
+        };
+        let Some((site, query)) = self.live_query(stream, &selection).await? else {
+            return Ok((follower, None));
+        };
+        let status: SiteStatus = site.get(&["status"]).await?;
+        follower.skips_sealed_of = Some(status.gateway);
+        let feed = site.feed_after(query.stream.as_str(), site_after, self.client.notes).await?;
+        Ok((follower, Some(feed)))
     }
 
     /// `None` without a site, and for a query that selects its sensor by other means than the name.

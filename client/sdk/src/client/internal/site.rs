@@ -1,8 +1,9 @@
-//! Internal operations of a site's owner: logins, partners and shares. Each is one request.
+//! Internal operations of a site's owner: logins, partners, shares and tokens. Each is one request.
 
 use std::{fs, path::Path};
 
-use weft_core::time::Time;
+use weft_client::host::StreamPattern;
+use weft_core::{codec::Decode as _, keys::PublicKey, time::Time};
 use weft_text::{
     files::replace_file,
     labels,
@@ -19,8 +20,9 @@ use crate::{
     site::{
         SiteClient,
         api::{
-            Changed, CodeRequest, EndedShares, IssuedCode, ListedLogin, ListedPartner, ListedShare,
-            LoginRequest, NewLogin, ShareRequest, SiteStatus,
+            Changed, CodeRequest, EndedShares, IssuedCode, IssuedToken, LinkRequest, ListedLogin,
+            ListedPartner, ListedShare, ListedToken, LoginRequest, NewLink, NewLogin, ShareRequest,
+            SiteStatus,
         },
         code::SiteCode,
         finder,
@@ -134,6 +136,67 @@ impl Internal<'_> {
             commands: grant.command,
         };
         Ok(self.noted(self.require_site()?.post(&["shares"], &request).await?))
+    }
+
+    /// Creates a link to the device of `grant`. Uses only that device and the span.
+    pub async fn share_by_link(&self, grant: NewGrant) -> Result<NewLink, Error> {
+        let since = parse_optional("since", grant.since.as_deref(), parse_start)?;
+        let until = parse_optional("until", grant.until.as_deref(), parse_expiry)?;
+        let request = LinkRequest {
+            device: grant.device.unwrap_or_default(),
+            since: since.map(Time::as_millis),
+            until: until.map(Time::as_millis),
+        };
+        self.require_site()?.post(&["links"], &request).await
+    }
+
+    /// Ends all links to `device`.
+    pub async fn end_links(&self, device: &str) -> Result<EndedShares, Error> {
+        let query = [("device", device.to_owned()), ("link", true.to_string())];
+        Ok(self.noted(self.require_site()?.delete(&["shares"], &query).await?))
+    }
+
+    /// The key of the node of a partner; `None` without a site, or if it has no such partner.
+    pub async fn partner_node(&self, name: &str) -> Result<Option<PublicKey>, Error> {
+        if self.site().is_none() {
+            return Ok(None);
+        }
+        let partners = self.partners().await?;
+        let Some(partner) = partners.into_iter().find(|partner| partner.name == name) else {
+            return Ok(None);
+        };
+        let card = partner.card.ok_or_else(|| {
+            Error::usage(format!("{name} has not joined yet"))
+                .next("wait until it has run `weft up --join TICKET`")
+        })?;
+        let key =
+            data_encoding::HEXLOWER.decode(card.node_key.as_bytes()).map_err(Error::failed)?;
+        PublicKey::from_bytes(&key).map(Some).map_err(Error::failed)
+    }
+
+    /// Whether the user has a site, also one that is stopped or needs a login.
+    pub fn is_for_site(&self) -> bool {
+        self.site().is_some() || finder::unusable_site().is_some()
+    }
+
+    /// Creates a reader token for the streams `read`, or for all content if that list is empty.
+    pub async fn new_reader_token(
+        &self,
+        name: String,
+        read: Vec<StreamPattern>,
+        until: Option<u64>,
+    ) -> Result<String, Error> {
+        let request = ListedToken { name, all: read.is_empty(), read, until };
+        let issued: IssuedToken = self.require_site()?.post(&["tokens"], &request).await?;
+        Ok(issued.token)
+    }
+
+    pub async fn reader_tokens(&self) -> Result<Vec<ListedToken>, Error> {
+        self.require_site()?.get(&["tokens"]).await
+    }
+
+    pub async fn remove_reader_token(&self, name: &str) -> Result<(), Error> {
+        self.require_site()?.delete(&["tokens", name], &[]).await
     }
 
     pub async fn shares(&self) -> Result<Vec<ListedShare>, Error> {

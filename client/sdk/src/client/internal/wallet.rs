@@ -15,8 +15,8 @@ use weft_core::{
     keys::Sign as _,
     time::Span,
 };
-use weft_text::ids::ShortId;
 use weft_keys::Location;
+use weft_text::ids::ShortId;
 
 use super::Internal;
 use crate::{
@@ -89,7 +89,9 @@ impl Internal<'_> {
     pub async fn rotate(&self, file: &Path) -> Result<Rotation, Error> {
         if self.client.key().is_some_and(|key| Location::of(key) == Location::Site) {
             return Err(Error::usage("the site keeps this key, and could not sign with a new one")
-                .next("stop the site, run this with --key and its owner.key, and replace that file"));
+                .next(
+                    "stop the site, run this with --key and its owner.key, and replace that file",
+                ));
         }
         let node = &self.client.node;
         let notes = self.client.notes;

@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// A device of [`Client::add_device`](crate::Client::add_device).
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct NewDevice {
@@ -32,6 +32,8 @@ pub struct NewDevice {
     pub batch: bool,
     /// Whether the readings stay at the gateway. A private device sends only after its claim.
     pub private: bool,
+    /// At a site, where devices are private by default: whether the readings go to the ledger.
+    pub public: bool,
     /// With `private`: the UDP address on which the gateway serves all readers from now on.
     pub listen: Option<SocketAddr>,
     /// The daily limits.
@@ -41,7 +43,7 @@ pub struct NewDevice {
 }
 
 /// A new device token. Nobody can show it again.
-#[derive(Clone, Serialize)]
+#[derive(Clone, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct DeviceToken {
     /// The name of the device, which is its user name in MQTT.
