@@ -33,6 +33,8 @@ pub(crate) struct Access {
     pub(crate) login_codes: BTreeMap<String, OpenCode>,
     pub(crate) tickets: BTreeMap<String, OpenCode>,
     pub(crate) partners: BTreeMap<String, Partner>,
+    /// The links of guests, by the ids of their Grants.
+    pub(crate) links: BTreeMap<String, Link>,
     /// Set from a restore until the owner confirms the Grants.
     pub(crate) suspension: Option<Suspension>,
 }
@@ -42,6 +44,14 @@ pub(crate) struct Access {
 pub(crate) struct Login {
     pub(crate) token: TokenHash,
     pub(crate) created: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Link {
+    pub(crate) secret: TokenHash,
+    /// The end of its Grant, after which the file forgets the link.
+    pub(crate) until: Option<u64>,
 }
 
 /// A ticket or a login code that nobody has used.
@@ -78,6 +88,9 @@ pub(crate) struct AccessStore {
     path: PathBuf,
     content: watch::Sender<Arc<Access>>,
     writing: Mutex<()>,
+    /// The Grants that have ended since the start. A reader's view of the ledger can still have a
+    /// Grant that has left [`Access::ending`].
+    ended: Mutex<BTreeSet<String>>,
 }
 
 impl AccessStore {
@@ -88,7 +101,17 @@ impl AccessStore {
             Error::usage(format!("cannot read {}: {}", path.display(), error.message()))
                 .next("correct the file, or restore a backup")
         })?;
-        Ok(Self { path, content: watch::Sender::new(content.into()), writing: Mutex::default() })
+        Ok(Self {
+            path,
+            ended: Mutex::new(content.ending.clone()),
+            content: watch::Sender::new(content.into()),
+            writing: Mutex::default(),
+        })
+    }
+
+    /// Whether the owner has ended the Grant with this id.
+    pub(crate) fn has_ended(&self, grant: &str) -> bool {
+        self.ended.lock().unwrap_or_else(PoisonError::into_inner).contains(grant)
     }
 
     pub(crate) fn get(&self) -> Arc<Access> {
@@ -116,10 +139,14 @@ impl AccessStore {
         let now = machine_time().as_millis();
         access.tickets.retain(|_, code| code.until > now);
         access.login_codes.retain(|_, code| code.until > now);
+        access.links.retain(|_, link| link.until.is_none_or(|until| until > now));
         let result = change(&mut access)?;
+        access.links.retain(|grant, _| !access.ending.contains(grant));
         access.check_size()?;
         if access != *before {
             write_secret(&self.path, &toml::to_string_pretty(&access).map_err(Error::failed)?)?;
+            let mut ended = self.ended.lock().unwrap_or_else(PoisonError::into_inner);
+            ended.extend(access.ending.iter().cloned());
             self.content.send_replace(access.into());
         }
         Ok(result)
@@ -134,6 +161,11 @@ impl Access {
 
     pub(crate) fn is_suspended(&self, grant: &str) -> bool {
         self.suspension.as_ref().is_some_and(|suspension| !suspension.except.contains(grant))
+    }
+
+    /// Keeps new Grants out of a suspension.
+    pub(crate) fn exempt(&mut self, grants: &[String]) {
+        self.suspension.iter_mut().for_each(|it| it.except.extend(grants.iter().cloned()));
     }
 
     /// The partners that have joined with a ticket of this site.
@@ -155,6 +187,7 @@ impl Access {
         let sizes = [
             ("logins", self.logins.len() + self.login_codes.len(), "`weft login --end NAME`"),
             ("partners", self.partners.len() + self.tickets.len(), "`weft invite NAME --end`"),
+            ("links", self.links.len(), "`weft share DEVICE --link --end`"),
             ("hosts in its codes", self.hosts.len(), "an edit of access.toml"),
         ];
         let Some((what, _, remedy)) = sizes.into_iter().find(|(_, size, _)| *size > ENTRIES_MAX)
@@ -178,4 +211,22 @@ pub(crate) fn take_code(
             .with_code("login")
             .next("ask the owner of the site for a new one")
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_released_sample_is_read() {
+        let text = include_str!("../../testing/compat/files/access.toml");
+        let access: Access = toml::from_str(text).unwrap();
+        assert!(access.ending.len() == 1 && access.hosts.contains("farm.example.org"));
+        assert_eq!(access.logins["laptop"].created, 1_798_825_216_068);
+        assert_eq!(access.login_codes["phone"].until, 1_798_826_115_764);
+        assert_eq!(access.tickets["late"].balance, 100_000_000);
+        let carrier = access.partner("carrier").unwrap();
+        assert!(carrier.is_paid && carrier.ticket.is_some());
+        assert_eq!(carrier.card.readers.port, 23_024);
+    }
 }

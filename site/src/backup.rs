@@ -41,9 +41,9 @@ pub(crate) struct LastBackup {
 
 /// Writes the backup of a folder whose site this process cannot ask.
 pub fn copy(folder: &Folder, file: &Path) -> Result<WrittenBackup, Error> {
-    let backup = take(folder)?;
+    let backup = folder.as_owner(|| take(folder))?;
     let bytes = backup.write(file)?;
-    let recorded = record(folder, backup.manifest.time).and(folder.give_files_to_owner());
+    let recorded = folder.as_owner(|| record(folder, backup.manifest.time));
     Ok(WrittenBackup { manifest: backup.manifest, bytes, unrecorded: recorded.err() })
 }
 

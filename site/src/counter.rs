@@ -33,6 +33,11 @@ const BOND_IN_DUST: u64 = 10;
 /// Pause while the node or the ledger cannot start a count.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
+/// Tries after refusals. A command of the owner can take the sequence of a start.
+const TRIES: u32 = 3;
+
+const LOW_BALANCE: &str = "insufficient";
+
 /// Pause after a lack of money or a refusal, in which streams pass without a count.
 const GIVE_UP_TIME: Duration = Duration::from_secs(600);
 
@@ -98,9 +103,11 @@ impl Counter {
             return;
         }
         let _turn = self.turn.lock().await;
+        let mut refusals = 0;
         while let Err(error) = self.start(&streams).await {
-            if error.kind() != ErrorKind::Unreachable && error.result() != Some(ChangeResult::Open)
-            {
+            let is_open = error.result() == Some(ChangeResult::Open);
+            refusals += u32::from(error.kind() != ErrorKind::Unreachable && !is_open);
+            if refusals == TRIES || error.code() == Some(LOW_BALANCE) {
                 tracing::warn!(%error, "new streams get no count for ten minutes");
                 let mut state = self.state();
                 state.paused_until = Some(Instant::now() + GIVE_UP_TIME);
@@ -133,6 +140,7 @@ impl Counter {
         let needed = bond.saturating_mul(new.len() as u64).saturating_add(BALANCE_KEPT);
         if self.client.balance().await? < needed {
             return Err(Error::new(ErrorKind::Refused, "the balance of the owner is too low")
+                .with_code(LOW_BALANCE)
                 .next("send money to the address of `weft address`"));
         }
         self.client.count_streams(&new, &self.options).await?;

@@ -90,6 +90,8 @@ pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared,
     if stored.as_ref() != Some(&settings) {
         settings.store(folder)?;
     }
+    // From now on, no command of this user creates a key or a registry beside the site.
+    crate::finder::remember(folder.path());
 
     let access = AccessStore::open(folder)?;
     if is_new {
@@ -167,7 +169,7 @@ fn default_name() -> String {
     name.unwrap_or_else(|| "site".to_owned())
 }
 
-fn open_or_create_key(path: &Path) -> Result<PublicKey, Error> {
+pub(crate) fn open_or_create_key(path: &Path) -> Result<PublicKey, Error> {
     if !weft_text::files::is_taken(path) {
         Seed::generate(Scheme::MlDsa44)?.store(path)?;
     }

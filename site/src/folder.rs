@@ -6,6 +6,7 @@
 //! owner.key        the owner's account                     node/         key and store of the node
 //! reserve.key      the rest of a new network's money       gateway/      queue, private readings
 //! tls/             the site's authority and certificate    devices/      registry, gateway's key
+//! guest.key        the account of all links
 //! last-backup      time of the last backup
 //! ```
 
@@ -29,6 +30,12 @@ pub struct Folder(PathBuf);
 /// Keeps other processes out of a folder, until the drop.
 pub struct FolderLock {
     _file: File,
+}
+
+#[cfg(target_os = "linux")]
+struct Owner {
+    user: rustix::process::Uid,
+    group: rustix::process::Gid,
 }
 
 impl Folder {
@@ -67,14 +74,53 @@ impl Folder {
         Ok(FolderLock { _file: file })
     }
 
-    /// Gives all files to the owner of the folder, after root has written some for a service.
-    pub fn give_files_to_owner(&self) -> Result<(), Error> {
-        #[cfg(unix)]
-        {
-            let owner = fs::metadata(&self.0).map_err(|error| cannot_use(&self.0, &error))?;
-            give_entries(&self.0, &owner).map_err(|error| cannot_use(&self.0, &error))?;
+    /// Runs `work` with the rights of the site's user, if root calls this for another user.
+    ///
+    /// Root would create files that the site cannot read, and follow the links of that user.
+    pub fn as_owner<T: Send>(
+        &self,
+        work: impl FnOnce() -> Result<T, Error> + Send,
+    ) -> Result<T, Error> {
+        #[cfg(target_os = "linux")]
+        if let Some(owner) = self.other_owner() {
+            use rustix::thread::{set_thread_gid, set_thread_groups, set_thread_uid};
+
+            // Linux keeps the rights per thread, and this thread never gets its own back.
+            let limited = || {
+                set_thread_groups(&[])
+                    .and_then(|()| set_thread_gid(owner.group))
+                    .and_then(|()| set_thread_uid(owner.user))
+                    .map_err(|error| cannot_use(&self.0, &error.into()))?;
+                work()
+            };
+            return std::thread::scope(|scope| scope.spawn(limited).join())
+                .unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        }
+        work()
+    }
+
+    /// Refuses to run the site of another user as root.
+    pub fn require_own(&self) -> Result<(), Error> {
+        #[cfg(target_os = "linux")]
+        if self.settings().exists() && self.other_owner().is_some() {
+            let cause = format!("the site in {} belongs to another user", self.0.display());
+            return Err(Error::usage(cause)
+                .next("start it as that user; for the system service, run `weft up --service`"));
         }
         Ok(())
+    }
+
+    /// The user of the site, if this process runs as root and that user is another one.
+    #[cfg(target_os = "linux")]
+    fn other_owner(&self) -> Option<Owner> {
+        use std::os::unix::fs::MetadataExt as _;
+
+        use rustix::process::{Gid, Uid, geteuid};
+
+        let found =
+            fs::symlink_metadata(self.settings()).or_else(|_| fs::metadata(&self.0)).ok()?;
+        let owner = Owner { user: Uid::from_raw(found.uid()), group: Gid::from_raw(found.gid()) };
+        (geteuid().is_root() && !owner.user.is_root()).then_some(owner)
     }
 
     /// Gives the folder and all files to the owner of `other`.
@@ -112,6 +158,11 @@ impl Folder {
 
     pub fn reserve_key(&self) -> PathBuf {
         self.0.join("reserve.key")
+    }
+
+    /// The account that receives the Grants of links. The first link creates it.
+    pub fn guest_key(&self) -> PathBuf {
+        self.0.join("guest.key")
     }
 
     pub fn node(&self) -> PathBuf {

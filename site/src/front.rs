@@ -12,7 +12,7 @@ use axum::{
     Router,
     body::{Body, HttpBody as _},
     extract::{Request, State},
-    http::{HeaderValue, header::AUTHORIZATION},
+    http::{HeaderMap, HeaderValue, header::AUTHORIZATION},
     response::{IntoResponse as _, Response},
 };
 use futures_util::StreamExt as _;
@@ -31,6 +31,16 @@ use crate::{
 /// Marks a request with a valid login.
 #[derive(Clone, Copy)]
 pub(crate) struct LoggedIn;
+
+/// The routes of the gateway, for a route of the site that passes its request on.
+#[derive(Clone)]
+pub(crate) struct GatewayRoutes(Router);
+
+impl GatewayRoutes {
+    pub(crate) async fn call(self, request: Request) -> Response {
+        TowerToHyperService::new(self.0).call(request).await.into_response()
+    }
+}
 
 struct Front {
     site: Arc<Site>,
@@ -62,6 +72,7 @@ async fn handle(
             if login.is_some() {
                 request.extensions_mut().insert(LoggedIn);
             }
+            request.extensions_mut().insert(GatewayRoutes(front.gateway.clone()));
             front.api.clone()
         }
         Part::Node if serves_node && !has_query_token(&request) => {
@@ -103,19 +114,24 @@ fn part_of(path: &str) -> Part {
 
 /// Returns the valid login of a request; `None` if it has no login.
 fn authenticate(site: &Site, request: &Request) -> Result<Option<TokenHash>, Error> {
-    let header = request.headers().get(AUTHORIZATION).and_then(|value| value.to_str().ok());
-    let bearer = header.and_then(|header| header.split_once(' '));
-    let token = bearer.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
-    let token = token.map(|(_, token)| token.trim());
-    let Some(token) = token.filter(|token| token.starts_with(LOGIN_PREFIX)) else {
+    let Some(token) =
+        bearer_token(request.headers()).filter(|token| token.starts_with(LOGIN_PREFIX))
+    else {
         return Ok(None);
     };
     require_confidential(request)?;
     let token = TokenHash::of(token.as_bytes());
-    if token.equals(&site.local_login) || site.access.get().has_login(&token) {
+    let accepted = request.extensions().get::<Accepted>();
+    let is_local = accepted.is_some_and(|accepted| accepted.client.is_this_machine());
+    if (is_local && token.equals(&site.local_login)) || site.access.get().has_login(&token) {
         return Ok(Some(token));
     }
     Err(api::no_login("the login has ended, or is that of another site"))
+}
+
+pub(crate) fn bearer_token(headers: &HeaderMap) -> Option<&str> {
+    let (scheme, token) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
 }
 
 /// Refuses a request whose secret others could read on the way.

@@ -55,7 +55,7 @@ pub fn restore(
             ));
         }
         let advice = "--replace needs the folder of a stopped site; or pass --to FOLDER";
-        lock = Some(folder.lock().map_err(|error| error.next(advice))?);
+        lock = Some(folder.as_owner(|| folder.lock()).map_err(|error| error.next(advice))?);
     }
     // Windows renames no folder with an open file.
     lock.take_if(|_| cfg!(windows));

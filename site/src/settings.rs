@@ -198,6 +198,7 @@ impl SiteSettings {
     /// The settings of the node. Its own port is for this process; the front serves all others.
     pub(crate) fn node(&self, folder: &Folder) -> Result<NodeSettings, Error> {
         let defaults = [
+            Setting::new("api.open_offers", "true".to_owned()),
             Setting::new("store.cache_bytes", NODE_CACHE_BYTES.to_string()),
             Setting::new("machine.live_bytes", NODE_LIVE_BYTES.to_string()),
         ];
@@ -262,4 +263,22 @@ fn is_tcp_free(port: u16) -> bool {
 
 fn is_udp_free(port: u16) -> bool {
     UdpSocket::bind(everywhere(port)).is_ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_released_sample_is_read() {
+        let samples = concat!(env!("CARGO_MANIFEST_DIR"), "/../testing/compat/files");
+        let folder = Folder::at(samples.as_ref()).unwrap();
+        let settings = SiteSettings::load(&folder).unwrap().unwrap();
+        settings.check(&folder).unwrap();
+        assert!(settings.is_created && settings.name == "farm");
+        assert_eq!(settings.host.as_deref(), Some("farm.example.org"));
+        assert_eq!(settings.ports, SitePorts { mqtt: 1884, ..DEFAULT_PORTS });
+        let disk_max = settings.node(&folder).unwrap().node.disk_max;
+        assert_eq!(disk_max, Some(config::ByteSize(2_000_000_000)));
+    }
 }

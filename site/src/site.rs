@@ -22,7 +22,6 @@ use weft_sdk::{
     site::{
         LOGIN_PREFIX,
         api::{SitePorts, SiteStatus},
-        finder,
     },
 };
 
@@ -150,6 +149,11 @@ impl Site {
         let site = self.clone();
         let front = move |gateway| front::router(site.clone(), gateway);
         let mut host = Host { front: Some(Box::new(front)), ..Host::default() };
+        let site = self.clone();
+        host.is_grant_ended = Some(Arc::new(move |id| {
+            let id = id.to_string();
+            site.access.has_ended(&id) || site.access.get().is_suspended(&id)
+        }));
         if let Role::Lasting(_) = self.plan.role {
             host.node_token = Some(self.node_token.clone());
             host.opens_private = true;
@@ -191,9 +195,6 @@ impl Site {
         let url = format!("http://127.0.0.1:{}", self.parts()?.ports.http);
         let file = RunFile::create_local(&folder.url_file(), &url);
         let file = file.map_err(|error| cannot_use(&folder.url_file(), &error))?;
-        if let Role::Lasting(_) = self.plan.role {
-            finder::remember(folder.path());
-        }
         Ok(Announcement { _url: file })
     }
 
@@ -281,8 +282,10 @@ impl Site {
 
 /// The time of the newest commit, if the ledger stands still.
 pub(crate) async fn stalled_since(node: &NodeClient) -> Option<u64> {
-    let newest = node.network().await.ok()?.last_commit.time;
-    (machine_time().as_millis().saturating_sub(newest) > STALLED_MS).then_some(newest)
+    // The ledger time follows the clocks of the validators, and `made_at` that of this machine.
+    let finality = node.status().await.ok()?.finality;
+    let age = machine_time().as_millis().saturating_sub(finality.made_at);
+    (age > STALLED_MS).then_some(finality.time)
 }
 
 fn node_url(node: &Node) -> String {

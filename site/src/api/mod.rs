@@ -4,7 +4,9 @@
 
 mod backups;
 mod devices;
+mod guests;
 mod keys;
+mod links;
 mod logins;
 mod partners;
 mod readings;
@@ -12,6 +14,7 @@ mod shares;
 pub(crate) mod status;
 #[cfg(test)]
 mod tests;
+mod tokens;
 
 use std::sync::Arc;
 
@@ -56,7 +59,7 @@ struct JsonBody<T>(T);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Callers {
     Anybody,
-    /// The handler checks the secret of a code in the request.
+    /// The handler checks the secret of a code or of a link in the request.
     CodeHolder,
     Owner,
 }
@@ -94,6 +97,14 @@ fn table() -> Vec<Route> {
         Route::new(Method::POST, "/shares", Owner, shares::give),
         Route::new(Method::GET, "/shares", Owner, shares::list),
         Route::new(Method::DELETE, "/shares", Owner, shares::end),
+        Route::new(Method::POST, "/links", Owner, links::give),
+        Route::new(Method::GET, "/guest", Anybody, guests::page),
+        Route::new(Method::GET, "/guest.js", Anybody, guests::script),
+        Route::new(Method::GET, "/guest/share", CodeHolder, guests::share),
+        Route::new(Method::GET, "/guest/series", CodeHolder, guests::series),
+        Route::new(Method::POST, "/tokens", Owner, tokens::create),
+        Route::new(Method::GET, "/tokens", Owner, tokens::list),
+        Route::new(Method::DELETE, "/tokens/{name}", Owner, tokens::remove),
         Route::new(Method::POST, "/shares/confirmation", Owner, shares::confirm),
         Route::new(Method::GET, "/backup", Owner, backups::download),
         Route::new(Method::POST, "/last-backup", Owner, backups::record),

@@ -156,7 +156,7 @@ pub(super) async fn remove(
             .next("first remove it with `weft committee remove`; `weft share --end` ends shares")
             .into());
     }
-    let mut ended = shares::end_all(&site, shares::given_to(&site, &name, partner).await?).await?;
+    let mut ended = shares::end_partner(&site, &name, partner).await?;
     site.access.update(|access| Ok(access.partners.remove(&name)))?;
     site.admit_partners();
     ended.notes.push(format!("note: {name} keeps its money, and all that it has already received"));

@@ -26,11 +26,14 @@ use weft_sdk::{
     site::api::{Changed, EndedShares, ListedShare, ShareRequest},
 };
 
-use super::{Answer, JsonBody, readings::prove_waiting};
+use super::{Answer, JsonBody, links, readings::prove_waiting};
 use crate::{
     access::Partner,
     site::{Site, stalled_since},
 };
+
+/// Name and address of the device in a Grant for all devices, which `weft grant create` can give.
+const ALL_DEVICES: &str = "*";
 
 /// Longest wait for the ledger, after a share has ended at the site.
 const REVOCATION_TIME: Duration = Duration::from_secs(20);
@@ -39,7 +42,11 @@ const REVOCATION_TIME: Duration = Duration::from_secs(20);
 #[serde(deny_unknown_fields)]
 pub(super) struct EndParams {
     device: String,
+    /// The name of a partner or of a link.
     with: Option<String>,
+    /// Whether only links end.
+    #[serde(default)]
+    link: bool,
 }
 
 /// A further share of the same device with the same partner replaces the earlier one.
@@ -90,7 +97,7 @@ pub(super) async fn give(
         }
     }
     site.access.update(|access| {
-        access.suspension.iter_mut().for_each(|it| it.except.extend(grants.iter().cloned()));
+        access.exempt(&grants);
         Ok(())
     })?;
     notes.extend(end_all(&site, earlier).await?.notes);
@@ -101,6 +108,7 @@ pub(super) async fn give(
         address,
         partner,
         received: false,
+        link: false,
         suspended: false,
         since: Some(since),
         until,
@@ -118,6 +126,7 @@ pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedShar
         shares.extend(given_to(&site, name, partner).await?);
         shares.extend(group(&site, &received, &partner.card.owner, name).await?);
     }
+    shares.extend(links::list(&site).await?);
     Ok(Json(shares))
 }
 
@@ -125,13 +134,16 @@ pub(super) async fn end(
     State(site): State<Arc<Site>>,
     params: Result<Query<EndParams>, QueryRejection>,
 ) -> Answer<Changed<EndedShares>> {
-    let Query(EndParams { device, with }) = params.map_err(Error::usage)?;
+    let Query(EndParams { device, with, link }) = params.map_err(Error::usage)?;
     let (record, address) = find_device(&site, &device)?;
     let access = site.access.get();
-    with.as_deref().map(|name| access.partner(name)).transpose()?;
-    let mut shares = Vec::new();
+    let mut shares = links::list(&site).await?;
+    shares.retain(|share| with.as_ref().is_none_or(|with| *with == share.partner));
+    if let Some(name) = with.as_deref().filter(|name| !name.starts_with(links::NAME_PREFIX)) {
+        access.partner(name)?;
+    }
     for (name, partner) in &access.partners {
-        if with.as_ref().is_none_or(|with| with == name) {
+        if !link && with.as_ref().is_none_or(|with| with == name) {
             shares.extend(given_to(&site, name, partner).await?);
         }
     }
@@ -148,7 +160,8 @@ pub(super) async fn confirm(State(site): State<Arc<Site>>) -> Answer<Vec<ListedS
     let access = site.access.get();
     if access.suspension.is_some() && access.is_behind {
         let cause = "the site has not caught up with the ledger, which can have further shares";
-        let next = "wait, and check `weft share` again; `weft doctor` shows what the site waits for";
+        let next =
+            "wait, and check `weft share` again; `weft doctor` shows what the site waits for";
         return Err(Error::new(ErrorKind::Refused, cause).next(next).into());
     }
     site.access.update(|access| Ok(access.suspension.take()))?;
@@ -173,11 +186,25 @@ pub(super) async fn end_all(
     Ok(Changed { value: EndedShares { ended }, notes })
 }
 
-fn end_grants(site: &Site, grants: &[String]) -> Result<(), Error> {
+pub(super) fn end_grants(site: &Site, grants: &[String]) -> Result<(), Error> {
     site.access.update(|access| {
         access.ending.extend(grants.iter().cloned());
         Ok(())
     })
+}
+
+/// Ends each Grant of the owner to `partner`, also those that are part of no share.
+pub(super) async fn end_partner(
+    site: &Site,
+    name: &str,
+    partner: &Partner,
+) -> Result<Changed<EndedShares>, Error> {
+    let shares = given_to(site, name, partner).await?;
+    let owner = parse_address(&site.owner).map_err(Error::failed)?;
+    let grants = grants_to(site, &partner.card.owner).await?;
+    let given = grants.iter().filter(|grant| grant.giver == owner);
+    end_grants(site, &Vec::from_iter(given.map(|grant| grant.id.to_string())))?;
+    end_all(site, shares).await
 }
 
 /// The shares of the site's devices with one partner.
@@ -189,8 +216,8 @@ pub(super) async fn given_to(
     group(site, &grants_to(site, &partner.card.owner).await?, &site.owner, name).await
 }
 
-/// The Grants in force to `receiver` that let it read or command one device.
-async fn grants_to(site: &Site, receiver: &str) -> Result<Vec<Grant>, Error> {
+/// The Grants in force to `receiver`.
+pub(super) async fn grants_to(site: &Site, receiver: &str) -> Result<Vec<Grant>, Error> {
     let node = site.node_client();
     let access = site.access.get();
     let now = machine_time();
@@ -198,11 +225,9 @@ async fn grants_to(site: &Site, receiver: &str) -> Result<Vec<Grant>, Error> {
     let page = async |after: Option<String>| node.grants_to(receiver, after.as_deref(), PAGE).await;
     for_each(page, |info| {
         let grant = info.decoded();
-        let actions = grant.rights.actions;
-        let is_share = actions.includes(Actions::READ) || actions.includes(Actions::COMMAND);
         let has_ended = grant.expiry.is_some_and(|expiry| expiry <= now)
             || access.ending.contains(&grant.id.to_string());
-        if is_share && !has_ended && !info.void && grant.state != GrantState::Requested {
+        if !has_ended && !info.void && grant.state != GrantState::Requested {
             grants.push(grant.clone());
         }
         Ok(())
@@ -212,7 +237,7 @@ async fn grants_to(site: &Site, receiver: &str) -> Result<Vec<Grant>, Error> {
 }
 
 /// Joins those of `grants` that `giver` gave to one share per device.
-async fn group(
+pub(super) async fn group(
     site: &Site,
     grants: &[Grant],
     giver: &str,
@@ -223,13 +248,18 @@ async fn group(
     let giver = parse_address(giver).map_err(Error::failed)?;
     let mut by_device = BTreeMap::<_, Vec<_>>::new();
     for grant in grants.iter().filter(|grant| grant.giver == giver) {
-        if let Some(device) = grant.rights.device {
-            by_device.entry(device.address.text(site.plan.kind)).or_default().push(grant);
+        let actions = grant.rights.actions;
+        if actions.includes(Actions::READ) || actions.includes(Actions::COMMAND) {
+            let address = grant.rights.device.map(|device| device.address.text(site.plan.kind));
+            by_device.entry(address.unwrap_or(ALL_DEVICES.to_owned())).or_default().push(grant);
         }
     }
     let mut shares = Vec::new();
     for (address, grants) in by_device {
-        let published = site.node_client().name_of(&address).await?;
+        let published = match address.as_str() {
+            ALL_DEVICES => None,
+            address => site.node_client().name_of(address).await?,
+        };
         let with = |action| grants.iter().filter(move |it| it.rights.actions.includes(action));
         let start = |grant: &&Grant| start_of(&grant.rights).map_or(0, Time::as_millis);
         let ends = grants.iter().map(|grant| grant.expiry.map(Time::as_millis));
@@ -238,6 +268,7 @@ async fn group(
             address,
             partner: partner.to_owned(),
             received,
+            link: false,
             suspended: !received && grants.iter().any(|it| access.is_suspended(&it.id.to_string())),
             since: with(Actions::READ).map(start).min(),
             until: ends.collect::<Option<Vec<_>>>().and_then(|ends| ends.into_iter().max()),
@@ -249,7 +280,7 @@ async fn group(
 }
 
 /// The record and the address of a device with this name or shown name.
-fn find_device(site: &Site, name: &str) -> Result<(DeviceRecord, String), Error> {
+pub(super) fn find_device(site: &Site, name: &str) -> Result<(DeviceRecord, String), Error> {
     let records = DeviceFiles::load(&site.plan.registry)?.page(None, usize::MAX).devices;
     let is_shown = |record: &&DeviceRecord| record.shown_name.as_deref() == Some(name);
     let shown = Vec::from_iter(records.iter().filter(is_shown));
@@ -262,6 +293,6 @@ fn find_device(site: &Site, name: &str) -> Result<(DeviceRecord, String), Error>
     })
 }
 
-fn time_as_text(ms: u64) -> String {
+pub(super) fn time_as_text(ms: u64) -> String {
     time_text::format(Time::from_millis(ms), &TimeZone::UTC)
 }

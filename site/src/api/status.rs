@@ -51,7 +51,7 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
     Ok(SiteStatus {
         name: site.name().to_owned(),
         owner: site.owner.clone(),
-        balance: site.client.balance().await?,
+        balance: site.client.balance().await.ok(),
         gateway: site.gateway.clone(),
         hosts: site.hosts(),
         ports: parts.ports,

@@ -1,0 +1,82 @@
+//! Reader tokens of the site's node. At a site, they also open private streams.
+
+use std::{io, sync::Arc};
+
+use axum::{
+    Json,
+    extract::{Path, State},
+};
+use weft_client::host::machine_time;
+use weft_node::tokens::{ReaderToken, Scope, TokenFileError, TokenName, TokenStore};
+use weft_sdk::{
+    Error, ErrorKind,
+    site::{
+        LOGIN_PREFIX,
+        api::{IssuedToken, ListedToken},
+    },
+};
+
+use super::{Answer, JsonBody};
+use crate::site::{Role, Site};
+
+pub(super) async fn create(
+    State(site): State<Arc<Site>>,
+    JsonBody(request): JsonBody<ListedToken>,
+) -> Answer<IssuedToken> {
+    let ListedToken { name, read, all, until } = request;
+    // A token begins with its name, and the front would take this one for a login.
+    if name.starts_with(LOGIN_PREFIX) {
+        let cause = format!("only the logins of a site begin with {LOGIN_PREFIX}");
+        return Err(Error::usage(cause).next("choose another name").into());
+    }
+    if all != read.is_empty() {
+        return Err(Error::usage("a token needs either `read` or `all`").into());
+    }
+    let scope = Scope { read, all, until };
+    if scope.is_expired(machine_time()) {
+        return Err(Error::usage("`until` is not in the future").into());
+    }
+    let token = ReaderToken::generate(parse_name(&name)?).map_err(Error::failed)?;
+    store(&site)?.add(&token, &scope).map_err(|error| match error.cause.kind() {
+        io::ErrorKind::AlreadyExists => Error::usage(format!("token {name} already exists"))
+            .next(format!("choose another name, or first run `weft token remove {name}`")),
+        _ => failure(error),
+    })?;
+    Ok(Json(IssuedToken { token: token.as_str().to_owned() }))
+}
+
+pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedToken>> {
+    let store = store(&site)?;
+    let mut tokens = Vec::new();
+    for name in store.names().map_err(failure)? {
+        if let Some(Scope { read, all, until }) = store.scope(&name).map_err(failure)? {
+            tokens.push(ListedToken { name: name.to_string(), read, all, until });
+        }
+    }
+    Ok(Json(tokens))
+}
+
+pub(super) async fn remove(State(site): State<Arc<Site>>, Path(name): Path<String>) -> Answer<()> {
+    if store(&site)?.remove(&parse_name(&name)?).map_err(failure)? {
+        return Ok(Json(()));
+    }
+    let error = Error::new(ErrorKind::NotFound, format!("no token with the name {name}"));
+    Err(error.next("list the tokens with `weft token list`").into())
+}
+
+fn store(site: &Site) -> Result<TokenStore, Error> {
+    match site.plan.role {
+        Role::Lasting(_) => Ok(TokenStore::new(&site.plan.folder.node())),
+        Role::Demo => Err(Error::usage("each node of `weft dev` has its own tokens")
+            .next("select its folder with `weft token ... --dir DIR`")),
+    }
+}
+
+fn parse_name(name: &str) -> Result<TokenName, Error> {
+    name.parse().map_err(Error::usage)
+}
+
+fn failure(error: TokenFileError) -> Error {
+    Error::failed(error)
+        .next("check the disk of the site; `weft token remove` removes a damaged one")
+}
