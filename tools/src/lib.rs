@@ -121,7 +121,7 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         Command::Firmware(args) => firmware::run(args, output).await,
         Command::Agree(args) => agree::run(args, output).await,
         Command::Trace(args) => trace::run(args, output).await,
-        Command::Token(args) => token::run(&args, output),
+        Command::Token(args) => token::run(&args, output).await,
         Command::Key(args) => key::run(args, output).await,
         Command::Market(args) => commands::market::run(args, output).await,
         Command::Post(args) => post::run(args, output).await,

@@ -15,6 +15,7 @@ use weft_sdk::{
         contexts::{Context, Contexts, VARIABLE},
     },
     key_source,
+    site::finder,
 };
 use weft_text::labels;
 
@@ -113,7 +114,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Action::Use { name, .. } => select(name.as_deref(), output),
         Action::List => {
             let all = Contexts::load()?;
-            if all.contexts.is_empty() {
+            let has_site = note_running_sites(&all, output);
+            if all.contexts.is_empty() && !has_site {
                 output.note("no contexts; `weft context save NAME --node URL` creates one");
             }
             all.contexts.keys().try_for_each(|name| show(&all, name, output))
@@ -212,10 +214,29 @@ fn select(name: Option<&str>, output: Output) -> Result<(), Failure> {
     if all.active_name() != all.selected {
         output.note(&format!("warning: {VARIABLE} selects another context in this terminal"));
     }
+    note_running_sites(&all, output);
     match name {
         Some(name) => show(&all, name, output),
         None => output.show(&json!({ "context": null }), || "no context is in use".to_owned()),
     }
+}
+
+/// Says whether commands use the running sites of the user. Returns whether a site runs.
+fn note_running_sites(all: &Contexts, output: Output) -> bool {
+    let mut folders = finder::folders();
+    folders.retain(|folder| finder::context_of(folder).is_some());
+    for folder in &folders {
+        let folder = folder.display();
+        let variable = finder::VARIABLE;
+        output.note(&match all.active_name() {
+            None => format!("note: without a context, commands use the site that runs in {folder}"),
+            Some(name) => format!(
+                "note: commands use the context {name}; for the site that runs in {folder}, run \
+                 `weft context use --none`, or set {variable} to that folder"
+            ),
+        });
+    }
+    !folders.is_empty()
 }
 
 fn show(all: &Contexts, name: &str, output: Output) -> Result<(), Failure> {

@@ -1,5 +1,6 @@
-//! `weft share`: lets a partner read a device, lists the shares, and ends them.
+//! `weft share`: lets a partner or a guest read a device, lists the shares, and ends them.
 
+use clap::ArgGroup;
 use weft_client::host::content::foreign;
 use weft_sdk::{Client, NewGrant, Settings};
 use weft_text::format::quote;
@@ -7,24 +8,29 @@ use weft_text::format::quote;
 use crate::{failure::Failure, output::Output, print::list::List, target::open_client};
 
 #[derive(Debug, clap::Args)]
+#[command(group = ArgGroup::new("receiver").args(["with", "link"]).requires("device"))]
 pub(crate) struct Args {
-    /// Name of your device. Without --with or --end, its shares are listed [default: list all
-    /// shares, also those of partners with you]
+    /// Name of your device. Without --with, --link or --end, its shares are listed [default: list
+    /// all shares, also those of partners with you]
     device: Option<String>,
     /// The partner, as in `weft invite`. An earlier share with this partner is replaced
-    #[arg(long, value_name = "PARTNER", requires = "device")]
+    #[arg(long, value_name = "PARTNER")]
     with: Option<String>,
+    /// Print a new link, with which anybody sees the device in a browser
+    #[arg(long)]
+    link: bool,
     /// Also open the readings from this time on: a span such as 30d, or a time in UTC [default: now]
-    #[arg(long, value_name = "TIME", requires = "with", allow_hyphen_values = true)]
+    #[arg(long, value_name = "TIME", requires = "receiver", allow_hyphen_values = true)]
     since: Option<String>,
     /// End of the share: a span such as 3d, or a time in UTC [default: none]
-    #[arg(long, value_name = "TIME", requires = "with")]
+    #[arg(long, value_name = "TIME", requires = "receiver")]
     until: Option<String>,
     /// Also allow the commands of the device, or those with a name or pattern
-    #[arg(long, value_name = "PATTERN", requires = "with", num_args = 0..=1)]
+    #[arg(long, value_name = "PATTERN", requires = "receiver", num_args = 0..=1)]
     #[arg(default_missing_value = "*")]
     commands: Option<String>,
-    /// End the shares of the device at once: that of --with, or all
+    /// End the shares of the device at once: that of --with, which can also name a link, all
+    /// links with --link, or all
     #[arg(long, requires = "device", conflicts_with_all = ["since", "until", "commands"])]
     end: bool,
     /// After a restore: put all suspended shares and other Grants in force again
@@ -34,24 +40,31 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let client = open_client(Settings::default(), output)?;
-    let Args { device, with, since, until, commands, end, confirm } = args;
+    let Args { device, with, link, since, until, commands, end, confirm } = args;
     if confirm {
         client.internal().confirm_shares().await?;
     }
     match (device, with) {
         (Some(device), with) if end => {
-            for share in client.internal().end_shares(&device, with.as_deref()).await?.ended {
+            let shares = match link {
+                true => client.internal().end_links(&device).await?,
+                false => client.internal().end_shares(&device, with.as_deref()).await?,
+            };
+            for share in shares.ended {
                 let text = || format!("ended the share of {} with {}", share.device, share.partner);
                 output.show(&share, text)?;
             }
             Ok(())
         }
-        (Some(device), Some(with)) => {
-            let mut share = NewGrant::new(device, with);
+        (Some(device), with) if link || with.is_some() => {
+            let mut share = NewGrant::new(device, with.unwrap_or_default());
             share.since = since;
             share.until = until;
             share.command = commands;
-            give(&client, share, output).await
+            match link {
+                true => give_link(&client, share, output).await,
+                false => give(&client, share, output).await,
+            }
         }
         (device, _) => list(&client, device, output).await,
     }
@@ -77,11 +90,33 @@ async fn give(client: &Client, share: NewGrant, output: Output) -> Result<(), Fa
     })
 }
 
+async fn give_link(client: &Client, share: NewGrant, output: Output) -> Result<(), Failure> {
+    if share.command.is_some() {
+        return Err(Failure::usage("a link only shows readings, and sends no commands")
+            .next("omit --commands, or share with a partner: --with PARTNER --commands"));
+    }
+    let port = client.internal().site_status().await?.ports.https;
+    let link = client.internal().share_by_link(share).await?;
+    output.show(&link, || {
+        let device = &link.share.device;
+        format!(
+            "link      {}\n\
+             shows     {device} to anybody who has the link: {}; it is printed only once\n\
+             needs     TCP port {port} of this site, forwarded for guests outside of your network\n\
+             browsers  warn of the site's own certificate, unless you have supplied another one\n\
+             end it    weft share {device} --with {} --end",
+            link.url,
+            link.share.period(),
+            link.share.partner,
+        )
+    })
+}
+
 async fn list(client: &Client, device: Option<String>, output: Output) -> Result<(), Failure> {
     let mut shares = client.internal().shares().await?;
     shares.retain(|share| device.as_ref().is_none_or(|name| *name == share.device));
     if shares.is_empty() {
-        output.note("note: no shares; add one with `weft share DEVICE --with PARTNER`");
+        output.note("note: no shares; add one with `weft share DEVICE --with PARTNER` or `--link`");
     }
     if shares.iter().any(|share| share.suspended) {
         output.note("note: after a restore, end unwanted shares, then run `weft share --confirm`");

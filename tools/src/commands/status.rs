@@ -26,8 +26,19 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     // A proxy may pass only the routes below /v1.
     let checks = node.readiness().await.map(|readiness| readiness.checks).ok();
     let failed = checks.map(|checks| Vec::from_iter(checks.into_iter().filter(|check| !check.ok)));
-    let value = json!({ "status": status, "peers": peers, "failed_checks": failed });
-    output.show(&value, || text(&status, &peers, failed.as_deref()))
+    let mut value = json!({ "status": status, "peers": peers, "failed_checks": failed });
+    let mut head = String::new();
+    let client = args.target.library(None, output)?;
+    if client.internal().site().is_some() {
+        let site = client.internal().site_status().await?;
+        head =
+            format!("site       {}; {} readings wait for their proof\n", site.name, site.waiting);
+        head.extend(site.warnings.iter().map(|warning| format!("warning    {warning}\n")));
+        if let Some(fields) = value.as_object_mut() {
+            fields.insert("site".to_owned(), json!(site));
+        }
+    }
+    output.show(&value, || head + &text(&status, &peers, failed.as_deref()))
 }
 
 fn text(status: &Status, peers: &[Peer], failed: Option<&[ReadinessCheck]>) -> String {

@@ -1,8 +1,9 @@
-//! `weft token`: manages the reader tokens in the data directories of nodes.
+//! `weft token`: manages the reader tokens of a site, or those in the data directories of nodes.
 //!
 //! Invariant: a token is printed once, after all selected nodes have its digest.
 
 mod nodes;
+mod site;
 
 use std::{collections::BTreeSet, io::ErrorKind, path::PathBuf};
 
@@ -19,6 +20,9 @@ use crate::{
     output::Output,
     print::list::List,
 };
+
+const COLUMNS: [&str; 4] = ["TOKEN", "VALID", "READS", "NODES"];
+const NO_TOKENS: &str = "no tokens; create one with `weft token new NAME --read PATTERN`";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -58,9 +62,12 @@ struct NewToken {
     nodes: NodeSelection,
 }
 
-pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
+pub(crate) async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let (Action::New(NewToken { nodes, .. }) | Action::List(nodes) | Action::Remove { nodes, .. }) =
         &args.action;
+    if let Some(client) = site::select(nodes, output) {
+        return site::run(&args.action, &client, output).await;
+    }
     let dirs = nodes.data_dirs()?;
     let stores: Vec<_> = dirs.iter().map(|dir| TokenStore::new(dir)).collect();
     match &args.action {
@@ -118,9 +125,9 @@ fn list(stores: &[TokenStore], output: Output) -> Result<(), Failure> {
         names.extend(store.names()?);
     }
     if names.is_empty() {
-        output.note("no tokens; create one with `weft token new NAME --read PATTERN`");
+        output.note(NO_TOKENS);
     }
-    let mut list = List::new(["TOKEN", "VALID", "READS", "NODES"], output);
+    let mut list = List::new(COLUMNS, output);
     let mut result = Ok(());
     for name in &names {
         let mut scopes = Vec::new();
@@ -132,7 +139,7 @@ fn list(stores: &[TokenStore], output: Output) -> Result<(), Failure> {
         }
         for equal in scopes.chunk_by(PartialEq::eq) {
             let Some(scope) = equal.first() else { continue };
-            let (value, cells) = row(name, scope, equal.len(), stores.len());
+            let (value, cells) = row(&name.to_string(), scope, equal.len(), stores.len());
             list.add(&value, || cells)?;
         }
     }
@@ -140,15 +147,15 @@ fn list(stores: &[TokenStore], output: Output) -> Result<(), Failure> {
     result
 }
 
-fn row(name: &TokenName, scope: &Scope, nodes: usize, selected: usize) -> (Value, [String; 4]) {
+fn row(name: &str, scope: &Scope, nodes: usize, selected: usize) -> (Value, [String; 4]) {
     let is_expired = scope.is_expired(machine_time());
-    let value = json!({ "name": name.to_string(), "read": scope.read, "all": scope.all,
+    let value = json!({ "name": name, "read": scope.read, "all": scope.all,
         "until": scope.until, "expired": is_expired, "nodes": nodes });
     let state = if is_expired { "expired" } else { "until" };
     let valid = format!("{state} {}", until_text(scope));
     let places =
         if nodes < selected { format!("(at {nodes} of {selected} nodes)") } else { String::new() };
-    (value, [name.to_string(), valid, read_text(scope), places])
+    (value, [name.to_owned(), valid, read_text(scope), places])
 }
 
 fn remove(name: &TokenName, stores: &[TokenStore], output: Output) -> Result<(), Failure> {
@@ -160,6 +167,10 @@ fn remove(name: &TokenName, stores: &[TokenStore], output: Output) -> Result<(),
         let failure = Failure::new(Exit::NotFound, format!("no token with the name {name}"));
         return Err(failure.next("list the tokens with `weft token list`"));
     }
+    show_removed(name, nodes, output)
+}
+
+fn show_removed(name: &TokenName, nodes: usize, output: Output) -> Result<(), Failure> {
     let value = json!({ "removed": name.to_string(), "nodes": nodes });
     output.show(&value, || format!("removed token {name}"))
 }

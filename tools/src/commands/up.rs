@@ -80,6 +80,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Failure::usage("cannot find the default folder: HOME is not set").next("pass --dir DIR")
     })?;
     let folder = Folder::at(&dir)?;
+    folder.require_own()?;
     let _lock = folder.lock()?;
     let prepared = tokio::select! {
         asked = &mut asked => return asked,

@@ -1,10 +1,8 @@
 //! File operations that differ between Unix and Windows.
 
-use std::{
-    fs::{self, File},
-    io,
-    path::{Path, PathBuf},
-};
+use std::{fs::File, io};
+
+pub(crate) use weft_text::files::canonical_path;
 
 /// Opens standard input as a file.
 pub(crate) fn stdin_file() -> io::Result<File> {
@@ -34,15 +32,6 @@ pub(crate) fn is_regular(file: &File) -> io::Result<bool> {
         // There, a pipe has the metadata of a file.
         windows => Ok(winapi_util::file::typ(file)?.is_disk()),
     }
-}
-
-/// As [`fs::canonicalize`], but without the prefix `\\?\` of Windows where the path needs none.
-/// A path with that prefix does not compare equal to the path that a user writes.
-pub(crate) fn canonical_path(path: impl AsRef<Path>) -> io::Result<PathBuf> {
-    let full = fs::canonicalize(path)?;
-    let plain = full.to_str().and_then(|text| text.strip_prefix(r"\\?\")).map(PathBuf::from);
-    let is_same = |plain: &PathBuf| fs::canonicalize(plain).is_ok_and(|found| found == full);
-    Ok(plain.filter(is_same).unwrap_or(full))
 }
 
 #[cfg(test)]

@@ -44,7 +44,7 @@ pub(crate) struct ProposalArgs {
 #[derive(Debug, clap::Args)]
 pub(crate) struct GovernorArgs {
     /// Key file of a governor, such as the node.key of a validator; repeat the option to approve
-    /// with several keys [default: ~/.config/weft/key]
+    /// with several keys [default: the keys of your site, or ~/.config/weft/key]
     #[arg(long, global = true, value_name = "FILE", env = "WEFT_KEY")]
     pub(crate) key: Vec<PathBuf>,
     #[command(flatten)]

@@ -5,17 +5,23 @@ use std::{path::PathBuf, sync::Arc};
 use weft_client::host::NodeClient;
 use weft_core::keys::Sign as _;
 use weft_keys::Key;
-use weft_sdk::{key_source, network::fetch};
+use weft_sdk::{
+    Settings, key_source,
+    network::fetch,
+    site::{NODE_KEY, SiteClient},
+};
 use weft_text::ids::short;
 
 use crate::failure::{Exit, Failure};
 
-/// Loads the key, which must be that of `node`.
+/// Loads the key, which must be that of `node`. A site has the key of its node.
 pub(crate) async fn node_key(
     file: Option<PathBuf>,
     node: &NodeClient,
 ) -> Result<Arc<Key>, Failure> {
     let next = "select the node with --config FILE or --node URL, and its node.key with --key FILE";
+    let site = SiteClient::of(&Settings::default().with_nodes(node.url()));
+    let file = file.or_else(|| site.map(|_| NODE_KEY.into()));
     let file =
         file.ok_or_else(|| Failure::usage("the command needs the key of the node").next(next))?;
     let key = key_source::open(&file)

@@ -3,7 +3,10 @@
 //! Invariant: a repeated command posts no second proposal. It completes the first one, or says that
 //! the change is in force.
 
-use std::{path::PathBuf, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use weft_client::host::{
     Attach, NodeClient, machine_time,
@@ -21,6 +24,7 @@ use weft_sdk::{
     key_source,
     network::{fetch_started, watch},
     session::change,
+    site::{NODE_KEY, OWNER_KEY},
 };
 use weft_text::{
     format::date,
@@ -291,8 +295,13 @@ pub(super) struct GovernorKey {
 
 impl GovernorKey {
     /// Fails unless the key in `file` signs for a governor of `config`.
-    fn load(file: PathBuf, config: &NetworkConfig, kind: NetworkKind) -> Result<Self, Failure> {
+    fn load(mut file: PathBuf, config: &NetworkConfig, kind: NetworkKind) -> Result<Self, Failure> {
         let next = "`weft committee` lists the governors; select the key of one with --key FILE";
+        // The context of a site has the owner's key, but at first the validators govern.
+        if file == Path::new(OWNER_KEY) && config.approval_weight(&[address_of(Some(&file))?]) == 0
+        {
+            file = NODE_KEY.into();
+        }
         let account = address_of(Some(&file))
             .map_err(|failure| key_source::next_for_file(failure, &file, next))?;
         let address = account.text(kind);

@@ -15,11 +15,10 @@ const EXAMPLES: &str = include_str!("examples.txt");
 const PARENT_EXAMPLES_MAX: usize = 4;
 
 const FIRST_STEPS: &str = "  \
-  weft dev                         start a test network on this machine; keep it running
-  weft post hall/temp --data 21.4  in a second terminal, in the same folder: post a reading
-  weft read hall/temp --since 1h   show the readings of the last hour
-  weft faucet                      get test money, for the bonds of a device
-  weft device new box-7 --claim    add an MQTT sensor, and become its owner
+  weft up                          start your site; keep it running
+  weft device new freezer          in a second terminal: add a sensor, and see what to enter in it
+  weft read freezer/temp           show its newest reading
+  weft dev                         or try Weft with a test network and a demo sensor
   weft help device new             show the options and examples of a command
   weft --help-all                  list all commands";
 
@@ -44,7 +43,7 @@ const ALL_FLAG: &str = "help-all";
 
 /// The commands of the first screen, in the order in which a new user needs them.
 const EVERYDAY: Groups =
-    &[("", "dev device post streams read tail watch export grant market proof doctor")];
+    &[("", "up device read tail watch export invite share market proof backup doctor dev")];
 
 /// Titles, each with the names of its commands.
 type Groups = &'static [(&'static str, &'static str)];
@@ -54,10 +53,10 @@ const GROUPS: [(&str, Groups); 2] = [
     (
         "weft",
         &[
-            ("Start", "dev faucet context completions"),
+            ("Start", "up login dev faucet context completions"),
             ("Readings", "post streams read tail watch export forward sql"),
             ("Devices", "device command gateway peer firmware"),
-            ("Sharing, sale and payment", "grant token market agree"),
+            ("Sharing, sale and payment", "invite share grant token market agree"),
             ("Goods", "trace"),
             ("Accounts", "address balance send history statement label key rotate recovery org"),
             ("Transactions and proofs", "get count proof verify"),
@@ -68,7 +67,7 @@ const GROUPS: [(&str, Groups); 2] = [
     (
         "weft device",
         &[
-            ("Daily use", "new claim list show history off on replace"),
+            ("Daily use", "new claim list show history rename off on replace remove"),
             ("At the gateway", "set token endpoint report retention erase"),
             ("Ownership", "name sell buy retire"),
             ("Devices with their own key", "key pair login presence batch"),

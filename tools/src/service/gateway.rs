@@ -210,6 +210,7 @@ pub(crate) async fn open(
     let registry = config.gateway.devices_file.clone();
     let id_file = registry.with_file_name(ACCOUNT_FILE);
     let is_fleet = config.queue.seal == SealMode::Fleet;
+    let is_of_site = host.node_token.is_some();
     let Extended { released, added } = config;
     let opening = Gateway::open_with(released, added, host, Arc::new(key), Clock::default());
     let gateway = opening.await.map_err(|error| not_started(&error))?;
@@ -217,8 +218,11 @@ pub(crate) async fn open(
     // The folder may be read-only. Commands then ask for the account of the gateway.
     let _ = weft_durable::replace_file(&id_file, id.as_bytes());
     let _ = record_sealing(&registry, gateway.account(), is_fleet);
-    // The process ends with its gateway, which releases the lock.
-    std::mem::forget(running::announce(&registry));
+    // Commands reach the devices of a site only through its API, which has its defaults.
+    if !is_of_site {
+        // The process ends with its gateway, which releases the lock.
+        std::mem::forget(running::announce(&registry));
+    }
     Ok(gateway)
 }
 

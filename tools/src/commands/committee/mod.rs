@@ -4,14 +4,14 @@ mod recover;
 mod recovery_file;
 mod trust;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::value_parser;
-use weft_client::host::NodeClient;
 use weft_core::{
     committee::{Committee, Validator},
     digest::NodeId,
     epoch::ConfigChange,
+    keys::PublicKey,
 };
 use weft_sdk::{Error, ErrorKind};
 use weft_text::ids::{find_by_prefix, parse_prefix};
@@ -39,7 +39,8 @@ pub(crate) struct Args {
 enum Action {
     /// Propose a further validator; start its node first
     Add {
-        /// Public key of the node: node.pub of `weft init --join` or `weft key public`
+        /// A partner of your site, or the public key of a node: node.pub of `weft init --join` or
+        /// `weft key public`
         file: PathBuf,
         /// Weight of its votes
         #[arg(long, default_value_t = 1, value_parser = value_parser!(u32).range(1..))]
@@ -51,7 +52,8 @@ enum Action {
     Replace {
         #[command(flatten)]
         validator: ValidatorArgs,
-        /// Public key of the new node: node.pub of `weft init --join` or `weft key public`
+        /// A partner of your site, or the public key of the new node: node.pub of `weft init
+        /// --join` or `weft key public`
         file: PathBuf,
     },
     /// Propose the removal of a validator; keep its node running until the command ends
@@ -83,32 +85,33 @@ enum Action {
 /// Arguments of a proposal about one validator.
 #[derive(Debug, clap::Args)]
 struct ValidatorArgs {
-    /// Node id of the validator, or its first digits
-    #[arg(value_name = "NODE", value_parser = parse_prefix)]
+    /// Node id of the validator, or its first digits; or a partner of your site
+    #[arg(value_name = "NODE")]
     validator: String,
     #[command(flatten)]
     proposal: ProposalArgs,
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let client = args.target.client()?;
+    let target = &args.target;
+    let client = target.client()?;
     let Some(action) = args.action else {
         return overview::show(&client, overview::validators, output).await;
     };
     match action {
         Action::Add { file, weight, proposal } => {
-            let new = Validator { key: public_key_file::load(&file)?, weight };
+            let new = Validator { key: node_key(&file, target, output).await?, weight };
             proposal.run(client, output, async |_| Ok(ConfigChange::Add(new))).await
         }
         Action::Replace { validator, file } => {
-            let key = public_key_file::load(&file)?;
-            validator.run(client, output, |node| ConfigChange::Replace { node, key }).await
+            let key = node_key(&file, target, output).await?;
+            validator.run(target, output, |node| ConfigChange::Replace { node, key }).await
         }
         Action::Remove(validator) => {
-            validator.run(client, output, |node| ConfigChange::Weight { node, weight: 0 }).await
+            validator.run(target, output, |node| ConfigChange::Weight { node, weight: 0 }).await
         }
         Action::Weight { validator, weight } => {
-            validator.run(client, output, |node| ConfigChange::Weight { node, weight }).await
+            validator.run(target, output, |node| ConfigChange::Weight { node, weight }).await
         }
         Action::Approve { id, governor } => {
             GovernorSession::open(client, governor, output).await?.approve(&id).await?.show(output)
@@ -122,23 +125,43 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 impl ValidatorArgs {
     async fn run(
         self,
-        node: NodeClient,
+        target: &Target,
         output: Output,
         change: impl FnOnce(NodeId) -> ConfigChange,
     ) -> Result<(), Failure> {
+        let name = &self.validator;
+        let prefix = match target.library(None, output)?.internal().partner_node(name).await? {
+            Some(key) => key.id().to_string(),
+            None => parse_prefix(name).map_err(|rule| {
+                Failure::usage(format!("{name:?} is no partner and no node id: {rule}"))
+                    .next("`weft committee` lists the validators, and `weft invite` the partners")
+            })?,
+        };
         let change = async |session: &GovernorSession| {
-            let prefix = &self.validator;
             let base = session.base();
-            match find_validator(prefix, &base.committee) {
+            match find_validator(&prefix, &base.committee) {
                 Err(error) if error.kind() == Exit::NotFound => {
-                    let former = former_validator(prefix, &session.node, &session.info).await?;
+                    let former = former_validator(&prefix, &session.node, &session.info).await?;
                     former.map(change).filter(|done| holds(done, base)).ok_or_else(|| error.into())
                 }
                 found => Ok(change(found?)),
             }
         };
-        self.proposal.run(node, output, change).await
+        self.proposal.run(target.client()?, output, change).await
     }
+}
+
+/// The key in the file `name`, or else that of the partner with this name.
+async fn node_key(name: &Path, target: &Target, output: Output) -> Result<PublicKey, Failure> {
+    let client = target.library(None, output)?;
+    let site = client.internal();
+    let Some(partner) = name.to_str().filter(|_| !name.is_file() && site.site().is_some()) else {
+        return public_key_file::load(name);
+    };
+    site.partner_node(partner).await?.ok_or_else(|| {
+        Failure::usage(format!("{partner:?} is no partner of the site, and no file"))
+            .next("`weft invite` lists the partners")
+    })
 }
 
 /// The validator whose id begins with `prefix`.

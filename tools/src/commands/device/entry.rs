@@ -185,9 +185,11 @@ fn sensor_settings(name: &str, token: &str, is_private: bool, site: &SiteStatus)
     format!(
         "device  {name}, {readers}\n\
          token   {token}  (shown only once)\n\
-         MQTT    host {host}, port {mqtt}, user {name}, the token as password, topic up/{name}/temp\n\
+         MQTT    host {host}, port {mqtt}, user {name}, the token as password, topic \
+         up/{name}/temp\n\
          HTTP    POST http://{host}:{http}/up/{name}/temp, with Authorization: Bearer TOKEN\n\
-         try     mosquitto_pub -h {host} -p {mqtt} -u {name} -P {token} -t up/{name}/temp -q 1 -m 21.4\n\
+         try     mosquitto_pub -h {host} -p {mqtt} -u {name} -P {token} -t up/{name}/temp \
+         -q 1 -m 21.4\n\
          then    weft read {name}/temp"
     )
 }

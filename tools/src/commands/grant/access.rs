@@ -39,7 +39,7 @@ use weft_sdk::{
     ids::IdKind,
     private::{
         chunks::{ChunkReader, OpenedReading, PostedBatch},
-        gateway::{RemoteGateway, local_endpoint},
+        gateway::{RemoteGateway, default_endpoint},
     },
 };
 use weft_text::{
@@ -61,7 +61,7 @@ use crate::{
 #[derive(Debug, clap::Args)]
 struct GatewayArgs {
     /// Endpoint of the gateway, as `weft device new --private` prints it [default: that of
-    /// private.toml beside the registry]
+    /// your site or gateway, or of the partner who shares the device]
     #[arg(long, value_name = "ID@HOST:PORT")]
     gateway: Option<FixedPeer>,
     /// Genesis or committee file; that committee or a successor must certify the proofs [default:
@@ -73,8 +73,16 @@ struct GatewayArgs {
 }
 
 impl GatewayArgs {
-    async fn open(&self, registry: &Path, ledger: &Ledger) -> Result<RemoteGateway, Failure> {
-        let peer = self.gateway.clone().map_or_else(|| local_endpoint(registry), Ok)?;
+    async fn open(
+        &self,
+        registry: &Path,
+        ledger: &Ledger,
+        device: Address,
+    ) -> Result<RemoteGateway, Failure> {
+        let peer = match &self.gateway {
+            Some(peer) => peer.clone(),
+            None => default_endpoint(registry, Some(device)).await?,
+        };
         let (reader, key) = open_unlocked(self.signer.key.as_deref(), ledger.notes)?;
         Ok(RemoteGateway::open(&ledger.node, &peer, reader, key, self.committee.as_deref()).await?)
     }
@@ -125,7 +133,7 @@ pub(super) async fn read(registry: &Path, args: ReadArgs, output: Output) -> Res
     let ledger = args.gateway.signer.read(Some(registry), output).await?;
     let grant = IdKind::Grant.resolve_some(args.grant.as_ref(), &ledger.node).await?;
     let device = args.select_device(&ledger, grant).await?;
-    let gateway = args.gateway.open(registry, &ledger).await?;
+    let gateway = args.gateway.open(registry, &ledger, device).await?;
     let ReadArgs { stream, from: next, follow, .. } = args;
     let query = ChunkQuery { grant, stream: stream.clone(), next, follow };
     let mut reader = ChunkReader::open(gateway.into(), device, query, output.notes()).await?;
@@ -291,7 +299,7 @@ async fn ask_gateway(
     query: TokenQuery,
     output: Output,
 ) -> Result<(), Failure> {
-    let gateway = args.open(registry, ledger).await?;
+    let gateway = args.open(registry, ledger, device).await?;
     let token = match gateway.connect(device, Query::Token(query.clone())).await {
         Err(AccessClientError::Denied(Denial::Malformed)) => {
             return Err(Failure::new(Exit::Refused, "this gateway issues no query tokens")
@@ -330,7 +338,7 @@ pub(super) async fn receipts(
     let ledger = args.gateway.signer.read(Some(registry), output).await?;
     let is_fleet = args.device == FLEET_STREAM && ledger.names.address(FLEET_STREAM).is_none();
     let device = if is_fleet { FLEET_DEVICE } else { ledger.account(&args.device).await? };
-    let gateway = args.gateway.open(registry, &ledger).await?;
+    let gateway = args.gateway.open(registry, &ledger, device).await?;
     let streams = stream_names(&ledger, device).await?;
     // A root of a later commit can cover receipts that the gateway writes after the request.
     let commit = ledger.node.network().await?.last_commit.index;

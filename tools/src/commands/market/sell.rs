@@ -202,6 +202,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     settings.key.clone_from(&args.context.key);
     settings.devices = Some(args.registry.devices.clone());
     let client = open_client(settings, output)?;
+    // A stream is for sale from its first final batch on.
+    client.internal().flush_site().await;
     let names_input = args.csv.is_some() || args.telemetry || args.stdin.is_some();
     let is_named = names_input || args.from_stream.is_some();
     if let Some(filter) = wildcard_filter(&args.stream).filter(|_| !is_named) {

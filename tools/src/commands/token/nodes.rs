@@ -9,15 +9,19 @@ use weft_node::NodeSettings;
 
 use crate::{args::environment, failure::Failure};
 
+/// The folder of `weft dev`.
+pub(super) const DEV_FOLDER: &str = "weft-dev";
+
 const NEXT: &str = "select the folder of `weft dev` or `weft init` with --dir DIR, or one node \
                     with --config FILE or --data-dir DIR";
 
 #[derive(Debug, clap::Args)]
 #[group(multiple = false)]
 pub(super) struct NodeSelection {
-    /// Folder of `weft dev` or `weft init`: selects all its nodes
-    #[arg(long, value_name = "DIR", default_value = "weft-dev")]
-    dir: PathBuf,
+    /// Folder of `weft dev` or `weft init`: selects all its nodes [default: your site, or else
+    /// weft-dev]
+    #[arg(long, value_name = "DIR")]
+    dir: Option<PathBuf>,
     /// Configuration file of one node
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
@@ -27,6 +31,11 @@ pub(super) struct NodeSelection {
 }
 
 impl NodeSelection {
+    /// Whether no flag selects a node.
+    pub(super) const fn is_empty(&self) -> bool {
+        self.dir.is_none() && self.config.is_none() && self.data_dir.is_none()
+    }
+
     /// Returns the data directories of the selected nodes; at least one.
     pub(super) fn data_dirs(&self) -> Result<Vec<PathBuf>, Failure> {
         let dirs = match (&self.config, &self.data_dir) {
@@ -34,7 +43,7 @@ impl NodeSelection {
                 vec![NodeSettings::load(Some(file), environment(), &[])?.released.node.data_dir]
             }
             (None, Some(dir)) => vec![dir.clone()],
-            (None, None) => network_dirs(&self.dir)?,
+            (None, None) => network_dirs(self.dir.as_deref().unwrap_or(DEV_FOLDER.as_ref()))?,
         };
         let is_of_node = |dir: &Path| dir.join("store").exists() || dir.join("node.key").exists();
         if let Some(dir) = dirs.iter().find(|dir| !is_of_node(dir)) {

@@ -31,7 +31,7 @@ use weft_sdk::{
     devices::{Session, registry::RegistryAccess},
     ids::IdKind,
     key_source,
-    private::gateway::{RemoteGateway, local_endpoint},
+    private::gateway::{RemoteGateway, default_endpoint},
 };
 use weft_text::{
     format::{quote, until_text},
@@ -97,7 +97,7 @@ pub(super) async fn share(
     let stream = partner.stream.clone();
     let gateway = match args.to {
         Some(_) => registry.reader_endpoint(registry.socket().await?, &advertiser).to_string(),
-        None => local_endpoint(registry.location())?.to_string(),
+        None => default_endpoint(registry.location(), None).await?.to_string(),
     };
     let partners = [(name.clone(), partner)].into();
     registry.change(company, DeviceChange { partners, ..DeviceChange::default() }).await?;
@@ -214,7 +214,10 @@ pub(super) async fn follow(
         Failure::usage(format!("grant {grant} names no single stream of a company"))
             .next("ask the other company for the line that `weft trace share` prints")
     })?;
-    let endpoint = args.gateway.clone().map_or_else(|| local_endpoint(file), Ok)?;
+    let endpoint = match &args.gateway {
+        Some(endpoint) => endpoint.clone(),
+        None => default_endpoint(file, None).await?,
+    };
     let (reader, key) = open_unlocked(Some(&args.key), output.notes())?;
     let gateway = RemoteGateway::open(&node, &endpoint, reader, key, None).await?;
     // A query beyond the end tests the access, and releases nothing.

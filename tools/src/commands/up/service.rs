@@ -1,12 +1,17 @@
 //! `weft up --service`: prepares the site of the system, and lets systemd run it.
 //!
-//! The first start happens here, so its errors appear in the terminal and no ticket stays in a unit.
+//! The first start happens here, so its errors appear in the terminal, and no unit has a ticket.
 
 use std::{path::Path, process::Command, time::Duration};
 
-use tokio::time::{Instant, sleep};
+use tokio::{
+    runtime::Builder,
+    task::spawn_blocking,
+    time::{Instant, sleep},
+};
+use weft_sdk::Error;
 use weft_site::{
-    Folder, StartOptions,
+    Folder, Prepared, StartOptions,
     finder::{SERVICE_FOLDER, status_of},
 };
 
@@ -23,10 +28,7 @@ pub(super) async fn start(options: StartOptions, output: Output) -> Result<(), F
     require_service_folder()?;
     let was_running = status_of(folder.path()).await.is_ok();
     systemctl(&["stop"])?;
-    let lock = folder.lock()?;
-    let prepared = weft_site::prepare(&folder, options).await;
-    folder.give_files_to_owner()?;
-    drop(lock);
+    let prepared = prepare_as_owner(&folder, options).await;
     // A refused flag must not leave the sensors without their site.
     if prepared.is_ok() || was_running {
         // Earlier failures would count against the limit of starts. This fails if there were none.
@@ -54,6 +56,19 @@ pub(super) async fn start(options: StartOptions, output: Output) -> Result<(), F
             _ => sleep(POLL).await,
         }
     }
+}
+
+async fn prepare_as_owner(folder: &Folder, options: StartOptions) -> Result<Prepared, Failure> {
+    let folder = folder.clone();
+    let prepare = move || {
+        folder.as_owner(|| {
+            let _lock = folder.lock()?;
+            // The threads of the program's runtime have the rights of root.
+            let runtime = Builder::new_current_thread().enable_all().build();
+            runtime.map_err(Error::failed)?.block_on(weft_site::prepare(&folder, options))
+        })
+    };
+    Ok(spawn_blocking(prepare).await.map_err(Error::failed)??)
 }
 
 /// The package creates the folder, with the user of the service as its owner.

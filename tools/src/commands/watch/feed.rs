@@ -2,10 +2,13 @@
 //!
 //! Invariant: a ledger time is passed on only after all readings up to its commit.
 //!
+//! The private readings of the user's site come from that site at their arrival, and not again from
+//! the ledger. So their limits are also checked while the ledger stands still.
+//!
 //! Only a first start fails for an error of the node. Later the feed tries again, and the alarms
 //! report the outage, so that the receiver of a webhook learns of an expired token or Grant too.
 
-use std::{collections::BTreeSet, convert::Infallible, time::Duration};
+use std::{collections::BTreeSet, convert::Infallible, future::pending, time::Duration};
 
 use tokio::{
     sync::mpsc::{Receiver, Sender, channel},
@@ -19,11 +22,11 @@ use weft_sdk::{
 };
 
 use super::{
-    alarms::{Input, LedgerTime, SERIES_MAX, Sample},
+    alarms::{Input, LedgerTime, Rules, SERIES_MAX, Sample},
     report::Sensor,
-    state::{Definition, Position, State},
+    state::{Definition, Place, Position, State},
 };
-use crate::{failure::Failure, output::Output};
+use crate::{failure::Failure, output::Output, time::now_ms};
 
 /// Inputs that wait for the watcher.
 const INPUTS_MAX: usize = 256;
@@ -43,7 +46,8 @@ pub(super) struct Feed {
     definition: Definition,
     /// The position after the last input.
     position: Option<Position>,
-    inputs: Sender<(Input, Position)>,
+    site_position: Option<String>,
+    inputs: Sender<(Input, Place)>,
     /// The cause of the present outage, which the user knows.
     cause: Option<String>,
     output: Output,
@@ -56,11 +60,22 @@ impl Feed {
         share: Option<Share>,
         state: &State,
         output: Output,
-    ) -> (Self, Receiver<(Input, Position)>) {
+    ) -> (Self, Receiver<(Input, Place)>) {
         let (inputs, receiver) = channel(INPUTS_MAX);
         let definition = state.definition.clone();
         let position = state.position.clone();
-        (Self { client, share, definition, position, inputs, cause: None, output }, receiver)
+        let site_position = state.site_position.clone();
+        let feed = Self {
+            client,
+            share,
+            definition,
+            position,
+            site_position,
+            inputs,
+            cause: None,
+            output,
+        };
+        (feed, receiver)
     }
 
     /// Sends inputs until a failure that ends the watch.
@@ -101,7 +116,10 @@ impl Feed {
         options.issuer.clone_from(&self.definition.issuer);
         options.share.clone_from(&self.share);
         options.series = self.selector(self.definition.fields.clone());
-        let follower = self.client.follow(&self.definition.stream, &options).await?;
+        let site_after = resumed.as_ref().and(self.site_position.clone());
+        let stream = &self.definition.stream;
+        let (follower, site) =
+            self.client.internal().follow_live(stream, &options, site_after).await?;
         let subject = self.definition.subject();
         if resumed.is_none() {
             let newest = self.newest().await?;
@@ -112,7 +130,30 @@ impl Feed {
         } else if self.cause.is_none() {
             self.output.note(&format!("watching {subject}; continuing from the state file"));
         }
-        self.relay(follower, position, &options.series).await
+        let rules = self.definition.rules.clone();
+        let inputs = self.inputs.clone();
+        let mut site_position = None;
+        let from_site = async {
+            let Some(mut site) = site else { return pending().await };
+            // The first input has only the position, so that a restart continues from there.
+            let mut samples = Vec::new();
+            loop {
+                let after = site.position().to_owned();
+                let input = (Input::Live(samples), Place::Site(after.clone()));
+                inputs.send(input).await.map_err(Failure::failed)?;
+                site_position = Some(after);
+                let readings = site.next().await?.into_iter();
+                let series = &options.series;
+                let sample = |stream, decoded| live_sample(stream, &decoded, series, &rules);
+                samples = readings.filter_map(|it| sample(it.stream, it.decoded)).collect();
+            }
+        };
+        let ended = tokio::select! {
+            ended = self.relay(follower, position, &options.series) => ended,
+            ended = from_site => ended,
+        };
+        self.site_position = site_position.or(self.site_position.take());
+        ended
     }
 
     async fn relay(
@@ -129,7 +170,9 @@ impl Feed {
                 FollowEvent::Reading { reading, commit, committed } => {
                     position.cursor = reading.cursor;
                     let at = LedgerTime { commit, time: committed };
-                    if let Some(sample) = self.sample(reading.stream, &reading.decoded, selector) {
+                    let rules = &self.definition.rules;
+                    if let Some(sample) = sample(reading.stream, &reading.decoded, selector, rules)
+                    {
                         self.send(Input::Reading(at, sample), &position).await?;
                     }
                 }
@@ -180,12 +223,19 @@ impl Feed {
     }
 
     async fn read_samples(&self, options: &ReadOptions) -> Result<Vec<Sample>, weft_sdk::Error> {
-        let mut readings = self.client.read(&self.definition.stream, options).await?;
+        let Definition { stream, rules, .. } = &self.definition;
+        let series = &options.series;
+        if let Some(readings) = self.client.internal().read_live(stream, options).await? {
+            let readings = readings.into_iter();
+            let live = readings.filter_map(|it| live_sample(it.stream, &it.decoded, series, rules));
+            return Ok(live.take(SERIES_MAX + 1).collect());
+        }
+        let mut readings = self.client.read(stream, options).await?;
         let mut samples = Vec::new();
         while samples.len() <= SERIES_MAX
             && let Some(reading) = readings.next().await?
         {
-            samples.extend(self.sample(reading.stream, &reading.decoded, &options.series));
+            samples.extend(sample(reading.stream, &reading.decoded, series, rules));
         }
         Ok(samples)
     }
@@ -194,29 +244,9 @@ impl Feed {
         SeriesSelector::new(self.definition.tags.clone(), fields)
     }
 
-    /// `None` if a limit needs a number and the reading has none, so that a sensor which sends only
-    /// errors becomes silent.
-    fn sample(
-        &self,
-        stream: String,
-        decoded: &Decoded,
-        selector: &SeriesSelector,
-    ) -> Option<Sample> {
-        let series = decoded.series();
-        let fields = series.fields.into_iter().filter(|field| selector.matches_field(&field.name));
-        let values =
-            Vec::from_iter(fields.filter_map(|field| Some((field.name, field.value.value?))));
-        let needs_number = self.definition.rules.limits().next().is_some();
-        let sensor = Sensor { stream, tags: series.tags };
-        (!needs_number || !values.is_empty()).then_some(Sample {
-            sensor,
-            time: decoded.time,
-            values,
-        })
-    }
-
     async fn send(&mut self, input: Input, position: &Position) -> Result<(), Failure> {
-        self.inputs.send((input, position.clone())).await.map_err(Failure::failed)?;
+        let place = Place::Ledger(position.clone());
+        self.inputs.send((input, place)).await.map_err(Failure::failed)?;
         self.position = Some(position.clone());
         if self.cause.take().is_some() {
             self.output.note("note: connected again");
@@ -229,6 +259,37 @@ impl Feed {
             self.output.note(&format!("note: {cause}; retrying"));
         }
     }
+}
+
+/// `None` if a limit needs a number and the reading has none, so that a sensor which sends only
+/// errors becomes silent.
+fn sample(
+    stream: String,
+    decoded: &Decoded,
+    selector: &SeriesSelector,
+    rules: &Rules,
+) -> Option<Sample> {
+    let series = decoded.series();
+    let fields = series.fields.into_iter().filter(|field| selector.matches_field(&field.name));
+    let values = Vec::from_iter(fields.filter_map(|field| Some((field.name, field.value.value?))));
+    if values.is_empty() && rules.limits().next().is_some() {
+        return None;
+    }
+    let sensor = Sensor { stream, tags: series.tags };
+    Some(Sample { sensor, time: decoded.time, values, arrived: None })
+}
+
+/// The sample of a reading from a site, which sends all series of a stream.
+fn live_sample(
+    stream: String,
+    decoded: &Decoded,
+    selector: &SeriesSelector,
+    rules: &Rules,
+) -> Option<Sample> {
+    if !selector.matches(decoded) {
+        return None;
+    }
+    Some(Sample { arrived: Some(now_ms()), ..sample(stream, decoded, selector, rules)? })
 }
 
 const fn ledger_time(mark: CommitMark) -> LedgerTime {

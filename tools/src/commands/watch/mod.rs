@@ -1,8 +1,8 @@
 //! `weft watch`: reports values beyond a limit, silent sensors, and their recovery.
 //!
 //! ```text
-//! node -> feed -> alarms -> state file with outbox -> output
-//!         timer -^                                 -> webhook, until it is accepted
+//! node, site -> feed -> alarms -> state file with outbox -> output
+//!               timer -^                                 -> webhook, until it is accepted
 //! ```
 
 mod alarms;

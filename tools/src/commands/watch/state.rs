@@ -43,6 +43,12 @@ pub(super) struct Position {
     pub(super) commit: Option<CommitMark>,
 }
 
+/// The place after an input, in the source of that input.
+pub(super) enum Place {
+    Ledger(Position),
+    Site(String),
+}
+
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct State {
     version: u32,
@@ -51,6 +57,9 @@ pub(super) struct State {
     pub(super) definition: Definition,
     /// `None` before the first start.
     pub(super) position: Option<Position>,
+    /// The place in the private readings of a site after which the watch continues.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) site_position: Option<String>,
     alarms: Alarms,
     /// The reports that are not printed yet, or not accepted by the webhook, with their numbers.
     pub(super) outbox: VecDeque<(u64, Report)>,
@@ -86,6 +95,7 @@ impl State {
             id: hex(&id),
             definition,
             position: None,
+            site_position: None,
             alarms: Alarms::default(),
             outbox: VecDeque::new(),
             reported: 0,

@@ -14,7 +14,7 @@ use tokio::{
 use super::{
     alarms::Input,
     feed::Feed,
-    state::{Position, State, Store},
+    state::{Place, State, Store},
 };
 use crate::{
     failure::Failure,
@@ -53,7 +53,7 @@ impl Watcher {
     pub(super) async fn run(
         mut self,
         feed: Feed,
-        inputs: Receiver<(Input, Position)>,
+        inputs: Receiver<(Input, Place)>,
         webhook: Option<&Webhook>,
     ) -> Result<(), Failure> {
         let ended = tokio::select! {
@@ -74,7 +74,7 @@ impl Watcher {
 
     async fn serve(
         &mut self,
-        mut inputs: Receiver<(Input, Position)>,
+        mut inputs: Receiver<(Input, Place)>,
         webhook: Option<&Webhook>,
     ) -> Result<(), Failure> {
         let mut timer = interval(TICK);
@@ -96,9 +96,12 @@ impl Watcher {
                     self.state.outbox.pop_front();
                     self.is_changed = true;
                 }
-                Some((input, position)) = inputs.recv(), if has_room => {
+                Some((input, place)) = inputs.recv(), if has_room => {
                     self.state.handle(&input);
-                    self.state.position = Some(position);
+                    match place {
+                        Place::Ledger(position) => self.state.position = Some(position),
+                        Place::Site(position) => self.state.site_position = Some(position),
+                    }
                 }
             }
         }

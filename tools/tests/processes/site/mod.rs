@@ -1,6 +1,8 @@
 //! Sites: `weft up` with its owner, its sensors and its partners, each site with a home of its own.
 
+mod backup;
 mod kills;
+mod owner;
 mod partners;
 mod readings;
 

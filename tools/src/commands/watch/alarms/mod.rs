@@ -44,6 +44,8 @@ pub(super) struct Sample {
     pub(super) sensor: Sensor,
     pub(super) time: u64,
     pub(super) values: Vec<(String, f64)>,
+    /// The time of this machine, for a reading that did not come through the ledger.
+    pub(super) arrived: Option<u64>,
 }
 
 #[derive(Clone, Debug)]
@@ -52,6 +54,8 @@ pub(super) enum Input {
     Start(LedgerTime, Vec<Sample>),
     /// A reading of this commit.
     Reading(LedgerTime, Sample),
+    /// The readings of a message that a site has acknowledged.
+    Live(Vec<Sample>),
     /// No reading up to this commit is left.
     Progress(LedgerTime),
     /// So many milliseconds have passed on this machine.
@@ -99,6 +103,8 @@ impl Alarms {
                 reports.extend(self.sensors.expire(&clock, rules));
                 reports.extend(self.take(std::slice::from_ref(sample), &clock, rules));
             }
+            Input::Live(samples) if samples.is_empty() => {}
+            Input::Live(samples) => reports.extend(self.take(samples, &clock, rules)),
             Input::Progress(at) if at.commit > clock.ledger.commit => {
                 reports.extend(self.advance(&mut clock, *at));
             }

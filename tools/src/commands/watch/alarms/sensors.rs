@@ -162,8 +162,8 @@ impl Check {
 
 /// The time of a reading, or of its arrival if its clock is ahead. A wrong clock must not make the
 /// following readings late.
-const fn rank(sample: &Sample, clock: &Clock) -> u64 {
-    let now = clock.ledger.time;
+fn rank(sample: &Sample, clock: &Clock) -> u64 {
+    let now = clock.ledger.time.max(sample.arrived.unwrap_or(0));
     if sample.time > now.saturating_add(AHEAD_MAX_MS) { now } else { sample.time }
 }
 

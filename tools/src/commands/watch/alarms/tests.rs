@@ -25,7 +25,7 @@ fn at(second: i64) -> LedgerTime {
 
 fn sample(room: &str, second: i64, value: f64) -> Sample {
     let sensor = Sensor { stream: "air".into(), tags: [("room", room)].into_iter().collect() };
-    Sample { sensor, time: at(second).time, values: vec![("t".into(), value)] }
+    Sample { sensor, time: at(second).time, values: vec![("t".into(), value)], arrived: None }
 }
 
 fn reading(second: i64, value: f64) -> Input {

@@ -1,0 +1,112 @@
+//! The context of a site suffices for its owner: tokens, alarms, sales, links and governance.
+
+use super::*;
+
+/// Starts a command of the owner that keeps running.
+fn start(site: &TestSite, line: &str) -> Process {
+    let words = Vec::from_iter(line.split_whitespace().chain(["--json"]));
+    Process::start(site.home.path(), words[0], &words)
+}
+
+fn get(site: &TestSite, path: &str, token: &str) -> (u16, String) {
+    site.http("GET", path, token, "").unwrap()
+}
+
+#[test]
+fn the_owner_issues_tokens_watches_and_sells_without_a_flag() {
+    let site = TestSite::start("");
+    let vault = site.add_sensor("vault");
+    site.publish(&vault, "3.5");
+
+    let series = "/v1/series?stream=vault/temp";
+    let token = site.value("token new grafana --read vault/*");
+    let token = token["token"].as_str().unwrap();
+    assert!(get(&site, series, token).1.contains("3.5"));
+    assert_eq!(site.value("token list")["name"], "grafana");
+    site.run("token remove grafana").ok();
+    assert_eq!(get(&site, series, token).0, 401);
+
+    let watch = start(&site, "watch vault/temp --above 3 --recover-after 0s");
+    assert_eq!(watch.json()["value"], 3.5);
+    site.publish(&vault, "2.5");
+    assert_eq!(watch.json()["event"], "recovery");
+
+    let seller = start(&site, "market sell vault/temp --price 1 --listen 127.0.0.1:0 --no-http");
+    let offer = seller.json();
+    let buyer = TestSite::stopped();
+    buyer.run("key new buyer.key").ok();
+    let flags = format!("--key buyer.key --node http://127.0.0.1:{}", site.port);
+    let address = buyer.value(&format!("address {flags}"));
+    site.run(&format!("send {} 50000", address["address"].as_str().unwrap())).ok();
+    let offer = offer["offer"].as_str().unwrap();
+    let bought = buyer.run(&format!("market buy {offer} --max 1000 --from 0 --limit 1 {flags}"));
+    assert!(bought.ok().contains("3.5"));
+    assert!(site.run("grant receipts vault").ok().contains("vault/temp"));
+
+    // The gateway's batch has the name of the offered stream, but another issuer.
+    let batch = site.value("grant read vault/temp");
+    let proof = format!("/v1/proofs/{}?protocol=8", batch["batch"].as_str().unwrap());
+    assert_eq!(get(&site, &proof, "").0, 401);
+}
+
+#[test]
+fn a_link_opens_only_the_final_readings_of_its_own_grant() {
+    let site = TestSite::start("");
+    let freezer = site.add_sensor("freezer");
+    let vault = site.add_sensor("vault");
+    site.publish(&freezer, "11.25");
+    let link = site.value("share freezer --link --until 3d");
+    site.value("share vault --link --since 1d");
+    let (_, secret) = link["url"].as_str().unwrap().split_once('#').unwrap();
+    site.publish(&freezer, "22.25");
+    site.publish(&vault, "33.25");
+    site.flush();
+
+    let series = "/site/v1/guest/series?stream=*";
+    let shown = get(&site, series, secret).1;
+    assert!(shown.contains("22.25") && !shown.contains("11.25"), "{shown}");
+    assert!(!shown.contains("vault"), "{shown}");
+    assert_eq!(get(&site, series, "").0, 401);
+    assert!(!has_text(&site.folder(), secret));
+    let grant = link["grants"][0].as_str().unwrap();
+    assert!(site.run("grant receipts freezer --json").ok().contains(grant));
+
+    site.run(&format!("share freezer --with {} --end", link["partner"].as_str().unwrap())).ok();
+    assert_eq!(get(&site, series, secret).0, 401);
+    assert_eq!(site.value("share")["device"], "vault");
+}
+
+#[test]
+fn a_partner_becomes_a_validator_and_an_end_needs_no_ledger() {
+    let acme = TestSite::start("--name acme");
+    let mut carrier = acme.add_partner("carrier", "");
+    let freezer = acme.add_sensor("freezer");
+    acme.run("command define freezer open").ok();
+    let share = acme.value("share freezer --with carrier --commands");
+    acme.publish(&freezer, "4.5");
+    acme.flush();
+    let grant = share["grants"][1].as_str().unwrap();
+    carrier.await_output("share", "freezer");
+    let token = carrier.value(&format!("grant token {grant} --private freezer/*"));
+    let token = token["token"].as_str().unwrap();
+    acme.run("committee add carrier --yes").ok();
+    acme.await_output("committee", "2 validators");
+
+    let watch = start(&acme, "watch freezer/temp --above 4 --recover-after 0s");
+    assert_eq!(watch.json()["event"], "alarm");
+    carrier.kill();
+    let series = "/v1/series?stream=freezer/temp";
+    assert_eq!(get(&acme, series, token).0, 200);
+    acme.run("share freezer --end").ok();
+    assert_eq!(get(&acme, series, token).0, 403);
+    acme.publish(&freezer, "1.5");
+    assert_eq!(watch.json()["event"], "recovery");
+
+    carrier.up("");
+    acme.await_output("status", "up to date");
+    let proposal = acme.value("committee remove carrier --yes");
+    let proposal = proposal["proposal"].as_str().unwrap();
+    carrier.await_output("network proposals --json", proposal);
+    carrier.run(&format!("committee approve {proposal} --yes")).ok();
+    acme.await_output("committee", "1 validator,");
+}
