@@ -98,7 +98,14 @@ fn one_ticket_adds_a_partner_who_reads_only_the_shared_sensor() {
     let batch = acme.value("read vault/temp --sealed");
     let of_owner = walk(&acme, &acme.login(), &batch);
     assert_eq!(of_owner, ["/query", "/site/v1/readings/search", "/v1/series"]);
-    for token in ["", &freezer.token, &vault.token, &carrier.login(), &ticket] {
+    let link = acme.value("share freezer --link --since 1h");
+    let (_, guest) = link["url"].as_str().unwrap().split_once('#').unwrap();
+    let (_, shown) = acme.http("GET", "/site/v1/guest/series?stream=*", guest, "").unwrap();
+    assert!(shown.contains("-18.5"), "{shown}");
+    let grant = carrier.value("share")["grants"][0].as_str().unwrap().to_owned();
+    let partner = carrier.value(&format!("grant token {grant} --private *"));
+    let partner = partner["token"].as_str().unwrap();
+    for token in ["", &freezer.token, &vault.token, guest, partner, &carrier.login(), &ticket] {
         assert_eq!(walk(&acme, token, &batch), [""; 0]);
     }
     assert_eq!(walk(&carrier, &carrier.login(), &batch), [""; 0]);
