@@ -31,7 +31,9 @@ fn the_owner_issues_tokens_watches_and_sells_without_a_flag() {
     site.publish(&vault, "2.5");
     assert_eq!(watch.json()["event"], "recovery");
 
-    let seller = start(&site, "market sell vault/temp --price 1 --listen 127.0.0.1:0 --no-http");
+    site.flush();
+    let sale = "market sell vault/temp --from-stream vault/temp --price 1";
+    let seller = start(&site, &format!("{sale} --listen 127.0.0.1:0 --no-http"));
     let offer = seller.json();
     let buyer = TestSite::stopped();
     buyer.run("key new buyer.key").ok();
@@ -45,7 +47,7 @@ fn the_owner_issues_tokens_watches_and_sells_without_a_flag() {
 
     // The gateway's batch has the name of the offered stream, but another issuer.
     let batch = site.value("grant read vault/temp");
-    let proof = format!("/v1/proofs/{}?protocol=8", batch["batch"].as_str().unwrap());
+    let proof = format!("/v1/proofs/{}?protocol=8", batch["body"].as_str().unwrap());
     assert_eq!(get(&site, &proof, "").0, 401);
 }
 
