@@ -63,6 +63,11 @@ pub async fn download(site: &SiteClient, file: &Path) -> Result<WrittenBackup, E
         }
     }
     let manifest = draft.check().map_err(|_| cut())?;
+    // The restore of another kind writes to the paths that the file names.
+    if manifest.kind != KIND || manifest.places.len() != 1 {
+        return Err(Error::failed("the download is not the backup of a site")
+            .next("check the program that runs the site; no file was changed"));
+    }
     draft.require_outside(&manifest)?;
     let bytes = draft.finish()?;
     let last = LastBackup { time: manifest.time };

@@ -43,6 +43,17 @@ impl Folder {
         std::path::absolute(path).map(Self).map_err(|error| cannot_use(path, &error))
     }
 
+    /// The folder of the system service. The package creates it, with the user of the service as
+    /// its owner.
+    pub fn of_service() -> Result<Self, Error> {
+        let path = Path::new(finder::SERVICE_FOLDER);
+        path.read_dir().map_err(|error| {
+            Error::usage(format!("cannot use {}: {error}", path.display()))
+                .next("install the Debian package of weft, and run this with sudo")
+        })?;
+        Self::at(path)
+    }
+
     pub fn path(&self) -> &Path {
         &self.0
     }
@@ -102,23 +113,23 @@ impl Folder {
     /// Refuses to run the site of another user as root.
     pub fn require_own(&self) -> Result<(), Error> {
         #[cfg(target_os = "linux")]
-        if self.settings().exists() && self.other_owner().is_some() {
-            let cause = format!("the site in {} belongs to another user", self.0.display());
-            return Err(Error::usage(cause)
-                .next("start it as that user; for the system service, run `weft up --service`"));
+        if self.other_owner().is_some() {
+            let cause = format!("{} belongs to another user", self.0.display());
+            return Err(Error::usage(cause).next(
+                "start the site as that user; for the system service, run `weft up --service`",
+            ));
         }
         Ok(())
     }
 
-    /// The user of the site, if this process runs as root and that user is another one.
+    /// The owner of the folder, if this process runs as root and that user is another one.
     #[cfg(target_os = "linux")]
     fn other_owner(&self) -> Option<Owner> {
         use std::os::unix::fs::MetadataExt as _;
 
         use rustix::process::{Gid, Uid, geteuid};
 
-        let found =
-            fs::symlink_metadata(self.settings()).or_else(|_| fs::metadata(&self.0)).ok()?;
+        let found = fs::metadata(&self.0).ok()?;
         let owner = Owner { user: Uid::from_raw(found.uid()), group: Gid::from_raw(found.gid()) };
         (geteuid().is_root() && !owner.user.is_root()).then_some(owner)
     }

@@ -133,7 +133,7 @@ fn require_network(folder: &Folder, network: &InvitingNetwork) -> Result<(), Err
     }
     let cause = format!("the site in {} has a network of its own", folder.path().display());
     Err(Error::usage(cause).next(
-        "two networks cannot merge; join from a further site with `weft up --dir DIR --join TICKET`",
+        "two networks cannot merge; join from a new site with `weft up --dir DIR --join TICKET`",
     ))
 }
 

@@ -29,7 +29,7 @@ const LEDGER_POLL: Duration = Duration::from_millis(200);
 /// The result of [`restore`].
 pub struct RestoredSite {
     pub place: RestoredPlace,
-    /// What the owner must know before the start, each with its next step.
+    /// Notes for the owner before the start, each with its next step.
     pub notes: Vec<String>,
 }
 
@@ -138,9 +138,14 @@ fn remove(path: &Path) -> Result<(), Error> {
 /// bodies of the lost site, and the gateway can continue above them.
 pub(crate) async fn await_ledger(site: &Site) {
     let start = machine_time().as_millis();
+    let mut first_index = None;
     while site.access.get().is_behind {
-        let network = site.node_client().network().await;
-        if network.is_ok_and(|network| network.last_commit.time > start) {
+        // The time alone would not do on a machine whose clock is behind.
+        if !weft_node::copy::is_unchecked(&site.plan.folder.node())
+            && let Ok(network) = site.node_client().network().await
+            && network.last_commit.index > *first_index.get_or_insert(network.last_commit.index)
+            && network.last_commit.time > start
+        {
             let updated = site.access.update(|access| Ok(std::mem::take(&mut access.is_behind)));
             let Err(error) = updated else { return };
             tracing::debug!(%error, "the gateway still waits");

@@ -1,4 +1,4 @@
-//! The running site: its node, its gateway and the owner's client, as the routes and tasks see them.
+//! The running site: its node, its gateway and the owner's client, for the routes and tasks.
 
 use std::{
     path::PathBuf,
@@ -81,7 +81,7 @@ pub struct Site {
     parts: OnceLock<GatewayParts>,
 }
 
-/// What a site has once its gateway runs.
+/// The parts of a site that exist once its gateway runs.
 pub(crate) struct GatewayParts {
     pub(crate) live: LiveReadings,
     pub(crate) queue: QueueHandle,

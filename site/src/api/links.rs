@@ -6,7 +6,7 @@ use std::{slice, sync::Arc};
 
 use axum::{Json, extract::State};
 use weft_client::host::machine_time;
-use weft_core::address::Address;
+use weft_core::{address::Address, digest::BodyId};
 use weft_sdk::{
     Error, NewGrant,
     account::address_of,
@@ -16,7 +16,7 @@ use weft_sdk::{
 use super::{
     Answer, JsonBody, ROOT,
     readings::prove_waiting,
-    shares::{end_grants, find_device, grants_to, group, time_as_text},
+    shares::{end_grants, find_device, time_as_text},
 };
 use crate::{
     access::Link,
@@ -52,7 +52,8 @@ pub(super) async fn give(
     let mut grant = NewGrant::new(&address, guest).with_read(format!("{device}/*"));
     grant.since = (since > 0).then(|| time_as_text(since));
     grant.until = until.map(time_as_text);
-    let id = site.client.grant(&grant).await?.id.to_string();
+    let granted = site.client.grant(&grant).await?.id;
+    let id = granted.to_string();
     let link = Link { secret: secret.hash(), until };
     let stored = site.access.update(|access| {
         access.exempt(slice::from_ref(&id));
@@ -69,7 +70,7 @@ pub(super) async fn give(
     let share = ListedShare {
         device,
         address,
-        partner: name_of(&id),
+        partner: name_of(&granted),
         received: false,
         link: true,
         suspended: false,
@@ -81,24 +82,13 @@ pub(super) async fn give(
     Ok(Json(NewLink { share, url }))
 }
 
-/// One share per Grant to the guest account, also if a crash has lost the hash of its secret.
-pub(super) async fn list(site: &Site) -> Result<Vec<ListedShare>, Error> {
-    let Some(guest) = guest_account(site)? else { return Ok(Vec::new()) };
-    let mut links = Vec::new();
-    for grant in grants_to(site, &guest.text(site.plan.kind)).await? {
-        let name = name_of(&grant.id.to_string());
-        let shares = group(site, slice::from_ref(&grant), &site.owner, &name).await?;
-        links.extend(shares.into_iter().map(|share| ListedShare { link: true, ..share }));
-    }
-    Ok(links)
-}
-
 /// `None` before the first link.
 pub(super) fn guest_account(site: &Site) -> Result<Option<Address>, Error> {
     let key = site.plan.folder.guest_key();
     key.exists().then(|| address_of(Some(&key))).transpose()
 }
 
-fn name_of(grant: &str) -> String {
-    format!("{NAME_PREFIX}{grant:.8}")
+/// A link has a name also if a crash has lost the hash of its secret.
+pub(super) fn name_of(grant: &BodyId) -> String {
+    format!("{NAME_PREFIX}{:.8}", grant.to_string())
 }

@@ -11,11 +11,13 @@ use axum::{
 use serde::Deserialize;
 use tokio::time::timeout;
 use weft_client::host::{
+    ClientError, MarketPage,
+    devices::GrantInfo,
     machine_time,
     time_text::{self, TimeZone},
 };
 use weft_core::{
-    device::{Actions, Grant, GrantState},
+    device::{Actions, Grant, GrantState, Receiver},
     time::Time,
 };
 use weft_registry::{DeviceFiles, DeviceRecord, parse_address};
@@ -42,7 +44,7 @@ const REVOCATION_TIME: Duration = Duration::from_secs(20);
 #[serde(deny_unknown_fields)]
 pub(super) struct EndParams {
     device: String,
-    /// The name of a partner or of a link.
+    /// The name of a partner or of a link, or the address of another receiver.
     with: Option<String>,
     /// Whether only links end.
     #[serde(default)]
@@ -121,12 +123,10 @@ pub(super) async fn give(
 pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedShare>> {
     let access = site.access.get();
     let received = grants_to(&site, &site.owner).await?;
-    let mut shares = Vec::new();
+    let mut shares = given(&site).await?;
     for (name, partner) in &access.partners {
-        shares.extend(given_to(&site, name, partner).await?);
         shares.extend(group(&site, &received, &partner.card.owner, name).await?);
     }
-    shares.extend(links::list(&site).await?);
     Ok(Json(shares))
 }
 
@@ -136,18 +136,14 @@ pub(super) async fn end(
 ) -> Answer<Changed<EndedShares>> {
     let Query(EndParams { device, with, link }) = params.map_err(Error::usage)?;
     let (record, address) = find_device(&site, &device)?;
-    let access = site.access.get();
-    let mut shares = links::list(&site).await?;
-    shares.retain(|share| with.as_ref().is_none_or(|with| *with == share.partner));
-    if let Some(name) = with.as_deref().filter(|name| !name.starts_with(links::NAME_PREFIX)) {
-        access.partner(name)?;
-    }
-    for (name, partner) in &access.partners {
-        if !link && with.as_ref().is_none_or(|with| with == name) {
-            shares.extend(given_to(&site, name, partner).await?);
+    let mut shares = given(&site).await?;
+    if let Some(name) = with {
+        shares.retain(|share| share.partner == name);
+        if shares.is_empty() && !name.starts_with(links::NAME_PREFIX) {
+            site.access.get().partner(&name)?;
         }
     }
-    shares.retain(|share| share.address == address);
+    shares.retain(|share| share.address == address && (share.link || !link));
     if shares.is_empty() {
         let cause = format!("{} has no such share", record.name);
         return Err(Error::new(ErrorKind::NotFound, cause).next("`weft share` lists all").into());
@@ -207,6 +203,35 @@ pub(super) async fn end_partner(
     end_all(site, shares).await
 }
 
+/// All shares of the site's devices. A receiver without a name appears with its address, such as a
+/// partner that has joined after the backup from which the site was restored.
+async fn given(site: &Site) -> Result<Vec<ListedShare>, Error> {
+    let node = site.node_client();
+    let page =
+        async |after: Option<String>| node.grants_by(&site.owner, after.as_deref(), PAGE).await;
+    let guest = links::guest_account(site)?;
+    let access = site.access.get();
+    let mut by_name = BTreeMap::<_, Vec<_>>::new();
+    for grant in in_force(site, page).await? {
+        let name = match &grant.rights.receiver {
+            Receiver::Account(to) if Some(to.address) == guest => links::name_of(&grant.id),
+            Receiver::Account(to) => {
+                let address = to.address.text(site.plan.kind);
+                let partner = access.partners.iter().find(|(_, it)| it.card.owner == address);
+                partner.map_or(address, |(name, _)| name.clone())
+            }
+            Receiver::Anyone => "(anyone)".to_owned(),
+            _ => "(a group)".to_owned(),
+        };
+        by_name.entry(name).or_default().push(grant);
+    }
+    let mut shares = Vec::new();
+    for (name, grants) in by_name {
+        shares.extend(group(site, &grants, &site.owner, &name).await?);
+    }
+    Ok(shares)
+}
+
 /// The shares of the site's devices with one partner.
 pub(super) async fn given_to(
     site: &Site,
@@ -217,12 +242,19 @@ pub(super) async fn given_to(
 }
 
 /// The Grants in force to `receiver`.
-pub(super) async fn grants_to(site: &Site, receiver: &str) -> Result<Vec<Grant>, Error> {
+async fn grants_to(site: &Site, receiver: &str) -> Result<Vec<Grant>, Error> {
     let node = site.node_client();
+    let page = async |after: Option<String>| node.grants_to(receiver, after.as_deref(), PAGE).await;
+    in_force(site, page).await
+}
+
+async fn in_force<F: Future<Output = Result<MarketPage<GrantInfo>, ClientError>>>(
+    site: &Site,
+    page: impl Fn(Option<String>) -> F,
+) -> Result<Vec<Grant>, Error> {
     let access = site.access.get();
     let now = machine_time();
     let mut grants = Vec::new();
-    let page = async |after: Option<String>| node.grants_to(receiver, after.as_deref(), PAGE).await;
     for_each(page, |info| {
         let grant = info.decoded();
         let has_ended = grant.expiry.is_some_and(|expiry| expiry <= now)
@@ -237,7 +269,7 @@ pub(super) async fn grants_to(site: &Site, receiver: &str) -> Result<Vec<Grant>,
 }
 
 /// Joins those of `grants` that `giver` gave to one share per device.
-pub(super) async fn group(
+async fn group(
     site: &Site,
     grants: &[Grant],
     giver: &str,
@@ -268,7 +300,7 @@ pub(super) async fn group(
             address,
             partner: partner.to_owned(),
             received,
-            link: false,
+            link: partner.starts_with(links::NAME_PREFIX),
             suspended: !received && grants.iter().any(|it| access.is_suspended(&it.id.to_string())),
             since: with(Actions::READ).map(start).min(),
             until: ends.collect::<Option<Vec<_>>>().and_then(|ends| ends.into_iter().max()),

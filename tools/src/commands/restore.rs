@@ -83,7 +83,7 @@ fn restore_site(
     let folder = Folder::at(&dir)?;
     let mut start = format!("weft up --dir {}", quote(folder.path().display()));
     if folder.path() == Path::new(SERVICE_FOLDER) {
-        super::up::require_service_folder()?;
+        Folder::of_service()?;
         "sudo weft up --service".clone_into(&mut start);
     }
     let restored = weft_site::restore::restore(backup, &folder, existing)?;

@@ -19,7 +19,6 @@ use weft_node::{Node, Setting, config::LogConfig};
 use weft_site::{Folder, Prepared, Site, SitePlan, StartOptions, finder};
 
 use self::banner::Banner;
-pub(crate) use self::service::require_service_folder;
 use crate::{
     args::parse_setting,
     failure::Failure,

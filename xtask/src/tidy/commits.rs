@@ -35,6 +35,7 @@ const PACKAGES: &[&str] = &[
     "node",
     "readme",
     "simulations",
+    "site",
     "storage",
     "testing",
     "tls",

@@ -1,11 +1,12 @@
 //! Finder: the running site of this user or machine, for commands without a selected context.
 //!
-//! Invariant: the local login goes only to a port that the site holds at this moment. A command that
-//! selects a node, or runs beside another gateway, finds no site, and so works as it did before.
+//! Invariant: the local login goes only to a port that the site holds at this moment. A command
+//! that selects a node, or runs beside another gateway, finds no site.
 
 use std::{
     collections::BTreeSet,
-    env, fs, io,
+    env, fs,
+    io::{self, Read as _},
     path::{Path, PathBuf},
     sync::atomic::{AtomicBool, Ordering},
 };
@@ -39,6 +40,8 @@ pub const URL_FILE: &str = "site.url";
 
 /// File with the login of the users who can read the folder.
 pub const LOGIN_FILE: &str = "local.token";
+
+const LOGIN_BYTES_MAX: u64 = 1_024;
 
 static IS_OFF: AtomicBool = AtomicBool::new(false);
 
@@ -76,7 +79,7 @@ pub fn folders() -> Vec<PathBuf> {
 /// The context of the site in `folder`; `None` unless it runs and this user can read its login.
 pub fn context_of(folder: &Path) -> Option<Context> {
     let url = RunFile::read_local(&folder.join(URL_FILE))?;
-    let login = weft_durable::read_text(folder.join(LOGIN_FILE)).ok()?;
+    let login = read_login(&folder.join(LOGIN_FILE)).ok()?;
     Some(Context::of_site(&url, login.trim()))
 }
 
@@ -154,6 +157,21 @@ pub fn missing() -> Error {
             "start one with `weft up`, or log in with `weft login CODE`; omit --node and --devices",
         )
     })
+}
+
+/// Follows no link: root would send the login of another site to the port of this one.
+fn read_login(path: &Path) -> io::Result<String> {
+    let file = fs::File::open(path)?;
+    #[cfg(unix)]
+    {
+        use std::os::unix::fs::MetadataExt as _;
+
+        let identity = |found: fs::Metadata| (found.dev(), found.ino());
+        if identity(file.metadata()?) != identity(fs::symlink_metadata(path)?) {
+            return Err(io::ErrorKind::InvalidInput.into());
+        }
+    }
+    io::read_to_string(file.take(LOGIN_BYTES_MAX))
 }
 
 fn is_wanted() -> bool {

@@ -2,7 +2,7 @@
 //!
 //! The first start happens here, so its errors appear in the terminal, and no unit has a ticket.
 
-use std::{path::Path, process::Command, time::Duration};
+use std::{process::Command, time::Duration};
 
 use tokio::{
     runtime::Builder,
@@ -24,8 +24,7 @@ const UNIT: &str = "weft-site.service";
 const POLL: Duration = Duration::from_millis(200);
 
 pub(super) async fn start(options: StartOptions, output: Output) -> Result<(), Failure> {
-    let folder = Folder::at(Path::new(SERVICE_FOLDER))?;
-    require_service_folder()?;
+    let folder = Folder::of_service()?;
     let was_running = status_of(folder.path()).await.is_ok();
     systemctl(&["stop"])?;
     let prepared = prepare_as_owner(&folder, options).await;
@@ -69,14 +68,6 @@ async fn prepare_as_owner(folder: &Folder, options: StartOptions) -> Result<Prep
         })
     };
     Ok(spawn_blocking(prepare).await.map_err(Error::failed)??)
-}
-
-/// The package creates the folder, with the user of the service as its owner.
-pub(crate) fn require_service_folder() -> Result<(), Failure> {
-    Path::new(SERVICE_FOLDER).read_dir().map(drop).map_err(|error| {
-        Failure::usage(format!("cannot use {SERVICE_FOLDER}: {error}"))
-            .next("install the Debian package of weft, and run this with sudo")
-    })
 }
 
 fn systemctl(words: &[&str]) -> Result<(), Failure> {

@@ -76,6 +76,15 @@ fn a_link_opens_only_the_final_readings_of_its_own_grant() {
     site.run(&format!("share freezer --with {} --end", link["partner"].as_str().unwrap())).ok();
     assert_eq!(get(&site, series, secret).0, 401);
     assert_eq!(site.value("share")["device"], "vault");
+
+    // A Grant to an account that is no partner is listed and ended too.
+    site.run("key new other.key").ok();
+    let other = site.value("address --key other.key");
+    let other = other["address"].as_str().unwrap();
+    site.run(&format!("grant create freezer --read freezer/* --to {other}")).ok();
+    assert_eq!(site.value("share freezer")["partner"], other);
+    site.run("share freezer --end").ok();
+    assert_eq!(site.run("share freezer").ok(), "");
 }
 
 #[test]
