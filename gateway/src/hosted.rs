@@ -116,7 +116,7 @@ impl QueueHandle {
     }
 
     /// Ends the proof interval, and returns when the private readings of this moment are final.
-    /// That takes as long as the ledger stands still.
+    /// The call lasts as long as the ledger stands still.
     pub async fn flush(&self) -> Result<(), String> {
         let end = self.current.store().and_then(|store| store.next_id());
         let end = end.map_err(|error| error.to_string())?;

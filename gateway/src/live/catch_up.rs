@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, ops::Range};
 use weft_core::{device::AccountRef, time::Time};
 use weft_market::access::{ChunkMessages, PrivateStream};
 
-use super::{LiveReading, Wants, reader::LiveReader};
+use super::{LiveReading, StreamFilter, reader::LiveReader};
 use crate::{private::QueryError, queue::Content};
 
 /// Maximum size of the readings of a page, in bytes.
@@ -65,7 +65,7 @@ impl Window<(AccountRef, LiveReading)> {
 pub(super) fn read(
     reader: &LiveReader,
     numbers: &Range<u64>,
-    wants: &Wants,
+    filter: &StreamFilter,
 ) -> Result<Page, QueryError> {
     let mut window = Window::new(numbers.end);
     let first_new = reader.first_new()?;
@@ -75,7 +75,7 @@ pub(super) fn read(
             if entry.id.0 >= window.end {
                 break;
             }
-            if matches!(&entry.content, Content::Private { stream, .. } if wants(stream.as_str()))
+            if matches!(&entry.content, Content::Private { stream, .. } if filter(stream.as_str()))
                 && let Some((device, reading)) = reader.live.unproved(entry, first_new)
             {
                 window.add(device, reading);
@@ -83,7 +83,7 @@ pub(super) fn read(
         }
     }
     let scanner = &reader.scanner;
-    let chunks = final_chunks(reader, &(numbers.start..window.end), wants)?;
+    let chunks = final_chunks(reader, &(numbers.start..window.end), filter)?;
     for (first, ((stream, ChunkMessages { sequence, messages }), _)) in chunks.items {
         if first >= window.end {
             break;
@@ -109,12 +109,12 @@ pub(super) fn read(
 fn final_chunks(
     reader: &LiveReader,
     numbers: &Range<u64>,
-    wants: &Wants,
+    filter: &StreamFilter,
 ) -> Result<Window<(PrivateStream, ChunkMessages)>, QueryError> {
     let scanner = &reader.scanner;
     let mut window = Window::new(numbers.end);
     for stream in scanner.wait(scanner.store.streams())? {
-        if !wants(stream.name.as_str()) {
+        if !filter(stream.name.as_str()) {
             continue;
         }
         scanner.check_time()?;

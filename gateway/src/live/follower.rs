@@ -18,7 +18,7 @@ use tokio::{
 use weft_market::access::PrivateStream;
 
 use super::{
-    LiveError, LiveReading, LiveReadings, Wants,
+    LiveError, LiveReading, LiveReadings, StreamFilter,
     catch_up::{self, Page},
 };
 use crate::queue::{Arrival, Content};
@@ -29,7 +29,7 @@ const GROUP_MAX: usize = 64;
 /// The private readings of some streams, from a position on.
 pub struct LiveFollower {
     live: LiveReadings,
-    wants: Wants,
+    filter: StreamFilter,
     arrivals: Receiver<Arrival>,
     position: u64,
     /// The position after the `ready` readings.
@@ -53,7 +53,7 @@ impl LiveFollower {
     pub(super) fn open(
         live: LiveReadings,
         after: Option<u64>,
-        wants: Wants,
+        filter: StreamFilter,
     ) -> Result<Self, LiveError> {
         let queue = live.queue()?;
         let arrivals = queue.arrivals.subscribe();
@@ -62,7 +62,7 @@ impl LiveFollower {
         let position = after.map_or(end, |after| after.min(end));
         Ok(Self {
             live,
-            wants,
+            filter,
             arrivals,
             position,
             loaded: position,
@@ -109,7 +109,7 @@ impl LiveFollower {
                 let numbers = self.loaded..self.live.queue()?.arrivals.end();
                 self.is_behind = false;
                 if !numbers.is_empty() {
-                    let read = read_missed(self.live.clone(), numbers, self.wants.clone());
+                    let read = read_missed(self.live.clone(), numbers, self.filter.clone());
                     self.loading = Some(tokio::spawn(read));
                 }
             } else {
@@ -139,7 +139,7 @@ impl LiveFollower {
             if entry.id.0 >= page.end {
                 page.end = entry.id.0 + 1;
                 if let Content::Private { stream, .. } = &entry.content
-                    && (self.wants)(stream.as_str())
+                    && (self.filter)(stream.as_str())
                 {
                     page.readings.extend(self.live.unproved(Arc::unwrap_or_clone(entry), 0));
                 }
@@ -167,11 +167,11 @@ impl Drop for LiveFollower {
 async fn read_missed(
     live: LiveReadings,
     numbers: Range<u64>,
-    wants: Wants,
+    filter: StreamFilter,
 ) -> Result<Checked, LiveError> {
     let end = numbers.end;
     let page =
-        live.with_reader(move |reader| Ok(catch_up::read(reader, &numbers, &wants)?)).await?;
+        live.with_reader(move |reader| Ok(catch_up::read(reader, &numbers, &filter)?)).await?;
     let checked = check(live, page.unwrap_or(Page { readings: Vec::new(), end })).await?;
     Ok(Checked { has_more: checked.end < end, ..checked })
 }

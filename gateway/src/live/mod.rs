@@ -48,7 +48,7 @@ use crate::{
 const READS_MAX: usize = 2;
 
 /// Selects streams by their names.
-type Wants = Arc<dyn Fn(&str) -> bool + Send + Sync>;
+type StreamFilter = Arc<dyn Fn(&str) -> bool + Send + Sync>;
 
 /// One private message.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -172,14 +172,14 @@ impl LiveReadings {
         Ok(page.unwrap_or_default())
     }
 
-    /// Follows the streams that `wants` selects, after a [position](LiveReading::message) or from
+    /// Follows the streams that `filter` selects, after a [position](LiveReading::message) or from
     /// now on.
     pub async fn follow(
         &self,
         after: Option<u64>,
-        wants: Arc<dyn Fn(&str) -> bool + Send + Sync>,
+        filter: Arc<dyn Fn(&str) -> bool + Send + Sync>,
     ) -> Result<LiveFollower, LiveError> {
-        LiveFollower::open(self.clone(), after, wants)
+        LiveFollower::open(self.clone(), after, filter)
     }
 
     /// Returns the series of all private streams, for the node in this process.

@@ -42,8 +42,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         let issued = client.internal().new_login_code(name, args.host).await?;
         output.show(&issued, || issued.code.clone())?;
         output.note(&format!(
-            "note: `weft login CODE` with this code gives full access to the site and its money, as \
-             {}; it works once, until {}",
+            "note: `weft login CODE` with this code gives full access to the site and its money, \
+             as {}; it works once, until {}",
             issued.name,
             date(issued.until)
         ));

@@ -19,7 +19,8 @@ pub(crate) struct Args {
     /// Print a new link, with which anybody sees the device in a browser
     #[arg(long)]
     link: bool,
-    /// Also open the readings from this time on: a span such as 30d, or a time in UTC [default: now]
+    /// Also open the readings from this time on: a span such as 30d, or a time in UTC
+    /// [default: now]
     #[arg(long, value_name = "TIME", requires = "receiver", allow_hyphen_values = true)]
     since: Option<String>,
     /// End of the share: a span such as 3d, or a time in UTC [default: none]
@@ -80,7 +81,7 @@ async fn give(client: &Client, share: NewGrant, output: Output) -> Result<(), Fa
         format!(
             "shared    {device} with {partner}: {}{}\n\
              there     weft read '{}/{device}/#', once a reading of that time is proved\n\
-             needs     UDP port {} of this site, forwarded if {partner} is outside of your network\n\
+             needs     UDP port {} of this site, forwarded if {partner} is outside your network\n\
              end it    weft share {device} --with {partner} --end",
             share.period(),
             String::from_iter(commands),

@@ -135,7 +135,7 @@ fn cells(stream: &StreamSummary) -> [String; HEADER.len()] {
     ]
 }
 
-/// The ledger counts the batches of a private stream, so it knows no rate and no number of readings.
+/// The ledger counts the batches of a private stream, but not its readings or their rate.
 fn private_cells(name: &str, newest: &Decoded) -> [String; HEADER.len()] {
     let age = age(now_ms().saturating_sub(newest.time) / 1_000);
     let unknown = || "-".to_owned();

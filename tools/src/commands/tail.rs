@@ -41,8 +41,8 @@ pub(crate) struct Args {
     /// On a terminal: show times in the time zone of TZ or of this machine [default: UTC]
     #[arg(long)]
     local: bool,
-    /// At a site: print your private readings at their arrival, not after their proof; JSON then has
-    /// only time, stream and values [default: on for a terminal]
+    /// At a site: print your private readings at their arrival, not after their proof; JSON then
+    /// has only time, stream and values [default: on for a terminal]
     #[arg(long, conflicts_with_all = ["from", "issuer", "all_issuers", "share", "sealed"])]
     live: bool,
     /// Stop after this many readings; a batch or a bundle is printed as a whole

@@ -27,7 +27,7 @@ use weft_registry::{DeviceName, PrivateDevices, Profiles, parse_address};
 use super::{
     chunks::ChunkReader,
     gateway::{RemoteGateway, local_endpoint},
-    places,
+    lookup,
     share::{SavedShare, Share},
 };
 use crate::{
@@ -155,12 +155,12 @@ impl AccessSearch<'_> {
             return Ok(Some((self.resolve(share, name).await?, true)));
         }
         if is_url(self.registry) {
-            if let Some((own, gateway)) = places::own(self.registry, name).await
+            if let Some((own, gateway)) = lookup::own(self.registry, name).await
                 && signer.is_none_or(|signer| parse_address(signer) == Ok(gateway))
             {
                 return Ok(Some((own, false)));
             }
-            if let Some(received) = places::received(self.registry, name, signer).await? {
+            if let Some(received) = lookup::received(self.registry, name, signer).await? {
                 return Ok(Some((received, true)));
             }
         }

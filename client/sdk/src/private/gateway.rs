@@ -14,7 +14,7 @@ use weft_market::{
 };
 use weft_registry::PrivateDevices;
 
-use super::places;
+use super::lookup;
 use crate::{
     Error, ErrorKind,
     argument::{GATEWAY, GRANT},
@@ -119,7 +119,7 @@ pub async fn default_endpoint(
     device: Option<Address>,
 ) -> Result<FixedPeer, Error> {
     if is_url(registry) {
-        places::endpoint(registry, device).await
+        lookup::endpoint(registry, device).await
     } else {
         local_endpoint(registry)
     }

@@ -1,4 +1,4 @@
-//! Places of private devices that only a gateway or a site can tell, over its URL.
+//! Lookup of a private device and its endpoint at a gateway or a site, over its URL.
 //!
 //! Invariant: a received Grant selects a device only if a partner of the user's site gave it.
 

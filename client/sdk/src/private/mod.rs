@@ -3,7 +3,7 @@
 pub(crate) mod access;
 pub mod chunks;
 pub mod gateway;
+mod lookup;
 pub(crate) mod opener;
 pub(crate) mod page;
-mod places;
 pub(crate) mod share;

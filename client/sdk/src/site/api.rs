@@ -320,7 +320,7 @@ pub struct IssuedToken {
 pub struct Changed<T> {
     #[serde(flatten)]
     pub value: T,
-    /// What the owner should know, each with its next step.
+    /// Warnings for the owner, each with its next step.
     pub notes: Vec<String>,
 }
 

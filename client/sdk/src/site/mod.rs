@@ -1,7 +1,7 @@
 //! Sites, as their owner's programs see them: the API, the login, and the key that the site keeps.
 //!
-//! A site is one process with node, gateway and the owner's account (docs/spec/site.md). Its context
-//! has one URL for node and gateway, the login as operator token, and the key `site:owner`.
+//! A site is one process with node, gateway and the owner's account (docs/spec/site.md). Its
+//! context has one URL for node and gateway, the login as operator token, and the key `site:owner`.
 
 pub mod api;
 mod client;

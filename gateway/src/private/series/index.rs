@@ -6,7 +6,7 @@
 //! content: a pack
 //! ```
 //!
-//! Invariant: a stored segment has all readings of its chunks that were not erased, whoever asked.
+//! Invariant: a stored segment has all readings of its chunks that were not erased, for any reader.
 
 use std::{ops::Range, sync::Arc, time::Duration};
 

@@ -89,7 +89,7 @@ impl Outlines {
         let mut taken = Vec::from_iter(segments.iter().map(|segment| segment.chunks.clone()));
         taken.extend(layout.pending.iter().map(|chunk| *chunk..chunk + 1));
         taken.sort_by_key(|chunks| chunks.start);
-        let result = outline.cover(scanner, scope, &holes(layout.kept.clone(), taken.into_iter()));
+        let result = outline.fill(scanner, scope, &holes(layout.kept.clone(), taken.into_iter()));
         segments.extend(outline.segments.values().cloned());
         if !outline.segments.is_empty() {
             lock(&self.0).insert(key, outline);
@@ -124,7 +124,7 @@ impl Outline {
     }
 
     /// Leaves exactly the segments for `holes`, up to the first chunk that is not final.
-    fn cover(
+    fn fill(
         &mut self,
         scanner: &Scanner,
         scope: &Scope,

@@ -9,7 +9,7 @@
 //!
 //! A token opens the readings of one device, and none from before its current owner. Any account
 //! can own a device and grant itself `*`, so a token for the stream names alone would open all.
-//! Those readings are the ones that the device signed, or a gateway that has confirmed its name.
+//! The signer of such a reading is the device, or a gateway that has confirmed its name.
 
 use std::sync::Arc;
 

@@ -173,7 +173,7 @@ pub(super) async fn show_token(
     Ok(())
 }
 
-/// What to enter in a sensor of a site.
+/// The settings to enter in a sensor of a site.
 fn sensor_settings(name: &str, token: &str, is_private: bool, site: &SiteStatus) -> String {
     let host = site.hosts.first().map_or("127.0.0.1", String::as_str);
     let mqtt = site.ports.mqtt;
