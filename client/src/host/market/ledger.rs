@@ -255,6 +255,11 @@ impl Ledger for HttpLedger {
             if matches!(payload, Payload::ChannelOpen(_) | Payload::ChannelTopUp(_)) {
                 let account = self.node.account(&self.poster.address()).await;
                 self.poster.count_from(Sequence(account.map_err(ledger_error)?.next)).await;
+            } else if payload.reading().is_none() && payload.bundle().is_none() {
+                // A batch needs no such request, because it is signed again after a collision.
+                // Without an answer, the ledger refuses a used sequence.
+                let next = self.poster.next_sequence().await;
+                let _ = super::other_work::skip(&self.poster, next).await;
             }
             let mut expires = Time::ZERO;
             if matches!(&payload, Payload::ChannelTopUp(more) if more.amount > Amount::ZERO) {

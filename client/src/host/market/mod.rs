@@ -33,6 +33,7 @@ mod history;
 mod ledger;
 mod listing;
 mod offer_keeper;
+mod other_work;
 mod prove;
 mod renewal;
 mod restart;

@@ -12,6 +12,7 @@ use super::{
     HttpLedger,
     history::has_chunk,
     ledger::{ledger_error, refused},
+    other_work,
 };
 use crate::host::{self, ClientError, Obstacle, Poster};
 
@@ -61,7 +62,7 @@ pub(super) async fn decide(
 
 /// Whether a batch that can never take effect may get a new sequence.
 ///
-/// If another body has used the old one, only a change of the key explains that collision. Under
+/// If another batch has used the old one, only a change of the key explains that collision. Under
 /// one key, it shows a second copy of the seller, whose chunk with this number has other readings
 /// under the same key.
 async fn may_sign_anew(ledger: &HttpLedger, void: &Body) -> Result<bool, ClientError> {
@@ -73,8 +74,10 @@ async fn may_sign_anew(ledger: &HttpLedger, void: &Body) -> Result<bool, ClientE
         Err(error) if error.is_missing() => false,
         known => known?.fate.typed().settled() == Some(Outcome::NotMember),
     };
-    let is_uncontested =
-        void.issuer == poster.issuer() && (has_lapsed || poster.is_unused(void).await?);
+    let is_uncontested = void.issuer == poster.issuer()
+        && (has_lapsed
+            || poster.is_unused(void).await?
+            || other_work::skip(poster, void.sequence).await?);
     let Payload::Data(data) = &void.payload else {
         return Ok(is_uncontested && void.payload.bundle().is_some());
     };

@@ -1,0 +1,46 @@
+//! Other work: the sequences that commands on other machines have used beside a running seller.
+//!
+//! Invariant: no sequence with a batch is skipped. A second copy of the seller must collide there,
+//! because it would seal other readings under the same chunk number.
+
+use weft_core::{
+    codec::Decode as _,
+    tx::{ContentType, Transaction},
+    units::Sequence,
+};
+
+use crate::host::{BodyView, ClientError, Cursor, HistoryEntry, NodeClient, Poster};
+
+/// Sequences that one call can skip.
+const PAGE: u16 = 1_000;
+
+/// Lets `poster` continue after the other work from `first` on. Returns whether `first` has such
+/// work, which only a node that shows its history can tell.
+pub(super) async fn skip(poster: &Poster, first: Sequence) -> Result<bool, ClientError> {
+    let node = poster.node();
+    let entries = match node.history(&poster.address(), Cursor(first.0), PAGE).await {
+        Err(error) if error.is_withheld() => return Ok(false),
+        page => page?.items,
+    };
+    let mut next = first.0;
+    for entry in &entries {
+        if entry.sequence != next || may_have_batch(node, entry).await? {
+            break;
+        }
+        next += 1;
+    }
+    poster.count_from(Sequence(next)).await;
+    Ok(next > first.0)
+}
+
+async fn may_have_batch(node: &NodeClient, entry: &HistoryEntry) -> Result<bool, ClientError> {
+    Ok(match &entry.content {
+        BodyView::Data(data) => ContentType(data.content_type) == ContentType::SEALED_BATCH,
+        // The history omits the members of a bundle.
+        BodyView::Other => {
+            let tx = Transaction::from_bytes(&node.transaction_bytes(entry.id).await?).ok();
+            tx.is_none_or(|tx| tx.body.payload.bundle().is_some())
+        }
+        _ => false,
+    })
+}
