@@ -22,7 +22,7 @@ use weft_registry::{PrivateDevices, Registrar};
 use weft_sdk::{Error, site::code::SiteCode};
 
 use crate::{
-    access::AccessStore,
+    access::{Access, AccessStore},
     folder::{Folder, cannot_use},
     hosts::machine_name,
     join,
@@ -86,14 +86,18 @@ pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared,
     if is_new {
         settings.joining = ticket.as_ref().map(SiteCode::to_string).or(settings.joining);
     }
+    // A refused flag changes nothing, and creates no site.
     settings.check(folder)?;
+    settings.check_ports(stored.as_ref())?;
+    let access = AccessStore::open(folder)?;
+    let mut moved = Access::clone(&access.get());
+    partner_hosts.iter().try_for_each(|(name, host)| join::move_partner(&mut moved, name, host))?;
     if stored.as_ref() != Some(&settings) {
         settings.store(folder)?;
     }
     // From now on, no command of this user creates a key or a registry beside the site.
     crate::finder::remember(folder.path());
 
-    let access = AccessStore::open(folder)?;
     if is_new {
         let given_name = create(folder, &settings, &access).await?;
         settings.name = options.name.or(given_name).unwrap_or(settings.name);

@@ -12,7 +12,7 @@ use tokio::time::sleep;
 use weft_client::host::machine_time;
 use weft_registry::OperatorToken;
 use weft_sdk::Error;
-use weft_text::files::canonical_path;
+use weft_text::{files::canonical_path, format::date};
 
 use crate::{
     access::{Access, AccessStore, Suspension},
@@ -79,7 +79,7 @@ fn end_access(folder: &Folder, time: u64) -> Result<Vec<String>, Error> {
     weft_gateway::hosted::end_tokens(&folder.gateway()).map_err(Error::failed)?;
     backup::record(folder, time)?;
     AccessStore::open(folder)?.update(|access| {
-        let notes = notes(access, &settings);
+        let notes = notes(access, &settings, time);
         // Names what stays, so that a further kind of secret ends by default.
         *access = Access {
             ending: access.ending.iter().chain(access.links.keys()).cloned().collect(),
@@ -93,8 +93,9 @@ fn end_access(folder: &Folder, time: u64) -> Result<Vec<String>, Error> {
     })
 }
 
-fn notes(access: &Access, settings: &SiteSettings) -> Vec<String> {
+fn notes(access: &Access, settings: &SiteSettings, time: u64) -> Vec<String> {
     let mut notes = vec![
+        format!("warning: private readings that arrived after {} are lost", date(time)),
         "warning: never start the site from which this backup comes again".to_owned(),
         "note: tickets, logins, links and reader tokens have ended. Devices are as in the backup, \
          with their tokens: repeat each later `weft device` command, above all an erasure"

@@ -195,6 +195,26 @@ impl SiteSettings {
         self.gateway(folder).map(drop)
     }
 
+    /// Refuses a port that differs from `before`, unless this stopped site can listen on it.
+    pub(crate) fn check_ports(&self, before: Option<&Self>) -> Result<(), Error> {
+        let ports = listeners(self.ports);
+        let before = before.map(|before| listeners(before.ports));
+        for (name, transport, port) in ports {
+            if before.is_some_and(|before| before.contains(&(name, transport, port))) {
+                continue;
+            }
+            let twin = ports.iter().find(|it| it.0 != name && (it.1, it.2) == (transport, port));
+            let user = match twin {
+                Some((other, ..)) => format!("ports.{other} of this site"),
+                None if transport.is_free(port) => continue,
+                None => "another program, or only root can use it".to_owned(),
+            };
+            return Err(Error::usage(format!("port {port} for {name} is in use by {user}"))
+                .next(format!("choose another port with --set ports.{name}=PORT")));
+        }
+        Ok(())
+    }
+
     /// The settings of the node. Its own port is for this process; the front serves all others.
     pub(crate) fn node(&self, folder: &Folder) -> Result<NodeSettings, Error> {
         let defaults = [
@@ -256,6 +276,33 @@ pub(crate) fn everywhere(port: u16) -> SocketAddr {
 }
 
 /// Some systems let a socket on all interfaces share its port with one on loopback.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Transport {
+    Tcp,
+    Udp,
+}
+
+impl Transport {
+    fn is_free(self, port: u16) -> bool {
+        match self {
+            Self::Tcp => is_tcp_free(port),
+            Self::Udp => is_udp_free(port),
+        }
+    }
+}
+
+const fn listeners(ports: SitePorts) -> [(&'static str, Transport, u16); 7] {
+    [
+        ("http", Transport::Tcp, ports.http),
+        ("https", Transport::Tcp, ports.https),
+        ("mqtt", Transport::Tcp, ports.mqtt),
+        ("mqtts", Transport::Tcp, ports.mqtts),
+        ("coap", Transport::Udp, ports.coap),
+        ("peers", Transport::Udp, ports.peers),
+        ("readers", Transport::Udp, ports.readers),
+    ]
+}
+
 fn is_tcp_free(port: u16) -> bool {
     let is_free = |ip| TcpListener::bind((ip, port)).is_ok();
     is_free(Ipv4Addr::UNSPECIFIED) && is_free(Ipv4Addr::LOCALHOST)

@@ -23,7 +23,11 @@ use weft_core::{
     time::Time,
 };
 use weft_gateway::hosted::HostedReader;
-use weft_sdk::{Error, ErrorKind, grants::start_of, site::api::GuestShare};
+use weft_sdk::{
+    Error, ErrorKind,
+    grants::{start_of, streams_of},
+    site::api::GuestShare,
+};
 
 use super::{Answer, Refusal, links::guest_account};
 use crate::{
@@ -44,10 +48,10 @@ pub(super) async fn script() -> Response {
 
 pub(super) async fn share(State(site): State<Arc<Site>>, headers: HeaderMap) -> Answer<GuestShare> {
     let grant = find_grant(&site, &headers).await?;
-    let streams = grant.rights.scope.as_str();
+    let streams = streams_of(&grant.rights);
     Ok(Json(GuestShare {
         site: site.name().to_owned(),
-        device: streams.split('/').next().unwrap_or_default().to_owned(),
+        device: streams.as_str().split('/').next().unwrap_or_default().to_owned(),
         since: start_of(&grant.rights).map_or(0, Time::as_millis),
         until: grant.expiry.map(Time::as_millis),
         now: machine_time().as_millis(),

@@ -43,6 +43,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         format!(
             "Send this command to {name} in private. It works once, until {}:\n\n  \
              weft up --join {}\n\n\
+             For a system service, put sudo before it, and add --service.\n\
              It brings a copy of the ledger without your private readings, and a balance of {}.\n\
              {name} must reach {} at TCP {} and UDP {} and {}. Across the internet, forward these \
              ports and add --host NAME.\n\

@@ -6,6 +6,7 @@ use serde::Serialize;
 use weft_client::host::{content::history::HistoryPosition, series::Selector};
 use weft_job::{Options, ProofQuery, Task};
 use weft_sdk::{ReadOptions, Share, VerifiedRange};
+use weft_site::SiteClient;
 use weft_text::{format::date, ids::ShortId, labels::labelled};
 
 use crate::{
@@ -129,6 +130,14 @@ impl Args {
         fs::write(&self.out, bytes)
             .map_err(|error| Failure::failed(format!("cannot write {file}: {error}")))?;
         let known = if trust == 0 { "GENESIS" } else { "COMMITTEE_FILE" };
+        let is_at_site = trust == 0 && SiteClient::of(&self.target.settings()).is_some();
+        let verify = match is_at_site {
+            true => format!(
+                "`weft verify {file}`; outside of your network, add --committee with a file of \
+                 `weft committee save`"
+            ),
+            false => format!("`weft verify {file} --committee {known}`"),
+        };
         let written = Written { file: &file, bytes: bytes.len(), range };
         output.show(&written, || {
             let content =
@@ -137,8 +146,7 @@ impl Args {
                     format!("{count} readings of {stream} by {}, {span}\n", labelled(issuer))
                 });
             format!(
-                "{}wrote {} bytes to {file}; verify it with `weft verify {file} --committee \
-                 {known}`",
+                "{}wrote {} bytes to {file}; verify it with {verify}",
                 content.unwrap_or_default(),
                 bytes.len()
             )

@@ -59,6 +59,7 @@ pub(crate) struct Args {
     #[arg(long)]
     accept_rollback: bool,
     /// As root: run the site of /var/lib/weft-site as a system service, also after a reboot
+    /// [default: on, if that site exists and this user has none]
     #[arg(long, conflicts_with_all = ["dir", "log"])]
     service: bool,
     /// Log filter: a level such as info, or TARGET=LEVEL, separated by commas [default: warn]
@@ -70,7 +71,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let Args { dir, name, join, port, host, set, accept_rollback, service, log } = args;
     let ticket = join.filter(|ticket| !ticket.is_empty());
     let options = StartOptions { name, port, host, ticket, set, accepts_rollback: accept_rollback };
-    if service {
+    if service || (dir.is_none() && finder::is_service_meant()?) {
         return service::start(options, output).await;
     }
     logs::start(log.as_deref(), &LogConfig { filter: "warn".into(), ..LogConfig::default() })?;

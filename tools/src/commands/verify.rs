@@ -50,7 +50,7 @@ pub(crate) struct Args {
     /// Proof file, created by `weft proof`, `weft agree save` or `weft trace --out`
     file: PathBuf,
     /// Trusted committee: the genesis file of the network, or a file of `weft committee save`
-    /// [default: that of `weft committee trust`]
+    /// [default: that of `weft committee trust`, or else that of your site]
     #[arg(long, value_name = "FILE")]
     committee: Option<PathBuf>,
     /// Show one reading of a batch, by its index from 0

@@ -18,12 +18,13 @@ use weft_text::files::is_taken;
 
 use super::contexts::{self, Contexts};
 use crate::{
-    Error, ErrorKind, Notes,
+    Error, ErrorKind, Notes, Settings,
     argument::{COMMITTEE, DEVICES},
     devices::{
         names::{is_in_use, is_url},
         registry::running::find_registry,
     },
+    site::SiteClient,
 };
 
 /// Reads a committee file or a genesis file.
@@ -106,9 +107,13 @@ pub fn newer_than(known: Trust) -> Result<Trust, Error> {
     Ok(saved.filter(is_newer).unwrap_or(known))
 }
 
-/// The committee in `named`, or else the saved one, for a call without a node.
+/// The committee in `named`, or else the saved one, or else that of the user's own site.
 pub fn require(named: Option<&Path>) -> Result<Trust, Error> {
-    let file = named.map(Path::to_owned).or_else(saved).ok_or_else(|| {
+    let file = named.map(Path::to_owned).or_else(saved);
+    if file.is_none() && SiteClient::of(&Settings::default()).is_some() {
+        return SiteClient::blocking(async |site| site.trust().await);
+    }
+    let file = file.ok_or_else(|| {
         Error::usage("no committee is trusted").next(format!(
             "pass the genesis file of the network with {COMMITTEE:#}, or set it once with `weft \
              committee trust FILE`"

@@ -143,6 +143,11 @@ pub fn start_of(rights: &Rights) -> Option<Time> {
     ReadScope::of(&rights.scope).since.filter(|_| rights.actions.includes(Actions::READ))
 }
 
+/// The streams that a Grant to read opens, without its start.
+pub fn streams_of(rights: &Rights) -> Scope {
+    ReadScope::of(&rights.scope).streams
+}
+
 /// The actions and the one scope of a Grant.
 pub fn select_actions(
     read: Option<Scope>,

@@ -7,6 +7,7 @@ use std::{path::Path, thread, time::Duration};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::{sleep, timeout};
 use weft_client::host::{ClientError, GatewayClient, SiteAnswer, SiteRequest};
+use weft_core::epoch::Trust;
 
 use super::api::{FeedLine, SiteProblem, SiteReading};
 use crate::{Error, ErrorKind, Notes, Settings, devices::registry::remote, files::contexts};
@@ -151,12 +152,18 @@ impl SiteClient {
         })
     }
 
+    /// The genesis of the site's network, as the committee that its owner trusts.
+    pub(crate) async fn trust(&self) -> Result<Trust, Error> {
+        let genesis = self.0.site_node().genesis().await;
+        Ok(Trust::from(&genesis.map_err(|error| self.failure(error))?))
+    }
+
     /// Converts the error of a request to this site.
     pub fn failure(&self, error: ClientError) -> Error {
         let ClientError::Unreachable { reason, .. } = error else { return error.into() };
         let cause = format!("cannot reach the site at {}: {reason}", self.url());
         Error::new(ErrorKind::Unreachable, cause)
-            .next("check that `weft up` runs there; after a new address, run `weft login` again")
+            .next("run `weft doctor` on its machine; after a new address, run `weft login` again")
     }
 
     fn not_a_site(&self, cause: impl std::fmt::Display) -> Error {

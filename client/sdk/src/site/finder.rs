@@ -20,7 +20,7 @@ use super::{SiteClient, api::SiteStatus, code::fingerprint};
 use crate::{
     Error, ErrorKind,
     devices::{names::nearby_registry, registry::running},
-    files::contexts::{self, Context},
+    files::contexts::{self, Context, Contexts},
 };
 
 /// Variable with the folder of a site.
@@ -148,6 +148,31 @@ pub fn unusable_site() -> Option<Error> {
         Error::usage(format!("this user is not logged in to the site in {}", closed.display()))
             .next(format!("run `weft login $(sudo weft login --new)` once; {other}"))
     })
+}
+
+/// Whether `weft up` without a folder means the system's site, which only root can change. Fails
+/// for another user of that site or of a remote one, because a new site would be a second network.
+pub fn is_service_meant() -> Result<bool, Error> {
+    let has_site = |folder: &Path| folder.join(SETTINGS_FILE).exists();
+    if default_folder().is_some_and(|folder| has_site(&folder)) {
+        return Ok(false);
+    }
+    if has_site(Path::new(SERVICE_FOLDER)) {
+        return Ok(true);
+    }
+    let saved = Contexts::load()?;
+    let context = saved.active_name().and_then(|name| saved.named(&name).ok());
+    let cause = match context.and_then(Context::site) {
+        _ if Path::new(SERVICE_LINK).is_symlink() => {
+            format!("this machine has a site as a system service, in {SERVICE_FOLDER}")
+        }
+        Some((url, _)) => format!("you are logged in to the site at {url}"),
+        None => return Ok(false),
+    };
+    Err(Error::usage(format!("{cause}; no second site was created")).next(
+        "to start or change that site, run this command on its machine, with sudo for a service; \
+         for a further site, add --dir DIR",
+    ))
 }
 
 /// The error for an operation that only a site has.

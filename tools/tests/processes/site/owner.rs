@@ -43,6 +43,12 @@ fn the_owner_issues_tokens_watches_and_sells_without_a_flag() {
     let offer = offer["offer"].as_str().unwrap();
     let bought = buyer.run(&format!("market buy {offer} --max 1000 --from 0 --limit 1 {flags}"));
     assert!(bought.ok().contains("3.5"));
+    // The site uses sequences of the owner beside the seller.
+    site.value("share vault --link");
+    site.publish(&vault, "4.75");
+    site.flush();
+    let buy = ["market", "buy", offer, "--max", "1000"].into_iter().chain(flags.split(' '));
+    Process::start(buyer.home.path(), "buyer", &Vec::from_iter(buy)).line_with("4.75");
     assert!(site.run("grant receipts vault").ok().contains("vault/temp"));
 
     // The gateway's batch has the name of the offered stream, but another issuer.
@@ -64,6 +70,7 @@ fn a_link_opens_only_the_final_readings_of_its_own_grant() {
     site.publish(&vault, "33.25");
     site.flush();
 
+    assert_eq!(json(&get(&site, "/site/v1/guest/share", secret).1)["device"], "freezer");
     let series = "/site/v1/guest/series?stream=*";
     let shown = get(&site, series, secret).1;
     assert!(shown.contains("22.25") && !shown.contains("11.25"), "{shown}");
@@ -120,4 +127,22 @@ fn a_partner_becomes_a_validator_and_an_end_needs_no_ledger() {
     carrier.await_output("network proposals --json", proposal);
     carrier.run(&format!("committee approve {proposal} --yes")).ok();
     acme.await_output("committee", "1 validator,");
+}
+
+#[test]
+fn a_refused_flag_changes_no_site_and_creates_none() {
+    let mut site = TestSite::stopped();
+    let up = format!("up --port {}", site.port);
+    site.run(&format!("{up} --set partners.acme=10.0.0.1")).fails(5, &["acme"]);
+    assert!(!site.folder().join("site.toml").exists());
+
+    site.up("");
+    site.kill();
+    let settings = || std::fs::read_to_string(site.folder().join("site.toml")).unwrap();
+    let before = settings();
+    site.run(&format!("up --set ports.mqtt={}", site.port)).fails(2, &["ports.http"]);
+    let other = std::net::TcpListener::bind("0.0.0.0:0").unwrap();
+    let taken = other.local_addr().unwrap().port();
+    site.run(&format!("up --set ports.mqtts={taken}")).fails(2, &["another program"]);
+    assert_eq!(settings(), before);
 }

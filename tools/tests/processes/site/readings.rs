@@ -20,6 +20,7 @@ fn a_private_reading_is_live_at_once_then_proved_in_a_shared_bundle_and_counted(
     // The proof sends what waits, and the count has begun before the first batch.
     assert_eq!(site.value("proof freezer/temp --out freezer.range")["count"], 2);
     let genesis = site.folder().join("genesis.toml");
+    site.run("verify freezer.range").ok();
     site.run(&format!("verify freezer.range --committee {}", genesis.display())).ok();
     assert_eq!(last_words(&site.run("read freezer/temp --since 1h").ok()), ["-18.5", "-18.25"]);
     let commit = |stream: &str| site.value(&format!("read {stream}"))["commit"].clone();
