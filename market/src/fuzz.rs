@@ -10,7 +10,7 @@ use weft_core::{
 use crate::{
     access::{Receipt, ReceiptRoot, Response, SignedRequest},
     buyer,
-    frame::{FrameError, Splitter, ToBuyer, ToSeller},
+    frame::{FrameError, Inquiry, InquiryAnswer, Splitter, ToBuyer, ToSeller},
     seller,
 };
 
@@ -21,6 +21,8 @@ pub fn frame_round_trip(data: &[u8]) {
     round_trip::<ToBuyer>(data);
     round_trip::<SignedRequest>(data);
     round_trip::<Response>(data);
+    round_trip::<Inquiry>(data);
+    round_trip::<InquiryAnswer>(data);
     let is_access = SignedRequest::from_bytes(data).is_ok() || Response::from_bytes(data).is_ok();
     let buyer = ToSeller::from_bytes(data);
     let seller = ToBuyer::from_bytes(data);

@@ -7,6 +7,7 @@
 //!  ledger    ledger facts for buyer and seller                             (no I/O)
 //!  seller    one stream, many sessions: `handle(now, Input, &mut Out)`     (no I/O, no clock)
 //!  buyer     one channel, one session at a time: the same interface        (no I/O, no clock)
+//!  purchase  rules for deposits, starts and periods                        (no I/O)
 //!  store     durable records                                               (disk)
 //!  drive     runs the state machines over network, disk and ledger         (all I/O)
 //!  access    private streams of a gateway, with access receipts            (see its modules)
@@ -35,6 +36,9 @@ pub mod fuzz;
 pub mod hello;
 pub mod ledger;
 mod paid_chunk;
+#[cfg(not(target_family = "wasm"))]
+#[doc(hidden)]
+pub mod purchase;
 pub mod seal;
 #[cfg(not(target_family = "wasm"))]
 pub mod seller;

@@ -38,6 +38,11 @@ pub(crate) struct State {
     pub(crate) closes: usize,
     /// Whether lookups of channels that are not open get no answer.
     pub(crate) ignores_strangers: bool,
+    /// Whether the node gives the seller proofs, and whether those are valid.
+    pub(crate) gives_proofs: bool,
+    pub(crate) forges_proofs: bool,
+    /// The bodies whose proofs the seller has fetched.
+    pub(crate) proved: BTreeMap<BodyId, Body>,
     settled: BTreeMap<BodyId, u32>,
     bodies: BTreeMap<BodyId, Body>,
     sequence: u64,
@@ -188,6 +193,26 @@ impl Ledger for MemoryLedger {
 
     fn settled_ticks(&self, channel: BodyId) -> LedgerFuture<'_, Option<u32>> {
         ready(self.state().settled.get(&channel).copied())
+    }
+
+    /// The proof of a body is its id.
+    fn batch_proof(&self, id: BodyId) -> LedgerFuture<'_, Option<Vec<u8>>> {
+        let mut state = self.state();
+        let body = state.bodies.get(&id).filter(|_| state.gives_proofs).cloned();
+        ready(body.map(|body| {
+            state.proved.insert(id, body);
+            id.0.to_vec()
+        }))
+    }
+
+    fn verify_proof<'a>(
+        &'a self,
+        file: &'a [u8],
+    ) -> LedgerFuture<'a, Option<(BodyId, Address, Data)>> {
+        let id = BodyId(file.try_into().unwrap());
+        let state = self.state();
+        let body = state.proved.get(&id).filter(|_| !state.forges_proofs);
+        ready(body.and_then(|body| Some((id, body.issuer, body.payload.reading()?.clone()))))
     }
 
     fn first_unpruned<'a>(&'a self, _: &'a Offer, from: u64) -> LedgerFuture<'a, u64> {

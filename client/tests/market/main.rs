@@ -4,6 +4,7 @@
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 
 mod hellos;
+mod history;
 mod ledger;
 mod sale;
 

@@ -255,6 +255,12 @@ impl Buyer {
         }
     }
 
+    /// The sequence of the received chunk that names the batch in `body`.
+    #[cfg(not(target_family = "wasm"))]
+    pub(crate) fn sequence_of(&self, body: weft_core::digest::BodyId) -> Option<u64> {
+        self.pending.values().find(|it| it.chunk.batch == body).map(|it| it.chunk.sequence)
+    }
+
     fn end_if_complete(&mut self, out: &mut Out) {
         let readings_max = self.settings.wanted.readings_max;
         let has_all = readings_max.is_some_and(|max| self.readings_received >= max);

@@ -1,30 +1,42 @@
-//! Batch lookup: finds the sealed batch of a chunk on the ledger, for a buyer.
+//! Batch lookup: finds the sealed batch of a chunk for a buyer, at its node or else at the seller.
 
 use weft_core::{
-    codec::Decode as _,
+    address::Address,
     digest::BodyId,
     market::{batch::SealedBatch, objects::Listing},
-    tx::ContentType,
+    tx::Data,
 };
 
 use super::{
+    dial::Dial,
+    inquirer::Inquirer,
     ledger::{Ledger, LedgerError},
     retry::retry_transient,
 };
 
-/// Looks up the sealed batch in a body. `None` unless the body belongs to the offer's stream and
-/// source.
+/// Looks up the sealed batch in `body`, which the seller has named for chunk `sequence`. `None`
+/// unless the body belongs to the offer's stream and source.
 pub(super) async fn look_up_batch(
     ledger: &dyn Ledger,
+    dial: &dyn Dial,
+    seller: &Inquirer,
+    sequence: u64,
     body: BodyId,
-    listing: &Listing,
 ) -> Result<Option<Box<SealedBatch>>, LedgerError> {
-    let Some((issuer, data)) = retry_transient(|| ledger.data(body)).await? else {
-        return Ok(None);
+    let found = match retry_transient(|| ledger.data(body)).await? {
+        None => seller.proved_data(ledger, dial, sequence, body).await,
+        found => found,
     };
+    let batch = found.and_then(|(issuer, data)| offered_batch(seller.listing(), issuer, &data));
+    Ok(batch.map(Box::new))
+}
+
+/// The batch in `data`, if `issuer` has posted it for the stream of `listing`.
+pub(super) fn offered_batch(
+    listing: &Listing,
+    issuer: Address,
+    data: &Data,
+) -> Option<SealedBatch> {
     let offer = &listing.offer;
-    let is_offered = issuer == offer.source
-        && data.stream == offer.stream
-        && data.content_type == ContentType::SEALED_BATCH;
-    Ok(SealedBatch::from_bytes(&data.bytes).ok().filter(|_| is_offered).map(Box::new))
+    if issuer == offer.source && data.stream == offer.stream { data.sealed_batch() } else { None }
 }

@@ -32,6 +32,7 @@ use super::{
     clock,
     dial::{self, Dial},
     group_commit::GroupCommitWriter,
+    inquirer::Inquirer,
     jitter::jittered,
     ledger::{Ledger, LedgerError},
     link::{LinkError, Receiver, Sender},
@@ -96,7 +97,7 @@ type BatchResult = Result<Option<Box<SealedBatch>>, LedgerError>;
 pub struct BuyerSession {
     buyer: Buyer,
     channel: BodyId,
-    listing: Listing,
+    seller: Arc<Inquirer>,
     ledger: Arc<dyn Ledger>,
     dial: Arc<dyn Dial>,
     writer: GroupCommitWriter,
@@ -150,12 +151,12 @@ impl BuyerSession {
     ) -> Self {
         let BuyerChannel { channel, chain, counter } = channel;
         let id = channel.id;
-        let listing = wanted.listing.clone();
+        let seller = Arc::new(Inquirer::new(wanted.listing.clone()));
         let settings = Settings { network: ledger.network(), channel, wanted };
         Self {
             buyer: Buyer::new(settings, chain, key, counter),
             channel: id,
-            listing,
+            seller,
             channel_lookup: look_up_channel_later(ledger.clone(), id),
             ledger,
             dial,
@@ -262,7 +263,7 @@ impl BuyerSession {
         match event {
             ConnectionEvent::Due => {
                 let dial = self.dial.clone();
-                let listing = self.listing.clone();
+                let listing = self.seller.listing().clone();
                 self.connection = ConnectionState::Connecting(Box::pin(connect(dial, listing)));
                 None
             }
@@ -312,9 +313,13 @@ impl BuyerSession {
             }
         }
         for body in looks {
+            let Some(sequence) = self.buyer.sequence_of(body) else { continue };
             let ledger = self.ledger.clone();
-            let listing = self.listing.clone();
-            let lookup = async move { (body, look_up_batch(&*ledger, body, &listing).await) };
+            let dial = self.dial.clone();
+            let seller = self.seller.clone();
+            let lookup = async move {
+                (body, look_up_batch(&*ledger, &*dial, &seller, sequence, body).await)
+            };
             self.batch_lookups.push(Box::pin(lookup));
         }
         if let Some(after) = redial {

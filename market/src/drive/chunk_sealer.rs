@@ -33,7 +33,8 @@ use super::{
 use crate::{
     seal::{self, Chunker, ChunkerError, Sealed, StreamSecret},
     store::{
-        Scope, StoreError, StoredChunk, Table, WriteBatch, finish_chunk, put_chunk, replace_body,
+        MeasuredChunk, Scope, StoreError, StoredChunk, Table, WriteBatch, finish_chunk, put_chunk,
+        put_times, replace_body,
     },
 };
 
@@ -64,8 +65,8 @@ pub enum ChunkSealerError {
 /// Event of the sealer.
 #[derive(Debug)]
 pub(crate) enum SealerEvent {
-    /// A chunk is sealed and stored, but not for sale yet.
-    Sealed(Sealed),
+    /// A chunk is sealed and stored, but not for sale yet. Has its own times if they differ.
+    Sealed(Sealed, Option<MeasuredChunk>),
     /// The batch of a chunk is final: the chunk is for sale.
     Final(StoredChunk),
     /// All chunks below this sequence were deleted.
@@ -167,6 +168,7 @@ impl ChunkSealer {
         let readings = sealed.batch.count - u16::from(self.blinds);
         self.retention.add(self.next, sealed.ciphertext.len() as u64, readings);
         let mut writes = WriteBatch::default();
+        let measured = put_times(&mut writes, &sealed.batch, &chunk);
         // The bundler needs the ciphertext of a chunk until that chunk is final.
         let unfinished = if self.bundler.is_some() { IN_FLIGHT_MAX as u64 } else { 0 };
         let dropped = self.retention.drop_oldest(self.next.saturating_sub(unfinished), &mut writes);
@@ -192,7 +194,7 @@ impl ChunkSealer {
         };
         self.next += 1;
         // The receiver may be closed during shutdown.
-        let _ = out.send(SealerEvent::Sealed(sealed)).await;
+        let _ = out.send(SealerEvent::Sealed(sealed, measured)).await;
         if let Some(below) = dropped {
             let _ = out.send(SealerEvent::Dropped(below)).await;
         }

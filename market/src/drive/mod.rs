@@ -12,6 +12,7 @@
 //!  chain_seed       secrets of a buyer's pay chains
 //!  buyer_session    buyer: one channel, one connection at a time
 //!  terms_request    terms, samples and periods, without a channel
+//!  inquirer         proofs that a seller keeps, and its supply
 //!  refund_request   asks the seller to close a channel
 //!  retry            repeats ledger requests after transient errors
 //! ```
@@ -30,6 +31,7 @@ mod chunk_sealer;
 mod clock;
 mod dial;
 mod group_commit;
+mod inquirer;
 mod jitter;
 mod ledger;
 pub(crate) mod link;
@@ -60,6 +62,9 @@ pub use self::{
         SampleChunk, SellerTerms, TermsRequestError, request_period, request_quote, request_terms,
     },
 };
+
+#[doc(hidden)]
+pub use self::inquirer::Inquirer;
 
 // Names of earlier versions.
 #[doc(hidden)]

@@ -17,6 +17,7 @@ use weft_core::{
 use super::{
     batch_lookup::look_up_batch,
     dial::{self, Dial, DialError},
+    inquirer::Inquirer,
     ledger::{Ledger, LedgerError},
     link::{EitherFrame, LinkError, Receiver},
 };
@@ -133,6 +134,7 @@ async fn exchange(
 ) -> Result<SellerTerms, TermsRequestError> {
     let (quic, _sender, mut receiver) = send_request(dial, listing, request.ask(sample)).await?;
     let mut chunks = Vec::new();
+    let seller = Inquirer::new(listing.clone());
     let mut unpruned = 0;
     let quote = loop {
         let frame: ToBuyer = receiver.next().await?.ok_or(LinkError::Ended)?;
@@ -140,11 +142,11 @@ async fn exchange(
         match request.handle_frame(frame)? {
             TermsResponse::Quote(quote) => break quote,
             TermsResponse::Look(batch) => {
-                let found = look_up_batch(ledger, batch, listing).await?;
+                let found = look_up_batch(ledger, dial, &seller, sequence, batch).await?;
                 if found.is_none() && sequence >= unpruned {
                     unpruned = ledger.first_unpruned(&listing.offer, sequence).await?;
                 }
-                // Nobody can verify a sample whose batch is pruned.
+                // Nobody can verify a sample whose batch is pruned, unless its seller proves it.
                 if found.is_none() && sequence < unpruned {
                     continue;
                 }

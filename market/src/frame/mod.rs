@@ -8,6 +8,8 @@
 //!  4 Hello    length 4 | channel 32 | next 8 | paid 8 | keyed 8 | leaves 2 + 32 n
 //!             | scheme 1 | signature                                             to 11,565
 //!  9 AskPeriod  offer 32 | since 8 | until 8 | first 8 | end 8                            65
+//! 10 AskProof   offer 32 | chunk 8                                                        41
+//! 11 AskSupply  offer 32                                                                  33
 //! from the seller
 //! 17 Quote    offer 32 | price 8 | unit 1 | first 8 | next 8 | lasting 8 | grace 8        74
 //! 18 Welcome  paid 8 | p[paid] 32 | next 8                                                49
@@ -15,6 +17,9 @@
 //! 20 Key      t 8 | Kc 32                                                                 41
 //! 21 Sample   length 4 | sequence 8 | batch 32 | Kc 32 | ciphertext             to 1,048,669
 //! 34 Period   first 8 | end 8 | readings 8 | ticks 8 | earliest 8 | latest 8              49
+//! 35 Proof    length 4 | proof file                                             to 1,048,669
+//! 36 NoProof  next 8                                                                       9
+//! 37 Supply   state 1                                                                      2
 //! from either
 //! 32 Error    code 1 | expected 8 | retry after 4                                         14
 //! ```
@@ -29,6 +34,8 @@
 //! Left out on purpose: a version field, because the ALPN contains the version.
 
 mod error;
+#[cfg(not(target_family = "wasm"))]
+mod inquiry;
 mod period;
 mod splitter;
 mod to_buyer;
@@ -45,6 +52,11 @@ use weft_core::{
 use crate::seal::TAG_BYTES;
 
 pub use error::{Code, Refusal};
+#[cfg(not(target_family = "wasm"))]
+pub(crate) use inquiry::PROOF_BYTES_MAX;
+#[cfg(not(target_family = "wasm"))]
+#[doc(hidden)]
+pub use inquiry::{Inquiry, InquiryAnswer, Supply};
 pub use period::{PeriodQuote, PeriodRequest};
 pub use splitter::{FrameError, Splitter};
 pub use to_buyer::{Key, Quote, Sample, SealedChunk, ToBuyer, Welcome};
@@ -90,6 +102,8 @@ pub(crate) mod tag {
     pub(crate) const GET_READINGS: u8 = 7;
     pub(crate) const GET_TOKEN: u8 = 8;
     pub(super) const ASK_PERIOD: u8 = 9;
+    pub(super) const ASK_PROOF: u8 = 10;
+    pub(super) const ASK_SUPPLY: u8 = 11;
     pub(super) const QUOTE: u8 = 17;
     pub(super) const WELCOME: u8 = 18;
     pub(super) const CHUNK: u8 = 19;
@@ -108,6 +122,9 @@ pub(crate) mod tag {
     pub(super) const ERROR: u8 = 32;
     pub(crate) const TOKEN: u8 = 33;
     pub(super) const PERIOD: u8 = 34;
+    pub(super) const PROOF: u8 = 35;
+    pub(super) const NO_PROOF: u8 = 36;
+    pub(super) const SUPPLY: u8 = 37;
 }
 
 /// Length of a frame.
@@ -122,24 +139,24 @@ enum Extent {
 /// Length of the frames with this tag; `None` for an unknown tag.
 const fn extent(tag: u8) -> Option<Extent> {
     Some(match tag {
-        tag::TICK | tag::KEY => Extent::Whole(41),
+        tag::TICK | tag::KEY | tag::ASK_PROOF => Extent::Whole(41),
         tag::ASK => Extent::Whole(34),
-        tag::AGAIN => Extent::Whole(9),
+        tag::AGAIN | tag::NO_PROOF => Extent::Whole(9),
         tag::HELLO => Extent::Upto(HELLO_BYTES_MAX),
         tag::QUOTE => Extent::Whole(74),
         tag::ASK_PERIOD => Extent::Whole(65),
         tag::WELCOME | tag::PERIOD => Extent::Whole(49),
-        tag::CHUNK | tag::SAMPLE => Extent::Upto(SEALED_BYTES_MAX),
+        tag::CHUNK | tag::SAMPLE | tag::PROOF => Extent::Upto(SEALED_BYTES_MAX),
         tag::ERROR => Extent::Whole(14),
         tag::ACCESS | tag::GET_RECEIPTS | tag::GET_READINGS | tag::GET_TOKEN | tag::TOKEN => {
             Extent::Upto(REQUEST_BYTES_MAX)
         }
-        tag::ACCEPTED => Extent::Whole(33),
+        tag::ACCEPTED | tag::ASK_SUPPLY => Extent::Whole(33),
         tag::RELEASED | tag::RECEIPTS | tag::EXCERPT | tag::ERASED | tag::CUT => {
             Extent::Upto(SEALED_BYTES_MAX)
         }
         tag::UP_TO_DATE | tag::PRUNED | tag::SKIPPED => Extent::Whole(9),
-        tag::DENIED => Extent::Whole(2),
+        tag::DENIED | tag::SUPPLY => Extent::Whole(2),
         _ => return None,
     })
 }

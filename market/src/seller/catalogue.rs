@@ -1,6 +1,6 @@
 //! Catalogue: the chunks for sale, by sequence, and the first chunks of the stream for the sample.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::RangeInclusive};
 
 use weft_core::time::Time;
 
@@ -15,6 +15,8 @@ use crate::{
 pub(super) struct Catalogue {
     /// Each chunk with the time of its earliest reading.
     chunks: BTreeMap<u64, (ListedChunk, Time)>,
+    /// The times of the measurements in those chunks whose readings have other times.
+    measured: BTreeMap<u64, RangeInclusive<Time>>,
     /// The first [`WINDOW_MAX`] chunks ever added.
     earliest: Vec<ListedChunk>,
     limit: usize,
@@ -24,7 +26,13 @@ pub(super) struct Catalogue {
 
 impl Catalogue {
     pub(super) const fn new(limit: usize) -> Self {
-        Self { chunks: BTreeMap::new(), earliest: Vec::new(), limit, next: 0 }
+        Self {
+            chunks: BTreeMap::new(),
+            measured: BTreeMap::new(),
+            earliest: Vec::new(),
+            limit,
+            next: 0,
+        }
     }
 
     /// Adds a chunk. Ignores a chunk whose sequence is not above all earlier ones.
@@ -38,13 +46,20 @@ impl Catalogue {
         if self.earliest.len() < WINDOW_MAX {
             self.earliest.push(chunk);
         }
-        if self.chunks.len() > self.limit {
-            self.chunks.pop_first();
+        if self.chunks.len() > self.limit
+            && let Some((oldest, _)) = self.chunks.pop_first()
+        {
+            self.measured.remove(&oldest);
         }
     }
 
     pub(super) fn set_first_time(&mut self, sequence: u64, time: Time) {
         self.chunks.entry(sequence).and_modify(|(_, first)| *first = time);
+    }
+
+    /// The chunk need not be listed yet.
+    pub(super) fn set_measured(&mut self, sequence: u64, times: RangeInclusive<Time>) {
+        self.measured.insert(sequence, times);
     }
 
     pub(super) fn continue_at(&mut self, sequence: u64) {
@@ -53,6 +68,7 @@ impl Catalogue {
 
     pub(super) fn drop_below(&mut self, below: u64) {
         self.chunks = self.chunks.split_off(&below);
+        self.measured = self.measured.split_off(&below);
     }
 
     /// The first chunk at or above `sequence`.
@@ -78,12 +94,13 @@ impl Catalogue {
         self.next
     }
 
-    /// Quotes the first run of consecutive chunks that can have readings in the period.
+    /// Quotes the first run of consecutive chunks that can have measurements in the period.
     pub(super) fn quote(&self, request: &PeriodRequest) -> PeriodQuote {
         let PeriodRequest { times, chunks, .. } = request;
         let among = self.chunks.range(chunks.start..chunks.end.max(chunks.start));
         let mut among = among.map(|(sequence, (chunk, first))| {
-            (*first < times.end && chunk.last >= times.start).then_some(*sequence)
+            let measured = self.times_of(chunk, *first);
+            (*measured.start() < times.end && *measured.end() >= times.start).then_some(*sequence)
         });
         let Some(start) = among.find_map(|wanted| wanted) else { return PeriodQuote::default() };
         let chunks = start..among.map_while(|wanted| wanted).last().unwrap_or(start) + 1;
@@ -92,9 +109,15 @@ impl Catalogue {
         for (_, (chunk, first)) in self.chunks.range(chunks) {
             quote.readings += u64::from(chunk.readings);
             quote.ticks += u64::from(chunk.ticks);
-            quote.first = quote.first.min(*first);
-            quote.last = quote.last.max(chunk.last);
+            let measured = self.times_of(chunk, *first);
+            quote.first = quote.first.min(*measured.start());
+            quote.last = quote.last.max(*measured.end());
         }
         quote
+    }
+
+    /// The times of the first and the last measurement in a chunk.
+    fn times_of(&self, chunk: &ListedChunk, first: Time) -> RangeInclusive<Time> {
+        self.measured.get(&chunk.sequence).cloned().unwrap_or(first..=chunk.last)
     }
 }

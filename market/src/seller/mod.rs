@@ -34,6 +34,7 @@ mod write_batcher;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ops::RangeInclusive,
     sync::Arc,
 };
 
@@ -166,6 +167,11 @@ impl Seller {
     /// States the time of the earliest reading of a listed chunk. The default is its latest one.
     pub fn set_first_time(&mut self, sequence: u64, time: Time) {
         self.catalogue.set_first_time(sequence, time);
+    }
+
+    /// States the times of the measurements in a chunk whose readings have other times.
+    pub(crate) fn set_measured(&mut self, sequence: u64, times: RangeInclusive<Time>) {
+        self.catalogue.set_measured(sequence, times);
     }
 
     /// The first run of chunks for sale with readings in a period.

@@ -20,6 +20,8 @@ mod disk_error;
 mod memory;
 mod scope;
 mod seller;
+mod seller_proofs;
+mod seller_times;
 mod shared;
 
 use std::{collections::BTreeMap, io, path::PathBuf};
@@ -39,6 +41,7 @@ pub(crate) use self::{
     seller::{
         drop_chunk, finish_chunk, put_chunk, put_closing, put_dropped, replace_body, write_items,
     },
+    seller_times::{MeasuredChunk, put_times},
     shared::SharedRecords,
 };
 
@@ -58,9 +61,9 @@ pub enum Table {
     Opened = 3,
     /// Payments of these channels.
     Counter = 4,
-    /// Channels of a buyer.
+    /// Channels of a buyer. A seller keeps the proofs of its batches here.
     Purchase = 5,
-    /// Payments and received keys of a buyer.
+    /// Payments and received keys of a buyer. A seller keeps the times of its chunks here.
     Progress = 6,
     /// Amount that a buyer has spent through settled channels.
     Spent = 7,

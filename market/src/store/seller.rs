@@ -222,14 +222,24 @@ impl SellerRecords {
         let mut chunks: Vec<StoredChunk> = Vec::new();
         loop {
             let from = chunks.last().map_or(0, |last| last.batch.chunk.saturating_add(1));
-            let page = self.store.list(Table::Chunk, &from.to_be_bytes(), PAGE)?;
-            let decode = |(_, value): &(Vec<u8>, Bytes)| StoredChunk::from_bytes(value);
-            let decoded: Option<Vec<_>> = page.iter().map(decode).collect();
-            chunks.extend(decoded.ok_or(StoreError::Damaged { what: "a chunk" })?);
-            if page.len() < PAGE {
+            let page = self.chunks_from(from, PAGE)?;
+            let is_last = page.len() < PAGE;
+            chunks.extend(page);
+            if is_last {
                 return Ok(chunks);
             }
         }
+    }
+
+    /// Reads at most `limit` stored chunks at or after the sequence `from`, ascending.
+    pub(crate) fn chunks_from(
+        &self,
+        from: u64,
+        limit: usize,
+    ) -> Result<Vec<StoredChunk>, StoreError> {
+        let page = self.store.list(Table::Chunk, &from.to_be_bytes(), limit)?;
+        let decoded = page.iter().map(|(_, value)| StoredChunk::from_bytes(value));
+        decoded.collect::<Option<_>>().ok_or(StoreError::Damaged { what: "a chunk" })
     }
 
     /// Reads the ciphertext of a chunk; `None` if it was deleted.
@@ -270,7 +280,7 @@ impl SellerRecords {
         Ok(claims.collect())
     }
 
-    fn number(&self, key: &[u8], what: &'static str) -> Result<Option<u64>, StoreError> {
+    pub(super) fn number(&self, key: &[u8], what: &'static str) -> Result<Option<u64>, StoreError> {
         let found = self.store.read(Table::Single, key)?;
         let decoded = found.map(|bytes| bytes[..].try_into().map(u64::from_le_bytes)).transpose();
         decoded.map_err(|_| StoreError::Damaged { what })
@@ -321,6 +331,7 @@ pub(crate) fn finish_chunk(batch: &mut WriteBatch, chunk: &mut StoredChunk) {
 
 /// Deletes a chunk.
 pub(crate) fn drop_chunk(batch: &mut WriteBatch, sequence: u64) {
+    super::seller_times::drop_times(batch, sequence);
     batch.remove(Table::Chunk, &sequence.to_be_bytes());
     batch.remove(Table::Ciphertext, &sequence.to_be_bytes());
 }

@@ -8,6 +8,7 @@
 //! - `restored_copies`: a side that is restored from an older copy of its directory.
 //! - `ledgers`: claims, withdrawals, and a stalled ledger.
 //! - `limits`: limits, terms, samples, and refusals with their reasons.
+//! - `purchase_rules`: deposits, starts and periods, as properties.
 //! - `access`: readers of private streams and their receipts, with a crash at each write.
 
 #![allow(
@@ -23,6 +24,7 @@ mod hostile_seller;
 mod ledgers;
 mod limits;
 mod loss_checker;
+mod purchase_rules;
 mod random_steps;
 mod restored_copies;
 mod sellers;

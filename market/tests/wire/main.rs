@@ -2,6 +2,7 @@
 //!
 //! - `golden`: one frame of each kind, and the stored records of both sides.
 //! - `access`: the same for private streams.
+//! - `inquiries`: the frames for proofs and for the supply.
 //! - `fuzzed`: the fuzz targets of `weft_market::fuzz` with valid, modified and random bytes.
 
 #![allow(
@@ -14,3 +15,4 @@
 mod access;
 mod fuzzed;
 mod golden;
+mod inquiries;

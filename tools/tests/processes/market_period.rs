@@ -117,12 +117,10 @@ fn a_stranger_finds_a_stream_and_pays_for_each_reading_of_a_period_once() {
     };
     buy("06:00", "--max 10").fails(4, &["nothing was locked"]);
     let first = json(&buy("06:00", "--quote").ok());
-    let small = buy("06:00", &format!("--max {}", amount(&first["price"])));
-    assert!(!small.err.contains("locks"), "{}", small.err);
-    small.fails(4, &["below the minimum"]);
     let late = dev.rows(&format!("market buy {offer} --quote --since 2026-01-01T07:59:10Z"), BUYER);
     assert!(late[0]["readings"].as_u64() < Some(601), "the chunks in between cost nothing");
-    assert_eq!(buy("06:00", "--max 5000").ok().lines().count(), 121);
+    let price = format!("--max {}", amount(&first["price"]));
+    assert_eq!(buy("06:00", &price).ok().lines().count(), 121);
     assert_eq!(dev.stated(BUYER, "channel", "debit"), amount(&first["price"]));
     let second = json(&buy("00:00", "--quote").ok());
     for _ in 0..2 {
@@ -198,4 +196,51 @@ fn a_seller_with_a_pattern_sells_each_reading_once_over_kills() {
     assert_eq!(dev.stated(SELLER, "channel", "credit"), i128::from(2 * 2 * (2 * KILLS + 1)));
     let alone = format!("market sell van/a - --price 2 --dir seller --listen {}", dev.listen);
     dev.run(&alone, SELLER).fails(2, &["among other streams"]);
+}
+
+#[test]
+#[ignore = "long"]
+fn a_finished_file_is_bought_whole_and_its_export_is_proved() {
+    let dev = Dev::start();
+    let rows = (0..30).map(|at| format!("2026-01-01T00:{at:02}:00Z,{at}\n"));
+    fs::write(dev.dir.path().join("air.csv"), format!("time,v\n{}", String::from_iter(rows)))
+        .unwrap();
+    let seller = dev.sell("roof/air --csv air.csv --time time");
+    let offer = seller.json()["offer"].as_str().unwrap().to_owned();
+    await_readings(&seller, 30);
+    let buy = |max: u64| dev.run(&format!("market buy {offer} --max {max}"), BUYER);
+    buy(59).fails(4, &["raise --max to 60", "nothing was locked"]);
+    assert_eq!(buy(60).ok().lines().count(), 30);
+    assert_eq!(buy(60).ok(), "");
+    assert_eq!(dev.stated(BUYER, "channel", "lock") - dev.stated(BUYER, "channel", "refund"), 60);
+
+    let read =
+        || dev.run("read roof/air --since 2026-01-01 --committee weft-dev/genesis.toml", BUYER);
+    assert_eq!(read().ok().lines().count(), 30);
+    let file = dev.dir.path().join(format!("weft-market/buy-{}.readings", &offer[..16]));
+    let mut bytes = fs::read(&file).unwrap();
+    let last_digit = bytes.iter().rposition(|byte| *byte == b'9').unwrap();
+    bytes[last_digit] = b'8';
+    fs::write(&file, bytes).unwrap();
+    read().fails(6, &["differ from batch"]);
+}
+
+#[test]
+#[ignore = "long"]
+fn a_period_has_the_rows_of_overlapping_packs_in_the_order_of_their_times() {
+    const START_S: u64 = 1_767_225_600;
+    let dev = Dev::start();
+    let mut seller = dev.sell("roof/log - --content-type senml-json");
+    let offer = seller.json()["offer"].as_str().unwrap().to_owned();
+    for minutes in [[1, 3, 5], [0, 2, 4], [7, 8, 9]] {
+        let record = |at: u64| serde_json::json!({ "n": "t", "v": at, "t": START_S + at * 60 });
+        seller.write(&Value::from_iter(minutes.map(record)).to_string());
+    }
+    await_readings(&seller, 3);
+    let period = "--since 2026-01-01T00:01Z --until 2026-01-01T00:05Z";
+    let bought = dev.rows(&format!("market buy {offer} {period} --max 4 --csv bought.csv"), BUYER);
+    assert_eq!(bought[0]["rows"], 4);
+    dev.run(&format!("export roof/log {period} --out export.csv"), BUYER).ok();
+    let read = |name: &str| fs::read_to_string(dev.dir.path().join(name)).unwrap();
+    assert_eq!(read("export.csv"), read("bought.csv"));
 }

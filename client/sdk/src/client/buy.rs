@@ -12,7 +12,7 @@ use std::{
 use tokio::time::sleep;
 use weft_client::host::{
     DetailedOffer, ListedOffer,
-    content::{Decoded, decode},
+    content::Decoded,
     machine_time,
     market::{Budget, PeriodPrice, PurchasedReading},
     offer_search::OfferSearch,
@@ -27,6 +27,7 @@ use crate::{
     market::{
         DIRECTORY_DEFAULT, DIRECTORY_LOCKED, SPENDING_LIMIT, offers,
         period::{KeptReading, parse_period},
+        period_rows::rows_at,
         purchase::{OfferBuyer, Purchase},
         trust::BatchTrust,
     },
@@ -72,7 +73,8 @@ impl BuyOptions {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct BoughtReading {
-    /// Time, content and values: one entry, or one per time of a SenML pack.
+    /// Time, content and values: one entry, or one per time of a SenML pack. A period has only
+    /// the entries that lie in it.
     pub decoded: Vec<Decoded>,
     /// The name of the stream.
     pub stream: String,
@@ -92,6 +94,7 @@ pub struct BoughtStream {
     purchase: Option<Purchase>,
     /// The readings of a period.
     kept: vec::IntoIter<KeptReading>,
+    times: Range<Time>,
     stream: String,
     issuer: String,
     notes: Notes,
@@ -133,7 +136,7 @@ impl Client {
         let buyer = self.open_buyer(offer, options).await?;
         let mut purchase = None;
         let mut kept = Vec::new();
-        let listing = if let Some(times) = period {
+        let listing = if let Some(times) = period.clone() {
             let listing = buyer.listing().await?;
             let price = buyer.quote(times.clone()).await?;
             buyer.share_key().await?;
@@ -147,7 +150,15 @@ impl Client {
         };
         let names = listing.map(|it| (it.offer.stream.to_string(), it.offer.source.text(kind)));
         let (stream, issuer) = names.unwrap_or_default();
-        Ok(BoughtStream { purchase, kept: kept.into_iter(), stream, issuer, notes: self.notes })
+        let times = period.unwrap_or(Time::ZERO..Time::from_millis(u64::MAX));
+        Ok(BoughtStream {
+            purchase,
+            kept: kept.into_iter(),
+            times,
+            stream,
+            issuer,
+            notes: self.notes,
+        })
     }
 
     /// Asks the seller to close the channels that `directory` has opened for `offer`, which returns
@@ -194,9 +205,8 @@ impl BoughtStream {
             self.purchase = None;
             return Ok(None);
         };
-        let time_ms = reading.time.as_millis();
         Ok(Some(BoughtReading {
-            decoded: decode(&self.stream, reading.content_type, &reading.bytes, time_ms),
+            decoded: rows_at(&self.stream, &reading, &self.times),
             stream: self.stream.clone(),
             issuer: self.issuer.clone(),
             body: batch,

@@ -5,6 +5,9 @@
 //! chunk    length 4 | sequence 8 | body of the batch 32 | readings, as in a chunk
 //! ```
 //!
+//! A second file of this format, `*.readings.blinding`, has the blinding of each chunk, without
+//! which nobody can compare its readings with their batch.
+//!
 //! Only the purchase that holds the store of the offer writes. Anyone can read meanwhile.
 //!
 //! Invariant: a chunk is on disk before it counts as received. After a crash it can appear twice.
@@ -28,6 +31,7 @@ use crate::{Error, Notes};
 const MAGIC: &[u8] = b"weft-bought 1\n";
 const SUFFIX: &str = ".readings";
 const OLDER: &str = ".older";
+const BLINDING: &str = ".blinding";
 
 /// Size at which a file becomes the older one of its offer, and replaces the one before.
 const FILE_BYTES_MAX: u64 = 512 << 20;
@@ -87,6 +91,11 @@ impl BoughtFile {
         let mut all = Self::find(self.path.parent().unwrap_or(Path::new(".")), &self.stream);
         all.retain(|it| it.source == self.source && it.path.file_name() != self.path.file_name());
         all
+    }
+
+    /// The file with the blinding of each chunk of this one.
+    pub(super) fn blindings(&self) -> Self {
+        Self { path: beside(&self.path, BLINDING), ..self.clone() }
     }
 
     /// Passes each chunk once to `visit`, in the order of the purchases.
@@ -272,5 +281,7 @@ mod tests {
     fn the_sample_of_version_1_is_read() {
         let dir = concat!(env!("CARGO_MANIFEST_DIR"), "/../../testing/compat/files");
         assert_eq!(sequences(&BoughtFile::find(dir.as_ref(), "roof/air")[0]).unwrap(), [0]);
+        let file = BoughtFile::of_purchase(&Path::new(dir).join("buy-0"), "", String::new());
+        assert_eq!(sequences(&file.blindings()).unwrap(), [0, 1, 2]);
     }
 }

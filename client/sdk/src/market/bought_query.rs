@@ -1,17 +1,22 @@
 //! Queries on bought readings: they replace the sealed batches of a paid stream.
 
-use std::path::Path;
+use std::{
+    collections::{HashMap, HashSet},
+    path::Path,
+};
 
 use weft_client::host::{
     NodeClient, TimeQuery,
     content::{self, Decoded},
+    market::{BatchProver, MarketError},
 };
-use weft_core::{digest::BodyId, tx::StreamName};
+use weft_core::{digest::BodyId, market::batch::Chunk, tx::StreamName};
 
 use super::bought_file::BoughtFile;
 use crate::{
-    Error,
+    Error, ErrorKind,
     argument::ISSUER,
+    files::committee_file,
     query::{ALL_ISSUERS, is_sealed},
 };
 
@@ -62,13 +67,61 @@ impl BoughtReadings {
         Ok(Some(Self { files, issuer }))
     }
 
+    /// Fails unless the trusted committee proves each of `batches`, and these have the roots of
+    /// the stored readings.
+    pub(crate) async fn prove(
+        &self,
+        node: &NodeClient,
+        batches: &HashSet<BodyId>,
+    ) -> Result<(), Error> {
+        let prover = BatchProver::new(committee_file::select_or_genesis(node, None).await?);
+        let kind = node.tips().await?.kind;
+        let mut seen = HashSet::new();
+        for file in &self.files {
+            let mut blindings = HashMap::new();
+            file.blindings().read(|chunk| {
+                blindings.insert(chunk.batch, chunk.readings);
+                Ok(())
+            })?;
+            let mut roots = Vec::new();
+            file.read(|mut chunk| {
+                if batches.contains(&chunk.batch) && seen.insert(chunk.batch) {
+                    chunk.readings.extend(blindings.remove(&chunk.batch).unwrap_or_default());
+                    let whole = Chunk::new(chunk.readings).map_err(Error::failed)?;
+                    roots.push((chunk.batch, whole.root(), whole.readings().len()));
+                }
+                Ok(())
+            })?;
+            for (body, root, count) in roots {
+                let proven = prover.proven_batch(node, body).await.map_err(MarketError::from)?;
+                let (issuer, data) = proven.ok_or_else(|| {
+                    Error::new(
+                        ErrorKind::NotProven,
+                        format!("the node has no proof of batch {body}"),
+                    )
+                    .next("ask an archive node, or omit --committee")
+                })?;
+                let is_own =
+                    issuer.text(kind) == self.issuer && data.stream.as_str() == file.stream;
+                match data.sealed_batch() {
+                    Some(batch) if is_own && batch.plain_root == root => {}
+                    Some(batch) if is_own && usize::from(batch.count) == count + 1 => {
+                        return Err(without_blinding(body));
+                    }
+                    _ => return Err(changed(body)),
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// Passes each row to `visit`, with the body of its batch.
     pub(crate) fn read(
         &self,
         mut visit: impl FnMut(BodyId, Decoded) -> Result<(), Error>,
     ) -> Result<(), Error> {
         // A new offer of the seller can have the chunks of an earlier one.
-        let mut seen = std::collections::HashSet::new();
+        let mut seen = HashSet::new();
         for file in &self.files {
             file.read(|chunk| {
                 let is_new = seen.insert(chunk.batch);
@@ -85,4 +138,18 @@ impl BoughtReadings {
         }
         Ok(())
     }
+}
+
+fn without_blinding(batch: BodyId) -> Error {
+    let cause = format!(
+        "batch {batch} cannot be proved: the directory lacks its blinding, which releases before \
+         0.3.0 did not keep"
+    );
+    Error::new(ErrorKind::NotProven, cause)
+        .next("select a range that was bought later, or omit --committee")
+}
+
+fn changed(batch: BodyId) -> Error {
+    Error::new(ErrorKind::NotProven, format!("the bought readings differ from batch {batch}"))
+        .next("restore the directory from a backup, or buy the readings into another one")
 }

@@ -10,6 +10,7 @@ pub(crate) mod offers;
 pub mod pattern_sale;
 pub(crate) mod payments_file;
 pub mod period;
+pub mod period_rows;
 mod private_source;
 pub mod purchase;
 pub mod row_cursor;

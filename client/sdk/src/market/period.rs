@@ -2,7 +2,7 @@
 
 use std::{collections::HashSet, ops::Range, time::Duration};
 
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use weft_client::host::{
     machine_time,
     market::{Budget, MarketError, PeriodPrice, post},
@@ -11,13 +11,13 @@ use weft_client::host::{
 use weft_core::{
     digest::BodyId,
     market::{batch::Reading, objects::Listing},
-    time::Time,
+    time::{Span, Time},
     tx::{ChannelWithdraw, Payload},
 };
 use weft_market::{
     buyer::EndReason,
     drive::{Ledger as _, TermsRequestError},
-    frame::{Code, Refusal},
+    frame::{Code, Refusal, Supply},
 };
 use weft_text::format::grouped;
 
@@ -25,11 +25,12 @@ use super::{
     SPENDING_LIMIT,
     bought_file::{BoughtChunk, BoughtFile},
     context::MarketContext,
+    period_rows::first_time,
     purchase::OfferBuyer,
 };
 use crate::{
     Error, ErrorKind, Notes,
-    argument::{FIRST_CHUNK, MAX_SPEND, SINCE, UNTIL},
+    argument::{FIRST_CHUNK, MAX_SPEND, NODES, SINCE, UNTIL},
 };
 
 /// Maximum number of readings in a period, which are sorted in memory.
@@ -37,6 +38,9 @@ const READINGS_MAX: u64 = 2_000_000;
 
 /// Time in which a seller sends the keys of paid chunks before a refund.
 const KEYS_TIME: Duration = Duration::from_secs(20);
+
+/// Pause between two requests to a seller that is still publishing its file.
+const LOADING_PAUSE: Duration = Duration::from_millis(500);
 
 /// A bought reading of a period.
 pub struct KeptReading {
@@ -87,6 +91,36 @@ impl OfferBuyer {
         })
     }
 
+    /// The price of all readings, if the seller offers a finished file. `None` also for a directory
+    /// that follows the offer live, and so waits for the rows that a restart of the seller adds.
+    pub async fn quote_file(&self) -> Result<Option<PeriodPrice>, Error> {
+        let records = self.buyer.records();
+        let is_following = match records.kept_position(&self.offer).map_err(MarketError::from)? {
+            Some(kept) => kept.is_some(),
+            None => records.position(&self.offer).map_err(MarketError::from)?.is_some(),
+        };
+        if is_following {
+            return Ok(None);
+        }
+        let listing = self.context.ledger.listing(self.offer).await.map_err(MarketError::from)?;
+        let Some(listing) = listing else { return Ok(None) };
+        let mut has_waited = false;
+        loop {
+            match self.buyer.supply(listing.clone()).await? {
+                Supply::Live => return Ok(None),
+                Supply::Finished => break,
+                Supply::Loading if has_waited => sleep(LOADING_PAUSE).await,
+                Supply::Loading => {
+                    has_waited = true;
+                    self.notes.note("waiting: the seller is still publishing its file");
+                    // A seller with the same key signs its batches meanwhile.
+                    self.share_key().await?;
+                }
+            }
+        }
+        self.quote(Time::ZERO..Time::from_millis(u64::MAX)).await.map(Some)
+    }
+
     /// Tells the user of a seller that has left where the bought readings are.
     fn name_export(&self, error: Error) -> Error {
         let Some(BoughtFile { stream, .. }) = BoughtFile::with_chunks(&self.dir) else {
@@ -101,61 +135,82 @@ impl OfferBuyer {
     }
 
     /// Buys the chunks of `price` that the directory lacks, and asks for the rest of the deposit.
-    /// Returns all bought readings at `times`, sorted by time.
+    /// Returns the bought readings with a measurement at `times`, sorted by the first such one.
     pub async fn buy_period(
         &self,
         times: Range<Time>,
         price: PeriodPrice,
         budget: Budget,
     ) -> Result<Vec<KeptReading>, Error> {
-        let needed = price.spent.0.saturating_add(price.price.0);
         if price.readings > READINGS_MAX {
             return Err(Error::usage(format!("the period has more than {READINGS_MAX} readings"))
                 .next(format!("split it with {SINCE} and {UNTIL}")));
         }
-        if price.price.0 > 0 && needed > budget.max {
-            let spent = grouped(price.spent);
-            let price = grouped(price.price);
-            let cause = format!("the period costs {price}, and {spent} are spent on this offer");
-            return Err(Error::new(ErrorKind::Refused, format!("{cause}; nothing was locked"))
-                .with_code(SPENDING_LIMIT)
-                .next(format!("raise {MAX_SPEND} to {needed}, or select a shorter period")));
-        }
-        if price.pruned_readings > 0 {
-            self.notes.note(&format!(
-                "warning: the first {} readings are left out, because this node has pruned their \
-                 proofs; an archive node has them",
-                price.pruned_readings
-            ));
-        }
-        let chunks = price.chunks.clone();
-        let readings = price.readings;
+        require_proofs(&price)?;
+        require_limit(&price, &budget)?;
         let file = self.file(&self.listing().await?);
-        let mut purchase =
-            self.buy(Budget { from: None, readings: None, ..budget }, Some(price)).await?;
+        let budget = Budget { from: None, readings: None, ..budget };
+        let mut purchase = self.buy(budget, Some(price.clone())).await?;
         while purchase.next().await?.is_some() {}
         let has_channel = purchase.stream.channel() != BodyId::ZERO;
         drop(purchase);
         if has_channel {
             self.refund(None).await?;
         }
-        let unbought =
-            chunks.iter().map(|run| self.buyer.records().unbought(&self.offer, run.clone()));
-        if !unbought.collect::<Result<Vec<_>, _>>().map_err(MarketError::from)?.concat().is_empty()
-        {
-            let cause = "the period costs more than the seller has stated, and is incomplete";
-            return Err(Error::new(ErrorKind::Refused, cause).next("repeat it for a new price"));
+        let stream = file.stream.clone();
+        let mut all = Vec::new();
+        self.read_delivered(file, &price, |kept| {
+            all.extend(first_time(&stream, &kept.reading, &times).map(|time_ms| (time_ms, kept)));
+        })?;
+        all.sort_by_key(|(time_ms, kept)| (*time_ms, kept.chunk, kept.place));
+        Ok(all.into_iter().map(|(_, kept)| kept).collect())
+    }
+
+    /// Fails unless the directory has each reading of `price`.
+    pub fn require_delivery(&self, listing: &Listing, price: &PeriodPrice) -> Result<(), Error> {
+        self.read_delivered(self.file(listing), price, drop)
+    }
+
+    /// Passes the readings in `own` and in the files of the stream's other offers to `visit`. Fails
+    /// unless they include each reading of `price`.
+    fn read_delivered(
+        &self,
+        own: BoughtFile,
+        price: &PeriodPrice,
+        mut visit: impl FnMut(KeptReading),
+    ) -> Result<(), Error> {
+        for run in &price.chunks {
+            let unbought = self.buyer.records().unbought(&self.offer, run.clone());
+            if !unbought.map_err(MarketError::from)?.is_empty() {
+                let cause = "the purchase is incomplete: it was stopped, or costs more than the \
+                             seller has stated";
+                return Err(Error::new(ErrorKind::Refused, cause).next("repeat it for a new price"));
+            }
         }
-        let (mut all, found) = read_kept(file, &times, &chunks)?;
-        let missing = readings.saturating_sub(found);
+        let mut found = 0;
+        let mut seen = HashSet::new();
+        for file in own.of_other_offers().into_iter().chain([own]) {
+            file.read(|BoughtChunk { sequence: chunk, batch, readings }| {
+                if !seen.insert(batch) {
+                    return Ok(());
+                }
+                if price.chunks.iter().any(|run| run.contains(&chunk)) {
+                    found += readings.len() as u64;
+                }
+                for (place, reading) in readings.into_iter().enumerate() {
+                    visit(KeptReading { chunk, place, batch, reading });
+                }
+                Ok(())
+            })?;
+        }
+        let missing = price.readings.saturating_sub(found);
         if missing > 0 {
             let cause =
                 format!("{missing} readings of the period are neither kept nor for sale again");
             return Err(Error::new(ErrorKind::NotFound, cause)
                 .next("`weft export` has the kept ones; another directory buys all of them anew"));
         }
-        all.sort_by_key(|kept| (kept.reading.time, kept.chunk, kept.place));
-        Ok(all)
+        Ok(())
     }
 
     /// Asks the seller to close the channels of the directory, or `only` one. Returns those that
@@ -206,30 +261,34 @@ impl OfferBuyer {
     }
 }
 
-/// The readings at `times` in `own` and in the files of the stream's other offers, and the number
-/// of their readings in `chunks`.
-fn read_kept(
-    own: BoughtFile,
-    times: &Range<Time>,
-    chunks: &[Range<u64>],
-) -> Result<(Vec<KeptReading>, u64), Error> {
-    let mut all = Vec::new();
-    let mut found = 0;
-    let mut seen = HashSet::new();
-    for file in own.of_other_offers().into_iter().chain([own]) {
-        file.read(|BoughtChunk { sequence: chunk, batch, readings }| {
-            if !seen.insert(batch) {
-                return Ok(());
-            }
-            if chunks.iter().any(|run| run.contains(&chunk)) {
-                found += readings.len() as u64;
-            }
-            let kept = readings.into_iter().enumerate().filter(|(_, it)| times.contains(&it.time));
-            all.extend(kept.map(|(place, reading)| KeptReading { chunk, place, batch, reading }));
-            Ok(())
-        })?;
+/// Fails if the period has readings that cannot be bought, because nobody proves them.
+pub fn require_proofs(price: &PeriodPrice) -> Result<(), Error> {
+    let count = price.pruned_readings;
+    if count == 0 {
+        return Ok(());
     }
-    Ok((all, found))
+    let cause = format!(
+        "{count} readings of the period cannot be bought: this node has pruned their proofs, and \
+         the seller has no valid ones; nothing was locked"
+    );
+    let later = time_text::format(price.pruned_until + Span::from_millis(1), &TimeZone::UTC);
+    Err(Error::new(ErrorKind::NotFound, cause).next(format!(
+        "select an archive node with {NODES:#}, or buy the later readings with {SINCE} {later}"
+    )))
+}
+
+/// Fails unless `budget` covers `price`.
+pub fn require_limit(price: &PeriodPrice, budget: &Budget) -> Result<(), Error> {
+    let needed = price.limit().0;
+    if price.price.0 == 0 || needed <= budget.max {
+        return Ok(());
+    }
+    let spent = grouped(price.spent);
+    let price = grouped(price.price);
+    let cause = format!("the period costs {price}, and {spent} are spent on this offer");
+    Err(Error::new(ErrorKind::Refused, format!("{cause}; nothing was locked"))
+        .with_code(SPENDING_LIMIT)
+        .next(format!("raise {MAX_SPEND} to {needed}, or select a shorter period with {SINCE}")))
 }
 
 /// Ends a channel as its payer: on the ledger within a day, and at once if its seller answers.

@@ -2,6 +2,7 @@
 
 use std::{
     path::{Path, PathBuf},
+    slice,
     sync::Arc,
 };
 
@@ -36,8 +37,8 @@ use crate::{
 };
 
 /// Possible causes of a gap.
-const GAP_CAUSES: &str = "the seller lacks them, the node has pruned their proofs, or another copy \
-                          of this directory bought them";
+const GAP_CAUSES: &str = "the seller lacks them, neither the node nor the seller has their proofs, \
+                          or another copy of this directory bought them";
 
 /// A purchase with an open channel. Other commands can use its key.
 pub struct Purchase {
@@ -46,6 +47,7 @@ pub struct Purchase {
     /// command ends with the code `channel_used` instead.
     pub ends_at_limit: bool,
     kept: BoughtWriter,
+    blindings: BoughtWriter,
     /// The channel of the last note.
     channel: BodyId,
     node: NodeClient,
@@ -128,8 +130,10 @@ impl OfferBuyer {
         if channel != BodyId::ZERO {
             notes.note(&format!("channel {channel}"));
         }
-        let kept = BoughtWriter::open(self.file(stream.listing()), notes)?;
-        Ok(Purchase { stream, ends_at_limit: false, kept, channel, node, notes })
+        let file = self.file(stream.listing());
+        let blindings = BoughtWriter::open(file.blindings(), notes)?;
+        let kept = BoughtWriter::open(file, notes)?;
+        Ok(Purchase { stream, ends_at_limit: false, kept, blindings, channel, node, notes })
     }
 
     /// Lets other commands use the key.
@@ -164,6 +168,9 @@ impl Purchase {
             match event {
                 Ok(PurchaseEvent::Reading(bought)) => {
                     if bought.place == 0 {
+                        if let Some(blinding) = self.stream.blinding().map(slice::from_ref) {
+                            self.blindings.add(bought.chunk, bought.batch, blinding)?;
+                        }
                         self.kept.add(bought.chunk, bought.batch, self.stream.chunk())?;
                     }
                     return Ok(Some(*bought));

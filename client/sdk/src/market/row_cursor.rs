@@ -58,6 +58,11 @@ struct Digests {
 }
 
 impl FileRows {
+    /// The number of rows.
+    pub const fn count(&self) -> usize {
+        self.digests.len()
+    }
+
     /// Appends a row.
     pub fn add(&mut self, row: &[u8], has_time: bool) {
         if self.digests.is_empty() {

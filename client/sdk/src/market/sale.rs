@@ -149,6 +149,12 @@ impl Sale {
         rows.begin(file, self.stream.start().next)
     }
 
+    /// Tells buyers that the sale has a finished file, of which this run publishes `rows`.
+    #[doc(hidden)]
+    pub async fn announce_rows(&self, rows: u64) -> Result<(), Error> {
+        Ok(self.stream.announce(rows).await?)
+    }
+
     /// The id of the offer, which buyers need.
     pub const fn offer(&self) -> BodyId {
         self.listing().id

@@ -94,14 +94,14 @@ impl PrivateAccess {
             || !BoughtFile::find(&self.market, stream.as_str()).is_empty()
     }
 
-    /// The bought readings of `stream`. Their files have no proofs.
+    /// The bought readings of `stream`.
     pub(crate) async fn bought(
         &self,
         node: &NodeClient,
         stream: &StreamName,
         query: &TimeQuery,
     ) -> Result<Option<BoughtReadings>, Error> {
-        if self.sealed || self.requires_proofs {
+        if self.sealed {
             return Ok(None);
         }
         BoughtReadings::find(node, &self.market, stream, query).await
@@ -120,8 +120,12 @@ impl PrivateAccess {
             Some(group) => selection.offer(group, row.time, (body, row)),
             None => Ok(()),
         })?;
+        let rows = Vec::from_iter(selection.rows.into_rows());
+        if self.requires_proofs {
+            bought.prove(node, &rows.iter().map(|(body, _)| *body).collect()).await?;
+        }
         let mut readings = Vec::new();
-        for (body, row) in selection.rows.into_rows() {
+        for (body, row) in rows {
             append(node, stream, &bought.issuer, body, row, &mut readings).await?;
         }
         Ok(Some(TimePage::complete(bought.issuer, readings)))

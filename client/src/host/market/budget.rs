@@ -10,14 +10,15 @@ use weft_market::buyer::{EndReason, Exposure};
 #[derive(Clone, Copy, Debug)]
 pub struct Budget {
     /// Maximum spending in base units, over all runs with the same directory. Up to this amount is
-    /// locked as a deposit; the remainder returns when the channel ends.
+    /// locked as a deposit; the remainder returns when the channel ends. The purchase of a period
+    /// locks at least the minimum deposit, also if this amount is lower.
     pub max: u64,
     /// Maximum exposure: ticks paid before the key arrived. Default: one chunk at a time.
     pub exposure: Exposure,
     /// Minimum trust level of the readings. Default: sealed by the gateway.
     pub level: SealLevel,
-    /// First chunk to buy; `None` for the directory's position, or else the next chunk. A resumed
-    /// channel ignores it. No chunk that the directory has bought is bought again.
+    /// First chunk to buy; `None` for the directory's position, or else the next chunk. No chunk
+    /// that the directory has bought is bought again.
     pub from: Option<u64>,
     /// Number of wanted readings. Nothing is paid after the chunk that contains the last of them.
     pub readings: Option<u64>,
@@ -58,8 +59,8 @@ pub struct PurchasedReading {
 pub enum PurchaseEvent {
     /// A reading arrived.
     Reading(Box<PurchasedReading>),
-    /// These chunks do not arrive: the seller lacks them, the node has pruned their batches, or
-    /// another copy of the directory has bought them.
+    /// These chunks do not arrive: the seller lacks them, neither node nor seller proves their
+    /// batches, or another copy of the directory has bought them.
     Gap {
         /// First missing chunk.
         from: u64,

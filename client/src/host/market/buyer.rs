@@ -6,10 +6,11 @@ use tokio::time::{sleep, timeout};
 use weft_core::{digest::BodyId, keys::Sign, market::objects::Listing, time::Time, units::Amount};
 use weft_market::{
     drive::{
-        ChannelSurvey, Dial, GroupCommitWriter, Ledger, TermsRequestError, request_period,
-        request_refund, retry_transient,
+        ChannelSurvey, Dial, GroupCommitWriter, Inquirer, Ledger, TermsRequestError,
+        request_period, request_refund, retry_transient,
     },
-    frame::{PeriodQuote, PeriodRequest},
+    frame::{PeriodQuote, PeriodRequest, Supply},
+    purchase::PeriodChunks,
     store::BuyerRecords,
 };
 
@@ -45,12 +46,22 @@ pub struct PeriodPrice {
     pub readings: u64,
     /// Number of those readings that the store has not bought yet.
     pub new_readings: u64,
-    /// Further readings of the period, which cannot be bought: the node has pruned their batches.
+    /// Further readings of the period, which cannot be bought: the node has pruned their batches,
+    /// and the seller has no proofs of them.
     pub pruned_readings: u64,
+    /// Time of the latest of those readings.
+    pub pruned_until: Time,
     /// Price of the new readings.
     pub price: Amount,
     /// Amount that the store has spent on the offer so far.
     pub spent: Amount,
+}
+
+impl PeriodPrice {
+    /// The lowest spending limit that buys the period: its price, and the amount spent before.
+    pub const fn limit(&self) -> Amount {
+        Amount(self.spent.0.saturating_add(self.price.0))
+    }
 }
 
 impl MarketBuyer {
@@ -80,43 +91,59 @@ impl MarketBuyer {
             ChannelSurvey::take(&*self.ledger, &self.records, &listing).await?.amount_spent();
         let mut request = PeriodRequest::all(offer);
         request.times = times;
-        let mut runs = self.runs(&listing, request.clone()).await?;
-        let readings = |runs: &[PeriodQuote]| {
-            runs.iter().fold(0, |sum: u64, run| sum.saturating_add(run.readings))
-        };
-        let stated = readings(&runs);
-        let first = runs.first().map_or(0, |run| run.chunks.start);
-        request.chunks.start = self.ledger.first_unpruned(&listing.offer, first).await?;
-        if request.chunks.start > first {
-            runs = self.runs(&listing, request).await?;
+        let runs = self.runs(&listing, request).await?;
+        let ranges = Vec::from_iter(runs.iter().map(|run| run.chunks.clone()));
+        let mut unbought = Vec::new();
+        for run in ranges.clone() {
+            unbought.extend(blocking(&self.records, move |it| it.unbought(&offer, run)).await?);
         }
-        let mut new_readings = 0_u64;
-        let mut ticks = 0_u64;
-        for run in &runs {
-            let chunks = run.chunks.clone();
-            for part in blocking(&self.records, move |it| it.unbought(&offer, chunks)).await? {
-                let mut quote = run.clone();
-                if part != run.chunks {
-                    let mut request = PeriodRequest::all(offer);
-                    request.chunks = part;
-                    quote = request_period(&*self.dial, &listing, request).await?;
-                }
-                new_readings = new_readings.saturating_add(quote.readings);
-                ticks = ticks.saturating_add(quote.ticks);
-            }
+        let mut provable = 0;
+        if let Some(first) = unbought.first() {
+            let seller = Inquirer::new(listing.clone());
+            provable = seller.first_provable(&*self.ledger, &*self.dial, first.start).await?;
         }
-        let readings = readings(&runs);
-        let price = Amount(listing.offer.price.0.saturating_mul(ticks));
-        let pruned_readings = stated.saturating_sub(readings);
-        let chunks = runs.into_iter().map(|run| run.chunks);
+        let chunks = PeriodChunks::divide(&ranges, &unbought, provable);
+        let new = self.quote_parts(&listing, &runs, &chunks.new).await?;
+        let unproved = self.quote_parts(&listing, &runs, &chunks.unproved).await?;
+        let stated = runs.iter().map(|run| run.readings).fold(0, u64::saturating_add);
         Ok(PeriodPrice {
-            chunks: chunks.collect(),
-            readings,
-            new_readings,
-            pruned_readings,
-            price,
+            chunks: chunks.delivered,
+            readings: stated.saturating_sub(unproved.readings),
+            new_readings: new.readings,
+            pruned_readings: unproved.readings,
+            pruned_until: unproved.last,
+            price: Amount(listing.offer.price.0.saturating_mul(new.ticks)),
             spent,
         })
+    }
+
+    /// Asks the seller whether further readings come.
+    #[doc(hidden)]
+    pub async fn supply(&self, listing: Listing) -> Result<Supply, MarketError> {
+        Ok(Inquirer::new(listing).supply(&*self.dial).await?)
+    }
+
+    /// Readings, ticks and latest time of all `parts` of the quoted `runs`.
+    async fn quote_parts(
+        &self,
+        listing: &Listing,
+        runs: &[PeriodQuote],
+        parts: &[Range<u64>],
+    ) -> Result<PeriodQuote, MarketError> {
+        let mut sum = PeriodQuote::default();
+        for part in parts {
+            let quote = if let Some(run) = runs.iter().find(|run| run.chunks == *part) {
+                run.clone()
+            } else {
+                let mut request = PeriodRequest::all(listing.id);
+                request.chunks = part.clone();
+                request_period(&*self.dial, listing, request).await?
+            };
+            sum.readings = sum.readings.saturating_add(quote.readings);
+            sum.ticks = sum.ticks.saturating_add(quote.ticks);
+            sum.last = sum.last.max(quote.last);
+        }
+        Ok(sum)
     }
 
     /// Readings out of time order give several runs of chunks, between which nothing is bought.

@@ -33,7 +33,12 @@ use weft_market::{
     ledger::OpenChannel,
 };
 
-use super::{convert, history, prove::BatchProver, resume};
+use super::{
+    convert, history,
+    kept_proofs::{self, KeptProofVerifier},
+    prove::BatchProver,
+    resume,
+};
 use crate::host::{ClientError, FinalOutcome, NodeClient, Poster, machine_time};
 
 /// Timeout for a final outcome.
@@ -57,6 +62,7 @@ pub struct HttpLedger {
     kind: NetworkKind,
     /// Committee that must certify batches; `None` to trust the node.
     prover: Option<Arc<BatchProver>>,
+    kept_proofs: Arc<KeptProofVerifier>,
     guard: Option<Arc<dyn SealGuard>>,
     /// Highest commit index that a node has reported.
     newest_commit: Arc<AtomicU64>,
@@ -89,7 +95,16 @@ impl HttpLedger {
     pub async fn open(node: NodeClient, poster: Arc<Poster>) -> Result<Self, ClientError> {
         let kind = node.tips().await?.kind;
         let (newest_commit, polled) = Default::default();
-        Ok(Self { node, poster, kind, prover: None, guard: None, newest_commit, polled })
+        Ok(Self {
+            node,
+            poster,
+            kind,
+            prover: None,
+            kept_proofs: Arc::default(),
+            guard: None,
+            newest_commit,
+            polled,
+        })
     }
 
     /// Requires a proof by the committee of `genesis` for each batch, instead of trusting the node.
@@ -102,7 +117,8 @@ impl HttpLedger {
     /// Requires a proof for each batch, by a trusted committee or by its verified successors.
     #[must_use]
     pub fn trusting(self, trust: Trust) -> Self {
-        Self { prover: Some(Arc::new(BatchProver::new(trust))), ..self }
+        let kept_proofs = Arc::new(KeptProofVerifier::trusting(trust.clone()));
+        Self { prover: Some(Arc::new(BatchProver::new(trust))), kept_proofs, ..self }
     }
 
     /// Signs through `guard`.
@@ -365,6 +381,17 @@ impl Ledger for HttpLedger {
         Box::pin(async move {
             history::first_unpruned(&self.node, &source, offer.stream.as_str(), from).await
         })
+    }
+
+    fn batch_proof(&self, body: BodyId) -> LedgerFuture<'_, Option<Vec<u8>>> {
+        Box::pin(kept_proofs::fetch(&self.node, body))
+    }
+
+    fn verify_proof<'a>(
+        &'a self,
+        file: &'a [u8],
+    ) -> LedgerFuture<'a, Option<(BodyId, Address, Data)>> {
+        Box::pin(self.kept_proofs.verify(&self.node, file))
     }
 
     fn resume<'a>(&'a self, refused: &'a SealedBody) -> LedgerFuture<'a, Option<Resumption>> {

@@ -11,7 +11,7 @@
 //!  resume    both under a key that is not in force, or without a membership
 //!  ledger    ledger interface of both
 //!  history   lookups whose answer depends on the history that a node has
-//!  prove     proofs of batches by the committee
+//!  prove     proofs of batches by the committee; `kept_proofs` has those that sellers keep
 //!  endpoint  sockets
 //!  access    ledger state for the readers of private streams
 //! ```
@@ -30,6 +30,7 @@ mod claims;
 mod convert;
 mod endpoint;
 mod history;
+mod kept_proofs;
 mod ledger;
 mod listing;
 mod offer_keeper;

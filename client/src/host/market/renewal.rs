@@ -1,8 +1,7 @@
 //! Renewal of a purchase: selects, extends or opens the channel of its next session.
 //!
 //! Invariants:
-//! - The amounts spent and the deposits of open channels together stay within the budget. Only
-//!   after a raise, the rest of a channel for the lower budget may be locked in addition.
+//! - Each deposit follows from the [`DepositRule`].
 //! - A session starts at the position of the one before, and ends before each bought chunk.
 
 use std::{ops::Range, sync::Arc};
@@ -16,10 +15,11 @@ use weft_core::{
 use weft_market::{
     buyer::EndReason,
     drive::{
-        BuyerChannel, ChannelSettings, ChannelSurvey, Dial, Ledger, OpenError, TermsRequestError,
-        extend_channel, open_channel, request_terms, retry_transient,
+        BuyerChannel, ChannelSettings, ChannelSurvey, Dial, Inquirer, Ledger, OpenError,
+        TermsRequestError, extend_channel, open_channel, request_terms, retry_transient,
     },
     frame::{Code, Quote},
+    purchase::{ChannelFunds, DepositPlan, DepositRule, LiveStart, StartRule},
     seal::BatchMismatch,
     store::BuyerRecords,
 };
@@ -45,7 +45,7 @@ pub(super) struct Renewal {
     exposed: Option<(BodyId, u64, Amount)>,
     /// Open channels whose rest buys no chunk.
     used_up: Vec<BodyId>,
-    /// Chunk whose batch the node lacked, although it was not pruned. It gets a second session.
+    /// Chunk whose batch was missing, although it has a proof. It gets a second session.
     doubted: Option<u64>,
 }
 
@@ -107,8 +107,11 @@ impl Renewal {
 
     /// The limit for the payments of all channels: for a period, no more than its stated price.
     pub(super) fn spend_max(&self) -> u64 {
-        let quoted = self.period.as_ref().map(|it| it.spent.0.saturating_add(it.price.0));
-        quoted.unwrap_or(u64::MAX).min(self.budget.max)
+        DepositRule::spend_max(Amount(self.budget.max), self.quoted()).0
+    }
+
+    fn quoted(&self) -> Option<Amount> {
+        self.period.as_ref().map(PeriodPrice::limit)
     }
 
     /// Handles the end of the last session, if that is still due, and plans the next step.
@@ -145,7 +148,7 @@ impl Renewal {
             return Ok(Plan::End(EndReason::Silent { lost }));
         }
         let before = survey.amount_spent();
-        let target = self.target().await?;
+        let target = self.target(resumed.as_ref()).await?;
         let awaits_key = resumed.as_ref().is_some_and(|open| !open.counter.unkeyed.is_empty());
         if !awaits_key && target.as_ref().is_some_and(Range::is_empty) {
             return Ok(Plan::End(EndReason::Stopped));
@@ -153,8 +156,11 @@ impl Renewal {
         let channel = match resumed {
             Some(channel) => channel,
             None => match self.next_deposit(&survey).await? {
-                Ok(deposit) => self.open(deposit, target.as_ref().map(|it| it.start)).await?,
-                Err(plan) => return Ok(plan),
+                DepositPlan::Open(deposit) => {
+                    self.open(deposit, target.as_ref().map(|it| it.start)).await?
+                }
+                DepositPlan::AwaitRefund(channel) => return Ok(Plan::AwaitRefund(channel)),
+                DepositPlan::Exhausted(spent) => return Ok(Plan::Exhausted(spent)),
             },
         };
         let end = match target {
@@ -179,9 +185,12 @@ impl Renewal {
         Ok(gaps.iter().any(|gap| gap.contains(&chunk)).then_some(lost))
     }
 
-    /// The chunks that the purchase moves to: the rest of its period, or the live chunks after the
-    /// period of an earlier purchase.
-    async fn target(&self) -> Result<Option<Range<u64>>, MarketError> {
+    /// The chunks that the purchase moves to: the rest of its period, or the live chunks from
+    /// another start.
+    async fn target(
+        &self,
+        resumed: Option<&BuyerChannel>,
+    ) -> Result<Option<Range<u64>>, MarketError> {
         let offer = self.listing.id;
         let chunks = match &self.period {
             Some(period) => {
@@ -193,18 +202,37 @@ impl Renewal {
                 });
                 unbought.await?.concat().into_iter().next().unwrap_or_default()
             }
-            None => match blocking(&self.records, move |it| it.kept_position(&offer)).await? {
+            None => match self.live_start(resumed).await? {
                 None => return Ok(None),
-                Some(kept) => match self.budget.from.or(kept) {
-                    Some(next) => next..u64::MAX,
-                    None => self.quote().await?.next..u64::MAX,
-                },
+                Some(LiveStart::At(next)) => next..u64::MAX,
+                Some(LiveStart::Next) => self.quote().await?.next..u64::MAX,
             },
         };
         let keeps = self.period.is_some();
         blocking(&self.records, move |records| {
             keeps.then(|| records.keep_position(&offer)).transpose()?;
             Ok(Some(records.first_unbought(&offer, chunks.start)?..chunks.end))
+        })
+        .await
+    }
+
+    async fn live_start(
+        &self,
+        resumed: Option<&BuyerChannel>,
+    ) -> Result<Option<LiveStart>, MarketError> {
+        let offer = self.listing.id;
+        let from = self.budget.from;
+        let next = resumed.map(|open| open.counter.next);
+        blocking(&self.records, move |records| {
+            let unbought =
+                |chunk: Option<u64>| chunk.map(|it| records.first_unbought(&offer, it)).transpose();
+            let kept = records.kept_position(&offer)?;
+            let rule = StartRule {
+                requested: unbought(from)?,
+                interrupted: kept.map(|kept| kept.map_or(LiveStart::Next, LiveStart::At)),
+                resumed: unbought(next)?,
+            };
+            Ok(rule.decide())
         })
         .await
     }
@@ -259,14 +287,15 @@ impl Renewal {
             EndReason::NotAsSealed { reason: BatchMismatch::NoBatch, .. } => {
                 // The quote comes first, so the node must know each batch below its `next`.
                 let next = self.quote().await?.next;
-                let unpruned = self.ledger.first_unpruned(&self.listing.offer, lacking).await?;
-                if unpruned.min(next) <= lacking {
+                let seller = Inquirer::new(self.listing.clone());
+                let provable = seller.first_provable(&*self.ledger, &*self.dial, lacking).await?;
+                if provable.min(next) <= lacking {
                     return Ok(self.doubted.replace(lacking) != Some(lacking));
                 }
                 if !self.may_give_up && !counter.unkeyed.is_empty() {
                     return Ok(false);
                 }
-                self.skip_to(id, unpruned.min(next)).await?;
+                self.skip_to(id, provable.min(next)).await?;
             }
             _ => return Ok(false),
         }
@@ -285,36 +314,22 @@ impl Renewal {
         Ok((survey, resumed))
     }
 
-    /// The deposit of a new channel, or the plan without one.
-    async fn next_deposit(
-        &self,
-        survey: &ChannelSurvey,
-    ) -> Result<Result<Amount, Plan>, MarketError> {
-        let max = self.budget.max;
-        let Amount(price) = self.listing.offer.price;
-        let spent = survey.amount_spent();
-        // A seller that calls each channel used up must not make the buyer lock more and more.
-        let capacities = survey.open.iter().map(|open| open.capacity().0);
-        let assigned = capacities.fold(survey.settled.0, u64::saturating_add);
-        if assigned > 0 && max.saturating_sub(assigned) < price {
-            return Ok(Err(Plan::Exhausted(spent)));
-        }
-        let full = || survey.open.iter().filter(|open| open.channel.terms.length == CHAIN_MAX);
-        let rest = |open: &BuyerChannel| {
-            open.channel.terms.deposit.0.saturating_sub(open.amount_spent().0)
+    async fn next_deposit(&self, survey: &ChannelSurvey) -> Result<DepositPlan, MarketError> {
+        let rule = DepositRule {
+            limit: Amount(self.budget.max),
+            quoted: self.quoted(),
+            price: self.listing.offer.price,
+            deposit_min: retry_transient(|| self.ledger.deposit_min()).await?,
+            settled: survey.settled,
         };
-        let left = max.saturating_sub(spent.0);
-        let free = full().map(rest).fold(left, u64::saturating_sub);
-        let Amount(deposit_min) = retry_transient(|| self.ledger.deposit_min()).await?;
-        let needed = deposit_min.max(price);
-        let useful =
-            price.saturating_mul(CHAIN_MAX.into()).min(self.spend_max().saturating_sub(spent.0));
-        Ok(match full().max_by_key(|open| rest(open)) {
-            Some(open) if free < needed && left >= needed => {
-                Err(Plan::AwaitRefund(open.channel.id))
-            }
-            _ => Ok(Amount(free.min(useful.max(needed)))),
-        })
+        let funds = survey.open.iter().map(|open| ChannelFunds {
+            id: open.channel.id,
+            deposit: open.channel.terms.deposit,
+            spent: open.amount_spent(),
+            capacity: open.capacity(),
+            has_full_chain: open.channel.terms.length == CHAIN_MAX,
+        });
+        Ok(rule.plan(&Vec::from_iter(funds)))
     }
 
     /// Opens a channel at `from`, the chunk of the budget, the stored position, or the next chunk.

@@ -192,6 +192,12 @@ impl StreamSale {
         Ok(self.service.publish(reading).await?)
     }
 
+    /// Tells buyers that the source ends after `readings`, which count from the start of the sale.
+    #[doc(hidden)]
+    pub async fn announce(&self, readings: u64) -> Result<(), MarketError> {
+        Ok(self.service.announce(readings).await?)
+    }
+
     /// Publishes all of `readings`.
     pub async fn publish_all(
         &self,

@@ -3,7 +3,7 @@
 use std::{collections::HashMap, pin::pin, sync::Arc, time::Duration};
 
 use tokio::{
-    sync::{broadcast, mpsc, oneshot},
+    sync::{broadcast, mpsc, oneshot, watch},
     task::JoinHandle,
     time::{Instant, sleep_until},
 };
@@ -15,6 +15,7 @@ use super::{
     ledger_tasks::{HELLOS_MAX, LedgerTasks},
     port::ConnectionCommand,
     pricing::Pricing,
+    supply::SupplyCounter,
     task_event::TaskEvent,
 };
 use crate::{
@@ -42,6 +43,9 @@ pub(super) struct SellerActor {
     pub(super) writer: GroupCommitWriter,
     pub(super) ledger_tasks: LedgerTasks,
     pub(super) ciphertexts: Arc<CiphertextCache>,
+    pub(super) supply: SupplyCounter,
+    /// One above the newest chunk for sale. The proof keeper ends with this sender.
+    pub(super) published: watch::Sender<u64>,
     /// Sender for the tasks that the actor starts.
     pub(super) task_events: mpsc::Sender<TaskEvent>,
     pub(super) events: broadcast::Sender<SellerServiceEvent>,
@@ -117,6 +121,7 @@ impl SellerActor {
                 self.seller.handle(clock::steady(), Input::Claim { channel }, out);
             }
             ServiceCommand::UpdateListing(listing) => self.seller.update_listing(*listing),
+            ServiceCommand::Announce(readings) => self.supply.announce(readings),
             ServiceCommand::Revenue(result) => {
                 // The caller may have dropped its future.
                 let _ = result.send(self.seller.revenue().collect());
@@ -130,7 +135,10 @@ impl SellerActor {
 
     fn handle_sealer_event(&mut self, event: SealerEvent, out: &mut Out) {
         match event {
-            SealerEvent::Sealed(sealed) => {
+            SealerEvent::Sealed(sealed, measured) => {
+                if let Some((sequence, times)) = measured {
+                    self.seller.set_measured(sequence, times);
+                }
                 self.ciphertexts.insert(sealed.batch.chunk, sealed.ciphertext);
             }
             SealerEvent::Final(chunk) => {
@@ -139,6 +147,8 @@ impl SellerActor {
                 let readings = listed.readings;
                 self.seller.handle(clock::steady(), Input::Published(listed), out);
                 self.seller.set_first_time(sequence, chunk.batch.first);
+                self.supply.add_published(readings);
+                self.published.send_replace(sequence.saturating_add(1));
                 self.waiting_for = None;
                 self.emit(SellerServiceEvent::Published { sequence, readings, batch: chunk.body });
             }
@@ -165,6 +175,10 @@ impl SellerActor {
             TaskEvent::Period(request, result) => {
                 // The caller may have dropped its future.
                 let _ = result.send(self.seller.quote_period(&request));
+            }
+            TaskEvent::Supply(result) => {
+                // The caller may have dropped its future.
+                let _ = result.send(self.supply.supply());
             }
             TaskEvent::Input(input) => {
                 if let Input::Down { connection } = &input {

@@ -1,4 +1,4 @@
-//! QUIC connection of one buyer: answers requests for periods, and then carries one session.
+//! QUIC connection of one buyer: answers periods and inquiries, and then carries one session.
 
 use std::{any::Any, time::Duration};
 
@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     drive::link::{EitherFrame, LinkError, Receiver},
-    frame::{Code, PeriodRequest, Refusal, ToBuyer, ToSeller},
+    frame::{Code, Inquiry, PeriodRequest, Refusal, ToBuyer, ToSeller},
     hello::{EXPORTER_LABEL, Exporter},
     seller::RETRY,
 };
@@ -29,7 +29,7 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(600);
 /// Timeout for the last frames of a connection.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Maximum number of requests for periods per connection.
+/// Maximum number of requests for periods and of inquiries per connection.
 const PERIODS_MAX: u64 = 16;
 
 /// Receive window of QUIC, in bytes. A hello with all its leaves fits.
@@ -87,7 +87,8 @@ impl SellerRouter {
     ) -> Result<(SellerPort, ToSeller), Refusal> {
         let stopping = Refusal::new(Code::Stopping, 0);
         for _ in 0..PERIODS_MAX {
-            let frame = receiver.next::<EitherFrame<PeriodRequest, ToSeller>>().await;
+            let frame =
+                receiver.next::<EitherFrame<PeriodRequest, EitherFrame<Inquiry, _>>>().await;
             let frame = match frame.ok().flatten().ok_or(Refusal::new(Code::Malformed, 0))? {
                 EitherFrame::First(request) => {
                     let port = self.find(&request.offer);
@@ -96,7 +97,15 @@ impl SellerRouter {
                     sender.write_all(&quote.to_bytes()).await.map_err(|_| stopping)?;
                     continue;
                 }
-                EitherFrame::Second(frame) => frame,
+                EitherFrame::Second(EitherFrame::First(inquiry)) => {
+                    let port = self.find(&inquiry.offer());
+                    let port = port.ok_or(Refusal::until(Code::NoSuchOffer, 0, RETRY))?;
+                    let answer = port.answer(inquiry).await;
+                    let answer = answer.ok_or(Refusal::until(Code::Busy, 0, RETRY))?;
+                    sender.write_all(&answer.to_bytes()).await.map_err(|_| stopping)?;
+                    continue;
+                }
+                EitherFrame::Second(EitherFrame::Second(frame)) => frame,
             };
             let port = match &frame {
                 ToSeller::Ask(ask) => self.route_offer(&ask.offer)?,

@@ -35,6 +35,9 @@ use crate::{
 /// Maximum number of lookups in flight, and of claims and closes.
 const REQUESTS_MAX: usize = 32;
 
+/// Maximum number of requests for proofs in flight. Further ones wait.
+const PROOFS_MAX: usize = 4;
+
 /// Maximum number of unanswered lookups of unknown channels, which any caller can cause. Further
 /// hellos are refused with `Busy`.
 pub(super) const HELLOS_MAX: usize = 1_024;
@@ -48,6 +51,7 @@ pub(in crate::drive) struct LedgerPermits {
     hellos: Arc<Semaphore>,
     lookups: Arc<Semaphore>,
     changes: Arc<Semaphore>,
+    pub(super) proofs: Arc<Semaphore>,
 }
 
 /// Runs the ledger requests of the seller, and reports their results as events.
@@ -74,9 +78,10 @@ type WaitingRequests = HashMap<(BodyId, RequestKind), Option<Change>>;
 
 impl LedgerPermits {
     pub(in crate::drive) fn new() -> Self {
-        let [hellos, lookups, changes] =
-            [HELLOS_MAX, REQUESTS_MAX, REQUESTS_MAX].map(|max| Arc::new(Semaphore::new(max)));
-        Self { hellos, lookups, changes }
+        let [hellos, lookups, changes, proofs] =
+            [HELLOS_MAX, REQUESTS_MAX, REQUESTS_MAX, PROOFS_MAX]
+                .map(|max| Arc::new(Semaphore::new(max)));
+        Self { hellos, lookups, changes, proofs }
     }
 }
 

@@ -17,8 +17,10 @@ mod connection;
 mod ledger_tasks;
 mod port;
 mod pricing;
+mod proof_keeper;
 mod router;
 mod start;
+mod supply;
 mod task_event;
 
 use std::{
@@ -131,6 +133,8 @@ pub(crate) enum ServiceCommand {
     Claim(Option<BodyId>),
     /// Replace the offer by its new state on the ledger.
     UpdateListing(Box<Listing>),
+    /// State the number of readings that this run publishes.
+    Announce(u64),
     /// Return the revenue of each channel.
     Revenue(oneshot::Sender<Vec<Revenue>>),
     /// Close all connections and claim all payments. The sender is notified afterwards.
@@ -176,6 +180,13 @@ impl SellerService {
     /// Queues a reading for sale. Waits while the queue is full.
     pub async fn publish(&self, reading: Reading) -> Result<(), SellerServiceError> {
         self.readings.send(reading).await.map_err(|_| SellerServiceError::Closed)
+    }
+
+    /// Tells buyers that the source ends after `readings`, which count from the start of the
+    /// service.
+    #[doc(hidden)]
+    pub async fn announce(&self, readings: u64) -> Result<(), SellerServiceError> {
+        self.send(ServiceCommand::Announce(readings)).await
     }
 
     /// Serves a connection with the protocol [`ALPN`](crate::ALPN), and drops `guard` at its end.

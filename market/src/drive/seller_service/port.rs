@@ -20,9 +20,15 @@ use tokio::{
 };
 use weft_core::{codec::Encode as _, digest::BodyId};
 
-use super::{SellerServiceError, ciphertext_cache::CiphertextCache, task_event::TaskEvent};
+use super::{
+    SellerServiceError, ciphertext_cache::CiphertextCache, proof_keeper::ProofKeeper,
+    task_event::TaskEvent,
+};
 use crate::{
-    frame::{PeriodQuote, PeriodRequest, Refusal, Sample, SealedChunk, ToBuyer, ToSeller},
+    frame::{
+        Inquiry, InquiryAnswer, PeriodQuote, PeriodRequest, Refusal, Sample, SealedChunk, ToBuyer,
+        ToSeller,
+    },
     hello::Exporter,
     seller::{Connection, Input},
 };
@@ -59,6 +65,7 @@ pub struct SellerPort {
     pub(super) offer: BodyId,
     pub(super) events: mpsc::Sender<TaskEvent>,
     pub(super) ciphertexts: Arc<CiphertextCache>,
+    pub(super) proofs: Arc<ProofKeeper>,
     pub(super) next_connection: Arc<AtomicU64>,
 }
 
@@ -111,6 +118,18 @@ impl SellerPort {
         // After an error, the sender is dropped.
         let _ = self.events.send(TaskEvent::Period(request, sender)).await;
         quote.await.map_err(|_| SellerServiceError::Closed)
+    }
+
+    /// `None` if the seller cannot answer at present.
+    pub(super) async fn answer(&self, inquiry: Inquiry) -> Option<InquiryAnswer> {
+        match inquiry {
+            Inquiry::Proof { chunk, .. } => self.proofs.answer(chunk).await,
+            Inquiry::Supply(_) => {
+                let (sender, supply) = oneshot::channel();
+                self.events.send(TaskEvent::Supply(sender)).await.ok()?;
+                supply.await.ok().map(InquiryAnswer::Supply)
+            }
+        }
     }
 }
 

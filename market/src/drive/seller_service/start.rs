@@ -3,7 +3,7 @@
 use std::{collections::HashMap, sync::Arc};
 
 use tokio::{
-    sync::{broadcast, mpsc},
+    sync::{broadcast, mpsc, watch},
     task::{JoinHandle, spawn_blocking},
 };
 use weft_core::{digest::BodyId, keys::Verify, market::batch::Reading};
@@ -11,7 +11,7 @@ use weft_core::{digest::BodyId, keys::Verify, market::batch::Reading};
 use super::{
     LedgerPermits, SellerPort, SellerService, SellerServiceError, SellerServiceSettings,
     actor::SellerActor, ciphertext_cache::CiphertextCache, ledger_tasks::LedgerTasks,
-    pricing::Pricing, task_event::TaskEvent,
+    pricing::Pricing, proof_keeper::ProofKeeper, supply::SupplyCounter, task_event::TaskEvent,
 };
 use crate::{
     drive::{
@@ -24,7 +24,9 @@ use crate::{
     },
     seal::{Chunker, StreamSecret},
     seller::{self, Input, Out, Seller},
-    store::{Scope, SellerRecords, SharedRecords, StoreError, StoredChunk, WriteBatch},
+    store::{
+        MeasuredChunk, Scope, SellerRecords, SharedRecords, StoreError, StoredChunk, WriteBatch,
+    },
 };
 
 /// Maximum number of queued readings. Publishers wait while the queue is full.
@@ -41,6 +43,10 @@ const TASK_EVENTS_MAX: usize = 4_096;
 /// bytes: for a service with its own store, and for one of many.
 const OWN_MEMORY: (usize, usize) = (4_096, 32 << 20);
 const SHARED_MEMORY: (usize, usize) = (128, 16 << 10);
+
+/// Room for proofs in a shared store, in bytes per chunk for sale. A stream with its own store has
+/// as much room for proofs as for chunks.
+const SHARED_PROOF_BYTES: u64 = 1_024;
 
 /// Further settings of a seller service.
 #[derive(Clone, Copy, Default)]
@@ -66,7 +72,7 @@ impl SellerService {
         verify: Arc<dyn Verify>,
     ) -> Result<Self, SellerServiceError> {
         let mut chunker = Chunker::new(settings.cut)?;
-        let state = StoredState::read(records.clone()).await?;
+        let state = StoredState::read(records.clone(), secret.clone()).await?;
         let offer = &settings.listing.offer;
         let blinded_from = state.blinded_from;
         if blinded_from.is_some() {
@@ -94,10 +100,21 @@ impl SellerService {
             retention: state.retention(&settings, pricing),
             next: state.next,
         };
+        let permits = shared.map_or_else(LedgerPermits::new, |shared| shared.permits.clone());
+        let proofs = Arc::new(ProofKeeper {
+            records: records.clone(),
+            ledger: ledger.clone(),
+            offer: offer.clone(),
+            permits: permits.proofs.clone(),
+            bytes_max: proof_bytes_max(&settings, shared),
+        });
+        let published = start_keeper(&proofs, &writer, state.first_unfinished(), &task_sender);
+        let supply = SupplyCounter::new(state.unfinished_readings(pricing));
         let port = SellerPort {
             offer: settings.listing.id,
             events: task_sender.clone(),
             ciphertexts: Arc::new(CiphertextCache::new(records, cache_bytes)),
+            proofs,
             next_connection: Arc::default(),
         };
         let network = ledger.network();
@@ -107,7 +124,6 @@ impl SellerService {
         let (seller, unfinished, out) = state.restore(settings, verify, pricing);
         let (readings, sealer_events, sealer) =
             start_sealer(sealer, unfinished, task_sender.clone());
-        let permits = shared.map_or_else(LedgerPermits::new, |shared| shared.permits.clone());
         let actor = SellerActor {
             seller,
             pricing,
@@ -116,6 +132,8 @@ impl SellerService {
             writer: writer.clone(),
             ledger_tasks: LedgerTasks::new(ledger, task_sender.clone(), permits),
             ciphertexts: port.ciphertexts.clone(),
+            supply,
+            published,
             task_events: task_sender,
             events: events.clone(),
             waiting_for: None,
@@ -132,6 +150,35 @@ async fn join(shared: &SharedStore, scope: Scope) -> Result<GroupCommitWriter, S
     SharedRecords::mark_served(&mut batch, scope);
     shared.writer.write(batch).await?;
     Ok(shared.writer.scoped(scope))
+}
+
+fn proof_bytes_max(settings: &SellerServiceSettings, shared: Option<&SharedStore>) -> u64 {
+    let share = SHARED_PROOF_BYTES.saturating_mul(settings.limits.listed as u64);
+    shared.map_or(settings.retention_bytes, |_| settings.retention_bytes.min(share))
+}
+
+/// Starts the proof keeper for the chunks below `published`. Returns the sender of later values,
+/// with which the keeper ends.
+fn start_keeper(
+    keeper: &Arc<ProofKeeper>,
+    writer: &GroupCommitWriter,
+    published: u64,
+    task_events: &mpsc::Sender<TaskEvent>,
+) -> watch::Sender<u64> {
+    let (sender, receiver) = watch::channel(published);
+    let running = keeper.clone().run(writer.clone(), receiver);
+    let task_events = task_events.clone();
+    tokio::spawn(async move {
+        tokio::select! {
+            Err(error) = running => {
+                let trouble = format!("no further proofs are stored for buyers: {error}");
+                // The receiver may be closed during shutdown.
+                let _ = task_events.send(TaskEvent::Trouble(trouble)).await;
+            }
+            () = task_events.closed() => {}
+        }
+    });
+    sender
 }
 
 /// Starts the chunk sealer. Returns the queue for readings, the sealer's events and its task.
@@ -156,6 +203,7 @@ fn start_sealer(
 struct StoredState {
     blinded_from: Option<u64>,
     chunks: Vec<StoredChunk>,
+    measured: Vec<MeasuredChunk>,
     dropped_below: u64,
     next: u64,
     leaves: Vec<seller::ChannelLeaves>,
@@ -164,7 +212,10 @@ struct StoredState {
 }
 
 impl StoredState {
-    async fn read(records: SellerRecords) -> Result<Self, SellerServiceError> {
+    async fn read(
+        records: SellerRecords,
+        secret: StreamSecret,
+    ) -> Result<Self, SellerServiceError> {
         let read = move || {
             let chunks = records.chunks()?;
             let leaves = records.opened()?;
@@ -172,6 +223,7 @@ impl StoredState {
                 blinded_from: records.blinded_from()?,
                 dropped_below: records.dropped_below()?,
                 next: records.next_after(&chunks)?,
+                measured: records.measured(&chunks, &secret)?,
                 chunks,
                 leaves,
                 counters: records.counters()?,
@@ -180,6 +232,17 @@ impl StoredState {
         };
         let state = spawn_blocking(read).await.map_err(|_| SellerServiceError::Closed)?;
         Ok(state?)
+    }
+
+    /// The first chunk whose batch is not known to be final.
+    fn first_unfinished(&self) -> u64 {
+        let unfinished = self.chunks.iter().find(|chunk| chunk.waiting.is_some());
+        unfinished.map_or(self.next, |chunk| chunk.batch.chunk)
+    }
+
+    fn unfinished_readings(&self, pricing: Pricing) -> u64 {
+        let unfinished = self.chunks.iter().filter(|chunk| chunk.waiting.is_some());
+        unfinished.map(|chunk| u64::from(pricing.listed(chunk).readings)).sum()
     }
 
     fn retention(&self, settings: &SellerServiceSettings, pricing: Pricing) -> Retention {
@@ -200,13 +263,15 @@ impl StoredState {
         verify: Arc<dyn Verify>,
         pricing: Pricing,
     ) -> (Seller, Vec<StoredChunk>, Out) {
+        let next = self.first_unfinished();
         let (unfinished, published): (Vec<_>, Vec<_>) =
             self.chunks.into_iter().partition(|chunk| chunk.waiting.is_some());
         let listed = published.iter().map(|chunk| pricing.listed(chunk)).collect();
         let mut seller = Seller::new(settings, verify, self.leaves, self.counters, listed);
         self.closing.into_iter().for_each(|channel| seller.restore_closing(channel));
         published.iter().for_each(|it| seller.set_first_time(it.batch.chunk, it.batch.first));
-        seller.continue_at(unfinished.first().map_or(self.next, |chunk| chunk.batch.chunk));
+        self.measured.into_iter().for_each(|(chunk, times)| seller.set_measured(chunk, times));
+        seller.continue_at(next);
         let mut out = Out::default();
         seller.handle(clock::steady(), Input::Dropped { below: self.dropped_below }, &mut out);
         (seller, unfinished, out)

@@ -5,7 +5,7 @@ use weft_core::{digest::BodyId, tx::ChannelClose};
 
 use super::port::ConnectionCommand;
 use crate::{
-    frame::{PeriodQuote, PeriodRequest},
+    frame::{PeriodQuote, PeriodRequest, Supply},
     hello::Exporter,
     ledger::OpenChannel,
     seller::{Connection, Input, Ticket},
@@ -26,6 +26,8 @@ pub(super) enum TaskEvent {
     },
     /// Request for the chunks of a period.
     Period(PeriodRequest, oneshot::Sender<PeriodQuote>),
+    /// Request for the supply.
+    Supply(oneshot::Sender<Supply>),
     /// Input for the state machine.
     Input(Input),
     /// A batch of writes is on disk, or has failed.

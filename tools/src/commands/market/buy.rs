@@ -16,7 +16,7 @@ use serde::Serialize;
 use serde_json::json;
 use tokio::time::{Instant, sleep_until};
 use weft_client::host::{
-    content::{decode, foreign},
+    content::foreign,
     machine_time,
     market::{Budget, PurchasedReading},
     time_text::TimeZone,
@@ -33,7 +33,8 @@ use weft_market::buyer::Exposure;
 use weft_sdk::{
     PeriodPrice,
     market::{
-        period::{KeptReading, parse_period},
+        period::{KeptReading, parse_period, require_limit, require_proofs},
+        period_rows::sorted_rows,
         purchase::{OfferBuyer, Purchase},
         trust::BatchTrust,
     },
@@ -58,7 +59,7 @@ pub(crate) struct Args {
     offer: ShortId,
     /// Maximum amount to spend on this offer, in base units, over all runs in one directory. The
     /// unspent part is deposited, so it must reach the minimum balance of an account: 1000 on `weft
-    /// dev`
+    /// dev`. For a period or a finished file, the stated price suffices
     #[arg(long, value_name = "AMOUNT", value_parser = value_parser!(u64).range(1..))]
     #[arg(required_unless_present = "quote")]
     max: Option<u64>,
@@ -88,7 +89,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "LEVEL", default_value = "gateway", value_parser = parse_level)]
     level: SealLevel,
     /// First chunk to buy, if the seller still has it [default: where this directory stopped, or
-    /// the next one]
+    /// the next one; a finished file is bought whole]
     #[arg(long, value_name = "CHUNK")]
     from: Option<u64>,
     /// Stop after this number of readings. If the last chunk has more, the next run prints the
@@ -132,14 +133,28 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         let kind = client.node().tips().await?.kind;
         return buy_period(&buyer, times, budget, args.csv, zone, kind, output).await;
     }
-    let bought = async { follow(buyer.buy(budget, None).await?, args.limit, table, output).await };
+    let file = if args.from.is_none() { buyer.quote_file().await? } else { None };
+    let mut whole = None;
+    if let Some(price) = &file {
+        output.note(&format!("the offer is a finished file: {}", describe(price)));
+        require_proofs(price)?;
+        if args.limit.is_none() {
+            require_limit(price, &budget)?;
+            whole = Some((buyer.listing().await?, price.clone()));
+        }
+    }
+    let bought = async { follow(buyer.buy(budget, file).await?, args.limit, table, output).await };
     let bought = bought.await;
-    if args.refund {
+    if args.refund || (whole.is_some() && bought.is_ok()) {
         for channel in buyer.refund(None).await? {
             output.note(&format!("channel {channel} is closed, and its rest has returned"));
         }
     }
-    bought
+    bought?;
+    if let Some((listing, price)) = whole {
+        buyer.require_delivery(&listing, &price)?;
+    }
+    Ok(())
 }
 
 async fn follow(
@@ -255,18 +270,15 @@ async fn buy_period(
     let price = buyer.quote(times.clone()).await?;
     output.note(&describe(&price));
     let stream = offer.stream.as_str();
-    let kept = buyer.buy_period(times, price, budget).await?;
+    let kept = buyer.buy_period(times.clone(), price, budget).await?;
     let Some((destination, writer)) = table else {
         return kept.iter().try_for_each(|KeptReading { chunk, place, batch, reading }| {
             output.value(&ReadingRow::new(stream, *chunk, *place, reading, batch.to_string()))
         });
     };
     let issuer = offer.source.text(kind);
-    let decoded = kept.iter().flat_map(|KeptReading { reading, .. }| {
-        decode(stream, reading.content_type, &reading.bytes, reading.time.as_millis())
-    });
     // The wide table has no place on the ledger.
-    let readings = decoded.map(|decoded| {
+    let readings = sorted_rows(stream, &kept, &times).map(|decoded| {
         let stream = stream.to_owned();
         let issuer = issuer.clone();
         ExportedReading { decoded, stream, issuer, commit: 0, leaf: 0, committed: 0 }
@@ -281,12 +293,23 @@ fn describe(price: &PeriodPrice) -> String {
     let all = price.readings;
     let new = price.new_readings;
     let amount = grouped(price.price);
-    match (all, new) {
+    let unproved = price.pruned_readings;
+    let mut parts = vec![match (all, new) {
+        (0, _) if unproved > 0 => "no reading can be bought at this node".to_owned(),
         (0, _) => "the seller has no readings in this period".to_owned(),
         (_, 0) => format!("this directory has bought all {all} readings before; the price is 0"),
         _ if new == all => format!("{all} readings, in whole chunks, cost {amount}"),
         _ => format!("{new} of {all} readings, in whole chunks, are new, and cost {amount}"),
+    }];
+    if new > 0 && price.spent.0 > 0 {
+        parts.push(format!("with earlier purchases, that needs --max {}", price.limit().0));
     }
+    if unproved > 0 {
+        parts.push(format!(
+            "the seller has {unproved} further readings without a proof, which need an archive node"
+        ));
+    }
+    parts.join("; ")
 }
 
 #[derive(Debug, clap::Args)]

@@ -215,16 +215,17 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     }
     // An invalid file fails before an offer is listed.
     let file = args.csv.as_deref().filter(|path| path.is_file());
-    let file = file.map(|path| TableFile::open(path, &args.format, output)).transpose()?;
+    let file = file.map(|path| TableFile::open(path, &args.format, output)).transpose()?.flatten();
+    let rows = file.as_ref().map_or(0, |file| file.rows.count() as u64);
     let sale =
         client.internal().sell(&args.stream, &args.options(), names_input || has_input()).await?;
     if !sale.is_private() && !names_input {
         output.note("reading standard input; --from-stream NAME sells a private stream");
     }
-    show_offer(&sale, client.node(), output).await?;
+    show_offer(&sale, rows, client.node(), output).await?;
     let publishing = async {
         if !sale.is_private() {
-            publish(&args, file.flatten(), &sale, output).await?;
+            publish(&args, file, &sale, output).await?;
             output.note("end of input: stored chunks stay for sale; stop with Ctrl-C");
         }
         pending().await
@@ -319,7 +320,7 @@ async fn publish(
         }
     }
     let mut items = match (file, &args.csv) {
-        (Some(file), _) => file.new_rows(sale, output)?,
+        (Some(file), _) => file.new_rows(sale, output).await?,
         (None, Some(path)) => source::table(path, &args.format, output)?,
         (None, None) => source::standard_input(),
     };
@@ -353,11 +354,12 @@ impl TableFile {
     }
 
     /// The rows that no earlier sale has sold. The caller publishes all of them.
-    fn new_rows(self, sale: &Sale, output: Output) -> Result<Items, Failure> {
+    async fn new_rows(self, sale: &Sale, output: Output) -> Result<Items, Failure> {
         let Self { file, rows } = self;
         let are_new = sale.select_rows(&rows)?;
         let all = are_new.len();
         let new = are_new.iter().filter(|is_new| **is_new).count();
+        sale.announce_rows(new as u64).await?;
         if new < all {
             output.note(&format!("{} of {all} rows are for sale already", all - new));
         }
@@ -521,7 +523,7 @@ impl Sales<'_> {
             Ok(Some(sale)) => {
                 self.failure = None;
                 self.running.insert(name.clone(), sale.clone());
-                show_offer(&sale, self.client.node(), output).await?;
+                show_offer(&sale, 0, self.client.node(), output).await?;
                 self.steps.push(Box::pin(async move {
                     let report = |event| show_event(event, Some(&name), output).map_err(|it| it.0);
                     let served = sale.serve(report).await;
@@ -543,14 +545,20 @@ fn warn(stream: &str, error: &Error, output: Output) {
     output.note(&format!("warning: the sale of {stream:?} has failed: {error}"));
 }
 
-async fn show_offer(sale: &Sale, node: &NodeClient, output: Output) -> Result<(), Failure> {
+/// `rows` is the size of a finished file, which the shown command buys whole.
+async fn show_offer(
+    sale: &Sale,
+    rows: u64,
+    node: &NodeClient,
+    output: Output,
+) -> Result<(), Failure> {
     let id = sale.offer();
     let offer = &sale.listing().offer;
     let has_history = sale.is_private();
     // The path of this program is valid only on this machine.
     let path = std::env::args().next().filter(|_| !sale.advertiser().is_real());
     let weft = path.unwrap_or_else(|| "weft".to_owned());
-    let max = offer.price.0.saturating_mul(10).max(1_000);
+    let max = offer.price.0.saturating_mul(rows.max(10)).max(1_000);
     let from = if has_history { " --from 0" } else { "" };
     let buy = format!("{weft} market buy {id} --max {max}{from}");
     let buy = sale.advertiser().with_node(node, &buy).await;

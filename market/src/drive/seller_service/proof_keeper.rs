@@ -1,0 +1,152 @@
+//! Proof keeper: stores the proofs of a seller's batches, and hands them to buyers.
+//!
+//! The oldest chunks get their proofs first, because nodes prune them first. Beyond the limit of
+//! bytes, newer chunks wait for room, and the seller's node supplies their proofs on request.
+//!
+//! Invariant: a buyer gets only proofs of the chunks that this seller stores.
+
+use std::{sync::Arc, time::Duration};
+
+use tokio::{
+    sync::{Semaphore, watch},
+    task::spawn_blocking,
+    time::sleep,
+};
+use weft_core::{digest::BodyId, tx::Offer};
+
+use super::SellerServiceError;
+use crate::{
+    drive::{
+        group_commit::GroupCommitWriter,
+        ledger::{Ledger, LedgerError},
+    },
+    frame::{InquiryAnswer, PROOF_BYTES_MAX},
+    store::{SellerRecords, StoreError, WriteBatch},
+};
+
+/// Maximum number of proofs per write.
+const ROUND_MAX: usize = 64;
+
+/// Pause after a new chunk, in which its commit is certified and further chunks can follow.
+const GATHER_PAUSE: Duration = Duration::from_secs(2);
+
+/// Pause after a request that the node could not answer.
+const RETRY_PAUSE: Duration = Duration::from_secs(10);
+
+/// The proofs of one stream.
+pub(super) struct ProofKeeper {
+    pub(super) records: SellerRecords,
+    pub(super) ledger: Arc<dyn Ledger>,
+    pub(super) offer: Offer,
+    /// Limits the requests to the node, for all streams of a process.
+    pub(super) permits: Arc<Semaphore>,
+    /// Length of all stored proofs from which no further one is stored, in bytes.
+    pub(super) bytes_max: u64,
+}
+
+/// Result of a round of requests.
+enum Round {
+    Advanced,
+    Idle,
+    Failed,
+}
+
+impl ProofKeeper {
+    /// Runs until the service stops. All chunks below the value of `published` are final.
+    pub(super) async fn run(
+        self: Arc<Self>,
+        writer: GroupCommitWriter,
+        mut published: watch::Receiver<u64>,
+    ) -> Result<(), SellerServiceError> {
+        loop {
+            let end = *published.borrow_and_update();
+            match self.store_next(&writer, end).await? {
+                Round::Advanced => {}
+                Round::Failed => sleep(RETRY_PAUSE).await,
+                Round::Idle if published.changed().await.is_ok() => sleep(GATHER_PAUSE).await,
+                Round::Idle => return Ok(()),
+            }
+        }
+    }
+
+    /// Answers a buyer's request for the proof of chunk `sequence`. `None` if the store or the node
+    /// has failed.
+    pub(super) async fn answer(&self, sequence: u64) -> Option<InquiryAnswer> {
+        let found = self.read(move |records| {
+            Ok((records.chunks_from(sequence, 1)?.pop(), records.proof_from(sequence)?))
+        });
+        let (chunk, stored) = found.await.ok()?;
+        let Some(chunk) = chunk else { return Some(InquiryAnswer::NoProof { next: u64::MAX }) };
+        if chunk.batch.chunk > sequence {
+            return Some(InquiryAnswer::NoProof { next: chunk.batch.chunk });
+        }
+        let next_stored = match stored {
+            Some((first, proof)) if first == sequence => return Some(InquiryAnswer::Proof(proof)),
+            Some((first, _)) => first,
+            None => u64::MAX,
+        };
+        if let Some(proof) = self.fetch(chunk.body).await.ok()? {
+            return Some(InquiryAnswer::Proof(proof.into()));
+        }
+        let _permit = self.permits.acquire().await;
+        let at_node = self.ledger.first_unpruned(&self.offer, sequence).await.ok()?;
+        // The node of this seller gives no proofs if it has the batch.
+        let next = if at_node > sequence { at_node.min(next_stored) } else { next_stored };
+        Some(InquiryAnswer::NoProof { next })
+    }
+
+    /// Deletes the proofs of deleted chunks, and stores those of some chunks below `end`.
+    async fn store_next(
+        &self,
+        writer: &GroupCommitWriter,
+        end: u64,
+    ) -> Result<Round, SellerServiceError> {
+        let read = self.read(|records| {
+            let before = records.proof_cursor()?;
+            let mut cursor = before;
+            let mut writes = WriteBatch::default();
+            records.sweep_proofs(&mut cursor, &mut writes)?;
+            Ok((before, cursor, writes, records.chunks_from(cursor.next, ROUND_MAX)?))
+        });
+        let (before, mut cursor, mut writes, chunks) = read.await?;
+        let mut has_failed = false;
+        for chunk in chunks {
+            let sequence = chunk.batch.chunk;
+            if sequence >= end || cursor.bytes >= self.bytes_max {
+                break;
+            }
+            match self.fetch(chunk.body).await {
+                Ok(Some(proof)) => cursor.put_proof(&mut writes, sequence, proof),
+                Ok(None) => {}
+                Err(error) => {
+                    tracing::debug!(%error, sequence, "cannot fetch the proof of a batch");
+                    has_failed = true;
+                    break;
+                }
+            }
+            cursor.next = sequence + 1;
+        }
+        if cursor == before {
+            return Ok(if has_failed { Round::Failed } else { Round::Idle });
+        }
+        cursor.put(&mut writes);
+        writer.write(writes).await?;
+        Ok(Round::Advanced)
+    }
+
+    async fn fetch(&self, body: BodyId) -> Result<Option<Vec<u8>>, LedgerError> {
+        let _permit = self.permits.acquire().await;
+        let proof = self.ledger.batch_proof(body).await?;
+        Ok(proof.filter(|proof| proof.len() <= PROOF_BYTES_MAX))
+    }
+
+    async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&SellerRecords) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, SellerServiceError> {
+        let records = self.records.clone();
+        Ok(spawn_blocking(move || read(&records))
+            .await
+            .map_err(|_| SellerServiceError::Closed)??)
+    }
+}

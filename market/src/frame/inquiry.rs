@@ -1,0 +1,121 @@
+//! Frames for inquiries about an offer: the proof of a chunk's batch, and the end of its readings.
+//!
+//! They belong to no session. A buyer sends inquiries at the start of a connection.
+
+use bytes::Bytes;
+use weft_core::{
+    codec::{Decode, DecodeError, Encode, Reader},
+    digest::BodyId,
+};
+
+use super::{SEALED_BYTES_MAX, encode_sized, sized, tag};
+
+/// Maximum length of a proof in a frame, in bytes.
+pub(crate) const PROOF_BYTES_MAX: usize = SEALED_BYTES_MAX;
+
+/// Request of a buyer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Inquiry {
+    /// Request for the proof of a batch.
+    Proof {
+        /// Id of the offer.
+        offer: BodyId,
+        /// Sequence of the chunk.
+        chunk: u64,
+    },
+    /// Request for the [`Supply`] of this offer.
+    Supply(BodyId),
+}
+
+/// Answer of a seller.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum InquiryAnswer {
+    /// The proof file of the batch.
+    Proof(Bytes),
+    /// The seller has no proof of the chunk.
+    NoProof {
+        /// The first later chunk that can have a proof.
+        next: u64,
+    },
+    /// Whether further readings come.
+    Supply(Supply),
+}
+
+/// Whether a seller will publish further readings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Supply {
+    /// The readings have no known end.
+    Live = 0,
+    /// The readings come from a file, and some of them are not for sale yet.
+    Loading = 1,
+    /// All readings of the file are for sale.
+    Finished = 2,
+}
+
+impl Inquiry {
+    /// Id of the offer.
+    pub const fn offer(&self) -> BodyId {
+        match *self {
+            Self::Proof { offer, .. } | Self::Supply(offer) => offer,
+        }
+    }
+}
+
+impl Encode for Inquiry {
+    fn encode(&self, out: &mut Vec<u8>) {
+        match self {
+            Self::Proof { offer, chunk } => {
+                out.push(tag::ASK_PROOF);
+                offer.encode(out);
+                out.extend_from_slice(&chunk.to_le_bytes());
+            }
+            Self::Supply(offer) => {
+                out.push(tag::ASK_SUPPLY);
+                offer.encode(out);
+            }
+        }
+    }
+}
+
+impl Decode for Inquiry {
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        match reader.u8()? {
+            tag::ASK_PROOF => {
+                Ok(Self::Proof { offer: BodyId::decode(reader)?, chunk: reader.u64()? })
+            }
+            tag::ASK_SUPPLY => BodyId::decode(reader).map(Self::Supply),
+            tag => Err(DecodeError::UnknownTag { field: "inquiry", actual: tag.into() }),
+        }
+    }
+}
+
+impl Encode for InquiryAnswer {
+    fn encode(&self, out: &mut Vec<u8>) {
+        match self {
+            Self::Proof(proof) => encode_sized(tag::PROOF, out, |out| out.extend_from_slice(proof)),
+            Self::NoProof { next } => {
+                out.push(tag::NO_PROOF);
+                out.extend_from_slice(&next.to_le_bytes());
+            }
+            Self::Supply(supply) => out.extend_from_slice(&[tag::SUPPLY, *supply as u8]),
+        }
+    }
+}
+
+impl Decode for InquiryAnswer {
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        match reader.u8()? {
+            tag::PROOF => {
+                Ok(Self::Proof(Bytes::copy_from_slice(sized(reader, PROOF_BYTES_MAX)?.rest())))
+            }
+            tag::NO_PROOF => Ok(Self::NoProof { next: reader.u64()? }),
+            tag::SUPPLY => match reader.u8()? {
+                0 => Ok(Self::Supply(Supply::Live)),
+                1 => Ok(Self::Supply(Supply::Loading)),
+                2 => Ok(Self::Supply(Supply::Finished)),
+                actual => Err(DecodeError::UnknownTag { field: "supply", actual: actual.into() }),
+            },
+            tag => Err(DecodeError::UnknownTag { field: "answer", actual: tag.into() }),
+        }
+    }
+}
