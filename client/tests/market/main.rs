@@ -6,7 +6,9 @@
 mod hellos;
 mod history;
 mod ledger;
+mod lost_chunks;
 mod sale;
+mod stored_chunks;
 
 use weft_client::host::market::{
     Budget, BuyerEndpoint, MarketError, PurchaseEvent, StreamPurchase,

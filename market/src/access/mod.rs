@@ -39,6 +39,7 @@ mod store;
 mod token;
 mod token_session;
 
+pub(crate) use self::erasure::is_outside;
 #[doc(hidden)]
 pub use self::store::{ChunkMessages, ErasureFilter, SegmentHead, StreamLayout};
 pub use self::{

@@ -7,7 +7,7 @@
 //! Invariant: a chunk is on disk before its batch is sent, and its batch is final before the chunk
 //! is for sale.
 
-use std::sync::Arc;
+use std::{ops::Range, sync::Arc};
 
 use futures_util::{StreamExt as _, future::BoxFuture, stream::FuturesOrdered};
 use tokio::{
@@ -17,13 +17,14 @@ use tokio::{
 use weft_core::{
     codec::Encode as _,
     market::batch::{Chunk, Reading, SealLevel},
-    time::Span,
+    time::{Span, Time},
     tx::{ContentType, Data, Payload, SealedBody, StreamName},
 };
 
 use super::{
     batch_bundler::BatchRequest,
     batch_publisher::BatchPublisher,
+    chunk_eraser::ChunkEraser,
     clock,
     group_commit::GroupCommitWriter,
     ledger::{Ledger, LedgerError},
@@ -42,8 +43,12 @@ use crate::{
 /// maximum number of chunks per second.
 pub(super) const IN_FLIGHT_MAX: usize = 64;
 
-/// Number of stored readings in a chunk of an offer per net reading.
+/// Maximum number of stored readings in a chunk of an offer per net reading.
 const STORED_COUNT: usize = 256;
+
+/// Number of stored readings from which a chunk ends with the hour, so that a period costs about
+/// its own readings. Smaller chunks would take a transaction for each reading of a slow sensor.
+const STORED_COUNT_MIN: usize = 8;
 
 /// Age above which a reading counts as stored.
 const LIVE_AGE_MAX: Span = Span::from_secs(60);
@@ -62,6 +67,14 @@ pub enum ChunkSealerError {
     Cutter(#[from] ChunkerError),
 }
 
+/// Input of the sealer. One queue has both kinds, so an erasure finds each earlier reading.
+pub(crate) enum SealerInput {
+    /// A reading for sale.
+    Reading(Reading),
+    /// All spans in which the owner has erased readings.
+    Erased(Vec<Range<Time>>),
+}
+
 /// Event of the sealer.
 #[derive(Debug)]
 pub(crate) enum SealerEvent {
@@ -71,6 +84,8 @@ pub(crate) enum SealerEvent {
     Final(StoredChunk),
     /// All chunks below this sequence were deleted.
     Dropped(u64),
+    /// These chunks were deleted, because they have erased readings. Can precede their `Final`.
+    Erased(Vec<u64>),
     /// A batch cannot be published at present, for this cause.
     Waiting(String),
 }
@@ -90,6 +105,9 @@ pub(super) struct ChunkSealer {
     /// The queue of a shared store, which then stores and publishes the chunks.
     pub(super) bundler: Option<mpsc::Sender<BatchRequest>>,
     pub(super) retention: Retention,
+    pub(super) eraser: ChunkEraser,
+    /// Sequence after the chunks that were sealed before the last erasure.
+    pub(super) erasable_below: u64,
     pub(super) next: u64,
 }
 
@@ -97,12 +115,12 @@ pub(super) struct ChunkSealer {
 type Publication = BoxFuture<'static, Result<StoredChunk, ChunkSealerError>>;
 
 impl ChunkSealer {
-    /// Runs until `readings` ends and all batches are final. `unfinished` are the chunks whose
+    /// Runs until `inputs` ends and all batches are final. `unfinished` are the chunks whose
     /// batches were in flight at the end of an earlier run, ascending.
     pub(super) async fn run(
         mut self,
         unfinished: Vec<StoredChunk>,
-        mut readings: mpsc::Receiver<Reading>,
+        mut inputs: mpsc::Receiver<SealerInput>,
         out: mpsc::Sender<SealerEvent>,
     ) -> Result<(), ChunkSealerError> {
         let mut in_flight: FuturesOrdered<_> =
@@ -120,13 +138,17 @@ impl ChunkSealer {
                         finish_chunk(&mut batch, &mut chunk);
                         self.writer.write(batch).await?;
                     }
+                    if chunk.batch.chunk < self.erasable_below {
+                        self.erase(&out).await?;
+                    }
                     if out.send(SealerEvent::Final(chunk)).await.is_err() {
                         return Ok(());
                     }
                     continue;
                 }
-                reading = readings.recv(), if !has_ended && has_room => match reading {
-                    Some(reading) => self.push(reading, !readings.is_empty())?,
+                input = inputs.recv(), if !has_ended && has_room => match input {
+                    Some(SealerInput::Reading(reading)) => self.push(reading, !inputs.is_empty())?,
+                    Some(SealerInput::Erased(spans)) => self.handle_erasure(spans, &out).await?,
                     None => {
                         has_ended = true;
                         self.chunker.take()
@@ -147,8 +169,31 @@ impl ChunkSealer {
             let count = if is_stored { live.max(STORED_COUNT) } else { live };
             let sample = self.retention.sample_readings();
             self.chunker.set_count(sample.map_or(count, |room| count.min(room.into())));
+            self.chunker.set_hourly_from(sample.is_none().then(|| live.max(STORED_COUNT_MIN)));
         }
         self.chunker.push(clock::steady(), reading)
+    }
+
+    /// Erases the final chunks. Returns the begun chunk, which must take no later reading.
+    async fn handle_erasure(
+        &mut self,
+        spans: Vec<Range<Time>>,
+        out: &mpsc::Sender<SealerEvent>,
+    ) -> Result<Option<Chunk>, StoreError> {
+        let begun = self.chunker.take();
+        self.erasable_below = self.next + u64::from(begun.is_some());
+        self.eraser.spans = spans.into();
+        self.erase(out).await?;
+        Ok(begun)
+    }
+
+    async fn erase(&self, out: &mpsc::Sender<SealerEvent>) -> Result<(), StoreError> {
+        let erased = self.eraser.erase().await?;
+        if !erased.is_empty() {
+            // The receiver may be closed during shutdown.
+            let _ = out.send(SealerEvent::Erased(erased)).await;
+        }
+        Ok(())
     }
 
     /// Seals and stores a chunk. Deletes the oldest chunks beyond the retention limits.

@@ -5,6 +5,7 @@
 //!  group_commit     writes to the store, many with one sync
 //!  link             frames over a QUIC stream
 //!  chunk_sealer     readings -> sealed chunks, stored and published
+//!  chunk_eraser     deletes the chunks with erased readings
 //!  shared_store     many streams in one store, whose batches share transactions
 //!  seller_service   seller: many connections, one state machine
 //!  channel          opens and extends the payment channel of a buyer
@@ -27,6 +28,7 @@ mod buyer_session;
 mod chain_seed;
 mod channel;
 mod channel_survey;
+mod chunk_eraser;
 mod chunk_sealer;
 mod clock;
 mod dial;

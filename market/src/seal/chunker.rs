@@ -47,6 +47,8 @@ pub enum ChunkerError {
 const CHUNK_HEAD_BYTES: usize = 2;
 const READING_HEAD_BYTES: usize = 14;
 
+const HOUR_MS: u64 = 3_600_000;
+
 /// Groups readings into chunks.
 #[derive(Debug)]
 pub struct Chunker {
@@ -54,6 +56,8 @@ pub struct Chunker {
     readings: Vec<Reading>,
     bytes: usize,
     bytes_max: usize,
+    /// Number of readings from which a chunk takes none of another hour.
+    hourly_from: Option<usize>,
     /// Deadline of the current chunk.
     due: Option<Time>,
 }
@@ -69,6 +73,7 @@ impl Chunker {
             readings: Vec::new(),
             bytes: CHUNK_HEAD_BYTES,
             bytes_max: CHUNK_BYTES_MAX,
+            hourly_from: None,
             due: None,
         })
     }
@@ -84,6 +89,11 @@ impl Chunker {
         self.cut.count = count.clamp(1, CHUNK_READINGS_MAX - 1);
     }
 
+    /// Sets the number of readings from which a chunk ends with the hour of its last reading.
+    pub(crate) const fn set_hourly_from(&mut self, count: Option<usize>) {
+        self.hourly_from = count;
+    }
+
     /// Adds a reading. Returns a chunk if the reading completes it, or if the reading does not fit
     /// and starts the next one.
     pub fn push(&mut self, now: Time, reading: Reading) -> Result<Option<Chunk>, ChunkerError> {
@@ -92,7 +102,8 @@ impl Chunker {
             return Err(ChunkerError::ReadingTooLong { actual });
         }
         let length = READING_HEAD_BYTES + actual;
-        let full = (self.bytes + length > self.bytes_max).then(|| self.take()).flatten();
+        let begins_chunk = self.bytes + length > self.bytes_max || self.is_after_hour(&reading);
+        let full = begins_chunk.then(|| self.take()).flatten();
         self.due.get_or_insert(now + self.cut.within);
         self.bytes += length;
         self.readings.push(reading);
@@ -117,5 +128,11 @@ impl Chunker {
         self.bytes = CHUNK_HEAD_BYTES;
         self.due = None;
         (!readings.is_empty()).then(|| Chunk::new(readings).expect("limits are kept by push"))
+    }
+
+    fn is_after_hour(&self, next: &Reading) -> bool {
+        let hour = |reading: &Reading| reading.time.as_millis() / HOUR_MS;
+        self.hourly_from.is_some_and(|count| self.readings.len() >= count)
+            && self.readings.last().is_some_and(|last| hour(last) != hour(next))
     }
 }

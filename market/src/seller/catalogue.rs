@@ -1,6 +1,9 @@
 //! Catalogue: the chunks for sale, by sequence, and the first chunks of the stream for the sample.
 
-use std::{collections::BTreeMap, ops::RangeInclusive};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::RangeInclusive,
+};
 
 use weft_core::time::Time;
 
@@ -19,6 +22,8 @@ pub(super) struct Catalogue {
     measured: BTreeMap<u64, RangeInclusive<Time>>,
     /// The first [`WINDOW_MAX`] chunks ever added.
     earliest: Vec<ListedChunk>,
+    /// The erased chunks among the earliest ones, and among those that are not added yet.
+    erased: BTreeSet<u64>,
     limit: usize,
     /// One above the highest sequence ever added or skipped.
     next: u64,
@@ -30,6 +35,7 @@ impl Catalogue {
             chunks: BTreeMap::new(),
             measured: BTreeMap::new(),
             earliest: Vec::new(),
+            erased: BTreeSet::new(),
             limit,
             next: 0,
         }
@@ -45,6 +51,9 @@ impl Catalogue {
         self.chunks.insert(chunk.sequence, (chunk, chunk.last));
         if self.earliest.len() < WINDOW_MAX {
             self.earliest.push(chunk);
+        }
+        if self.erased.remove(&chunk.sequence) {
+            self.erase(chunk.sequence);
         }
         if self.chunks.len() > self.limit
             && let Some((oldest, _)) = self.chunks.pop_first()
@@ -69,6 +78,19 @@ impl Catalogue {
     pub(super) fn drop_below(&mut self, below: u64) {
         self.chunks = self.chunks.split_off(&below);
         self.measured = self.measured.split_off(&below);
+    }
+
+    /// Removes a chunk. It keeps its room in the sample, so that the sample does not move.
+    pub(super) fn erase(&mut self, sequence: u64) {
+        self.chunks.remove(&sequence);
+        if sequence >= self.next || self.earliest.iter().any(|chunk| chunk.sequence == sequence) {
+            self.erased.insert(sequence);
+        }
+    }
+
+    /// Whether one of the earliest chunks is erased.
+    pub(super) fn is_erased(&self, sequence: u64) -> bool {
+        self.erased.contains(&sequence)
     }
 
     /// The first chunk at or above `sequence`.

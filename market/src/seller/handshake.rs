@@ -53,7 +53,8 @@ impl Seller {
         let mut room = SampleRoom::new(policy);
         let sample =
             self.catalogue.earliest().iter().take_while(|chunk| room.admit(chunk.readings));
-        let old = sample.filter(|chunk| chunk.last + delay <= self.system_time());
+        let kept = sample.filter(|chunk| !self.catalogue.is_erased(chunk.sequence));
+        let old = kept.filter(|chunk| chunk.last + delay <= self.system_time());
         out.frames.extend(old.map(|chunk| OutboundFrame::Sample {
             to,
             sequence: chunk.sequence,

@@ -169,6 +169,12 @@ impl Seller {
         self.catalogue.set_first_time(sequence, time);
     }
 
+    /// Takes a chunk out of the sale and the sample, also before it is published.
+    #[doc(hidden)]
+    pub fn erase(&mut self, sequence: u64) {
+        self.catalogue.erase(sequence);
+    }
+
     /// States the times of the measurements in a chunk whose readings have other times.
     pub(crate) fn set_measured(&mut self, sequence: u64, times: RangeInclusive<Time>) {
         self.catalogue.set_measured(sequence, times);

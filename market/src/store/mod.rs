@@ -39,7 +39,8 @@ pub(crate) use self::{
     buyer::{StoredChannel, progress, put_released},
     scope::Scope,
     seller::{
-        drop_chunk, finish_chunk, put_chunk, put_closing, put_dropped, replace_body, write_items,
+        drop_chunk, erase_chunk, finish_chunk, put_chunk, put_closing, put_dropped, put_examined,
+        replace_body, write_items,
     },
     seller_times::{MeasuredChunk, put_times},
     shared::SharedRecords,

@@ -8,9 +8,13 @@
 //! Single      "next"       lowest sequence of a new chunk 8, after skipped ones
 //! Single      "known"      account sequence 8: no chunk that this store lacks has a lower one
 //! Single      "dropped"    sequence 8: lower chunks are deleted, except those of the free sample
+//! Single      "lost"       list of batches: the newest chunks that another copy has sealed
+//! Single      "examined"   sequence 8 | spans, each start 8 and end 8: no lower chunk for sale has
+//!                          a reading in these erased spans
 //! Single      "closing" | channel 32     nothing: the close of the channel may be in flight
 //! Chunk       sequence 8   0 | batch 123 | length 4 | sealed body     until the batch is final
 //!                          1 | batch 123 | length 4 | body id 32      afterwards
+//!                          the length is 0 after an erasure
 //! Ciphertext  sequence 8   sealed chunk
 //! Opened      channel 32   `seller::ChannelLeaves`
 //! Counter     channel 32   `seller::Counter`
@@ -21,17 +25,18 @@
 //! Invariant: a chunk is on disk before its batch is sent, so a sequence is never sealed again with
 //! other readings after its batch is public.
 
-use std::sync::Arc;
+use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
 use weft_core::{
-    codec::{Decode, Encode as _, Reader},
+    codec::{Decode, Encode as _, Reader, encode_list},
     digest::BodyId,
     market::{
         batch::SealedBatch,
         chain::{ClaimPath, LEAF_EVERY},
         terms::Unit,
     },
+    time::Time,
     tx::{ChannelClaim, Claim, SealedBody, StreamName},
 };
 
@@ -46,6 +51,10 @@ const PAGE: usize = 1_024;
 
 /// Key of the known sequences.
 pub(super) const KNOWN: &[u8] = b"known";
+
+/// Keys of the lost batches, and of the progress of an erasure.
+const LOST: &[u8] = b"lost";
+const EXAMINED: &[u8] = b"examined";
 
 /// Prefix of the keys of closing channels.
 const CLOSING: &[u8] = b"closing";
@@ -74,6 +83,11 @@ impl StoredChunk {
             readings: self.batch.count,
             last: self.batch.last,
         }
+    }
+
+    /// Whether an erasure has deleted the ciphertext.
+    pub(crate) const fn is_erased(&self) -> bool {
+        self.length == 0
     }
 
     /// Sequence, and length of the ciphertext in bytes.
@@ -217,21 +231,39 @@ impl SellerRecords {
         self.store.write(&batch)
     }
 
-    /// Reads all stored chunks, ascending.
-    pub fn chunks(&self) -> Result<Vec<StoredChunk>, StoreError> {
-        let mut chunks: Vec<StoredChunk> = Vec::new();
-        loop {
-            let from = chunks.last().map_or(0, |last| last.batch.chunk.saturating_add(1));
-            let page = self.chunks_from(from, PAGE)?;
-            let is_last = page.len() < PAGE;
-            chunks.extend(page);
-            if is_last {
-                return Ok(chunks);
-            }
-        }
+    /// Reads the batches of [`Self::put_lost_batches`].
+    #[doc(hidden)]
+    pub fn lost_batches(&self) -> Result<Vec<SealedBatch>, StoreError> {
+        let Some(bytes) = self.store.read(Table::Single, LOST)? else { return Ok(Vec::new()) };
+        let batches = Reader::new(&bytes).list("batches", u16::MAX.into());
+        batches.map_err(|_| StoreError::Damaged { what: "the lost batches" })
     }
 
-    /// Reads at most `limit` stored chunks at or after the sequence `from`, ascending.
+    /// Writes the newest batches that another copy of the store has sealed.
+    #[doc(hidden)]
+    pub fn put_lost_batches(&self, batches: &[SealedBatch]) -> Result<(), StoreError> {
+        let mut bytes = Vec::new();
+        encode_list(batches, &mut bytes);
+        let mut batch = WriteBatch::default();
+        batch.put(Table::Single, LOST, bytes);
+        self.store.write(&batch)
+    }
+
+    /// Reads the sequence below which the chunks were compared with exactly these erased `spans`.
+    pub(crate) fn examined_below(&self, spans: &[Range<Time>]) -> Result<u64, StoreError> {
+        let bytes = self.store.read(Table::Single, EXAMINED)?.unwrap_or_default();
+        Ok(match bytes.split_first_chunk() {
+            Some((below, earlier)) if earlier == encode_spans(spans) => u64::from_le_bytes(*below),
+            _ => 0,
+        })
+    }
+
+    /// Reads a limited number of chunks at or above `from`, ascending.
+    pub(crate) fn page_of_chunks(&self, from: u64) -> Result<Vec<StoredChunk>, StoreError> {
+        self.chunks_from(from, PAGE)
+    }
+
+    /// Reads at most `limit` chunks at or above `from`, ascending.
     pub(crate) fn chunks_from(
         &self,
         from: u64,
@@ -240,6 +272,20 @@ impl SellerRecords {
         let page = self.store.list(Table::Chunk, &from.to_be_bytes(), limit)?;
         let decoded = page.iter().map(|(_, value)| StoredChunk::from_bytes(value));
         decoded.collect::<Option<_>>().ok_or(StoreError::Damaged { what: "a chunk" })
+    }
+
+    /// Reads all stored chunks, ascending.
+    pub fn chunks(&self) -> Result<Vec<StoredChunk>, StoreError> {
+        let mut chunks: Vec<StoredChunk> = Vec::new();
+        loop {
+            let from = chunks.last().map_or(0, |last| last.batch.chunk.saturating_add(1));
+            let page = self.page_of_chunks(from)?;
+            let is_last = page.len() < PAGE;
+            chunks.extend(page);
+            if is_last {
+                return Ok(chunks);
+            }
+        }
     }
 
     /// Reads the ciphertext of a chunk; `None` if it was deleted.
@@ -334,6 +380,25 @@ pub(crate) fn drop_chunk(batch: &mut WriteBatch, sequence: u64) {
     super::seller_times::drop_times(batch, sequence);
     batch.remove(Table::Chunk, &sequence.to_be_bytes());
     batch.remove(Table::Ciphertext, &sequence.to_be_bytes());
+}
+
+/// Deletes the ciphertext of a final chunk, and keeps its record.
+pub(crate) fn erase_chunk(batch: &mut WriteBatch, chunk: StoredChunk) {
+    let key = chunk.batch.chunk.to_be_bytes();
+    batch.put(Table::Chunk, &key, StoredChunk { length: 0, ..chunk }.to_bytes());
+    batch.remove(Table::Ciphertext, &key);
+}
+
+/// Notes that the chunks below `sequence` were compared with the erased `spans`.
+pub(crate) fn put_examined(batch: &mut WriteBatch, sequence: u64, spans: &[Range<Time>]) {
+    let mut bytes = sequence.to_le_bytes().to_vec();
+    bytes.extend(encode_spans(spans));
+    batch.put(Table::Single, EXAMINED, bytes);
+}
+
+fn encode_spans(spans: &[Range<Time>]) -> Vec<u8> {
+    let times = spans.iter().flat_map(|span| [span.start, span.end]);
+    times.flat_map(|time| time.as_millis().to_le_bytes()).collect()
 }
 
 /// Notes that no chunk below `sequence` is for sale.

@@ -2,6 +2,7 @@
 
 use std::{
     fs,
+    process::Command,
     thread::sleep,
     time::{Duration, Instant},
 };
@@ -9,7 +10,7 @@ use std::{
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::{DEADLINE, Ended, Process, base_port, http, json, run};
+use crate::support::{DEADLINE, Ended, Process, base_port, ended, http, json, run};
 
 const SELLER: &str = "weft-dev/demo1.key";
 const BUYER: &str = "weft-dev/demo0.key";
@@ -196,6 +197,88 @@ fn a_seller_with_a_pattern_sells_each_reading_once_over_kills() {
     assert_eq!(dev.stated(SELLER, "channel", "credit"), i128::from(2 * 2 * (2 * KILLS + 1)));
     let alone = format!("market sell van/a - --price 2 --dir seller --listen {}", dev.listen);
     dev.run(&alone, SELLER).fails(2, &["among other streams"]);
+}
+
+/// Buys all of `offer` into the buyer's folder. Returns the texts, and all payments so far.
+fn buy_all(dev: &Dev, offer: &Value) -> (Vec<Value>, i128) {
+    let line =
+        format!("market buy {} --since 2026-01-01T00:00Z --max 5000", offer.as_str().unwrap());
+    let texts = dev.rows(&line, BUYER).into_iter().map(|mut row| row["text"].take());
+    (texts.collect(), dev.stated(BUYER, "channel", "debit"))
+}
+
+#[test]
+#[ignore = "long"]
+fn a_moved_or_restored_seller_sells_no_reading_twice_and_none_that_is_erased() {
+    let dev = Dev::start();
+    let devices = "--devices weft-dev/devices.toml";
+    let new =
+        format!("device new van --claim --private --listen 127.0.0.1:{} {devices}", base_port());
+    let token = dev.rows(&new, SELLER)[0]["token"].as_str().unwrap().to_owned();
+    let gateway = dev.ready["gateway"]["http"].as_str().unwrap().trim_start_matches("http://");
+    let send = |value: &str| {
+        let post = || http(gateway, "POST", "/up/van/a", &token, value);
+        wait_until(|| post().is_some_and(|(status, _)| status < 300));
+        wait_until(|| dev.run("read van/a", SELLER).out.contains(&format!("\"{value}\"")));
+    };
+    let sell = |count| {
+        let seller = dev.sell("van/#");
+        let offer = json(&seller.line_with("\"open\""))["offer"].take();
+        await_readings(&seller, count);
+        (seller, offer)
+    };
+    let shell = |line| ended(Command::new("sh").args(["-c", line]).current_dir(&dev.dir)).ok();
+    send("101");
+    let (seller, offer) = sell(1);
+    assert_eq!(buy_all(&dev, &offer).1, 2);
+    seller.kill();
+
+    // The first start in the empty folder has no new reading.
+    shell("rm -r seller");
+    assert!(sell(0).0.terminate().success());
+    shell("cp -R seller copy");
+    send("102");
+    let (seller, offer) = sell(1);
+    assert_eq!(buy_all(&dev, &offer).1, 4);
+    seller.kill();
+
+    shell("rm -r seller && mv copy seller");
+    send("103");
+    let (seller, offer) = sell(1);
+    assert_eq!(buy_all(&dev, &offer), (["101", "102", "103"].map(Value::from).into(), 6));
+
+    // The erasure comes while the seller is stopped.
+    send("104");
+    await_readings(&seller, 1);
+    seller.kill();
+    let erase = format!("device erase van/a --since 1h --yes {devices}");
+    run(dev.dir.path(), &Vec::from_iter(erase.split(' '))).ok();
+    wait_until(|| dev.run("read van/a --since 1h", SELLER).err.contains("erased"));
+    send("105");
+    let (_seller, offer) = sell(1);
+    assert_eq!(buy_all(&dev, &offer), (["101", "102", "103", "105"].map(Value::from).into(), 8));
+}
+
+#[test]
+#[ignore = "long"]
+fn a_seller_in_an_empty_folder_sells_only_the_new_rows_or_refuses_the_file() {
+    let dev = Dev::start();
+    let mut table = "time,v\n2026-01-02T00:00Z,1\n2026-01-01T00:00Z,2\n".to_owned();
+    for (count, paid) in [(2, 4), (1, 6)] {
+        fs::write(dev.dir.path().join("air.csv"), &table).unwrap();
+        let seller = dev.sell("roof/air --csv air.csv --time time");
+        let offer = seller.json()["offer"].take();
+        await_readings(&seller, count);
+        let (texts, total) = buy_all(&dev, &offer);
+        assert_eq!((2 * texts.len() as i128, total), (paid, paid));
+        seller.kill();
+        fs::remove_dir_all(dev.dir.path().join("seller")).unwrap();
+        table = table.replacen('\n', "\n2026-01-03T00:00Z,3\n", 1);
+    }
+    let line = format!("market sell roof/air --csv air.csv --price 2 --listen {}", dev.listen);
+    for _ in 0..2 {
+        dev.run(&line, SELLER).fails(2, &["lacks chunks", "--csv -"]);
+    }
 }
 
 #[test]

@@ -1,35 +1,63 @@
 //! Held chunks: those that a directory has bought from other offers of the same stream and source.
 //!
-//! A new offer of a seller has the chunks of the earlier one, under the same numbers.
+//! A new offer of a seller has the chunks of the earlier one under the same numbers, or continues
+//! above them. Only a seller with an empty directory, whose node has pruned its batches, begins at
+//! 0 again.
 //!
-//! Invariant: a file counts only while the node has the batch of its newest chunk. A seller with an
-//! empty directory can use the numbers of pruned batches again, and nobody can buy pruned chunks.
+//! Invariant: a file counts unless the seller gives the number of its newest chunk to other
+//! readings. Without an answer of the seller, it counts while the node has the batch of that chunk.
 
-use std::{collections::BTreeMap, ops::Range};
+use std::{collections::BTreeSet, ops::Range, time::Duration};
 
+use tokio::time::timeout;
 use weft_client::host::market::{HttpLedger, MarketError};
-use weft_market::drive::Ledger as _;
+use weft_core::market::objects::Listing;
+use weft_market::{
+    drive::{Dial, Ledger as _, TermsRequestError, request_period, request_quote},
+    frame::PeriodRequest,
+    purchase::measured_times,
+};
 
-use super::bought_file::BoughtFile;
+use super::bought_file::{BoughtChunk, BoughtFile};
 use crate::Error;
 
-/// The chunks that the purchase with the file `own` need not buy.
+/// Time for the answer of the seller about one file.
+const ANSWER_TIME: Duration = Duration::from_secs(5);
+
+/// The chunks that the purchase of `listing` with the file `own` need not buy.
 pub(super) async fn held_chunks(
     own: &BoughtFile,
+    listing: &Listing,
     ledger: &HttpLedger,
+    dial: &dyn Dial,
 ) -> Result<Vec<Range<u64>>, Error> {
     let mut held: Vec<Range<u64>> = Vec::new();
+    let mut has_seller = true;
     for file in own.of_other_offers() {
-        let mut batches = BTreeMap::new();
+        let mut sequences = BTreeSet::new();
+        let mut newest = None;
         file.read(|chunk| {
-            batches.insert(chunk.sequence, chunk.batch);
+            sequences.insert(chunk.sequence);
+            if sequences.last() == Some(&chunk.sequence) {
+                newest = Some(chunk);
+            }
             Ok(())
         })?;
-        let Some((_, newest)) = batches.last_key_value() else { continue };
-        if ledger.data(*newest).await.map_err(MarketError::from)?.is_none() {
+        let Some(newest) = newest else { continue };
+        let mut answer = None;
+        if has_seller {
+            let asked = timeout(ANSWER_TIME, keeps_number(dial, listing, &newest)).await;
+            answer = asked.ok().and_then(Result::ok);
+            has_seller = answer.is_some();
+        }
+        let counts = match answer {
+            Some(counts) => counts,
+            None => ledger.data(newest.batch).await.map_err(MarketError::from)?.is_some(),
+        };
+        if !counts {
             continue;
         }
-        for sequence in batches.into_keys() {
+        for sequence in sequences {
             let end = sequence.saturating_add(1);
             match held.last_mut().filter(|run| run.end == sequence) {
                 Some(run) => run.end = end,
@@ -38,4 +66,24 @@ pub(super) async fn held_chunks(
         }
     }
     Ok(held)
+}
+
+/// Whether the seller has the same readings under the number of `chunk`, or has passed that number.
+async fn keeps_number(
+    dial: &dyn Dial,
+    listing: &Listing,
+    chunk: &BoughtChunk,
+) -> Result<bool, TermsRequestError> {
+    // First, so that a chunk below `next` cannot appear after the second answer.
+    if request_quote(dial, listing).await?.next <= chunk.sequence {
+        return Ok(false);
+    }
+    let mut request = PeriodRequest::all(listing.id);
+    request.chunks = chunk.sequence..chunk.sequence.saturating_add(1);
+    let quote = request_period(dial, listing, request).await?;
+    let times = chunk.readings.iter().map(|reading| reading.time);
+    // An earlier seller states the times of the messages instead of those of the measurements.
+    let has_times = times.clone().min().zip(times.max()) == Some((quote.first, quote.last))
+        || measured_times(&chunk.readings) == Some(quote.first..=quote.last);
+    Ok(quote.chunks.is_empty() || (quote.readings == chunk.readings.len() as u64 && has_times))
 }

@@ -2,7 +2,10 @@
 //!
 //! Invariant: each reading is sold once, also across crashes. The cursor may lag, because a start
 //! adds the readings of the chunks that the seller stored after the cursor. After a gap in the
-//! source or in the seller's chunks, the times of the readings replace that count.
+//! source, the times of the readings replace that count. A directory that lacks chunks of an
+//! earlier sale finds their readings by the batches on the ledger.
+//!
+//! Invariant: each erasure of the owner reaches the chunks of the seller.
 
 use std::{
     collections::VecDeque,
@@ -12,7 +15,7 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::market::{MarketError, SaleStart, StreamSale};
+use weft_client::host::market::{LostChunks, MarketError, SaleStart, StreamSale};
 use weft_core::time::Time;
 use weft_market::store::{FjallStore, SellerRecords, StoreError};
 use weft_text::files::{beside, replace_private_file};
@@ -20,7 +23,10 @@ use weft_text::files::{beside, replace_private_file};
 use crate::{
     Error, ErrorKind,
     argument::{FROM_STREAM, KEY},
-    private::{access::StreamAccess, chunks::ChunkReader},
+    private::{
+        access::StreamAccess,
+        chunks::{ChunkReader, ReaderEvent},
+    },
 };
 
 /// Sold chunks between two writes of the cursor.
@@ -31,7 +37,7 @@ pub(super) struct PrivateSource {
     access: StreamAccess,
     file: PathBuf,
     progress: Mutex<Progress>,
-    /// Time of the latest reading in the seller's chunks.
+    /// Time of the latest reading in the seller's chunks, also in the lost ones.
     latest: Time,
 }
 
@@ -49,7 +55,7 @@ struct Cursor {
     source: String,
     sold: u64,
     position: Position,
-    /// Chunks that a restored seller lacks contain the next readings up to this time, in ms.
+    /// Only from an earlier program: lost chunks contain the next readings up to this time, in ms.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     lost_until: Option<u64>,
 }
@@ -59,7 +65,6 @@ struct SoldReadings {
     /// Number of sold readings that are still to come.
     count: u64,
     latest: Time,
-    lost_until: Option<Time>,
 }
 
 impl SoldReadings {
@@ -68,12 +73,9 @@ impl SoldReadings {
         if has_gap && time > self.latest {
             self.count = 0;
         }
-        if self.count > 0 {
-            self.count -= 1;
-            return true;
-        }
-        self.lost_until.take_if(|until| time > *until);
-        self.lost_until.is_some()
+        let is_sold = self.count > 0;
+        self.count = self.count.saturating_sub(1);
+        is_sold
     }
 }
 
@@ -114,9 +116,12 @@ impl PrivateSource {
         let file = cursor_file(stem);
         let source = format!("{}/{}/{stream}", device.id.first_key(), device.generation);
         let stored = records.map_or(Ok(Vec::new()), stored_readings).map_err(MarketError::from)?;
-        let sold = stored.last().map_or(0, |last| last.chunk + 1);
+        let next = records.map_or(Ok(0), |records| records.next_after(&[]));
+        let is_empty = stored.is_empty() && next.map_err(MarketError::from)? == 0;
+        let earlier = load(&file)?.filter(|cursor| cursor.source == source && !is_empty);
         // The cursor is ahead of the stored chunks after skipped numbers.
-        let earlier = load(&file)?.filter(|cursor| cursor.source == source && sold > 0);
+        let sold = stored.last().map_or(0, |last| last.chunk + 1);
+        let sold = sold.max(earlier.as_ref().map_or(0, |cursor| cursor.sold));
         let lost_until = earlier.as_ref().and_then(|cursor| cursor.lost_until);
         let position =
             earlier.map_or_else(Position::default, |Cursor { sold, position, .. }| {
@@ -129,12 +134,59 @@ impl PrivateSource {
         Ok(Self { access, file, progress, latest })
     }
 
-    /// Moves the cursor over the chunks that the seller has skipped at its start.
-    pub(super) fn continue_at(&self, start: &SaleStart) -> Result<(), Error> {
+    /// Moves the cursor over the chunks that the seller has skipped at its start, and over their
+    /// readings. Returns a reader at the new position in place of `reader`.
+    pub(super) async fn continue_at(
+        &mut self,
+        start: &SaleStart,
+        mut reader: ChunkReader,
+    ) -> Result<ChunkReader, Error> {
+        let Cursor { sold, mut position, lost_until, .. } = self.progress().cursor;
+        let lost = LostChunks::new(sold, start.lost.batches().to_vec());
+        if let Some(until) = lost.until().or(lost_until.map(Time::from_millis)) {
+            // A seller of many streams has only one session of the gateway for each.
+            drop(reader);
+            position = self.find_end(position, &lost, until).await?;
+            reader = self.access.read(position.chunk, true).await?;
+        }
+        self.latest = self.latest.max(start.lost.until().unwrap_or_default());
         let cursor = &mut self.progress().cursor;
         cursor.sold = start.next;
-        cursor.lost_until = start.sealed_until.map(Time::as_millis).or(cursor.lost_until);
-        self.save(cursor)
+        cursor.position = position;
+        cursor.lost_until = None;
+        self.save(cursor).map(|()| reader)
+    }
+
+    /// The position after the readings of the `lost` chunks, which follow `from`. If the source
+    /// lacks some of them, it is the position before the first reading that is later than `until`.
+    async fn find_end(
+        &self,
+        from: Position,
+        lost: &LostChunks,
+        until: Time,
+    ) -> Result<Position, Error> {
+        let mut reader = self.access.read(from.chunk, false).await?;
+        let mut sold = SoldReadings { count: from.skip, latest: self.latest };
+        let mut search = lost.search_end();
+        let mut by_time = from;
+        let mut is_later = false;
+        while let Some((posted, readings)) = reader.next().await? {
+            for (skip, opened) in (1..).zip(readings) {
+                let time = opened.reading.time;
+                if sold.is_sold(reader.gap_end > 0, time) {
+                    continue;
+                }
+                let position = Position { chunk: posted.batch.chunk, skip };
+                if search.is_end(time) {
+                    return Ok(position);
+                }
+                is_later |= time > until;
+                if !is_later {
+                    by_time = position;
+                }
+            }
+        }
+        Ok(by_time)
     }
 
     /// Fails unless the gateway releases the stream, so that no bond is locked for nothing.
@@ -146,19 +198,23 @@ impl PrivateSource {
         Ok(reader)
     }
 
-    /// Publishes the readings of `reader` with their own times and content types.
+    /// Publishes the readings of `reader` with their own times and content types, and passes on
+    /// its erasures.
     pub(super) async fn publish(
         &self,
         mut reader: ChunkReader,
         sale: &StreamSale,
     ) -> Result<(), Error> {
-        let Cursor { position, lost_until, .. } = self.progress().cursor;
-        let mut sold = SoldReadings {
-            count: position.skip,
-            latest: self.latest,
-            lost_until: lost_until.map(Time::from_millis),
-        };
-        while let Some((posted, readings)) = reader.next().await? {
+        let count = self.progress().cursor.position.skip;
+        let mut sold = SoldReadings { count, latest: self.latest };
+        while let Some(event) = reader.next_event(u64::MAX).await? {
+            let (posted, readings) = match event {
+                ReaderEvent::Chunk(posted, readings) => (posted, readings),
+                ReaderEvent::Erased(spans) => {
+                    sale.erase(spans).await?;
+                    continue;
+                }
+            };
             for (skip, opened) in (1..).zip(readings) {
                 if sold.is_sold(reader.gap_end > 0, opened.reading.time) {
                     continue;
@@ -195,9 +251,7 @@ impl PrivateSource {
         };
         cursor.position = pending.drain(..count).next_back().unwrap_or(cursor.position);
         cursor.sold = chunk + 1;
-        let is_due = cursor.lost_until.take().is_some()
-            || has_missed
-            || cursor.sold.is_multiple_of(CURSOR_PERIOD);
+        let is_due = has_missed || cursor.sold.is_multiple_of(CURSOR_PERIOD);
         if is_due { self.save(cursor) } else { Ok(()) }
     }
 
@@ -250,16 +304,14 @@ mod tests {
     #[test]
     fn only_sold_readings_are_skipped_after_a_gap() {
         // Three readings are sold, the last one at time 3.
-        let unsold = |has_gap: bool, lost_until: Option<u64>, times: &[u64]| {
-            let (latest, lost_until) = (Time::from_millis(3), lost_until.map(Time::from_millis));
-            let mut sold = SoldReadings { count: 3, latest, lost_until };
+        let unsold = |has_gap: bool, times: &[u64]| {
+            let mut sold = SoldReadings { count: 3, latest: Time::from_millis(3) };
             let times = times.iter().copied();
             times.filter(|ms| !sold.is_sold(has_gap, Time::from_millis(*ms))).collect::<Vec<_>>()
         };
-        assert_eq!(unsold(false, None, &[1, 2, 3, 0, 4]), [0, 4]);
-        assert_eq!(unsold(true, None, &[3, 4, 2]), [4, 2]);
-        assert_eq!(unsold(true, None, &[8, 9]), [8, 9]);
-        assert_eq!(unsold(false, Some(5), &[1, 2, 3, 4, 5, 6, 2]), [6, 2]);
+        assert_eq!(unsold(false, &[1, 2, 3, 0, 4]), [0, 4]);
+        assert_eq!(unsold(true, &[3, 4, 2]), [4, 2]);
+        assert_eq!(unsold(true, &[8, 9]), [8, 9]);
     }
 
     #[test]

@@ -95,7 +95,8 @@ impl OfferBuyer {
         let store: Arc<dyn Store> = Arc::new(store.map_err(MarketError::from)?);
         let held = match ledger.listing(offer).await.map_err(MarketError::from)? {
             Some(listing) => {
-                held_chunks(&file_of(&dir, &listing, &ledger), &context.ledger).await?
+                let own = file_of(&dir, &listing, &ledger);
+                held_chunks(&own, &listing, &context.ledger, &*dial).await?
             }
             None => Vec::new(),
         };

@@ -1,7 +1,8 @@
 //! Row cursor: the digests of the rows that earlier sales have sold, so that none repeats.
 //!
 //! Invariant: all readings from chunk `from` on are the planned rows, in order. Each start of a
-//! sale counts them, before it can publish another reading.
+//! sale counts them, before it can publish another reading. Rows in chunks that the directory
+//! lacks are known only by their times.
 
 use std::{
     collections::HashMap,
@@ -9,8 +10,11 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::market::MarketError;
-use weft_core::digest::{Domain, digest};
+use weft_client::host::market::{LostChunks, MarketError, SaleStart};
+use weft_core::{
+    digest::{Domain, digest},
+    time::Time,
+};
 use weft_market::store::SellerRecords;
 use weft_text::{
     files::{beside, replace_private_file},
@@ -18,7 +22,7 @@ use weft_text::{
 };
 
 use super::private_source::stored_readings;
-use crate::Error;
+use crate::{Error, argument::DIRECTORY};
 
 /// Maximum number of remembered rows that the present file lacks. The oldest are forgotten first.
 const ABSENT_MAX: usize = 1 << 20;
@@ -28,8 +32,8 @@ const ABSENT_MAX: usize = 1 << 20;
 pub struct FileRows {
     first_row: String,
     digests: Vec<u64>,
-    /// Whether the rows have their own times. Only then are equal rows of two files the same.
-    has_times: bool,
+    /// Empty unless the rows have their own times. Only then are equal rows of two files the same.
+    times: Vec<Time>,
 }
 
 /// The cursor beside the store of a sale.
@@ -64,17 +68,45 @@ impl FileRows {
     }
 
     /// Appends a row.
-    pub fn add(&mut self, row: &[u8], has_time: bool) {
+    pub fn add(&mut self, row: &[u8], time: Option<Time>) {
         if self.digests.is_empty() {
             self.first_row = hex(&digest(Domain::Content, row));
         }
         self.digests.push(short_digest(row));
-        self.has_times = has_time;
+        self.times.extend(time);
     }
 
     /// Whether the file had `row` at `index`.
     pub fn has(&self, index: usize, row: &[u8]) -> bool {
         self.digests.get(index) == Some(&short_digest(row))
+    }
+
+    const fn has_times(&self) -> bool {
+        self.times.len() == self.digests.len()
+    }
+
+    /// Marks the rows that the `lost` chunks can contain as not new.
+    fn omit_lost(&self, lost: &LostChunks, are_new: &mut [bool]) -> Result<(), Error> {
+        if lost.batches().is_empty() || !are_new.contains(&true) {
+            return Ok(());
+        }
+        let obstacle = if !self.has_times() {
+            "the rows have no times"
+        } else if !lost.is_complete() && !self.times.is_sorted() {
+            "the rows are not sorted by time"
+        } else {
+            for (is_new, time) in are_new.iter_mut().zip(&self.times) {
+                *is_new &= !lost.may_contain(*time);
+            }
+            return Ok(());
+        };
+        Err(Error::usage(format!(
+            "cannot tell the new rows of the file: this directory lacks chunks that were sold \
+             before, and {obstacle}"
+        ))
+        .next(format!(
+            "pass the earlier directory with {DIRECTORY}, or sell new rows with `--csv - < FILE`"
+        )))
     }
 }
 
@@ -97,9 +129,9 @@ impl RowCursor {
         Ok(Self { path, stored })
     }
 
-    /// Begins the sale of `file` at chunk `from`. Returns for each row whether it is new.
-    pub(super) fn begin(&self, file: &FileRows, from: u64) -> Result<Vec<bool>, Error> {
-        let (stored, are_new) = self.stored.plan(file, from)?;
+    /// Begins the sale of `file` at `start`. Returns for each row whether it is new.
+    pub(super) fn begin(&self, file: &FileRows, start: &SaleStart) -> Result<Vec<bool>, Error> {
+        let (stored, are_new) = self.stored.plan(file, start.next, &start.lost)?;
         save(&self.path, &stored).map(|()| are_new)
     }
 }
@@ -114,7 +146,12 @@ impl Stored {
     }
 
     /// The cursor for a sale of `file`, and for each row whether it is new.
-    fn plan(&self, file: &FileRows, from: u64) -> Result<(Self, Vec<bool>), Error> {
+    fn plan(
+        &self,
+        file: &FileRows,
+        from: u64,
+        lost: &LostChunks,
+    ) -> Result<(Self, Vec<bool>), Error> {
         let earlier = match &self.digests {
             Some(digests) => digests.sold.as_slice(),
             None if self.first_row != file.first_row => &[],
@@ -130,7 +167,8 @@ impl Stored {
             let left = unmatched.get_mut(row).filter(|left| **left > 0);
             left.map(|left| *left -= 1).is_some()
         };
-        let are_new: Vec<bool> = file.digests.iter().map(|row| !take(row)).collect();
+        let mut are_new: Vec<bool> = file.digests.iter().map(|row| !take(row)).collect();
+        file.omit_lost(lost, &mut are_new)?;
         let select = |is_wanted: bool| {
             let rows = file.digests.iter().zip(&are_new);
             Vec::from_iter(rows.filter(|(_, is_new)| **is_new == is_wanted).map(|(row, _)| *row))
@@ -138,7 +176,7 @@ impl Stored {
         let present = select(false);
         let planned = select(true);
         let mut sold: Vec<u64> = earlier.iter().copied().filter(take).collect();
-        if !file.has_times && !sold.is_empty() && !present.is_empty() {
+        if !file.has_times() && !sold.is_empty() && !present.is_empty() {
             let known = present.len();
             let absent = sold.len();
             return Err(Error::usage(format!(
@@ -147,7 +185,7 @@ impl Stored {
             ))
             .next("pass --time COLUMN, or sell all of its rows with `--csv - < FILE`"));
         }
-        sold.drain(..sold.len().saturating_sub(if file.has_times { ABSENT_MAX } else { 0 }));
+        sold.drain(..sold.len().saturating_sub(if file.has_times() { ABSENT_MAX } else { 0 }));
         let first_row = file.first_row.clone();
         let rows = present.len() as u64;
         sold.extend(present);
@@ -171,13 +209,14 @@ mod tests {
     /// Each character of `rows` is a row.
     fn file(rows: &str, has_times: bool) -> FileRows {
         let mut file = FileRows::default();
-        rows.bytes().for_each(|row| file.add(&[row], has_times));
+        rows.bytes().for_each(|row| file.add(&[row], has_times.then_some(Time::ZERO)));
         file
     }
 
     /// Returns the new rows, of which the sale publishes at most `most` before a crash.
     fn sell(stored: &mut Stored, (rows, has_times): (&str, bool), most: usize) -> Option<String> {
-        let (next, are_new) = stored.plan(&file(rows, has_times), 0).ok()?;
+        let (next, are_new) =
+            stored.plan(&file(rows, has_times), 0, &LostChunks::default()).ok()?;
         let new = rows.chars().zip(are_new).filter_map(|(row, is_new)| is_new.then_some(row));
         let new: String = new.take(most).collect();
         *stored = serde_json::from_str(&serde_json::to_string(&next).unwrap()).unwrap();

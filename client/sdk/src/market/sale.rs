@@ -146,7 +146,7 @@ impl Sale {
     #[doc(hidden)]
     pub fn select_rows(&self, file: &FileRows) -> Result<Vec<bool>, Error> {
         let rows = self.rows.as_ref().ok_or_else(|| Error::usage("this sale takes no file"))?;
-        rows.begin(file, self.stream.start().next)
+        rows.begin(file, self.stream.start())
     }
 
     /// Tells buyers that the sale has a finished file, of which this run publishes `rows`.

@@ -1,12 +1,15 @@
 //! Notes for the operator of a seller: gaps, the end of the offer, and unclaimed payments.
 
 use weft_client::host::market::{HttpLedger, SaleStart, StreamSale};
-use weft_core::{digest::BodyId, market::terms::Unit, time::Time};
+use weft_core::{digest::BodyId, market::terms::Unit, time::Time, tx::StreamName};
 use weft_market::seller::Revenue;
 use weft_text::format::date;
 
 use super::{OFFER_EXPIRED, report_gap};
-use crate::{Error, ErrorKind, Notes, argument::FIRST_CHUNK};
+use crate::{
+    Error, ErrorKind, Notes,
+    argument::{DIRECTORY, FIRST_CHUNK},
+};
 
 pub(super) fn report_start(start: &SaleStart, notes: Notes) {
     let cause = format!(
@@ -21,6 +24,17 @@ pub(super) fn report_start(start: &SaleStart, notes: Notes) {
              it with `weft market end {offer}`"
         ));
     }
+}
+
+/// Names the stored readings that stay unsold, and the remedy.
+pub(super) fn report_lost_readings(stream: &StreamName, start: &SaleStart, notes: Notes) {
+    let Some(until) = start.lost.until() else { return };
+    notes.note(&format!(
+        "warning: readings of {stream} up to {} are in chunks that this directory lacks, and are \
+         not sold again, so that no customer pays twice; to sell them, start with the earlier \
+         directory ({DIRECTORY}), or under another name",
+        date(until.as_millis())
+    ));
 }
 
 /// Explains the blinding of the chunks, or warns of its absence.

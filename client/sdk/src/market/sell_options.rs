@@ -73,6 +73,9 @@ pub struct SellOptions {
     pub net: Option<bool>,
     /// Whether the program publishes stored readings, so that a new offer is net by default.
     pub has_history: bool,
+    /// Whether the readings are the rows of a file, which another directory may have sold.
+    #[doc(hidden)]
+    pub sells_file: bool,
     /// The expected number of streams of a [`Seller`](crate::Seller). Together they keep about two
     /// million chunks for sale, and each one 2,048 to 65,536. The default is 1,000.
     pub streams: usize,
@@ -114,6 +117,7 @@ impl SellOptions {
             directory: DIRECTORY_DEFAULT.into(),
             net: None,
             has_history: false,
+            sells_file: false,
             streams: 1_000,
             describe: true,
             place: None,
@@ -170,6 +174,7 @@ impl SellOptions {
         details.profile.licence.clone_from(&self.licence);
         details.profile.url = url.map(|url| url.trim_end_matches('/').to_owned());
         details.describes_readings = self.describe;
+        details.repeats_readings = self.sells_file;
         details.net = match self.net {
             Some(true) => NetPrice::Always,
             None if has_history || self.has_history => NetPrice::ForNewOffers,

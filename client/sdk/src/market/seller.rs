@@ -13,7 +13,7 @@ use tokio::{
 use weft_client::host::market::{HttpLedger, MarketError, SaleStore, SellerSite, StreamSale};
 use weft_core::{time::Time, tx::StreamName};
 use weft_market::{
-    drive::SharedStore,
+    drive::{Ledger as _, SharedStore},
     store::{FjallStore, SellerRecords},
 };
 use weft_text::files::replace_private_file;
@@ -24,7 +24,7 @@ use super::{
     payments_file::PaymentsFile,
     private_source::PrivateSource,
     sale::Sale,
-    sale_notes::{report_blinding, report_start},
+    sale_notes::{report_blinding, report_lost_readings, report_start},
     sell_options::SellOptions,
 };
 use crate::{
@@ -142,7 +142,7 @@ impl Seller {
     pub(super) async fn start(
         &self,
         name: &StreamName,
-        private: Option<(ChunkReader, PrivateSource)>,
+        mut private: Option<(ChunkReader, PrivateSource)>,
     ) -> Result<Sale, Error> {
         let SellerParts { ledger, payments, notes, .. } = &*self.parts;
         let node = &self.market.node;
@@ -157,14 +157,25 @@ impl Seller {
             }
         }
         let has_history = private.is_some() || shared.is_some();
-        let details = self.options.details(has_history, self.listed_url.as_deref());
+        let mut details = self.options.details(has_history, self.listed_url.as_deref());
+        if let Some((reader, _)) = &mut private {
+            details.erased = reader.erased_at_start().await?;
+            // The batches of a gateway with the seller's key look like those of an earlier sale.
+            details.repeats_readings = reader.issuer() != ledger.account();
+        }
+        let repeats_readings = details.repeats_readings;
         let before = offers::of_stream(node, &ledger.poster().address(), name.as_str()).await;
         let store = shared.map_or(SaleStore::Directory(&dir), SaleStore::Shared);
         let stream = StreamSale::open_at(self.site.clone(), settings, details, store).await?;
         self.key.share().await?;
         offers::report_replaced(node, before.unwrap_or_default(), *notes).await;
         report_start(stream.start(), *notes);
-        private.iter().try_for_each(|(_, source)| source.continue_at(stream.start()))?;
+        if repeats_readings {
+            report_lost_readings(name, stream.start(), *notes);
+        }
+        if let Some((reader, mut source)) = private {
+            private = Some((source.continue_at(stream.start(), reader).await?, source));
+        }
         report_blinding(&stream, *notes);
         stream.revenue().await?.iter().for_each(|one| payments.handle_paid(one.channel, one.paid));
         Ok(Sale::new(stream, private, self.parts.clone()))

@@ -37,6 +37,8 @@ pub struct ChunkReader {
     device: Address,
     query: ChunkQuery,
     client: AccessClient,
+    /// An event that has arrived, and is not handled yet.
+    peeked: Option<ChunkEvent>,
     has_warned: bool,
     has_noted_cut: bool,
     /// The times that the user asks for. Only erased spans among them get a note.
@@ -46,6 +48,14 @@ pub struct ChunkReader {
     /// The chunk after the last gap; 0 without a gap.
     pub gap_end: u64,
     notes: Notes,
+}
+
+/// A step of a session.
+pub(crate) enum ReaderEvent {
+    /// A chunk with readings.
+    Chunk(Box<PostedBatch>, Vec<OpenedReading>),
+    /// All spans in which the owner has erased readings, after a change.
+    Erased(Vec<Range<Time>>),
 }
 
 /// The batch of a chunk, as the gateway claims to have posted it.
@@ -91,6 +101,7 @@ impl ChunkReader {
             device,
             query,
             client,
+            peeked: None,
             has_warned: false,
             has_noted_cut: false,
             window: Time::ZERO..Time::from_millis(u64::MAX),
@@ -121,10 +132,33 @@ impl ChunkReader {
         &mut self,
         end: u64,
     ) -> Result<Option<(PostedBatch, Vec<OpenedReading>)>, Error> {
+        while let Some(event) = self.next_event(end).await? {
+            if let ReaderEvent::Chunk(posted, readings) = event {
+                return Ok(Some((*posted, readings)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The erased spans, which a gateway states first. Only for a new session.
+    pub(crate) async fn erased_at_start(&mut self) -> Result<Vec<Range<Time>>, Error> {
+        match self.client.next_event().await? {
+            ChunkEvent::Erased(spans) => self.note_erased(spans),
+            other => self.peeked = Some(other),
+        }
+        Ok(self.erased.clone())
+    }
+
+    /// As [`Self::next_before`], and also returns each change of the erased spans.
+    pub(crate) async fn next_event(&mut self, end: u64) -> Result<Option<ReaderEvent>, Error> {
         let mut readings = Vec::new();
         let mut is_cut = false;
         while self.query.next < end {
-            let (body, batch, blinding) = match self.client.next_event().await {
+            let event = match self.peeked.take() {
+                Some(event) => Ok(event),
+                None => self.client.next_event().await,
+            };
+            let (body, batch, blinding) = match event {
                 Ok(ChunkEvent::Chunk(chunk, all)) => {
                     readings = (0..).zip(all).collect();
                     let whole = seal::open(&chunk.batch, &chunk.key, &chunk.ciphertext).ok();
@@ -156,8 +190,8 @@ impl ChunkReader {
                     continue;
                 }
                 Ok(ChunkEvent::Erased(spans)) => {
-                    self.note_erased(spans);
-                    continue;
+                    self.note_erased(spans.clone());
+                    return Ok(Some(ReaderEvent::Erased(spans)));
                 }
                 Ok(_) if self.query.follow => continue,
                 Ok(_) => return Ok(None),
@@ -179,10 +213,8 @@ impl ChunkReader {
                     }
                     None => OpenedReading { item, stream: self.query.stream.clone(), reading },
                 });
-            return Ok(Some((
-                PostedBatch { body, batch, blinding, is_fleet, is_cut },
-                opened.collect(),
-            )));
+            let posted = PostedBatch { body, batch, blinding, is_fleet, is_cut };
+            return Ok(Some(ReaderEvent::Chunk(posted.into(), opened.collect())));
         }
         Ok(None)
     }

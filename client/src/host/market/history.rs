@@ -23,7 +23,7 @@ const PAGES_MAX: usize = 64;
 
 /// A batch that is signed again after a change of the key can follow its successors. A seller has
 /// fewer batches in flight than this, so the highest chunk is among so many last ones.
-const REORDERED_MAX: usize = 128;
+pub(super) const REORDERED_MAX: usize = 128;
 
 /// Interval and time limit of polls for a recent commit.
 pub(super) const POLL: Duration = Duration::from_millis(200);
@@ -52,29 +52,29 @@ impl Coverage {
     }
 }
 
-/// Result of a search for the newest batch among some sequences of an account.
+/// Result of a search for the newest batches among some sequences of an account.
 #[derive(Default)]
 pub(super) struct BatchSearch {
-    pub(super) newest: Option<SealedBatch>,
+    /// In no order, and possibly repeated. The highest chunk is among them.
+    pub(super) newest: Vec<SealedBatch>,
     /// Number of searched transactions that the node has shown.
     pub(super) seen: u64,
     /// Whether the search ended early, or the node withholds the history.
     pub(super) is_partial: bool,
 }
 
-/// Searches the `sequences` of the account at `address` for the highest chunk of `stream`.
-pub(super) async fn newest_batch(
+/// Searches the `sequences` of the account at `address` for the highest chunks of `stream`.
+pub(super) async fn newest_batches(
     node: &NodeClient,
     address: &str,
     stream: &str,
     mut sequences: Range<u64>,
 ) -> Result<BatchSearch, ClientError> {
     let mut search = BatchSearch::default();
-    let mut count = 0;
     let wanted = sequences.clone();
     let mut is_indexed = false;
     for _ in 0..PAGES_MAX {
-        if sequences.is_empty() || count == REORDERED_MAX {
+        if sequences.is_empty() || search.newest.len() == REORDERED_MAX {
             return Ok(search);
         }
         let start = sequences.end.saturating_sub(PAGE.into()).max(sequences.start);
@@ -82,20 +82,38 @@ pub(super) async fn newest_batch(
         entries.retain(|entry| entry.sequence < sequences.end);
         search.seen += entries.len() as u64;
         let batches = entries.iter().rev().filter_map(|entry| batch_of(entry, stream));
-        let batches = batches.take(REORDERED_MAX - count).inspect(|_| count += 1);
-        search.newest = batches.chain(search.newest).max_by_key(|batch| batch.chunk);
+        search.newest.extend(batches.take(REORDERED_MAX - search.newest.len()));
         // The history omits the members of a bundle.
         if !is_indexed && entries.iter().any(|entry| entry.content == BodyView::Other) {
             is_indexed = true;
-            let last = TimeQuery { last: u32::try_from(REORDERED_MAX).ok(), ..of_issuer(address) };
-            let mut readings = node.readings_by_time(stream, &last).await?.readings;
-            readings.retain(|reading| wanted.contains(&reading.sequence));
-            let batches = readings.iter().filter_map(|reading| reading.decoded.sealed_batch());
-            search.newest = batches.chain(search.newest).max_by_key(|batch| batch.chunk);
+            let indexed = indexed_batches(node, address, stream, &wanted).await?;
+            if !indexed.is_empty() {
+                search.newest.extend(indexed);
+                return Ok(search);
+            }
         }
         sequences.end = start;
     }
+    // The index also reaches the batches before the examined transactions.
+    match indexed_batches(node, address, stream, &wanted).await {
+        Err(error) if !error.is_transient() => {}
+        indexed => search.newest.extend(indexed?),
+    }
     Ok(BatchSearch { is_partial: true, ..search })
+}
+
+/// The last batches of `stream` in the time index, as far as they are among the `sequences` of the
+/// account at `address`.
+pub(super) async fn indexed_batches(
+    node: &NodeClient,
+    address: &str,
+    stream: &str,
+    sequences: &Range<u64>,
+) -> Result<Vec<SealedBatch>, ClientError> {
+    let last = TimeQuery { last: u32::try_from(REORDERED_MAX).ok(), ..of_issuer(address) };
+    let mut readings = node.readings_by_time(stream, &last).await?.readings;
+    readings.retain(|reading| sequences.contains(&reading.sequence));
+    Ok(readings.iter().filter_map(|reading| reading.decoded.sealed_batch()).collect())
 }
 
 /// Whether one of the account's `sequences` has applied a batch of `chunk`. `None` if the node does

@@ -6,7 +6,7 @@
 //!  buyer     prices of periods, and refunds
 //!  site      one port for one sale or many; `web` takes payments over HTTP
 //!  listing   the offer at which a seller continues; `offer_keeper` follows and renews that offer
-//!  restart   the chunk at which a seller continues
+//!  restart   the chunk at which a seller continues; `lost_chunks` finds the reading
 //!  renewal   the channel and the chunk at which a buyer continues
 //!  resume    both under a key that is not in force, or without a membership
 //!  ledger    ledger interface of both
@@ -33,6 +33,7 @@ mod history;
 mod kept_proofs;
 mod ledger;
 mod listing;
+mod lost_chunks;
 mod offer_keeper;
 mod other_work;
 mod prove;
@@ -76,6 +77,9 @@ pub use self::{
     sell::StreamSale,
     site::SellerSite,
 };
+
+#[doc(hidden)]
+pub use self::lost_chunks::{EndSearch, LostChunks};
 
 // Earlier names, which programs may still use.
 #[doc(hidden)]

@@ -12,19 +12,20 @@ use futures_util::future::join_all;
 use tokio::time::{Instant, sleep, timeout};
 use weft_core::{
     digest::BodyId,
-    market::objects::Listing,
+    market::{batch::SealedBatch, objects::Listing},
     time::{Span, Time},
-    tx::Offer,
     units::Sequence,
 };
 use weft_market::{
     drive::Ledger as _,
-    store::{SellerRecords, StoredChunk},
+    store::{SellerRecords, StoreError, StoredChunk},
 };
 
 use super::{
     HttpLedger, MarketError, blocking,
-    history::{BatchSearch, Coverage, POLL, newest_batch},
+    history::{BatchSearch, Coverage, POLL, indexed_batches, newest_batches},
+    listing::WantedOffer,
+    lost_chunks::LostChunks,
 };
 use crate::host::{LedgerAccount, machine_time};
 
@@ -50,32 +51,29 @@ pub struct SaleStart {
     pub sealed_until: Option<Time>,
     /// Other listed offers of this account and stream, which this sale does not serve.
     pub other_offers: Vec<BodyId>,
+    /// The chunks of another copy above all stored ones, also if an earlier start has found them.
+    #[doc(hidden)]
+    pub lost: LostChunks,
     /// Whether the node was up to date, so that no further batch of another copy can appear.
     pub(super) is_certain: bool,
 }
 
-/// Finds and stores the next chunk of `offer`. `listed` are the account's offers of that stream.
+/// Finds and stores the next chunk of `wanted`. `listed` are the account's offers of that stream.
 /// `is_shared`: the records are in a store with many streams.
 pub(super) async fn find_start(
     ledger: &HttpLedger,
     records: &SellerRecords,
-    offer: &Offer,
+    wanted: &WantedOffer,
     listed: &[Listing],
     is_shared: bool,
 ) -> Result<SaleStart, MarketError> {
-    let (mut waiting, stored_next, known) = blocking(records, |records| {
-        let chunks = records.chunks()?;
-        let after_offer = records.offer()?.map(|offer| offer.body.sequence.0.saturating_add(1));
-        Ok((
-            chunks.iter().filter(|chunk| chunk.waiting.is_some()).cloned().collect::<Vec<_>>(),
-            records.next_after(&chunks)?,
-            records.known_until()?.or(after_offer),
-        ))
-    })
-    .await?;
+    let offer = &wanted.offer;
+    let stream = offer.stream.as_str();
+    let StoredStart { mut waiting, end, next: stored_next, known, mut lost } =
+        blocking(records, |records| StoredStart::read(&records)).await?;
     let address = ledger.poster().address();
     // No buyer depends on the numbers of a new stream, and the history of the account is long.
-    if is_shared && known.is_none() && listed.is_empty() {
+    if is_shared && known.is_none() && listed.is_empty() && is_new(ledger, stream).await? {
         let known = ledger.node().account(&address).await?.ledger.consumed;
         blocking(records, move |records| records.put_known_until(known)).await?;
         return Ok(SaleStart { is_certain: true, ..SaleStart::default() });
@@ -96,22 +94,94 @@ pub(super) async fn find_start(
     let void_sequences =
         waiting.iter().filter_map(|chunk| Some(chunk.waiting.as_ref()?.body.sequence.0));
     let from = known.into_iter().chain(void_sequences).min().unwrap_or(0);
-    let found = search(ledger, offer.stream.as_str(), from).await?;
+    let found = search(ledger, stream, from).await?;
     ledger.poster().count_from(after_waiting.unwrap_or(Sequence(0))).await;
     // A new store has a new secret. Only buyers of a listed offer depend on pruned numbers.
     let unknown = if known.is_some() || !listed.is_empty() { found.unknown } else { 0 };
-    let newest = found.batches.newest.filter(|batch| batch.chunk >= stored_next);
-    let above = newest.as_ref().map_or(stored_next, |batch| batch.chunk.saturating_add(1));
+    let mut newest = found.batches.newest;
+    newest.retain(|batch| batch.chunk >= stored_next);
+    let repeats_readings = wanted.details.repeats_readings;
+    if let Some(listing) = listed.first()
+        && repeats_readings
+        && known.is_none()
+        && newest.is_empty()
+        && unknown > 0
+    {
+        return Err(describe_unknown_sale(listing));
+    }
+    let above = newest.iter().map(|batch| batch.chunk.saturating_add(1)).max();
+    let above = above.unwrap_or(stored_next);
     let next = above.saturating_add(unknown);
     let known_until = found.end.max(known.unwrap_or(0));
     let void: Vec<u64> = waiting.iter().map(|chunk| chunk.batch.chunk).collect();
     let gaps = void.iter().map(|chunk| *chunk..chunk.saturating_add(1));
     let gaps = gaps.chain(Some(stored_next..next).filter(|gap| !gap.is_empty())).collect();
-    blocking(records, move |records| records.continue_at(next, known_until, &void)).await?;
-    let is_same_sale =
-        known.is_some() || listed.iter().any(|listing| listing.offer.endpoint == offer.endpoint);
-    let sealed_until = newest.filter(|_| is_same_sale).map(|batch| batch.last);
-    Ok(SaleStart { next, gaps, sealed_until, is_certain: found.is_current, ..SaleStart::default() })
+    let is_same_sale = repeats_readings
+        || known.is_some()
+        || listed.iter().any(|listing| listing.offer.endpoint == offer.endpoint);
+    let has_lost = is_same_sale && !newest.is_empty();
+    if has_lost {
+        lost.extend(newest);
+    }
+    let lost = LostChunks::new(end, lost);
+    let batches = lost.batches().to_vec();
+    blocking(records, move |records| {
+        // First, because no later start finds the batches below `next` again.
+        if has_lost {
+            records.put_lost_batches(&batches)?;
+        }
+        records.continue_at(next, known_until, &void)
+    })
+    .await?;
+    let sealed_until = lost.until();
+    let is_certain = found.is_current;
+    Ok(SaleStart { next, gaps, sealed_until, lost, is_certain, ..SaleStart::default() })
+}
+
+/// The records that decide where a sale continues.
+struct StoredStart {
+    /// Chunks whose batches were in flight.
+    waiting: Vec<StoredChunk>,
+    /// Sequence after the stored chunks.
+    end: u64,
+    /// Sequence of the next chunk, which is above `end` after skipped numbers.
+    next: u64,
+    known: Option<u64>,
+    lost: Vec<SealedBatch>,
+}
+
+impl StoredStart {
+    fn read(records: &SellerRecords) -> Result<Self, StoreError> {
+        let chunks = records.chunks()?;
+        let after_offer = records.offer()?.map(|offer| offer.body.sequence.0.saturating_add(1));
+        Ok(Self {
+            end: chunks.last().map_or(0, |last| last.batch.chunk.saturating_add(1)),
+            next: records.next_after(&chunks)?,
+            waiting: chunks.into_iter().filter(|chunk| chunk.waiting.is_some()).collect(),
+            known: records.known_until()?.or(after_offer),
+            lost: records.lost_batches()?,
+        })
+    }
+}
+
+/// Whether the time index of the node shows no batch of the account for `stream`.
+async fn is_new(ledger: &HttpLedger, stream: &str) -> Result<bool, MarketError> {
+    let address = ledger.poster().address();
+    match indexed_batches(ledger.node(), &address, stream, &(0..u64::MAX)).await {
+        // The history decides at a node that lacks or withholds the index.
+        Err(error) if !error.is_transient() => Ok(false),
+        batches => Ok(batches?.is_empty()),
+    }
+}
+
+/// The refusal of an empty directory that cannot learn which readings `listing` has sold.
+fn describe_unknown_sale(Listing { id, .. }: &Listing) -> MarketError {
+    let rule = format!(
+        "it has no records of your offer {id}, and the node does not show the batches of that \
+         offer, so its customers could pay again for their readings; use the earlier directory or \
+         an archive node, or run `weft market end {id}` to sell all readings anew"
+    );
+    MarketError::Terms { what: "directory", rule }
 }
 
 /// Records that no other copy of the store has used the present sequences of the account. Claims
@@ -168,9 +238,9 @@ async fn search(
     }
     let consumed = account.ledger.consumed;
     let end = consumed.max(if is_current { sent } else { sent.max(signed) });
-    let batches = newest_batch(node, &address, stream, from..consumed).await?;
+    let batches = newest_batches(node, &address, stream, from..consumed).await?;
     // A node prunes its oldest transactions first, so it shows all after the newest batch.
-    let is_covered = batches.newest.is_some() || (is_complete && !batches.is_partial);
+    let is_covered = !batches.newest.is_empty() || (is_complete && !batches.is_partial);
     let pruned =
         if is_covered { 0 } else { count_used(&account.ledger, from).saturating_sub(batches.seen) };
     let unknown = pruned.saturating_add(end.saturating_sub(consumed.max(from)));

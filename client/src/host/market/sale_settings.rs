@@ -1,13 +1,13 @@
 //! Settings of a sale: the terms and the description of its offer, and its store.
 
-use std::{path::Path, time::Duration};
+use std::{ops::Range, path::Path, time::Duration};
 
 use weft_core::{
     market::{
         batch::SealLevel,
         terms::{Sample, Unit},
     },
-    time::Span,
+    time::{Span, Time},
     tx::{Offer, StreamName, Title},
     units::Amount,
 };
@@ -98,6 +98,12 @@ pub struct SaleDetails {
     pub describes_readings: bool,
     /// Whether a price per reading is one per net reading.
     pub net: NetPrice,
+    /// Whether the source has stored readings, which another directory may have sold.
+    #[doc(hidden)]
+    pub repeats_readings: bool,
+    /// The spans in which the owner has erased readings.
+    #[doc(hidden)]
+    pub erased: Vec<Range<Time>>,
 }
 
 /// Use of the net reading, under which the size of a chunk changes no price. Stored readings then

@@ -1,6 +1,6 @@
 //! Seller: offers a stream of readings and serves buyers.
 
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{ops::Range, path::Path, sync::Arc, time::Duration};
 
 use futures_util::{Stream, StreamExt as _};
 use tokio::{
@@ -93,7 +93,7 @@ impl StreamSale {
         options.shared = if let SaleStore::Shared(shared) = store { Some(shared) } else { None };
         let listed = ledger.own_listings(&sale.stream).await?;
         let is_shared = options.shared.is_some();
-        let mut start = find_start(&ledger, &records, &wanted.offer, &listed, is_shared).await?;
+        let mut start = find_start(&ledger, &records, &wanted, &listed, is_shared).await?;
         let (listing, is_net) =
             wanted.list(&ledger, &records, before, sale.cut, is_renewable).await?;
         let others = ledger.own_listings(&sale.stream).await?.into_iter().map(|other| other.id);
@@ -106,6 +106,7 @@ impl StreamSale {
             ..SellerServiceSettings::new(listing.clone(), sale.cut)
         };
         options.is_net = is_net;
+        options.erased = &wanted.details.erased;
         let driver: Arc<dyn Ledger> = ledger.clone();
         let verify = Arc::new(HostVerifier);
         let service =
@@ -190,6 +191,12 @@ impl StreamSale {
         let stream = self.listing.offer.stream.as_str();
         self.observations.iter().for_each(|observations| observations.add(stream, &reading));
         Ok(self.service.publish(reading).await?)
+    }
+
+    /// Deletes each chunk with a reading in `spans`, which are all erased spans of the stream.
+    #[doc(hidden)]
+    pub async fn erase(&self, spans: Vec<Range<Time>>) -> Result<(), MarketError> {
+        Ok(self.service.erase(spans).await?)
     }
 
     /// Tells buyers that the source ends after `readings`, which count from the start of the sale.

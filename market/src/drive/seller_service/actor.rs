@@ -155,6 +155,12 @@ impl SellerActor {
             SealerEvent::Dropped(below) => {
                 self.seller.handle(clock::steady(), Input::Dropped { below }, out);
             }
+            SealerEvent::Erased(sequences) => {
+                for sequence in sequences {
+                    self.seller.erase(sequence);
+                    self.ciphertexts.remove(sequence);
+                }
+            }
             SealerEvent::Waiting(cause) => {
                 if self.waiting_for.replace(cause.clone()).as_ref() != Some(&cause) {
                     let trouble = format!("new chunks wait on disk: {cause}");

@@ -41,6 +41,12 @@ impl CiphertextCache {
         }
     }
 
+    pub(super) fn remove(&self, sequence: u64) {
+        let mut newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
+        let length = newest.chunks.remove(&sequence).map_or(0, |ciphertext| ciphertext.len());
+        newest.bytes = newest.bytes.saturating_sub(length);
+    }
+
     /// Returns the ciphertext of a chunk from the cache or from disk; `None` if it was deleted.
     pub(super) async fn read(&self, sequence: u64) -> Option<Bytes> {
         let cached = |newest: &Newest| newest.chunks.get(&sequence).cloned();

@@ -25,6 +25,7 @@ mod task_event;
 
 use std::{
     any::Any,
+    ops::Range,
     panic::{RefUnwindSafe, UnwindSafe},
     sync::Arc,
     time::Duration,
@@ -41,6 +42,7 @@ use weft_core::{
         batch::{Reading, SealLevel},
         objects::Listing,
     },
+    time::Time,
     units::Amount,
 };
 
@@ -50,7 +52,7 @@ pub use self::{
     router::SellerRouter,
     start::ServiceOptions,
 };
-use super::{group_commit::GroupCommitWriter, ledger::Ledger};
+use super::{chunk_sealer::SealerInput, group_commit::GroupCommitWriter, ledger::Ledger};
 use crate::{
     seal::{ChunkLimits, ChunkerError, StreamSecret},
     seller::{Limits, Revenue},
@@ -145,7 +147,7 @@ pub(crate) enum ServiceCommand {
 pub struct SellerService {
     port: SellerPort,
     commands: mpsc::Sender<ServiceCommand>,
-    readings: mpsc::Sender<Reading>,
+    sealer: mpsc::Sender<SealerInput>,
     events: broadcast::Sender<SellerServiceEvent>,
     writer: GroupCommitWriter,
     actor: JoinHandle<()>,
@@ -179,7 +181,17 @@ impl SellerService {
 
     /// Queues a reading for sale. Waits while the queue is full.
     pub async fn publish(&self, reading: Reading) -> Result<(), SellerServiceError> {
-        self.readings.send(reading).await.map_err(|_| SellerServiceError::Closed)
+        self.sealer
+            .send(SealerInput::Reading(reading))
+            .await
+            .map_err(|_| SellerServiceError::Closed)
+    }
+
+    /// Queues the deletion of each chunk with a reading in `spans`, which are all erased spans of
+    /// the stream. It applies to all readings that were published before.
+    #[doc(hidden)]
+    pub async fn erase(&self, spans: Vec<Range<Time>>) -> Result<(), SellerServiceError> {
+        self.sealer.send(SealerInput::Erased(spans)).await.map_err(|_| SellerServiceError::Closed)
     }
 
     /// Tells buyers that the source ends after `readings`, which count from the start of the

@@ -1,12 +1,12 @@
 //! Start of a seller service: reads the records of an earlier run, and starts sealer and actor.
 
-use std::{collections::HashMap, sync::Arc};
+use std::{collections::HashMap, ops::Range, sync::Arc};
 
 use tokio::{
     sync::{broadcast, mpsc, watch},
     task::{JoinHandle, spawn_blocking},
 };
-use weft_core::{digest::BodyId, keys::Verify, market::batch::Reading};
+use weft_core::{digest::BodyId, keys::Verify, time::Time};
 
 use super::{
     LedgerPermits, SellerPort, SellerService, SellerServiceError, SellerServiceSettings,
@@ -15,7 +15,8 @@ use super::{
 };
 use crate::{
     drive::{
-        chunk_sealer::{ChunkSealer, SealerEvent},
+        chunk_eraser::ChunkEraser,
+        chunk_sealer::{ChunkSealer, SealerEvent, SealerInput},
         clock,
         group_commit::GroupCommitWriter,
         ledger::Ledger,
@@ -56,6 +57,9 @@ pub struct ServiceOptions<'a> {
     pub is_net: bool,
     /// The store that has the records of the service beside those of other streams.
     pub shared: Option<&'a SharedStore>,
+    /// The erased spans of the stream. Their chunks are deleted before the first buyer is served.
+    #[doc(hidden)]
+    pub erased: &'a [Range<Time>],
 }
 
 impl SellerService {
@@ -65,13 +69,16 @@ impl SellerService {
     /// Outside a tokio runtime.
     pub async fn open_with(
         settings: SellerServiceSettings,
-        ServiceOptions { is_net, shared }: ServiceOptions<'_>,
+        ServiceOptions { is_net, shared, erased }: ServiceOptions<'_>,
         secret: StreamSecret,
         records: SellerRecords,
         ledger: Arc<dyn Ledger>,
         verify: Arc<dyn Verify>,
     ) -> Result<Self, SellerServiceError> {
         let mut chunker = Chunker::new(settings.cut)?;
+        let eraser =
+            ChunkEraser { records: records.clone(), secret: secret.clone(), spans: erased.into() };
+        eraser.erase().await?;
         let state = StoredState::read(records.clone(), secret.clone()).await?;
         let offer = &settings.listing.offer;
         let blinded_from = state.blinded_from;
@@ -98,6 +105,8 @@ impl SellerService {
             ledger: ledger.clone(),
             bundler: shared.map(|shared| shared.bundler.clone()),
             retention: state.retention(&settings, pricing),
+            eraser,
+            erasable_below: state.next,
             next: state.next,
         };
         let permits = shared.map_or_else(LedgerPermits::new, |shared| shared.permits.clone());
@@ -122,8 +131,7 @@ impl SellerService {
         let limits = settings.limits;
         let settings = seller::Settings { network, listing, secret, limits };
         let (seller, unfinished, out) = state.restore(settings, verify, pricing);
-        let (readings, sealer_events, sealer) =
-            start_sealer(sealer, unfinished, task_sender.clone());
+        let (inputs, sealer_events, sealer) = start_sealer(sealer, unfinished, task_sender.clone());
         let actor = SellerActor {
             seller,
             pricing,
@@ -140,7 +148,7 @@ impl SellerService {
             stopping: None,
         };
         let actor = tokio::spawn(actor.run(out, command_queue, task_events, sealer_events, sealer));
-        Ok(Self { port, commands, readings, events, writer, actor })
+        Ok(Self { port, commands, sealer: inputs, events, writer, actor })
     }
 }
 
@@ -181,22 +189,22 @@ fn start_keeper(
     sender
 }
 
-/// Starts the chunk sealer. Returns the queue for readings, the sealer's events and its task.
+/// Starts the chunk sealer. Returns the queue for its inputs, the sealer's events and its task.
 fn start_sealer(
     sealer: ChunkSealer,
     unfinished: Vec<StoredChunk>,
     task_events: mpsc::Sender<TaskEvent>,
-) -> (mpsc::Sender<Reading>, mpsc::Receiver<SealerEvent>, JoinHandle<()>) {
-    let (readings, reading_queue) = mpsc::channel(READINGS_MAX);
+) -> (mpsc::Sender<SealerInput>, mpsc::Receiver<SealerEvent>, JoinHandle<()>) {
+    let (inputs, input_queue) = mpsc::channel(READINGS_MAX);
     let (sender, events) = mpsc::channel(SEALER_EVENTS_MAX);
     let task = tokio::spawn(async move {
-        if let Err(error) = sealer.run(unfinished, reading_queue, sender).await {
+        if let Err(error) = sealer.run(unfinished, input_queue, sender).await {
             let trouble = format!("publishing has stopped: {error}");
             // The receiver may be closed during shutdown.
             let _ = task_events.send(TaskEvent::Trouble(trouble)).await;
         }
     });
-    (readings, events, task)
+    (inputs, events, task)
 }
 
 /// Records of an earlier run.
@@ -270,6 +278,7 @@ impl StoredState {
         let mut seller = Seller::new(settings, verify, self.leaves, self.counters, listed);
         self.closing.into_iter().for_each(|channel| seller.restore_closing(channel));
         published.iter().for_each(|it| seller.set_first_time(it.batch.chunk, it.batch.first));
+        published.iter().filter(|it| it.is_erased()).for_each(|it| seller.erase(it.batch.chunk));
         self.measured.into_iter().for_each(|(chunk, times)| seller.set_measured(chunk, times));
         seller.continue_at(next);
         let mut out = Out::default();

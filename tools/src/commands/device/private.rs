@@ -89,7 +89,7 @@ pub(super) async fn erase(client: &Client, args: EraseArgs, output: Output) -> R
     let preview = format!(
         "erase      {described}\n\
          with them  all other readings of their messages, such as those of one SenML pack\n\
-         kept by    backups, trace stores, sellers of the stream, and readers who have a copy"
+         kept by    backups, trace stores, and readers and buyers who have a copy"
     );
     output.require_consent(yes, &preview, "Erase these readings for good?")?;
     gateway.change_retention(&name, RetentionChange::erasing(span.clone())).await?;

@@ -273,7 +273,8 @@ impl Args {
         let mut options = SellOptions::new(self.price);
         options.per = self.per.map_or(Unit::Reading, |(unit, _)| unit);
         options.net = self.per.map(|(_, is_net)| is_net);
-        options.has_history = self.count == 1 && self.csv.as_ref().is_some_and(|it| it.is_file());
+        options.sells_file = self.csv.as_ref().is_some_and(|it| it.is_file());
+        options.has_history = self.count == 1 && options.sells_file;
         options.directory.clone_from(&self.context.dir);
         options.place = self.place;
         options.licence.clone_from(&self.licence);
@@ -348,7 +349,8 @@ impl TableFile {
         };
         let mut rows = FileRows::default();
         for item in file.items()? {
-            rows.add(&item?.bytes, file.has_times());
+            let Item { bytes, time, .. } = item?;
+            rows.add(&bytes, time);
         }
         Ok(Some(Self { file, rows }))
     }
@@ -361,7 +363,7 @@ impl TableFile {
         let new = are_new.iter().filter(|is_new| **is_new).count();
         sale.announce_rows(new as u64).await?;
         if new < all {
-            output.note(&format!("{} of {all} rows are for sale already", all - new));
+            output.note(&format!("{} of {all} rows are in earlier chunks", all - new));
         }
         let check = move |index, item: Item| match rows.has(index, &item.bytes) {
             true => Ok(item),
