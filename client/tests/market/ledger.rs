@@ -34,8 +34,10 @@ pub(crate) struct State {
     /// Amount that has left the buyer's balance, and its highest value.
     pub(crate) outflow: u64,
     pub(crate) outflow_max: u64,
-    /// Number of submitted closes, none of which takes effect.
+    /// Number of submitted closes, which claim but leave the channel open.
     pub(crate) closes: usize,
+    /// Whether claims have no effect, as those of a seller that is offline.
+    pub(crate) drops_claims: bool,
     /// Whether lookups of channels that are not open get no answer.
     pub(crate) ignores_strangers: bool,
     /// Whether the node gives the seller proofs, and whether those are valid.
@@ -78,12 +80,16 @@ impl State {
                 self.channels.get_mut(&more.channel).ok_or("no_channel")?.terms.expiry =
                     more.expiry;
             }
-            Payload::ChannelClaim(claim) => {
+            Payload::ChannelClaim(claim) if !self.drops_claims => {
                 let channel = self.channels.get_mut(&claim.channel).ok_or("no_channel")?;
                 assert!(channel.holds(&claim.claim));
                 channel.claimed = channel.claimed.max(claim.claim.index);
             }
-            Payload::ChannelClose(_) => self.closes += 1,
+            Payload::ChannelClose(close) => {
+                self.closes += 1;
+                let channel = self.channels.get_mut(&close.channel).ok_or("no_channel")?;
+                channel.claimed = close.claim.as_ref().map_or(channel.claimed, |claim| claim.index);
+            }
             _ => {}
         }
         Ok(())

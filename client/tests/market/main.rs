@@ -8,6 +8,7 @@ mod history;
 mod ledger;
 mod lost_chunks;
 mod sale;
+mod settlement;
 mod stored_chunks;
 
 use weft_client::host::market::{

@@ -8,6 +8,7 @@
 //!  chunk_eraser     deletes the chunks with erased readings
 //!  shared_store     many streams in one store, whose batches share transactions
 //!  seller_service   seller: many connections, one state machine
+//!  settlement       a seller's channels of ended offers, and its lapsed payments
 //!  channel          opens and extends the payment channel of a buyer
 //!  channel_survey   a buyer's channels of one offer, compared with the ledger
 //!  chain_seed       secrets of a buyer's pay chains
@@ -41,6 +42,7 @@ mod refund_request;
 mod retention;
 mod retry;
 mod seller_service;
+mod settlement;
 mod shared_store;
 mod terms_request;
 
@@ -59,6 +61,7 @@ pub use self::{
         SellerPort, SellerRouter, SellerService, SellerServiceError, SellerServiceEvent,
         SellerServiceSettings, SellerSession, ServiceOptions,
     },
+    settlement::settle_channels,
     shared_store::SharedStore,
     terms_request::{
         SampleChunk, SellerTerms, TermsRequestError, request_period, request_quote, request_terms,

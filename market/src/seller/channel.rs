@@ -28,10 +28,21 @@ pub(super) struct ServedChannel {
     pub(super) connection: Option<Connection>,
     /// Time of the oldest unclaimed payment.
     pub(super) unclaimed_since: Option<Time>,
-    /// Index and time of the claim in flight.
-    pub(super) claiming: Option<(u32, Time)>,
+    /// Index of the claim in flight.
+    pub(super) claiming: Option<u32>,
+    /// Time of the last claim of this run.
+    pub(super) last_claim: Option<Time>,
     /// Whether the buyer has asked for a refund. The close could not claim a later payment.
     pub(super) is_closing: bool,
+}
+
+/// The claims of a channel, as last seen on the ledger. They outlast the node's record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Collected {
+    /// Highest claimed index.
+    pub(crate) index: u32,
+    /// Price of one tick.
+    pub(crate) price: Amount,
 }
 
 impl ServedChannel {
@@ -45,6 +56,7 @@ impl ServedChannel {
             connection: None,
             unclaimed_since: None,
             claiming: None,
+            last_claim: None,
             is_closing: false,
         }
     }
@@ -59,7 +71,7 @@ impl ServedChannel {
     pub(super) fn update(&mut self, found: &OpenChannel, now: Time) {
         let claimed = found.channel.claimed;
         let before = self.channel.replace(found.channel.clone()).map(|channel| channel.claimed);
-        if self.claiming.is_some_and(|(index, _)| index <= claimed) {
+        if self.claiming.is_some_and(|index| index <= claimed) {
             self.claiming = None;
         }
         self.unclaimed_since = match self.unclaimed() {
@@ -90,6 +102,11 @@ impl ServedChannel {
         let Some(channel) = &self.channel else { return Amount::ZERO };
         let payable = worth(channel, self.counter.index).min(channel.terms.deposit);
         Amount(payable.0.saturating_sub(channel.paid().0))
+    }
+
+    pub(super) fn collected(&self) -> Option<Collected> {
+        let channel = self.channel.as_ref()?;
+        Some(Collected { index: channel.claimed, price: channel.terms.price })
     }
 
     /// Claim for all payments. `None` without payments.

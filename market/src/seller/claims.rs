@@ -1,8 +1,8 @@
 //! Claims: submits payments to the ledger automatically, and handles updates of channels.
 //!
-//! A claim is due when a share of the deposit is unclaimed, when a payment reaches a maximum age,
-//! and well before the channel expires. The seller repeats a claim until the ledger shows it. A
-//! stale claim costs only its submission.
+//! A claim is due when the buyer has left, when a share of the deposit is unclaimed, when a payment
+//! reaches a maximum age, and well before the channel expires. The seller repeats a claim until the
+//! ledger shows it. A stale claim costs only its submission.
 
 use weft_core::{digest::BodyId, time::Time, tx::ChannelClose, units::Amount};
 
@@ -18,7 +18,14 @@ impl Seller {
         out: &mut Out,
     ) {
         match (self.channels.get_mut(&id), &found) {
-            (Some(served), Some(found)) => served.update(found, self.now),
+            (Some(served), Some(found)) => {
+                let before = served.collected();
+                served.update(found, self.now);
+                // The driver stores the claimed ticks with the counter.
+                if served.counter.index > 0 && served.collected() != before {
+                    self.writer.mark_changed(id);
+                }
+            }
             (Some(_), None) => self.remove_settled(id, out),
             (None, _) => {}
         }
@@ -91,7 +98,16 @@ impl Seller {
         let Some(due) = served.and_then(|served| self.next_claim_at(served)) else { return };
         if due <= self.now {
             self.claim(id, out);
-        } else if self.timers.due(Timer::Channel(id)).is_none_or(|set| set > due) {
+        } else {
+            self.schedule_claim(id);
+        }
+    }
+
+    /// Moves the timer of a channel to its next claim, if that is earlier.
+    pub(super) fn schedule_claim(&mut self, id: BodyId) {
+        let served = self.channels.get(&id);
+        let Some(due) = served.and_then(|served| self.next_claim_at(served)) else { return };
+        if self.timers.due(Timer::Channel(id)).is_none_or(|set| set > due) {
             self.timers.set(Timer::Channel(id), due);
         }
     }
@@ -114,7 +130,8 @@ impl Seller {
             return;
         }
         if let Some(claim) = served.claim() {
-            served.claiming = Some((claim.claim.index, self.now));
+            served.claiming = Some(claim.claim.index);
+            served.last_claim = Some(self.now);
             out.asks.push(LedgerRequest::Claim(claim));
         }
     }
@@ -127,8 +144,9 @@ impl Seller {
         if unclaimed == 0 {
             return None;
         }
-        if let Some((_, since)) = served.claiming {
-            return Some(since + limits.claim_again);
+        let again = served.last_claim.map_or(self.now, |last| last + limits.claim_again);
+        if served.claiming.is_some() {
+            return Some(again);
         }
         let share = u128::from(channel.terms.deposit.0) * u128::from(limits.claim_percent);
         if u128::from(unclaimed) * 100 >= share {
@@ -141,6 +159,10 @@ impl Seller {
         } else {
             self.now + channel.terms.expiry.before(limits.margin).since(self.system_time())
         };
-        Some((since + limits.claim_every).min(latest))
+        let due = (since + limits.claim_every).min(latest);
+        // Nobody extends the channel of a buyer that has left, so an outage would cost its
+        // payments. The pause limits the claims for a buyer that comes and goes.
+        let has_left = served.connection.is_none() && !served.is_closing;
+        Some(if has_left { due.min(again) } else { due })
     }
 }

@@ -55,7 +55,7 @@ use self::{
 };
 use crate::frame::{Code, PeriodQuote, PeriodRequest, Refusal, ToBuyer, ToSeller};
 
-pub(crate) use self::sample::SampleRoom;
+pub(crate) use self::{channel::Collected, sample::SampleRoom};
 pub use self::{
     input::{Connection, Input, ListedChunk, Ticket},
     out::{Close, LedgerRequest, Out, OutboundFrame, Write, Writes},
@@ -239,6 +239,21 @@ impl Seller {
         self.channels.iter().map(|(id, served)| served.revenue(*id))
     }
 
+    /// The paid ticks of a channel, and its claimed ones if it was looked up.
+    pub(crate) fn earnings(&self, channel: &BodyId) -> Option<(u32, Option<Collected>)> {
+        self.channels.get(channel).map(|served| (served.counter.index, served.collected()))
+    }
+
+    /// Whether `counter` has a payment that is not on disk yet.
+    pub(crate) fn has_new_payment(&self, counter: &Counter) -> bool {
+        self.channels.get(&counter.channel).is_none_or(|served| served.durable < counter.index)
+    }
+
+    /// Whether all changes are on disk.
+    pub(crate) const fn is_written(&self) -> bool {
+        self.writer.is_idle()
+    }
+
     /// Number of established connections.
     pub fn connections(&self) -> usize {
         self.sessions.len()
@@ -266,6 +281,7 @@ impl Seller {
             && let Some(served) = self.channels.get_mut(&serving.channel)
         {
             served.connection = None;
+            self.schedule_claim(serving.channel);
         }
     }
 

@@ -47,7 +47,8 @@ pub struct Limits {
     pub claim_percent: u64,
     /// Age of an unclaimed payment that triggers a claim. Default 6 h.
     pub claim_every: Span,
-    /// Time after which a claim is repeated if the ledger does not show it. Default 60 s.
+    /// Time after which a claim is repeated if the ledger does not show it, and shortest time
+    /// between two claims for a buyer that has left. Default 60 s.
     pub claim_again: Span,
     /// Safety margin. Service ends, and the rest is claimed, this long before a channel expires.
     /// Service pauses if a stalled ledger leaves less than the margin of the grace. Default 10 min:

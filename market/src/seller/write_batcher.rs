@@ -43,6 +43,11 @@ impl WriteBatcher {
         self.forgotten.push(channel);
     }
 
+    /// Whether no batch is in flight. After [`Self::flush`], no change waits then.
+    pub(super) const fn is_idle(&self) -> bool {
+        self.in_flight.is_none()
+    }
+
     /// Emits all changes, if no other batch is in flight.
     pub(super) fn flush(&mut self, channels: &BTreeMap<BodyId, ServedChannel>, out: &mut Out) {
         if self.leaves.is_empty() && self.changed.is_empty() && self.forgotten.is_empty() {

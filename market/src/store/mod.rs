@@ -17,6 +17,7 @@ mod buyer;
 mod buyer_position;
 mod disk;
 mod disk_error;
+mod listing_state;
 mod memory;
 mod scope;
 mod seller;
@@ -32,6 +33,7 @@ pub use self::{
     buyer::{BuyerRecords, Purchase},
     buyer_position::Position,
     disk::FjallStore,
+    listing_state::ListingState,
     memory::MemoryStore,
     seller::{SellerRecords, StoredChunk},
 };
@@ -39,8 +41,8 @@ pub(crate) use self::{
     buyer::{StoredChannel, progress, put_released},
     scope::Scope,
     seller::{
-        drop_chunk, erase_chunk, finish_chunk, put_chunk, put_closing, put_dropped, put_examined,
-        replace_body, write_items,
+        drop_chunk, erase_chunk, finish_chunk, put_chunk, put_closing, put_collected, put_dropped,
+        put_examined, replace_body, write_items,
     },
     seller_times::{MeasuredChunk, put_times},
     shared::SharedRecords,

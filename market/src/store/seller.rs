@@ -8,6 +8,8 @@
 //! Single      "next"       lowest sequence of a new chunk 8, after skipped ones
 //! Single      "known"      account sequence 8: no chunk that this store lacks has a lower one
 //! Single      "dropped"    sequence 8: lower chunks are deleted, except those of the free sample
+//! Single      "listed"     expiry of the offer 8; 0 without one, all ones after its owner's end
+//! Single      "claimed" | channel 32     claimed ticks 4 | price 8, as last seen on the ledger
 //! Single      "lost"       list of batches: the newest chunks that another copy has sealed
 //! Single      "examined"   sequence 8 | spans, each start 8 and end 8: no lower chunk for sale has
 //!                          a reading in these erased spans
@@ -38,12 +40,13 @@ use weft_core::{
     },
     time::Time,
     tx::{ChannelClaim, Claim, SealedBody, StreamName},
+    units::Amount,
 };
 
 use super::{Store, StoreError, Table, WriteBatch};
 use crate::{
     seal::{self, Sealed, StreamSecret},
-    seller::{ChannelLeaves, Counter, ListedChunk, Write},
+    seller::{ChannelLeaves, Collected, Counter, ListedChunk, Write},
 };
 
 /// Number of records per read.
@@ -58,6 +61,9 @@ const EXAMINED: &[u8] = b"examined";
 
 /// Prefix of the keys of closing channels.
 const CLOSING: &[u8] = b"closing";
+
+/// Prefix of the keys of claimed ticks.
+const CLAIMED: &[u8] = b"claimed";
 
 /// Stored chunk without its ciphertext.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -310,6 +316,17 @@ impl SellerRecords {
         ids.collect::<Option<_>>().ok_or(StoreError::Damaged { what: "a channel" })
     }
 
+    /// Reads the claimed ticks of a channel; `None` without payments, and for an older program.
+    pub(crate) fn collected(&self, channel: &BodyId) -> Result<Option<Collected>, StoreError> {
+        let found = self.store.read(Table::Single, &[CLAIMED, channel.as_bytes()].concat())?;
+        let decode = |bytes: Bytes| {
+            let mut reader = Reader::new(&bytes);
+            Some(Collected { index: reader.u32().ok()?, price: Amount(reader.u64().ok()?) })
+        };
+        let invalid = || StoreError::Damaged { what: "the claims of a channel" };
+        found.map(|bytes| decode(bytes).ok_or_else(invalid)).transpose()
+    }
+
     /// Creates claims for all payments of all channels, or of one. Includes payments that are
     /// already claimed: a repeated claim has no effect.
     pub fn claims(&self, only: Option<&BodyId>) -> Result<Vec<ChannelClaim>, StoreError> {
@@ -413,6 +430,12 @@ pub(crate) fn put_closing(channel: &BodyId) -> WriteBatch {
     batch
 }
 
+/// Adds the claimed ticks of a channel to the write of its counter.
+pub(crate) fn put_collected(batch: &mut WriteBatch, channel: &BodyId, collected: Collected) {
+    let value = [&collected.index.to_le_bytes()[..], &collected.price.0.to_le_bytes()].concat();
+    batch.put(Table::Single, &[CLAIMED, channel.as_bytes()].concat(), value);
+}
+
 /// Converts the writes of the seller state machine.
 pub(crate) fn write_items(items: &[Write]) -> WriteBatch {
     let mut batch = WriteBatch::default();
@@ -428,6 +451,7 @@ pub(crate) fn write_items(items: &[Write]) -> WriteBatch {
                 batch.remove(Table::Opened, channel.as_bytes());
                 batch.remove(Table::Counter, channel.as_bytes());
                 batch.remove(Table::Single, &[CLOSING, channel.as_bytes()].concat());
+                batch.remove(Table::Single, &[CLAIMED, channel.as_bytes()].concat());
             }
         }
     }

@@ -32,7 +32,7 @@ pub(crate) struct SharedRecords(pub(crate) Arc<dyn Store>);
 
 impl SharedRecords {
     pub(crate) fn of_stream(&self, stream: &StreamName) -> SellerRecords {
-        SellerRecords::new(Scope::of(stream).view(self.0.clone()))
+        SellerRecords::in_shared(self.0.clone(), stream)
     }
 
     /// Notes that the stream knows all its batches, also those of the following bodies.

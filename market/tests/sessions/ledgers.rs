@@ -1,5 +1,6 @@
 //! Claims, withdrawals, and a stalled ledger.
 
+use proptest::prelude::*;
 use weft_core::{time::Span, units::Amount};
 use weft_market::{
     frame::{Code, Refusal},
@@ -90,6 +91,51 @@ fn payments_are_claimed_after_six_hours() {
     world.run();
     world.wait_long(HOUR);
     assert_eq!(world.claimed(), 2, "the six hours start again");
+}
+
+proptest! {
+    /// Each step is a purchase, a lost connection, a crash of the seller, or some seconds.
+    #[test]
+    fn a_buyer_that_has_left_leaves_no_payment_unclaimed(
+        steps in prop::collection::vec((0..4_u8, 1..90_u64), 1..30),
+    ) {
+        let mut world = World::paid(Scenario::default(), 1);
+        for (step, secs) in steps {
+            match step {
+                0 => {
+                    world.connect();
+                    world.publish(1);
+                }
+                1 => world.cut(),
+                2 => {
+                    world.crash_seller(false);
+                    world.start_seller();
+                }
+                _ => world.wait_secs(secs),
+            }
+            world.run();
+        }
+        world.crash_buyer(true);
+        world.wait_long(Span::from_secs(120));
+        prop_assert_eq!(world.claimed(), world.counters[&channel_id()].index);
+    }
+}
+
+#[test]
+fn a_buyer_that_comes_and_goes_causes_one_claim_per_minute() {
+    let mut world = World::paid(Scenario::default(), 1);
+    for _ in 0..3 {
+        world.cut();
+        world.run();
+        assert_eq!(world.claimed(), 1);
+        world.wait_secs(10);
+        world.connect();
+        assert!(world.service());
+    }
+    world.cut();
+    world.wait_secs(30);
+    world.run();
+    assert_eq!(world.claimed(), 4);
 }
 
 #[test]

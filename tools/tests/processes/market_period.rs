@@ -157,6 +157,55 @@ fn a_stranger_finds_a_stream_and_pays_for_each_reading_of_a_period_once() {
 
 #[test]
 #[ignore = "long"]
+fn a_pattern_lists_an_ended_stream_only_at_the_request_of_its_owner() {
+    let dev = Dev::start();
+    let private = format!("--private --listen 127.0.0.1:{}", base_port());
+    let new = format!("device new van --claim {private} --devices weft-dev/devices.toml");
+    let token = dev.rows(&new, SELLER)[0]["token"].as_str().unwrap().to_owned();
+    let gateway = dev.ready["gateway"]["http"].as_str().unwrap().trim_start_matches("http://");
+    for name in ["van/air", "van/gps"] {
+        let post = || http(gateway, "POST", &format!("/up/{name}"), &token, "1");
+        wait_until(|| post().is_some_and(|(status, _)| status < 300));
+        wait_until(|| dev.run(&format!("read {name} --sealed"), SELLER).out.contains("stream"));
+    }
+    let listed = || dev.rows("market list --pattern van/#", BUYER);
+    let sell = |more: &str| {
+        let seller = dev.sell(&format!("van/# --except van/air {more}"));
+        assert_eq!(json(&seller.line_with("\"open\""))["stream"], "van/gps");
+        seller
+    };
+    let refuses = || {
+        let seller = dev.sell("van/gps/#");
+        wait_until(|| seller.errors().contains("--relist"));
+        assert_eq!(seller.wait().code(), Some(5));
+        assert!(listed().is_empty());
+    };
+    // Neither the seller's own end nor its new terms take the stream off the market.
+    let seller = sell("--once");
+    await_readings(&seller, 1);
+    assert!(seller.terminate().success());
+    assert!(sell("--days 2").terminate().success());
+    let seller = sell("--per chunk");
+    let offer = listed()[0]["id"].as_str().unwrap().to_owned();
+    wait_until(|| listed()[0]["profile"]["since"].is_u64());
+
+    // A running seller closes the channels of the ended offer.
+    dev.run(&format!("market buy {offer} --max 1000 --from 0 --limit 1"), BUYER).ok();
+    dev.run("market end van/gps", SELLER).ok();
+    wait_until(|| dev.stated(BUYER, "channel", "refund") == 998);
+    assert!(seller.terminate().success());
+    refuses();
+
+    // A stopped seller learns of the end from its directory, or from the ledger.
+    for dir in ["seller", "elsewhere"] {
+        sell("--relist van/gps").kill();
+        dev.run(&format!("market end van/gps --dir {dir}"), SELLER).ok();
+        refuses();
+    }
+}
+
+#[test]
+#[ignore = "long"]
 fn a_seller_with_a_pattern_sells_each_reading_once_over_kills() {
     const KILLS: u64 = 3;
     let dev = Dev::start();

@@ -11,7 +11,7 @@ use weft_client::host::{
 };
 use weft_core::{digest::BodyId, keys::Scheme, tx::StreamName};
 use weft_keys::{Key, Seed};
-use weft_market::store::{FjallStore, SellerRecords, StoreError};
+use weft_market::store::{FjallStore, ListingState, SellerRecords, StoreError};
 use weft_text::files::is_taken;
 
 use crate::{
@@ -100,6 +100,26 @@ impl MarketContext {
             with_claim = with_claim.max(claim.map(|claim| (claim.claim.index, dir)));
         }
         Ok(with_claim.map(|(_, dir)| dir).or(of_offer))
+    }
+
+    /// Records the end of `offer` for a seller of this directory that does not run. After the
+    /// expiry, that seller could not tell that the owner has ended the offer.
+    pub fn record_end(&self, offer: BodyId, stream: &StreamName) -> Result<(), MarketError> {
+        let is_shared = !self.seller_dir(stream).exists();
+        if is_shared && !self.shared_mark(stream).exists() {
+            return Ok(());
+        }
+        let dir = if is_shared { self.shared_seller_dir() } else { self.seller_dir(stream) };
+        let records = match FjallStore::open(&dir) {
+            // A running seller follows its offers.
+            Err(StoreError::Locked { .. }) => return Ok(()),
+            store if is_shared => SellerRecords::in_shared(Arc::new(store?), stream),
+            store => SellerRecords::new(Arc::new(store?)),
+        };
+        if records.offer()?.is_some_and(|stored| stored.body.id() == offer) {
+            records.put_listing_state(ListingState::Ended)?;
+        }
+        Ok(())
     }
 
     /// Directory for the records of a purchase.

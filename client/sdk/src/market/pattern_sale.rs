@@ -3,7 +3,7 @@
 use std::{
     collections::{BTreeSet, HashMap},
     path::Path,
-    sync::{Mutex, Once},
+    sync::{Mutex, MutexGuard, Once, PoisonError},
 };
 
 use weft_client::host::StreamFilter;
@@ -11,8 +11,11 @@ use weft_core::tx::StreamName;
 use weft_market::access::SESSIONS_MAX;
 
 use super::{
-    context::MarketContext, private_source::PrivateSource, sale::Sale, sell_options::SellOptions,
-    seller::Seller,
+    context::MarketContext,
+    private_source::PrivateSource,
+    sale::Sale,
+    sell_options::SellOptions,
+    seller::{EndedOffer, Seller},
 };
 use crate::{
     Client, Error, Notes,
@@ -28,6 +31,12 @@ const _: () = assert!(STREAMS_MAX + 48 <= SESSIONS_MAX);
 
 /// The private streams with a pattern.
 pub struct PatternSource<'a> {
+    /// Streams that are left out.
+    pub except: &'a [StreamFilter],
+    /// Streams that get a new offer at their first start, also if the owner has ended the last one.
+    pub relist: &'a [StreamFilter],
+    /// The streams of `relist` that have started.
+    relisted: Mutex<BTreeSet<String>>,
     pattern: StreamFilter,
     market: MarketContext,
     search: AccessSearch<'a>,
@@ -67,6 +76,9 @@ impl<'a> PatternSource<'a> {
         let share = options.gateway.as_ref();
         let search = AccessSearch { node, registry, key, share, notes };
         Self {
+            except: &[],
+            relist: &[],
+            relisted: Mutex::default(),
             pattern,
             market,
             search,
@@ -88,6 +100,7 @@ impl<'a> PatternSource<'a> {
                 let Ok(name) = StreamName::parse(&stream.name) else { continue };
                 if !is_public
                     && self.pattern.matches(&stream.name)
+                    && !self.except.iter().any(|except| except.matches(&stream.name))
                     && self.search.knows(&name).await
                 {
                     let was_sold = self.market.shared_mark(&name).exists()
@@ -112,6 +125,7 @@ impl<'a> PatternSource<'a> {
     }
 
     /// Starts the sale of one stream; `None` if that is no private stream of the user's device.
+    /// Fails with the code `offer_ended` if the owner has taken the stream off the market.
     pub async fn sell(&self, name: &str, seller: &Seller) -> Result<Option<Sale>, Error> {
         let name = StreamName::parse(name).map_err(Error::usage)?;
         let found = self.search.find(&name).await?;
@@ -123,7 +137,16 @@ impl<'a> PatternSource<'a> {
             Some((records, stem)) => PrivateSource::with_records(access, &stem, Some(&records))?,
             None => PrivateSource::open(access, &self.market.seller_dir(&name))?,
         };
-        seller.start(&name, Some((source.connect().await?, source))).await.map(Some)
+        let is_named = self.relist.iter().any(|relist| relist.matches(name.as_str()));
+        let may_relist = is_named && !self.relisted().contains(name.as_str());
+        let ended = if may_relist { EndedOffer::Relist } else { EndedOffer::Keep };
+        let sale = seller.start(&name, Some((source.connect().await?, source)), ended).await?;
+        self.relisted().extend(is_named.then(|| name.to_string()));
+        Ok(Some(sale))
+    }
+
+    fn relisted(&self) -> MutexGuard<'_, BTreeSet<String>> {
+        self.relisted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

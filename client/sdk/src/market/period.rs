@@ -231,7 +231,7 @@ impl OfferBuyer {
         }
         let results = match self.buyer.refund(self.offer, only).await {
             Err(MarketError::NoOffer) => {
-                self.notes.note("note: the offer has ended, so deposits return within 25 hours");
+                self.notes.note("note: the offer has ended, and no deposit is locked for it");
                 Vec::new()
             }
             results => results?,

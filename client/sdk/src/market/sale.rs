@@ -30,9 +30,9 @@ use super::{
     context::MarketContext,
     private_source::PrivateSource,
     row_cursor::{FileRows, RowCursor},
-    sale_notes::{describe_expiry, report_unclaimed},
+    sale_notes::{describe_expiry, report_unclaimed, report_warnings},
     sell_options::SellOptions,
-    seller::{Seller, SellerParts},
+    seller::{EndedOffer, Seller, SellerParts},
     source_choice::{SaleSource, select_source},
 };
 use crate::{
@@ -118,7 +118,7 @@ impl Sale {
             None => None,
         };
         let seller = Seller::open(Some(&name), options, market, advertiser, notes).await?;
-        let sale = seller.start(&name, private).await?;
+        let sale = seller.start(&name, private, EndedOffer::Relist).await?;
         let rows = RowCursor::open(&market.seller_dir(&name), sale.stream.records())?;
         Ok(Self { rows: Some(rows), ..sale })
     }
@@ -252,10 +252,11 @@ impl Sale {
         Ok(())
     }
 
-    /// Notifies the buyers, and claims their payments.
+    /// Notifies the buyers, and claims their payments. After the end of the offer, it also closes
+    /// their channels, which returns the rest of each deposit.
     pub async fn stop(self) -> Result<SaleSummary, Error> {
         let revenue = self.stream.revenue().await?;
-        self.stream.stop().await?;
+        report_warnings(&self.stream.stop_with_warnings().await?, self.seller.notes);
         let ticks = revenue.iter().map(|one| u64::from(one.paid)).sum();
         let unclaimed = report_unclaimed(&revenue, &self.seller.ledger, self.seller.notes).await;
         Ok(SaleSummary { channels: revenue.len(), ticks, unclaimed })

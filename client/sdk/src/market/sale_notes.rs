@@ -18,12 +18,17 @@ pub(super) fn report_start(start: &SaleStart, notes: Notes) {
         start.next
     );
     start.gaps.iter().for_each(|gap| report_gap(notes, gap, &cause));
+    report_warnings(&start.warnings, notes);
     for offer in &start.other_offers {
         notes.note(&format!(
             "warning: your offer {offer} of this stream is listed too; if no seller serves it, end \
              it with `weft market end {offer}`"
         ));
     }
+}
+
+pub(super) fn report_warnings(warnings: &[String], notes: Notes) {
+    warnings.iter().for_each(|warning| notes.note(&format!("warning: {warning}")));
 }
 
 /// Names the stored readings that stay unsold, and the remedy.

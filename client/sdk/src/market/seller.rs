@@ -50,6 +50,15 @@ pub struct Seller {
     parts: Arc<SellerParts>,
 }
 
+/// The start of a sale whose last offer the owner has ended.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum EndedOffer {
+    /// The user has named the stream.
+    Relist,
+    /// Only a pattern has found the stream.
+    Keep,
+}
+
 /// The parts of a seller that its sales use.
 pub(super) struct SellerParts {
     pub(super) ledger: Arc<HttpLedger>,
@@ -136,13 +145,15 @@ impl Seller {
     /// Offers `stream`, or continues its offer, for the readings that the caller publishes. Each
     /// stream may have one sale at a time.
     pub async fn sell(&self, stream: &str) -> Result<Sale, Error> {
-        self.start(&StreamName::parse(stream).map_err(Error::usage)?, None).await
+        self.start(&StreamName::parse(stream).map_err(Error::usage)?, None, EndedOffer::Relist)
+            .await
     }
 
     pub(super) async fn start(
         &self,
         name: &StreamName,
         mut private: Option<(ChunkReader, PrivateSource)>,
+        ended: EndedOffer,
     ) -> Result<Sale, Error> {
         let SellerParts { ledger, payments, notes, .. } = &*self.parts;
         let node = &self.market.node;
@@ -158,6 +169,7 @@ impl Seller {
         }
         let has_history = private.is_some() || shared.is_some();
         let mut details = self.options.details(has_history, self.listed_url.as_deref());
+        details.keeps_ended = ended == EndedOffer::Keep;
         if let Some((reader, _)) = &mut private {
             details.erased = reader.erased_at_start().await?;
             // The batches of a gateway with the seller's key look like those of an earlier sale.

@@ -2,7 +2,7 @@
 
 use std::{ops::Range, sync::Arc, time::Duration};
 
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use weft_core::{digest::BodyId, keys::Sign, market::objects::Listing, time::Time, units::Amount};
 use weft_market::{
     drive::{
@@ -183,13 +183,16 @@ impl MarketBuyer {
     }
 
     /// Asks the seller to close the open channels for `offer`, or `only` one of them. Returns each
-    /// channel with the result. No purchase of the offer may run meanwhile.
+    /// channel with the result. No purchase of the offer may run meanwhile. The seller of an
+    /// ended offer closes its channels by itself, so the call only waits for that.
     pub async fn refund(
         &self,
         offer: BodyId,
         only: Option<BodyId>,
     ) -> Result<Vec<(BodyId, Result<(), MarketError>)>, MarketError> {
-        let listing = self.ledger.listing(offer).await?.ok_or(MarketError::NoOffer)?;
+        let Some(listing) = self.ledger.listing(offer).await? else {
+            return self.await_refunds(offer, only).await;
+        };
         let mut results = Vec::new();
         for open in ChannelSurvey::take(&*self.ledger, &self.records, &listing).await?.open {
             let id = open.channel.id;
@@ -208,6 +211,26 @@ impl MarketBuyer {
         }
         // The node keeps the claim of a closed channel only for a time.
         ChannelSurvey::take(&*self.ledger, &self.records, &listing).await?;
+        Ok(results)
+    }
+
+    /// Waits for the closes of an offer that is not listed. Fails if no channel is open.
+    async fn await_refunds(
+        &self,
+        offer: BodyId,
+        only: Option<BodyId>,
+    ) -> Result<Vec<(BodyId, Result<(), MarketError>)>, MarketError> {
+        let mut open = self.ledger.channels_for(offer).await?;
+        if open.is_empty() {
+            return Err(MarketError::NoOffer);
+        }
+        open.retain(|channel| only.is_none_or(|only| only == channel.id));
+        let deadline = Instant::now() + PROMISE_TIME;
+        let mut results = Vec::new();
+        for channel in open {
+            let closed = timeout_at(deadline, self.await_close(channel.id)).await;
+            results.push((channel.id, closed.unwrap_or(Err(MarketError::NoOffer))));
+        }
         Ok(results)
     }
 

@@ -1,6 +1,9 @@
 //! Listing of a sale: keeps the offer of an earlier run, updates that offer, or lists a new one.
 //!
-//! Invariant: from protocol 8 on, only a change of what a tick costs or buys gives a new offer.
+//! Invariants:
+//! - From protocol 8 on, only a change of what a tick costs or buys gives a new offer.
+//! - The seller stores `Unlisted` before it ends an offer or sends one. An offer that is missing
+//!   before its stored expiry has therefore been ended by its owner.
 
 use weft_core::{
     digest::BodyId,
@@ -13,7 +16,11 @@ use weft_core::{
     time::{Span, Time},
     tx::{DescribedOffer, Offer, OfferEnd, OfferUpdate, Payload, SealedBody},
 };
-use weft_market::{drive::Ledger as _, seal::ChunkLimits, store::SellerRecords};
+use weft_market::{
+    drive::Ledger as _,
+    seal::ChunkLimits,
+    store::{ListingState, SellerRecords},
+};
 
 use super::{
     HttpLedger, MarketError, NetPrice, SaleDetails, blocking, ledger::found_or_none, post,
@@ -61,7 +68,7 @@ impl WantedOffer {
     }
 
     /// Returns the listed offer, and whether it is net: the one of `before` if it can stay, and
-    /// otherwise a new one.
+    /// otherwise a new one. `None` if the last offer stays ended.
     pub(super) async fn list(
         &mut self,
         ledger: &HttpLedger,
@@ -69,7 +76,7 @@ impl WantedOffer {
         before: Option<SealedBody>,
         cut: ChunkLimits,
         has_updates: bool,
-    ) -> Result<(Listing, bool), MarketError> {
+    ) -> Result<Option<(Listing, bool)>, MarketError> {
         let requested = self.offer.clone();
         let net = self.details.net;
         let is_net = match (net, before.as_ref().map(|before| &before.body.payload)) {
@@ -103,27 +110,37 @@ impl WantedOffer {
                 if matches!(listing.offer.unit, Unit::Chunk | Unit::Minute) {
                     start_blinding.await?;
                 }
-                return self.correct(ledger, listing).await;
+                return self.correct(ledger, listing).await.map(Some);
             }
-            post(ledger, Payload::OfferEnd(OfferEnd { offer: listing.id })).await?;
+            if has_updates && self.details.describes_readings {
+                self.describe(&ledger.node().detailed_offer(listing.id).await?.described().1);
+            }
+            end_own_offer(ledger, records, listing.id).await?;
         }
         start_blinding.await?;
         // A newer copy of the directory may have listed these terms. It has the same endpoint.
         let mut listed = ledger.own_listings(requested.stream.as_str()).await?;
         listed.retain(|one| one.offer.endpoint == requested.endpoint);
         listed.retain(|one| has_updates || !one.is_over(machine_time()));
+        if listed.is_empty()
+            && self.details.keeps_ended
+            && stays_ended(ledger, records, has_updates).await?
+        {
+            return Ok(None);
+        }
         for listing in listed {
             if can_stay(&listing, ledger.is_net(listing.id).await?, true) {
-                return self.correct(ledger, listing).await;
+                return self.correct(ledger, listing).await.map(Some);
             }
         }
         let offer = if is_net { requested } else { gross };
         let sealed = ledger.seal(self.payload(offer, is_net)).await?;
         let written = sealed.clone();
+        put_listing_state(records, ListingState::Unlisted).await?;
         blocking(records, move |records| records.put_offer(&written)).await?;
         ledger.send(&sealed).await?;
         ledger.finish(sealed.body.id()).await?;
-        Ok((ledger.listing(sealed.body.id()).await?.ok_or(MarketError::NoOffer)?, is_net))
+        Ok(Some((ledger.listing(sealed.body.id()).await?.ok_or(MarketError::NoOffer)?, is_net)))
     }
 
     /// The update that replaces `revision` of the offer `id`.
@@ -186,6 +203,47 @@ impl WantedOffer {
             }
         }
     }
+}
+
+/// Ends an offer as its seller, which may list the stream again.
+pub(super) async fn end_own_offer(
+    ledger: &HttpLedger,
+    records: &SellerRecords,
+    offer: BodyId,
+) -> Result<(), MarketError> {
+    let before = blocking(records, |records| records.listing_state()).await?;
+    put_listing_state(records, ListingState::Unlisted).await?;
+    let ended = post(ledger, Payload::OfferEnd(OfferEnd { offer })).await;
+    // The owner was first.
+    if matches!(&ended, Err(MarketError::Ledger(error)) if error.has_outcome(&[Outcome::NoOffer])) {
+        put_listing_state(records, before).await?;
+    }
+    ended
+}
+
+pub(super) async fn put_listing_state(
+    records: &SellerRecords,
+    state: ListingState,
+) -> Result<(), MarketError> {
+    blocking(records, move |records| records.put_listing_state(state)).await
+}
+
+/// Records that the last offer is missing at `now`. Returns whether its owner has ended it.
+pub(super) async fn record_end(records: &SellerRecords, now: Time) -> Result<bool, MarketError> {
+    let state = blocking(records, |records| records.listing_state()).await?.when_missing(now);
+    put_listing_state(records, state).await?;
+    Ok(state == ListingState::Ended)
+}
+
+/// Whether the owner has ended the last offer, which is not listed.
+async fn stays_ended(
+    ledger: &HttpLedger,
+    records: &SellerRecords,
+    has_updates: bool,
+) -> Result<bool, MarketError> {
+    let ledger_time = ledger.committed(Time::ZERO).await?;
+    let now = if has_updates { ledger_time } else { ledger_time.max(machine_time()) };
+    record_end(records, now).await
 }
 
 /// Looks up the offer of an earlier run; `None` if it has ended or expired. An offer that is not

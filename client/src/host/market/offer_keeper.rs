@@ -21,12 +21,14 @@ use weft_core::{
 use weft_market::{
     drive::{Ledger as _, SellerService, retry_transient},
     frame::PeriodRequest,
+    seal::{self, StreamSecret},
+    store::{ListingState, SellerRecords},
 };
 
 use super::{
-    HttpLedger, MarketError,
+    HttpLedger, MarketError, blocking,
     ledger::{found_or_none, ledger_error},
-    listing::{WantedOffer, time_of_updates},
+    listing::{WantedOffer, record_end, time_of_updates},
     lock,
     site::Offers,
 };
@@ -47,6 +49,9 @@ const OFFERS_PER_PAUSE: usize = 16;
 /// First and longest pause between a new observation and its description.
 const DESCRIBE_PAUSE_MIN: Duration = Duration::from_secs(2);
 const DESCRIBE_PAUSE_MAX: Duration = Duration::from_secs(6 * 3_600);
+
+/// Number of stored readings from which no further chunk is opened for a missing description.
+const STORED_READINGS: usize = 64;
 
 /// The offer of a sale, as last seen on the ledger.
 #[derive(Clone)]
@@ -70,14 +75,29 @@ pub(super) struct OfferKeeper {
     pub(super) observations: Option<Arc<Observations>>,
     pub(super) state: watch::Sender<OfferState>,
     pub(super) ledger: Arc<HttpLedger>,
+    pub(super) records: SellerRecords,
     pub(super) offers: Arc<Offers>,
     pub(super) service: Arc<SellerService>,
 }
 
 impl Observations {
-    /// Continues the profile that is on the ledger.
-    pub(super) fn new(listed: Profile) -> Self {
-        Self { observer: Mutex::new(ProfileObserver::new(listed)), changed: Notify::new() }
+    /// Continues the profile that is on the ledger. Without one, it observes the newest stored
+    /// chunks, because a finished table has no further readings.
+    pub(super) async fn open(
+        wanted: &WantedOffer,
+        records: &SellerRecords,
+        secret: StreamSecret,
+    ) -> Result<Self, MarketError> {
+        let listed = wanted.details.profile.clone();
+        let is_described = listed.since.is_some();
+        let observer = Mutex::new(ProfileObserver::new(listed));
+        let observations = Self { observer, changed: Notify::new() };
+        if !is_described {
+            for reading in newest_readings(records, secret).await? {
+                observations.add(wanted.offer.stream.as_str(), &reading);
+            }
+        }
+        Ok(observations)
     }
 
     pub(super) fn add(&self, stream: &str, reading: &Reading) {
@@ -112,15 +132,32 @@ impl OfferKeeper {
                 Ok(Some(listing)) if listing != self.state.borrow().listing => {
                     // The owner of a stopped service learns that from its own calls.
                     let _ = self.service.update_listing(listing.clone()).await;
+                    self.report(self.record_expiry(listing.offer.expiry).await);
                     self.state.send_modify(|state| state.listing = listing);
                 }
                 Ok(None) => {
                     if let Ok(time) = self.ledger.committed(Time::ZERO).await {
+                        self.report(record_end(&self.records, time).await.map(drop));
                         return self.state.send_modify(|state| state.ended = Some(time));
                     }
                 }
                 Ok(Some(_)) | Err(_) => {}
             }
+        }
+    }
+
+    /// Moves the stored expiry, unless the seller is ending the offer.
+    async fn record_expiry(&self, expiry: Time) -> Result<(), MarketError> {
+        blocking(&self.records, move |records| match records.listing_state()? {
+            ListingState::Until(_) => records.put_listing_state(ListingState::Until(expiry)),
+            ListingState::Unlisted | ListingState::Ended => Ok(()),
+        })
+        .await
+    }
+
+    fn report(&self, recorded: Result<(), MarketError>) {
+        if let Err(error) = recorded {
+            self.service.report_trouble(format!("cannot store the state of the offer: {error}"));
         }
     }
 
@@ -219,4 +256,27 @@ impl OfferKeeper {
         retry_transient(|| ledger.send(&sealed)).await?;
         Ok(retry_transient(|| ledger.finish(sealed.body.id())).await?)
     }
+}
+
+/// The readings of the newest stored chunks, in their order.
+async fn newest_readings(
+    records: &SellerRecords,
+    secret: StreamSecret,
+) -> Result<Vec<Reading>, MarketError> {
+    blocking(records, move |records| {
+        let mut readings = Vec::new();
+        for stored in records.chunks()?.iter().rev().take(STORED_READINGS) {
+            let sequence = stored.batch.chunk;
+            let Some(ciphertext) = records.ciphertext(sequence)? else { continue };
+            if let Ok(chunk) = seal::open(&stored.batch, &secret.key(sequence), &ciphertext) {
+                readings.extend(chunk.without_blinding().iter().rev().cloned());
+            }
+            if readings.len() >= STORED_READINGS {
+                break;
+            }
+        }
+        readings.reverse();
+        Ok(readings)
+    })
+    .await
 }

@@ -51,6 +51,8 @@ pub struct SaleStart {
     pub sealed_until: Option<Time>,
     /// Other listed offers of this account and stream, which this sale does not serve.
     pub other_offers: Vec<BodyId>,
+    /// Warnings for the operator: payments that have lapsed, and channels that stay open.
+    pub warnings: Vec<String>,
     /// The chunks of another copy above all stored ones, also if an earlier start has found them.
     #[doc(hidden)]
     pub lost: LostChunks,

@@ -104,6 +104,16 @@ pub struct SaleDetails {
     /// The spans in which the owner has erased readings.
     #[doc(hidden)]
     pub erased: Vec<Range<Time>>,
+    /// Whether the sale fails with [`SaleDetails::ENDED`] if the owner has ended its last offer,
+    /// instead of listing a new one.
+    #[doc(hidden)]
+    pub keeps_ended: bool,
+}
+
+impl SaleDetails {
+    /// Code of the refusal to list a stream whose offer stays ended.
+    #[doc(hidden)]
+    pub const ENDED: &'static str = "offer_ended";
 }
 
 /// Use of the net reading, under which the size of a chunk changes no price. Stored readings then

@@ -1,6 +1,14 @@
 //! Seller: offers a stream of readings and serves buyers.
 
-use std::{ops::Range, path::Path, sync::Arc, time::Duration};
+use std::{
+    ops::Range,
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use futures_util::{Stream, StreamExt as _};
 use tokio::{
@@ -12,21 +20,24 @@ use weft_core::{
     keys::HostVerifier,
     market::{batch::Reading, objects::Listing},
     time::Time,
-    tx::{OfferEnd, Payload, SealedBody, StreamName},
+    tx::{SealedBody, StreamName},
 };
 use weft_market::{
-    drive::{Ledger, SellerService, SellerServiceEvent, SellerServiceSettings, ServiceOptions},
+    drive::{
+        Ledger, SellerService, SellerServiceEvent, SellerServiceSettings, ServiceOptions,
+        settle_channels,
+    },
     seal::StreamSecret,
     seller::Revenue,
-    store::{FjallStore, SellerRecords},
+    store::{FjallStore, ListingState, SellerRecords},
 };
 
 use super::{
     HttpLedger, MarketError, SaleDetails, SaleSettings, SaleStore, SellerEndpoint, SellerSite,
     blocking,
-    listing::{WantedOffer, time_of_updates},
+    ledger::refused,
+    listing::{WantedOffer, end_own_offer, put_listing_state, time_of_updates},
     offer_keeper::{Observations, OfferKeeper, OfferState},
-    post,
     restart::{SaleStart, find_start, keep_recording, record_sequences},
     sale_settings::span,
 };
@@ -44,6 +55,8 @@ pub struct StreamSale {
     recorder: Option<JoinHandle<()>>,
     keeper: JoinHandle<()>,
     offer_state: watch::Receiver<OfferState>,
+    /// Whether the sale has ended its offer itself.
+    has_ended: AtomicBool,
     /// Taken at the stop.
     site: Option<Arc<SellerSite>>,
 }
@@ -51,8 +64,8 @@ pub struct StreamSale {
 impl StreamSale {
     /// Starts selling with the store in the directory `dir`, and accepts buyers at `endpoint`. An
     /// earlier offer is reused if its terms are equal. From protocol 8 on, it is updated if price
-    /// and unit are equal. Otherwise a new offer replaces it. The chunks continue above those of
-    /// each earlier run, also if `dir` is an older copy.
+    /// and unit are equal. Otherwise a new offer replaces it, and its channels are closed. The
+    /// chunks continue above those of each earlier run, also if `dir` is an older copy.
     pub async fn open(
         sale: SaleSettings,
         dir: &Path,
@@ -94,8 +107,17 @@ impl StreamSale {
         let listed = ledger.own_listings(&sale.stream).await?;
         let is_shared = options.shared.is_some();
         let mut start = find_start(&ledger, &records, &wanted, &listed, is_shared).await?;
-        let (listing, is_net) =
-            wanted.list(&ledger, &records, before, sale.cut, is_renewable).await?;
+        let Some((listing, is_net)) =
+            wanted.list(&ledger, &records, before, sale.cut, is_renewable).await?
+        else {
+            return Err(describe_ended(settle_channels(&*ledger, &records, None).await?));
+        };
+        put_listing_state(&records, ListingState::Until(listing.offer.expiry)).await?;
+        start.warnings = settle_channels(&*ledger, &records, Some(listing.id)).await?;
+        let observations = match wanted.details.describes_readings {
+            true => Some(Arc::new(Observations::open(&wanted, &records, secret.clone()).await?)),
+            false => None,
+        };
         let others = ledger.own_listings(&sale.stream).await?.into_iter().map(|other| other.id);
         start.other_offers = others.filter(|other| *other != listing.id).collect();
         let is_blinded = blocking(&records, |records| records.blinded_from()).await?.is_some();
@@ -117,13 +139,12 @@ impl StreamSale {
             start.is_certain.then(|| tokio::spawn(keep_recording(ledger.clone(), records.clone())));
         let (state, offer_state) =
             watch::channel(OfferState { listing: listing.clone(), is_renewable, ended: None });
-        let observe = || Arc::new(Observations::new(wanted.details.profile.clone()));
-        let observations = wanted.details.describes_readings.then(observe);
         let keeper = OfferKeeper {
             wanted: wanted.into(),
             observations: observations.clone(),
             state,
             ledger: ledger.clone(),
+            records: records.clone(),
             offers: site.offers.clone(),
             service: service.clone(),
         };
@@ -139,6 +160,7 @@ impl StreamSale {
             recorder,
             keeper: tokio::spawn(keeper.run()),
             offer_state,
+            has_ended: false.into(),
             site: Some(site),
         })
     }
@@ -239,11 +261,20 @@ impl StreamSale {
 
     /// Withdraws the offer, which releases its bond.
     pub async fn end_offer(&self) -> Result<(), MarketError> {
-        post(&self.ledger, Payload::OfferEnd(OfferEnd { offer: self.listing.id })).await
+        end_own_offer(&self.ledger, &self.records, self.listing.id).await?;
+        self.has_ended.store(true, Ordering::Relaxed);
+        Ok(())
     }
 
     /// Notifies all buyers, claims their payments, and waits for the ledger for at most 30 s.
-    pub async fn stop(mut self) -> Result<(), MarketError> {
+    /// After the end of the offer, it then closes the channels, which takes at most as long.
+    pub async fn stop(self) -> Result<(), MarketError> {
+        self.stop_with_warnings().await.map(drop)
+    }
+
+    /// As [`Self::stop`]. Returns warnings like those of [`SaleStart::warnings`].
+    #[doc(hidden)]
+    pub async fn stop_with_warnings(mut self) -> Result<Vec<String>, MarketError> {
         self.keeper.abort();
         // The ledger would refuse the claims.
         match self.ledger.poster().obstacle().await {
@@ -251,6 +282,10 @@ impl StreamSale {
                 self.service.stop_within(Duration::ZERO).await?
             }
             _ => self.service.stop().await?,
+        }
+        let mut warnings = Vec::new();
+        if *self.has_ended.get_mut() || self.offer_state.borrow().ended.is_some() {
+            warnings = settle_channels(&*self.ledger, &self.records, None).await?;
         }
         // A connection that is closing would keep the port from the next sale.
         let site = self.site.take().inspect(|site| site.offers.remove(&self.listing.id));
@@ -260,7 +295,7 @@ impl StreamSale {
         if self.start.is_certain {
             record_sequences(&self.ledger, &self.records).await;
         }
-        Ok(())
+        Ok(warnings)
     }
 }
 
@@ -270,6 +305,12 @@ impl Drop for StreamSale {
         self.keeper.abort();
         self.recorder.iter().for_each(JoinHandle::abort);
     }
+}
+
+/// The failure of a sale whose offer stays ended, with the `warnings` about its channels.
+fn describe_ended(mut warnings: Vec<String>) -> MarketError {
+    warnings.insert(0, "its owner has ended the offer".to_owned());
+    refused(SaleDetails::ENDED, &warnings.join("; ")).into()
 }
 
 /// Opens the records of `stream`. Returns them with the secret, and with the last offer.

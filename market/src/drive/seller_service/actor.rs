@@ -19,12 +19,15 @@ use super::{
     task_event::TaskEvent,
 };
 use crate::{
-    drive::{chunk_sealer::SealerEvent, clock, group_commit::GroupCommitWriter},
+    drive::{
+        chunk_sealer::SealerEvent, clock, group_commit::GroupCommitWriter,
+        settlement::describe_lapse,
+    },
     seller::{
         Connection, Input, LedgerRequest, Out, OutboundFrame, Revenue, Seller, Ticket, Write,
         Writes,
     },
-    store::{put_closing, write_items},
+    store::{put_closing, put_collected, write_items},
 };
 
 /// Maximum number of events per group. The outputs of a group share one sync and one packet.
@@ -102,7 +105,7 @@ impl SellerActor {
         [deadline, end].into_iter().flatten().fold(latest, Instant::min)
     }
 
-    /// Whether all payments are claimed during shutdown, or the deadline has passed.
+    /// Whether all claims are final and on disk during shutdown, or the deadline has passed.
     fn is_stopped(&self) -> bool {
         let Some((_, end)) = &self.stopping else { return false };
         let is_claimed = |revenue: Revenue| {
@@ -112,7 +115,8 @@ impl SellerActor {
                     (Some(worth), Some(claimed)) if claimed >= worth
                 )
         };
-        *end <= Instant::now() || self.seller.revenue().all(is_claimed)
+        *end <= Instant::now()
+            || (self.seller.revenue().all(is_claimed) && self.seller.is_written())
     }
 
     fn handle_command(&mut self, command: ServiceCommand, out: &mut Out) {
@@ -211,6 +215,14 @@ impl SellerActor {
                 }
                 self.seller.handle(now, Input::Channel { id, found }, out);
             }
+            TaskEvent::Settled { id, claimed } => {
+                if let Some((paid, collected)) = self.seller.earnings(&id)
+                    && let Some(lapse) = describe_lapse(id, paid, collected, claimed)
+                {
+                    self.emit(SellerServiceEvent::Trouble(lapse));
+                }
+                self.seller.handle(now, Input::Channel { id, found: None }, out);
+            }
             TaskEvent::Trouble(trouble) => self.emit(SellerServiceEvent::Trouble(trouble)),
         }
     }
@@ -274,18 +286,22 @@ impl SellerActor {
     }
 
     fn start_write(&mut self, Writes { ticket, items }: Writes) {
+        let mut batch = write_items(&items);
         for item in &items {
-            if let Write::Counter(counter) = item {
-                let channel = counter.channel;
-                let index = counter.index;
-                let payment = SellerServiceEvent::Paid { channel, index };
+            let Write::Counter(counter) = item else { continue };
+            let channel = counter.channel;
+            if let Some((_, Some(collected))) = self.seller.earnings(&channel) {
+                put_collected(&mut batch, &channel, collected);
+            }
+            if self.seller.has_new_payment(counter) {
+                let payment = SellerServiceEvent::Paid { channel, index: counter.index };
                 self.unsynced_payments.push((ticket, payment));
             }
         }
         let writer = self.writer.clone();
         let events = self.task_events.clone();
         tokio::spawn(async move {
-            let written = writer.write(write_items(&items)).await;
+            let written = writer.write(batch).await;
             // The receiver may be closed during shutdown.
             let _ = events.send(TaskEvent::Written(ticket, written)).await;
         });

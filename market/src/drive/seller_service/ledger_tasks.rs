@@ -19,6 +19,7 @@ use tokio::{
 };
 use weft_core::{
     digest::BodyId,
+    outcome::Outcome,
     time::Time,
     tx::{ChannelClaim, ChannelClose, Payload},
 };
@@ -152,6 +153,8 @@ impl LedgerTasks {
             if let Some((payload, index)) = change {
                 match submit(&*ledger, payload).await {
                     Ok(()) => claimed = Some(index),
+                    // A close was first, or the lookup leads to the report of a lapse.
+                    Err(error) if error.has_outcome(&[Outcome::NoChannel]) => {}
                     Err(error) => {
                         let trouble =
                             format!("cannot claim {index} ticks of channel {channel}: {error}");
@@ -159,7 +162,15 @@ impl LedgerTasks {
                     }
                 }
             }
-            look_up(&*ledger, channel, claimed, &events).await;
+            let event = match look_up(&*ledger, channel, claimed).await {
+                TaskEvent::Channel { id, found: None, .. } if place.is_none() => {
+                    let settled = retry_transient(|| ledger.settled_ticks(id)).await;
+                    TaskEvent::Settled { id, claimed: settled.ok().flatten().max(claimed) }
+                }
+                event => event,
+            };
+            // The receiver may be closed during shutdown.
+            let _ = events.send(event).await;
             drop(place);
         });
     }
@@ -175,18 +186,11 @@ fn lock(waiting: &Mutex<WaitingRequests>) -> MutexGuard<'_, WaitingRequests> {
     waiting.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-async fn look_up(
-    ledger: &dyn Ledger,
-    id: BodyId,
-    claimed: Option<u32>,
-    events: &mpsc::Sender<TaskEvent>,
-) {
-    let event = match retry_transient(|| ledger.channel(id)).await {
+async fn look_up(ledger: &dyn Ledger, id: BodyId, claimed: Option<u32>) -> TaskEvent {
+    match retry_transient(|| ledger.channel(id)).await {
         Ok(found) => TaskEvent::Channel { id, found, claimed },
         Err(error) => TaskEvent::Trouble(format!("cannot look up channel {id}: {error}")),
-    };
-    // The receiver may be closed during shutdown.
-    let _ = events.send(event).await;
+    }
 }
 
 async fn submit(ledger: &dyn Ledger, payload: Payload) -> Result<(), LedgerError> {

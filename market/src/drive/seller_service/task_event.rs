@@ -43,6 +43,13 @@ pub(super) enum TaskEvent {
         /// Index of the claim that has just taken effect, if the lookup followed one.
         claimed: Option<u32>,
     },
+    /// A channel that the seller knows has ended.
+    Settled {
+        /// Id of the channel.
+        id: BodyId,
+        /// Its claimed ticks, unless the node has pruned them.
+        claimed: Option<u32>,
+    },
     /// Failure to report to the operator.
     Trouble(String),
 }

@@ -125,7 +125,15 @@ pub(crate) async fn end(args: EndArgs, output: Output) -> Result<(), Failure> {
     let client = args.context.client(output)?;
     let mut ended = Vec::new();
     let result = client.internal().end_offers(&args.offer, &mut ended).await;
-    for ListedOffer { id, bond, offer, .. } in ended {
+    for listed in ended {
+        if let Err(error) = client.internal().record_end(&args.context.dir, &listed) {
+            let cause = error.cause();
+            output.note(&format!(
+                "warning: cannot record the end in the seller's directory: {cause}; a seller with \
+                 a pattern needs --except to leave the stream out for good"
+            ));
+        }
+        let ListedOffer { id, bond, offer, .. } = listed;
         let value =
             json!({ "offer": id.to_string(), "stream": offer.stream, "bond": bond.to_string() });
         output.show(&value, || {

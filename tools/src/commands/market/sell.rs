@@ -4,7 +4,7 @@
 //! all channels and claims their payments.
 //!
 //! Invariant: the failure of one stream stops no other sale. The next search starts it again,
-//! unless its offer was ended.
+//! unless its offer was ended. Such a stream also stays off the market in later runs.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -26,6 +26,7 @@ use serde_json::json;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use weft_client::host::{
     NodeClient, StreamFilter,
+    market::SaleDetails,
     time_text::{self, TimeZone},
 };
 use weft_core::{
@@ -94,6 +95,14 @@ pub(crate) struct Args {
     /// readings, or else reading]
     #[arg(long, value_name = "UNIT", value_parser = parse_unit)]
     per: Option<(Unit, bool)>,
+    /// With a pattern, leave out the streams with this name or pattern; can be repeated. A listed
+    /// offer stays until `weft market end`
+    #[arg(long, value_name = "PATTERN", conflicts_with = "source")]
+    except: Vec<StreamFilter>,
+    /// With a pattern, sell the streams with this name or pattern again after `weft market end`;
+    /// can be repeated
+    #[arg(long, value_name = "PATTERN", conflicts_with = "source")]
+    relist: Vec<StreamFilter>,
     /// Title of the offer [default: the name of the stream]
     #[arg(long, value_name = "TEXT")]
     title: Option<String>,
@@ -212,6 +221,10 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         if !(has_input() && sold.as_ref().is_err_and(|it| it.code() == Some(NO_MATCH))) {
             return sold;
         }
+    }
+    if !args.except.is_empty() {
+        return Err(Failure::usage(format!("--except needs a pattern, not {:?}", args.stream))
+            .next("omit --except, or sell a pattern such as 'box-7/#'"));
     }
     // An invalid file fails before an offer is listed.
     let file = args.csv.as_deref().filter(|path| path.is_file());
@@ -410,7 +423,9 @@ async fn sell_pattern(
 ) -> Result<(), Failure> {
     let options = args.options();
     let notes = output.notes();
-    let source = PatternSource::new(pattern, client, &args.registry.devices, &options, notes);
+    let mut source = PatternSource::new(pattern, client, &args.registry.devices, &options, notes);
+    source.except = &args.except;
+    source.relist = &args.relist;
     let names = source.names().await?;
     let cause = format!("no private stream of your devices matches {:?}", args.stream);
     let failure = Failure::new(Exit::NotFound, cause)
@@ -533,6 +548,13 @@ impl Sales<'_> {
                 }));
             }
             Ok(None) => drop(self.known.remove(&name)),
+            Err(error) if error.code() == Some(SaleDetails::ENDED) => {
+                let cause = format!("{name:?} is not for sale: {}", error.cause());
+                let next = format!("sell it again with --relist {name:?}");
+                output.note(&format!("note: {cause}; {next}"));
+                let ended = Failure::new(Exit::NotFound, cause).with_code(SaleDetails::ENDED);
+                self.failure = self.failure.take().map(|_| ended.next(next));
+            }
             Err(error) => {
                 warn(&name, &error, output);
                 self.known.remove(&name);

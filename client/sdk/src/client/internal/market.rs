@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use weft_client::host::{
-    LedgerChannel, ListedOffer, machine_time,
+    ChannelState, LedgerChannel, ListedOffer, machine_time,
     market::{ClaimResult, claim, close, post, sample},
 };
 use weft_core::{
@@ -64,6 +64,12 @@ impl Internal<'_> {
         Ok(())
     }
 
+    /// Tells the stopped seller of `directory` that its owner has ended `offer`.
+    pub fn record_end(&self, directory: &Path, offer: &ListedOffer) -> Result<(), Error> {
+        let stream = StreamName::parse(&offer.offer.stream).map_err(Error::failed)?;
+        Ok(self.client.market(directory).record_end(offer.id, &stream)?)
+    }
+
     /// Claims the stored payments of one channel, or of all. Adds the results to `claimed`, also
     /// before an error.
     pub async fn claim(
@@ -109,6 +115,10 @@ impl Internal<'_> {
         let market = self.client.market(directory);
         let node = &market.node;
         let channel = node.channel(IdKind::Channel.resolve(channel, node).await?).await?;
+        // A seller closes the channels of an ended offer by itself.
+        if channel.state == ChannelState::Closed {
+            return Ok(channel);
+        }
         // The payments are in one directory of the seller. A close without them would lose them.
         let offer = node.offer(channel.terms.offer).await;
         let stream = offer.ok().and_then(|offer| StreamName::parse(&offer.offer.stream).ok());

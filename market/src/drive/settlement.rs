@@ -1,0 +1,154 @@
+//! Settlement of a seller's channels: closes those of ended offers, and reports lapsed payments.
+//!
+//! Invariant: only a channel in the store is closed. Another directory may have the payments of
+//! any other channel, and a close would refund them.
+
+use std::time::Duration;
+
+use futures_util::{StreamExt as _, stream};
+use tokio::{task::spawn_blocking, time::timeout};
+use weft_core::{
+    digest::BodyId,
+    tx::{ChannelClaim, ChannelClose, Payload},
+};
+
+use super::{
+    ledger::{Ledger, LedgerError},
+    retry::post_sealed,
+    seller_service::SellerServiceError,
+};
+use crate::{
+    seller::{Collected, Write},
+    store::{SellerRecords, StoreError, write_items},
+};
+
+/// Maximum number of channels whose requests are in flight.
+const CHANNELS_MAX: usize = 32;
+
+/// Time for all channels of one store. The others stay stored for the next attempt.
+const SETTLE_TIME: Duration = Duration::from_secs(30);
+
+/// The payments of a channel, as its seller knows them.
+struct Earnings {
+    channel: BodyId,
+    claim: Option<ChannelClaim>,
+    collected: Option<Collected>,
+}
+
+enum ChannelStatus {
+    Open,
+    /// With the warning of a lapse.
+    Ended(Option<String>),
+}
+
+/// Closes the stored channels whose offers are no longer listed, each with the claim of all its
+/// payments, and deletes the records of ended channels. Returns warnings for the operator.
+///
+/// `listed` is an offer that is known to be listed. No service may use `records` meanwhile.
+#[doc(hidden)]
+pub async fn settle_channels(
+    ledger: &dyn Ledger,
+    records: &SellerRecords,
+    listed: Option<BodyId>,
+) -> Result<Vec<String>, SellerServiceError> {
+    let stored = blocking(records, read_earnings).await?;
+    let mut unsettled = stored.len();
+    let mut cause = "the ledger is late".to_owned();
+    let mut ended = Vec::new();
+    let mut warnings = Vec::new();
+    let settling = async {
+        let requests = stored.into_iter().map(|earnings| async move {
+            let channel = earnings.channel;
+            (channel, settle(ledger, earnings, listed).await)
+        });
+        let mut results = stream::iter(Vec::from_iter(requests)).buffer_unordered(CHANNELS_MAX);
+        while let Some((channel, result)) = results.next().await {
+            unsettled -= usize::from(result.is_ok());
+            match result {
+                Ok(ChannelStatus::Open) => {}
+                Ok(ChannelStatus::Ended(lapse)) => {
+                    ended.push(Write::Forget(channel));
+                    warnings.extend(lapse);
+                }
+                Err(error) => cause = error.to_string(),
+            }
+        }
+    };
+    // The count shows what is left.
+    let _ = timeout(SETTLE_TIME, settling).await;
+    if unsettled > 0 {
+        warnings.push(format!(
+            "cannot check or close {unsettled} channels: {cause}; the next start of the seller \
+             tries again"
+        ));
+    }
+    if !ended.is_empty() {
+        blocking(records, move |records| records.store().write(&write_items(&ended))).await?;
+    }
+    Ok(warnings)
+}
+
+/// The warning for a channel that has ended with `paid` ticks, unless all of them were claimed.
+/// `settled` are the claimed ticks by the node's record of the channel, which it may have pruned.
+pub(super) fn describe_lapse(
+    channel: BodyId,
+    paid: u32,
+    collected: Option<Collected>,
+    settled: Option<u32>,
+) -> Option<String> {
+    let claimed = settled.or(collected.map(|collected| collected.index))?;
+    let ticks = paid.checked_sub(claimed).filter(|ticks| *ticks > 0)?;
+    let worth = collected.map(|collected| collected.price.0.saturating_mul(ticks.into()));
+    let worth = worth.map(|worth| format!(", worth {worth},")).unwrap_or_default();
+    let doubt = if settled.is_none() { ", unless another command has claimed them" } else { "" };
+    Some(format!(
+        "earnings have lapsed: {ticks} paid units{worth} returned to the buyer at the end of \
+         channel {channel}{doubt}; after an outage, start the seller or run `weft market claim` \
+         before its channels expire"
+    ))
+}
+
+async fn settle(
+    ledger: &dyn Ledger,
+    earnings: Earnings,
+    listed: Option<BodyId>,
+) -> Result<ChannelStatus, LedgerError> {
+    let channel = earnings.channel;
+    let claim = earnings.claim.map(|claim| claim.claim);
+    let Some(found) = ledger.channel(channel).await? else {
+        let paid = claim.map_or(0, |claim| claim.index);
+        let settled = ledger.settled_ticks(channel).await?;
+        return Ok(ChannelStatus::Ended(describe_lapse(
+            channel,
+            paid,
+            earnings.collected,
+            settled,
+        )));
+    };
+    let offer = found.channel.terms.offer;
+    if listed == Some(offer) || ledger.listing(offer).await?.is_some() {
+        return Ok(ChannelStatus::Open);
+    }
+    let sealed = ledger.seal(Payload::ChannelClose(ChannelClose { channel, claim })).await?;
+    post_sealed(ledger, &sealed).await?;
+    Ok(ChannelStatus::Ended(None))
+}
+
+fn read_earnings(records: &SellerRecords) -> Result<Vec<Earnings>, StoreError> {
+    let claims = records.claims(None)?;
+    let mut all = Vec::new();
+    for channel in records.opened()?.into_iter().map(|opened| opened.channel) {
+        let claim = claims.iter().find(|claim| claim.channel == channel).cloned();
+        all.push(Earnings { channel, claim, collected: records.collected(&channel)? });
+    }
+    Ok(all)
+}
+
+async fn blocking<T: Send + 'static>(
+    records: &SellerRecords,
+    work: impl FnOnce(&SellerRecords) -> Result<T, StoreError> + Send + 'static,
+) -> Result<T, SellerServiceError> {
+    let records = records.clone();
+    let done = spawn_blocking(move || work(&records)).await;
+    Ok(done.map_err(|_| SellerServiceError::Closed)??)
+}
