@@ -3,7 +3,7 @@
 use std::{convert::Infallible, time::Duration};
 
 use tokio::time::timeout;
-use weft_sdk::{Error, ErrorKind, Transfer};
+use weft_sdk::{ChangeResult, Error, ErrorKind, Transfer};
 
 use crate::{
     access::{Access, Partner},
@@ -12,6 +12,9 @@ use crate::{
 
 /// Pause after a change that failed.
 const RETRY_PAUSE: Duration = Duration::from_secs(3);
+
+/// Further payments of a starting balance, each after the final refusal of the one before.
+const PAYMENT_RETRIES: u32 = 8;
 
 pub(crate) async fn run(site: &Site) -> Infallible {
     let mut changes = site.access.changes();
@@ -55,8 +58,17 @@ async fn revoke(site: &Site, grant: &str) -> Result<(), Error> {
 async fn pay(site: &Site, name: &str, partner: &Partner) -> Result<(), Error> {
     if let Some(ticket) = partner.ticket.filter(|_| partner.balance > 0) {
         let transfer = Transfer::new(&partner.card.owner, partner.balance);
-        let id = format!("ticket-{:.32}", String::from(ticket));
-        weft_sdk::once(&id, site.client.send(&transfer)).await?;
+        for attempt in 0..=PAYMENT_RETRIES {
+            let id = format!("ticket-{:.32}-{attempt}", String::from(ticket));
+            match weft_sdk::once(&id, site.client.send(&transfer)).await {
+                Ok(_) => break,
+                // An id stays refused for good, such as after a command has taken its sequence.
+                Err(error)
+                    if error.result() == Some(ChangeResult::Refused)
+                        && attempt < PAYMENT_RETRIES => {}
+                Err(error) => return Err(error),
+            }
+        }
     }
     site.access.update(|access| {
         let stored = access.partners.get_mut(name).filter(|it| it.ticket == partner.ticket);

@@ -14,6 +14,7 @@ use weft_client::host::{
     ClientError, MarketPage,
     devices::GrantInfo,
     machine_time,
+    names::PublishedName,
     time_text::{self, TimeZone},
 };
 use weft_core::{
@@ -281,7 +282,8 @@ async fn group(
     let mut by_device = BTreeMap::<_, Vec<_>>::new();
     for grant in grants.iter().filter(|grant| grant.giver == giver) {
         let actions = grant.rights.actions;
-        if actions.includes(Actions::READ) || actions.includes(Actions::COMMAND) {
+        let is_name = PublishedName::of(grant).is_some();
+        if !is_name && (actions.includes(Actions::READ) || actions.includes(Actions::COMMAND)) {
             let address = grant.rights.device.map(|device| device.address.text(site.plan.kind));
             by_device.entry(address.unwrap_or(ALL_DEVICES.to_owned())).or_default().push(grant);
         }

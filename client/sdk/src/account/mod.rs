@@ -38,6 +38,7 @@ use crate::{
     argument::{KEY, ONCE},
     key_source,
     session::journal::Journal,
+    site::{OWNER_KEY, finder::SETTINGS_FILE},
 };
 
 /// Networks with a stored sequence number. Beyond this limit, all but the current one are dropped.
@@ -78,6 +79,8 @@ pub struct Account {
     stem: PathBuf,
     /// `KEYFILE.next`, locked until `unlock` or the drop. `None` if the folder is not writable.
     counts: Option<File>,
+    /// Whether this is the owner of a site. The site and all its logins sign without a common lock.
+    is_of_site: bool,
     notes: Notes,
 }
 
@@ -158,7 +161,9 @@ impl Account {
     fn without_lock(path: &Path, key: Arc<Key>, notes: Notes) -> Result<Self, Error> {
         let address = address_for(path, &key)?;
         let stem = key_source::stem(path, &key)?;
-        Ok(Self { key, address, counts: open_counts(&stem, notes), stem, notes })
+        let is_of_site =
+            path == Path::new(OWNER_KEY) || path.with_file_name(SETTINGS_FILE).exists();
+        Ok(Self { key, address, counts: open_counts(&stem, notes), is_of_site, stem, notes })
     }
 
     /// The same account with the key in the file `path`, to which the account is to rotate.
@@ -186,7 +191,8 @@ impl Account {
                  .account file, and name the copy",
             ));
         }
-        Ok(Self { stem: key_source::stem(path, &key)?, key, address, counts: None, notes })
+        let stem = key_source::stem(path, &key)?;
+        Ok(Self { stem, key, address, counts: None, is_of_site: false, notes })
     }
 
     /// Writes `KEYFILE.account` for the key file `path`, which must hold the key of this account.
@@ -246,6 +252,10 @@ impl Account {
                 .progress("the first transaction registers the account (once, a few seconds)");
         }
         Ok(())
+    }
+
+    pub(crate) const fn is_of_site(&self) -> bool {
+        self.is_of_site
     }
 
     /// Whether the folder of the key is writable, so that a call can have an id.

@@ -105,14 +105,13 @@ impl<'a> CountManager<'a> {
             session.register().await?;
             let genesis = session.poster.genesis();
             for (start, key) in &starts {
-                let sealed = session.seal(|sequence| match key {
+                let applied = session.apply_with(|sequence| match key {
                     Some(key) => {
                         start.clone().with_consent(&genesis, &payer, sequence, &**key).map(payload)
                     }
                     None => Ok(payload(start.clone())),
                 });
-                let sealed = sealed.await?;
-                session.send(&sealed).await?;
+                applied.await?;
             }
         }
         let counts = self.newest_of_all(&wanted).await?;

@@ -179,8 +179,22 @@ impl Session {
 
     /// Posts a payload and waits until it took effect.
     pub async fn apply(&mut self, payload: Payload) -> Result<Applied, Error> {
-        let sealed = self.seal(|_| Ok(payload.clone())).await?;
-        self.send(&sealed).await
+        Ok(self.apply_with(|_| Ok(payload.clone())).await?.1)
+    }
+
+    /// As [`Self::apply`], for a payload that depends on its sequence. Also returns the body.
+    pub(crate) async fn apply_with(
+        &mut self,
+        payload: impl Fn(Sequence) -> Result<Payload, KeyError>,
+    ) -> Result<(SealedBody, Applied), Error> {
+        let mut collisions = change::Collisions::default();
+        loop {
+            let sealed = self.seal(&payload).await?;
+            match self.send(&sealed).await {
+                Ok(applied) => return Ok((sealed, applied)),
+                Err(error) => collisions.pass(error, &self.account, &self.poster).await?,
+            }
+        }
     }
 
     /// Signs the payload that `payload` creates for the next sequence, after a check of its costs.

@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use weft_client::host::{ClientError, FinalOutcome, Finding, Poster, machine_time};
 use weft_core::{
     digest::{BodyId, TxId},
+    outcome::Outcome,
     time::Time,
     tx::{Payload, SealedBody},
     units::Sequence,
@@ -31,6 +32,9 @@ const PAUSE: Duration = Duration::from_millis(250);
 
 /// Equal answers after which a lagging node or a fault of a proxy is no explanation.
 const TRIES: u32 = 3;
+
+/// Collisions after which a change fails.
+const COLLISIONS_MAX: u32 = 8;
 
 /// A signed body that is in the journal of its key.
 pub struct Change {
@@ -77,6 +81,34 @@ pub async fn apply(
     sealed: SealedBody,
 ) -> Result<Applied, Error> {
     Change::post(account, poster, sealed).await?.settle(poster).await
+}
+
+/// Decides whether a change gets a new sequence after another body has used its own.
+///
+/// Only the owner of a site expects that. For another account, it can show a stolen key. The id of
+/// a call stands for one body, so such a call is never signed again.
+#[derive(Default)]
+pub(crate) struct Collisions(u32);
+
+impl Collisions {
+    /// Returns `error`, unless the change is to be signed again with the next sequence of `poster`.
+    pub(crate) async fn pass(
+        &mut self,
+        error: Error,
+        account: &Account,
+        poster: &Poster,
+    ) -> Result<(), Error> {
+        let is_collision = error.result() == Some(ChangeResult::Refused)
+            && error.code() == Some(Outcome::SeqUsed.code());
+        self.0 += 1;
+        if !is_collision || !account.is_of_site() || once::id().is_some() || self.0 > COLLISIONS_MAX
+        {
+            return Err(error);
+        }
+        let Ok(known) = poster.node().account(&poster.address()).await else { return Err(error) };
+        poster.count_from(Sequence(known.next)).await;
+        Ok(())
+    }
 }
 
 impl Change {

@@ -14,7 +14,7 @@ use weft_core::{
 
 use super::{
     Applied,
-    change::{Change, signed_before},
+    change::{Change, Collisions, signed_before},
     expiry,
     key_check::require_in_force,
     last_commit,
@@ -43,12 +43,18 @@ impl Payment<'_> {
         let builder = Builder::new(poster.network(), poster.issuer());
         let planned = builder.transfer(Sequence::ZERO, outputs.clone(), self.reference);
         let planned = planned.map_err(ClientError::from)?;
-        let sealed = match signed_before(account, &poster, &planned.body().payload)? {
-            Some(sealed) => sealed,
-            None => self.seal(account, &poster, outputs).await?,
+        let mut collisions = Collisions::default();
+        let mut paid = loop {
+            let sealed = match signed_before(account, &poster, &planned.body().payload)? {
+                Some(sealed) => sealed,
+                None => self.seal(account, &poster, outputs.clone()).await?,
+            };
+            let mut change = Change::post(account, &poster, sealed).await?;
+            match if waits { change.settle(&poster).await } else { change.acknowledged() } {
+                Ok(paid) => break paid,
+                Err(error) => collisions.pass(error, account, &poster).await?,
+            }
         };
-        let mut change = Change::post(account, &poster, sealed).await?;
-        let mut paid = if waits { change.settle(&poster).await? } else { change.acknowledged()? };
         let amount = self.amount.to_string();
         paid.describe(json!({ "from": poster.address(), "to": self.to, "amount": amount }));
         Ok(paid)

@@ -5,14 +5,33 @@
 
 use weft_core::{
     codec::Decode as _,
-    tx::{ContentType, Transaction},
+    tx::{Body, ContentType, Transaction},
     units::Sequence,
 };
 
+use super::history::indexed_batches;
 use crate::host::{BodyView, ClientError, Cursor, HistoryEntry, NodeClient, Poster};
 
 /// Sequences that one call can skip.
 const PAGE: u16 = 1_000;
+
+/// Whether other work has used the sequence of `void`, and no later body has one of its chunks.
+pub(super) async fn explains_collision(poster: &Poster, void: &Body) -> Result<bool, ClientError> {
+    if !skip(poster, void.sequence).await? {
+        return Ok(false);
+    }
+    let address = poster.address();
+    let later = void.sequence.0..u64::MAX;
+    for reading in void.readings() {
+        let Some(own) = reading.data.sealed_batch() else { continue };
+        let stream = reading.data.stream.as_str();
+        let batches = indexed_batches(poster.node(), &address, stream, &later).await?;
+        if batches.iter().any(|batch| batch.chunk == own.chunk) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
 
 /// Lets `poster` continue after the other work from `first` on. Returns whether `first` has such
 /// work, which only a node that shows its history can tell.

@@ -146,3 +146,20 @@ fn a_refused_flag_changes_no_site_and_creates_none() {
     site.run(&format!("up --set ports.mqtts={taken}")).fails(2, &["another program"]);
     assert_eq!(settings(), before);
 }
+
+#[test]
+fn commands_of_the_owner_succeed_beside_the_changes_of_the_site() {
+    let site = TestSite::start("");
+    site.add_sensor("freezer");
+    let address = site.value("address")["address"].as_str().unwrap().to_owned();
+    let home = site.home.path();
+    std::thread::scope(|threads| {
+        threads
+            .spawn(|| (0..4).for_each(|_| drop(run(home, &["share", "freezer", "--link"]).ok())));
+        for index in 0..2 {
+            site.add_sensor(&format!("probe-{index}"));
+            site.run(&format!("send {address} 1")).ok();
+        }
+    });
+    assert_eq!(site.run("share").ok().lines().count(), 4);
+}

@@ -215,22 +215,23 @@ async fn create(
     let device = AccountRef { address: Address::of(key.public_key().id()), generation: 1 };
     let naming = Naming { name, device, signer: gateway };
     naming.check(session).await?;
-    // The session locks the account, so the next body has this sequence.
-    let sequence = session.poster.next_sequence().await;
-    let claim = DeviceClaim::new(&genesis, &owner, sequence, device.address, &key);
-    let claim = Payload::DeviceClaim(Box::new(claim.map_err(Error::failed)?));
+    let claim = |sequence| {
+        let claim = DeviceClaim::new(&genesis, &owner, sequence, device.address, &key)?;
+        Ok(Payload::DeviceClaim(Box::new(claim)))
+    };
+    let planned = claim(session.poster.next_sequence().await).map_err(Error::failed)?;
     Journal::of(session.account.stem(), &session.poster).recall()?;
-    session.announce(&[claim.clone(), naming.payload()]).await?;
-    let sealed = session.seal(|_| Ok(claim.clone())).await?;
+    session.announce(&[planned, naming.payload()]).await?;
+    let (sealed, applied) =
+        session.apply_with(claim).await.map_err(|error| match error.result() {
+            Some(ChangeResult::Open) => error.next("repeat the claim, which continues this one"),
+            Some(ChangeResult::Refused) => error.next("check `weft balance`, and repeat the claim"),
+            _ => error,
+        })?;
     let address = match &sealed.body.payload {
         Payload::DeviceClaim(signed) => signed.device,
         _ => device.address,
     };
-    let applied = session.send(&sealed).await.map_err(|error| match error.result() {
-        Some(ChangeResult::Open) => error.next("repeat the claim, which continues this one"),
-        Some(ChangeResult::Refused) => error.next("check `weft balance`, and repeat the claim"),
-        _ => error,
-    })?;
     Ok((AccountRef { address, ..device }, applied.body))
 }
 
