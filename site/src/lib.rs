@@ -25,6 +25,7 @@ mod folder;
 mod front;
 mod hosts;
 mod join;
+pub mod memory;
 pub mod restore;
 mod settings;
 mod site;

@@ -74,6 +74,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     if service || (dir.is_none() && finder::is_service_meant()?) {
         return service::start(options, output).await;
     }
+    weft_site::memory::use_small_pages();
     logs::start(log.as_deref(), &LogConfig { filter: "warn".into(), ..LogConfig::default() })?;
     let mut asked = pin!(shutdown_signal());
     let dir = dir.or_else(finder::default_folder).ok_or_else(|| {
