@@ -13,7 +13,7 @@ use weft_core::{
     tx::ContentType,
 };
 use weft_market::{
-    drive::{GroupCommitWriter, Inquirer, SellerService, request_terms},
+    drive::{GroupCommitWriter, Inquirer, SellerService, request_period, request_terms},
     frame::{PeriodRequest, Supply},
     store::{BuyerRecords, Table, WriteBatch},
 };
@@ -144,10 +144,20 @@ async fn a_pack_is_quoted_at_the_times_of_its_records_also_from_an_earlier_store
         for (times, chunks) in [(5..6, 0..1), (10..21, 0..2), (11..20, 0..0), (31..100, 0..0)] {
             let mut request = PeriodRequest::all(sale.listing.id);
             request.times = at(times.start)..at(times.end);
-            assert_eq!(service.port().quote(request).await.unwrap().chunks, chunks);
+            assert_eq!(service.port().quote_measured(request).await.unwrap().chunks, chunks);
         }
     };
     check(&sale.service).await;
+    // A buyer that sends AskPeriod selects its readings by the times of their messages.
+    let dial = BuyerEndpoint::open().await.unwrap();
+    let seller = Inquirer::new(sale.listing.clone());
+    for (times, by_batch, measured) in [(5..6, 0..0, 0..1), (99..100, 0..2, 0..0)] {
+        let mut request = PeriodRequest::all(sale.listing.id);
+        request.times = at(times.start)..at(times.end);
+        let earlier = request_period(&*dial, &sale.listing, request.clone()).await.unwrap();
+        assert_eq!(earlier.chunks, by_batch);
+        assert_eq!(seller.period(&*dial, request).await.unwrap().chunks, measured);
+    }
     check(&sale.restart().await).await;
     let store = sale.seller.store();
     let mut earlier = WriteBatch::default();

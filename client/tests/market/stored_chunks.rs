@@ -68,7 +68,7 @@ impl NetSeller {
     async fn quote(&self, service: &SellerService, times: Range<u64>) -> u64 {
         let mut request = PeriodRequest::all(self.listing.id);
         request.times = span(times);
-        service.port().quote(request).await.unwrap().readings
+        service.port().quote_measured(request).await.unwrap().readings
     }
 
     /// The length of the answer to a request for the sample.

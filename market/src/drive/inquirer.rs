@@ -1,4 +1,4 @@
-//! Inquirer: asks a seller for the proofs of its batches and for its supply, over one connection.
+//! Inquirer: asks a seller for proofs, measured times and its supply, over one connection.
 //!
 //! Invariant: a proof of the seller counts only after the ledger interface has verified it.
 
@@ -16,11 +16,11 @@ use super::{
     ledger::Ledger,
     link::{EitherFrame, LinkError, Receiver},
     retry::retry_transient,
-    terms_request::TermsRequestError,
+    terms_request::{TermsRequestError, request_period},
 };
 use crate::{
     buyer::EndReason,
-    frame::{Code, Inquiry, InquiryAnswer, Supply, ToBuyer},
+    frame::{Code, Inquiry, InquiryAnswer, PeriodQuote, PeriodRequest, Supply, ToBuyer},
 };
 
 /// Timeout for one answer. Below the time in which a seller awaits the payment of a chunk.
@@ -64,6 +64,26 @@ impl Inquirer {
             Some(_) => Err(UNEXPECTED.into()),
             None => Ok(Supply::Live),
         }
+    }
+
+    /// The first run of chunks with measurements in a period. A seller of an earlier release
+    /// answers by the times of its batches.
+    pub async fn period(
+        &self,
+        dial: &dyn Dial,
+        request: PeriodRequest,
+    ) -> Result<PeriodQuote, TermsRequestError> {
+        let quote = match self.ask(dial, Inquiry::Measured(request.clone())).await? {
+            Some(InquiryAnswer::Measured(quote)) => quote,
+            Some(_) => return Err(UNEXPECTED.into()),
+            None => return request_period(dial, &self.listing, request).await,
+        };
+        if quote.chunks.is_empty() {
+            return Ok(PeriodQuote::default());
+        }
+        let among = request.chunks;
+        let is_among = among.start <= quote.chunks.start && quote.chunks.end <= among.end;
+        if is_among { Ok(quote) } else { Err(UNEXPECTED.into()) }
     }
 
     /// The first chunk at or after `from` whose batch the node or the seller proves; `u64::MAX` if
@@ -141,14 +161,14 @@ impl Inquirer {
         let response = async {
             // A seller ends a connection after some inquiries or some seconds.
             if let Some(mut link) = kept.take()
-                && let Ok(answer) = link.exchange(inquiry).await
+                && let Ok(answer) = link.exchange(&inquiry).await
             {
                 return Ok((link, answer));
             }
             let quic = dial::connect(dial, &self.listing).await?;
             let (sender, receiver) = quic.open_bi().await.map_err(LinkError::from)?;
             let mut link = Link { _quic: quic, sender, receiver: Receiver::new(receiver) };
-            link.exchange(inquiry).await.map(|answer| (link, answer))
+            link.exchange(&inquiry).await.map(|answer| (link, answer))
         };
         match timeout(ANSWER_TIMEOUT, response).await.map_err(|_| TermsRequestError::Late)? {
             Ok((link, answer)) => {
@@ -166,7 +186,7 @@ impl Inquirer {
 }
 
 impl Link {
-    async fn exchange(&mut self, inquiry: Inquiry) -> Result<InquiryAnswer, TermsRequestError> {
+    async fn exchange(&mut self, inquiry: &Inquiry) -> Result<InquiryAnswer, TermsRequestError> {
         self.sender.write_all(&inquiry.to_bytes()).await.map_err(LinkError::from)?;
         match self.receiver.next().await?.ok_or(LinkError::Ended)? {
             EitherFrame::First(answer) => Ok(answer),

@@ -14,7 +14,7 @@
 //!  chain_seed       secrets of a buyer's pay chains
 //!  buyer_session    buyer: one channel, one connection at a time
 //!  terms_request    terms, samples and periods, without a channel
-//!  inquirer         proofs that a seller keeps, and its supply
+//!  inquirer         proofs that a seller keeps, measured times, and its supply
 //!  refund_request   asks the seller to close a channel
 //!  retry            repeats ledger requests after transient errors
 //! ```

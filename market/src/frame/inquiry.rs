@@ -1,4 +1,4 @@
-//! Frames for inquiries about an offer: the proof of a chunk's batch, and the end of its readings.
+//! Frames for inquiries about an offer: the proof of a batch, measured times, and the supply.
 //!
 //! They belong to no session. A buyer sends inquiries at the start of a connection.
 
@@ -8,13 +8,13 @@ use weft_core::{
     digest::BodyId,
 };
 
-use super::{SEALED_BYTES_MAX, encode_sized, sized, tag};
+use super::{PeriodQuote, PeriodRequest, SEALED_BYTES_MAX, encode_sized, sized, tag};
 
 /// Maximum length of a proof in a frame, in bytes.
 pub(crate) const PROOF_BYTES_MAX: usize = SEALED_BYTES_MAX;
 
 /// Request of a buyer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Inquiry {
     /// Request for the proof of a batch.
     Proof {
@@ -25,6 +25,8 @@ pub enum Inquiry {
     },
     /// Request for the [`Supply`] of this offer.
     Supply(BodyId),
+    /// Request for the chunks of a period, by the times of their measurements.
+    Measured(PeriodRequest),
 }
 
 /// Answer of a seller.
@@ -39,6 +41,8 @@ pub enum InquiryAnswer {
     },
     /// Whether further readings come.
     Supply(Supply),
+    /// The chunks of a period, with the times of their measurements.
+    Measured(PeriodQuote),
 }
 
 /// Whether a seller will publish further readings.
@@ -57,6 +61,7 @@ impl Inquiry {
     pub const fn offer(&self) -> BodyId {
         match *self {
             Self::Proof { offer, .. } | Self::Supply(offer) => offer,
+            Self::Measured(ref request) => request.offer,
         }
     }
 }
@@ -73,6 +78,10 @@ impl Encode for Inquiry {
                 out.push(tag::ASK_SUPPLY);
                 offer.encode(out);
             }
+            Self::Measured(request) => {
+                out.push(tag::ASK_MEASURED);
+                request.encode_fields(out);
+            }
         }
     }
 }
@@ -84,6 +93,7 @@ impl Decode for Inquiry {
                 Ok(Self::Proof { offer: BodyId::decode(reader)?, chunk: reader.u64()? })
             }
             tag::ASK_SUPPLY => BodyId::decode(reader).map(Self::Supply),
+            tag::ASK_MEASURED => PeriodRequest::decode_fields(reader).map(Self::Measured),
             tag => Err(DecodeError::UnknownTag { field: "inquiry", actual: tag.into() }),
         }
     }
@@ -98,6 +108,7 @@ impl Encode for InquiryAnswer {
                 out.extend_from_slice(&next.to_le_bytes());
             }
             Self::Supply(supply) => out.extend_from_slice(&[tag::SUPPLY, *supply as u8]),
+            Self::Measured(quote) => quote.encode(out),
         }
     }
 }
@@ -109,6 +120,7 @@ impl Decode for InquiryAnswer {
                 Ok(Self::Proof(Bytes::copy_from_slice(sized(reader, PROOF_BYTES_MAX)?.rest())))
             }
             tag::NO_PROOF => Ok(Self::NoProof { next: reader.u64()? }),
+            tag::PERIOD => PeriodQuote::decode_fields(reader).map(Self::Measured),
             tag::SUPPLY => match reader.u8()? {
                 0 => Ok(Self::Supply(Supply::Live)),
                 1 => Ok(Self::Supply(Supply::Loading)),

@@ -10,6 +10,7 @@
 //!  9 AskPeriod  offer 32 | since 8 | until 8 | first 8 | end 8                            65
 //! 10 AskProof   offer 32 | chunk 8                                                        41
 //! 11 AskSupply  offer 32                                                                  33
+//! 12 AskMeasured  the fields of AskPeriod                                                65
 //! from the seller
 //! 17 Quote    offer 32 | price 8 | unit 1 | first 8 | next 8 | lasting 8 | grace 8        74
 //! 18 Welcome  paid 8 | p[paid] 32 | next 8                                                49
@@ -104,6 +105,7 @@ pub(crate) mod tag {
     pub(super) const ASK_PERIOD: u8 = 9;
     pub(super) const ASK_PROOF: u8 = 10;
     pub(super) const ASK_SUPPLY: u8 = 11;
+    pub(super) const ASK_MEASURED: u8 = 12;
     pub(super) const QUOTE: u8 = 17;
     pub(super) const WELCOME: u8 = 18;
     pub(super) const CHUNK: u8 = 19;
@@ -144,7 +146,7 @@ const fn extent(tag: u8) -> Option<Extent> {
         tag::AGAIN | tag::NO_PROOF => Extent::Whole(9),
         tag::HELLO => Extent::Upto(HELLO_BYTES_MAX),
         tag::QUOTE => Extent::Whole(74),
-        tag::ASK_PERIOD => Extent::Whole(65),
+        tag::ASK_PERIOD | tag::ASK_MEASURED => Extent::Whole(65),
         tag::WELCOME | tag::PERIOD => Extent::Whole(49),
         tag::CHUNK | tag::SAMPLE | tag::PROOF => Extent::Upto(SEALED_BYTES_MAX),
         tag::ERROR => Extent::Whole(14),

@@ -45,27 +45,36 @@ impl PeriodRequest {
     pub const fn all(offer: BodyId) -> Self {
         Self { offer, times: Time::ZERO..Time::from_millis(u64::MAX), chunks: 0..u64::MAX }
     }
-}
 
-impl Encode for PeriodRequest {
-    fn encode(&self, out: &mut Vec<u8>) {
-        out.push(tag::ASK_PERIOD);
+    /// Encodes the fields after the tag.
+    pub(super) fn encode_fields(&self, out: &mut Vec<u8>) {
         self.offer.encode(out);
         let Self { times, chunks, .. } = self;
         for number in [times.start.as_millis(), times.end.as_millis(), chunks.start, chunks.end] {
             out.extend_from_slice(&number.to_le_bytes());
         }
     }
-}
 
-impl Decode for PeriodRequest {
-    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        require_tag(tag::ASK_PERIOD, reader)?;
+    pub(super) fn decode_fields(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
             offer: BodyId::decode(reader)?,
             times: Time::decode(reader)?..Time::decode(reader)?,
             chunks: reader.u64()?..reader.u64()?,
         })
+    }
+}
+
+impl Encode for PeriodRequest {
+    fn encode(&self, out: &mut Vec<u8>) {
+        out.push(tag::ASK_PERIOD);
+        self.encode_fields(out);
+    }
+}
+
+impl Decode for PeriodRequest {
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        require_tag(tag::ASK_PERIOD, reader)?;
+        Self::decode_fields(reader)
     }
 }
 
@@ -83,6 +92,13 @@ impl Encode for PeriodQuote {
 impl Decode for PeriodQuote {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         require_tag(tag::PERIOD, reader)?;
+        Self::decode_fields(reader)
+    }
+}
+
+impl PeriodQuote {
+    /// Decodes the fields after the tag.
+    pub(super) fn decode_fields(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
             chunks: reader.u64()?..reader.u64()?,
             readings: reader.u64()?,

@@ -21,7 +21,7 @@ pub fn measured_times(readings: &[Reading]) -> Option<RangeInclusive<Time>> {
 pub struct PeriodChunks {
     /// Chunks that the buyer has after the purchase.
     pub delivered: Vec<Range<u64>>,
-    /// Those among them that the buyer pays for.
+    /// Delivered chunks that the buyer pays for.
     pub new: Vec<Range<u64>>,
     /// Chunks that the buyer lacks, and whose batches nobody proves.
     pub unproved: Vec<Range<u64>>,

@@ -116,13 +116,29 @@ impl Catalogue {
         self.next
     }
 
-    /// Quotes the first run of consecutive chunks that can have measurements in the period.
+    /// Quotes by the times of the batches, for buyers that select readings by those times.
     pub(super) fn quote(&self, request: &PeriodRequest) -> PeriodQuote {
+        self.quote_by(request, |chunk, first| first..=chunk.last)
+    }
+
+    /// Quotes by the times of the first and the last measurement in each chunk.
+    pub(super) fn quote_measured(&self, request: &PeriodRequest) -> PeriodQuote {
+        self.quote_by(request, |chunk, first| {
+            self.measured.get(&chunk.sequence).cloned().unwrap_or(first..=chunk.last)
+        })
+    }
+
+    /// Quotes the first run of consecutive chunks whose times overlap the period.
+    fn quote_by(
+        &self,
+        request: &PeriodRequest,
+        times_of: impl Fn(&ListedChunk, Time) -> RangeInclusive<Time>,
+    ) -> PeriodQuote {
         let PeriodRequest { times, chunks, .. } = request;
         let among = self.chunks.range(chunks.start..chunks.end.max(chunks.start));
         let mut among = among.map(|(sequence, (chunk, first))| {
-            let measured = self.times_of(chunk, *first);
-            (*measured.start() < times.end && *measured.end() >= times.start).then_some(*sequence)
+            let span = times_of(chunk, *first);
+            (*span.start() < times.end && *span.end() >= times.start).then_some(*sequence)
         });
         let Some(start) = among.find_map(|wanted| wanted) else { return PeriodQuote::default() };
         let chunks = start..among.map_while(|wanted| wanted).last().unwrap_or(start) + 1;
@@ -131,15 +147,10 @@ impl Catalogue {
         for (_, (chunk, first)) in self.chunks.range(chunks) {
             quote.readings += u64::from(chunk.readings);
             quote.ticks += u64::from(chunk.ticks);
-            let measured = self.times_of(chunk, *first);
-            quote.first = quote.first.min(*measured.start());
-            quote.last = quote.last.max(*measured.end());
+            let span = times_of(chunk, *first);
+            quote.first = quote.first.min(*span.start());
+            quote.last = quote.last.max(*span.end());
         }
         quote
-    }
-
-    /// The times of the first and the last measurement in a chunk.
-    fn times_of(&self, chunk: &ListedChunk, first: Time) -> RangeInclusive<Time> {
-        self.measured.get(&chunk.sequence).cloned().unwrap_or(first..=chunk.last)
     }
 }

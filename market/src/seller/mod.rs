@@ -185,6 +185,11 @@ impl Seller {
         self.catalogue.quote(request)
     }
 
+    /// As [`Self::quote_period`], by the times of the measurements instead of those of the batches.
+    pub(crate) fn quote_measured(&self, request: &PeriodRequest) -> PeriodQuote {
+        self.catalogue.quote_measured(request)
+    }
+
     /// Replaces the offer by its new state on the ledger, after an update or a halt.
     pub fn update_listing(&mut self, listing: Listing) {
         self.settings.listing = listing;

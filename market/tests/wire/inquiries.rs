@@ -6,8 +6,9 @@ use bytes::Bytes;
 use weft_core::{
     codec::{Decode, Encode},
     digest::BodyId,
+    time::Time,
 };
-use weft_market::frame::{Inquiry, InquiryAnswer, Splitter, Supply};
+use weft_market::frame::{Inquiry, InquiryAnswer, PeriodQuote, PeriodRequest, Splitter, Supply};
 
 fn check<T: Encode + Decode + PartialEq + Debug>(frame: &T, parts: &[&[u8]]) {
     let bytes = Bytes::from(parts.concat());
@@ -28,4 +29,22 @@ fn inquiries_keep_their_bytes() {
         check(&InquiryAnswer::Supply(supply), &[&[37, tag]]);
     }
     assert!(InquiryAnswer::from_bytes(&[37, 3]).is_err());
+}
+
+#[test]
+fn a_measured_period_keeps_its_bytes() {
+    let mut request = PeriodRequest::all(BodyId([7; 32]));
+    request.times = Time::from_millis(1)..Time::from_millis(2);
+    request.chunks = 3..4;
+    let fields = [1, 2, 3, 4].map(u64::to_le_bytes).concat();
+    check(&request, &[&[9], &[7; 32], &fields]);
+    check(&Inquiry::Measured(request), &[&[12], &[7; 32], &fields]);
+    let mut quote = PeriodQuote::default();
+    quote.chunks = 1..2;
+    quote.readings = 3;
+    quote.ticks = 4;
+    quote.first = Time::from_millis(5);
+    quote.last = Time::from_millis(6);
+    let fields = [1, 2, 3, 4, 5, 6].map(u64::to_le_bytes).concat();
+    check(&InquiryAnswer::Measured(quote), &[&[34], &fields]);
 }

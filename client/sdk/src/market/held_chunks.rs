@@ -5,7 +5,8 @@
 //! 0 again.
 //!
 //! Invariant: a file counts unless the seller gives the number of its newest chunk to other
-//! readings. Without an answer of the seller, it counts while the node has the batch of that chunk.
+//! readings. So it counts without an answer. Only for a seller that does not know the request, it
+//! counts while the node has the batch of that chunk.
 
 use std::{collections::BTreeSet, ops::Range, time::Duration};
 
@@ -13,8 +14,9 @@ use tokio::time::timeout;
 use weft_client::host::market::{HttpLedger, MarketError};
 use weft_core::market::objects::Listing;
 use weft_market::{
-    drive::{Dial, Ledger as _, TermsRequestError, request_period, request_quote},
-    frame::PeriodRequest,
+    buyer::EndReason,
+    drive::{Dial, Inquirer, Ledger as _, TermsRequestError, request_quote},
+    frame::{Code, PeriodRequest},
     purchase::measured_times,
 };
 
@@ -46,13 +48,19 @@ pub(super) async fn held_chunks(
         let Some(newest) = newest else { continue };
         let mut answer = None;
         if has_seller {
-            let asked = timeout(ANSWER_TIME, keeps_number(dial, listing, &newest)).await;
-            answer = asked.ok().and_then(Result::ok);
-            has_seller = answer.is_some();
+            answer = timeout(ANSWER_TIME, keeps_number(dial, listing, &newest)).await.ok();
         }
         let counts = match answer {
-            Some(counts) => counts,
-            None => ledger.data(newest.batch).await.map_err(MarketError::from)?.is_some(),
+            Some(Ok(counts)) => counts,
+            Some(Err(TermsRequestError::Refused(EndReason::Refused(refusal))))
+                if refusal.code == Code::Malformed =>
+            {
+                ledger.data(newest.batch).await.map_err(MarketError::from)?.is_some()
+            }
+            _ => {
+                has_seller = false;
+                true
+            }
         };
         if !counts {
             continue;
@@ -80,7 +88,7 @@ async fn keeps_number(
     }
     let mut request = PeriodRequest::all(listing.id);
     request.chunks = chunk.sequence..chunk.sequence.saturating_add(1);
-    let quote = request_period(dial, listing, request).await?;
+    let quote = Inquirer::new(listing.clone()).period(dial, request).await?;
     let times = chunk.readings.iter().map(|reading| reading.time);
     // An earlier seller states the times of the messages instead of those of the measurements.
     let has_times = times.clone().min().zip(times.max()) == Some((quote.first, quote.last))

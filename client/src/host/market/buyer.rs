@@ -7,7 +7,7 @@ use weft_core::{digest::BodyId, keys::Sign, market::objects::Listing, time::Time
 use weft_market::{
     drive::{
         ChannelSurvey, Dial, GroupCommitWriter, Inquirer, Ledger, TermsRequestError,
-        request_period, request_refund, retry_transient,
+        request_refund, retry_transient,
     },
     frame::{PeriodQuote, PeriodRequest, Supply},
     purchase::PeriodChunks,
@@ -137,7 +137,7 @@ impl MarketBuyer {
             } else {
                 let mut request = PeriodRequest::all(listing.id);
                 request.chunks = part.clone();
-                request_period(&*self.dial, listing, request).await?
+                Inquirer::new(listing.clone()).period(&*self.dial, request).await?
             };
             sum.readings = sum.readings.saturating_add(quote.readings);
             sum.ticks = sum.ticks.saturating_add(quote.ticks);
@@ -152,9 +152,10 @@ impl MarketBuyer {
         listing: &Listing,
         mut request: PeriodRequest,
     ) -> Result<Vec<PeriodQuote>, MarketError> {
+        let seller = Inquirer::new(listing.clone());
         let mut runs = Vec::new();
         while runs.len() <= RUNS_MAX {
-            let run = request_period(&*self.dial, listing, request.clone()).await?;
+            let run = seller.period(&*self.dial, request.clone()).await?;
             if run.chunks.is_empty() || run.chunks.start < request.chunks.start {
                 return Ok(runs);
             }

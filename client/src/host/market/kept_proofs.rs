@@ -3,7 +3,8 @@
 //! A kept proof has the signatures of its own epoch, and can be older than all history of the
 //! buyer's node. The node supplies only the handovers up to that epoch.
 //!
-//! Invariant: a proof counts only under the trusted committee or one of its verified successors.
+//! Invariant: a proof counts only under the trusted committee or one of its verified successors,
+//! and only for a commit below the node's history. A recovery ends the power of a committee.
 
 use tokio::sync::Mutex;
 use weft_core::{
@@ -17,8 +18,8 @@ use weft_core::{
 };
 use weft_market::drive::LedgerError;
 
-use super::ledger::{found_or_none, ledger_error};
-use crate::host::{ClientError, NodeClient, codes, network::TrustError};
+use super::ledger::{found_or_none, ledger_error, refused};
+use crate::host::{NodeClient, codes, network::TrustError};
 
 /// Verifies the proofs of sellers.
 #[derive(Default)]
@@ -63,40 +64,55 @@ impl KeptProofVerifier {
         let mut last = self.last.lock().await;
         let trust = match last.take() {
             Some((known, trust)) if known == epoch => trust,
-            _ => self.committee_of(node, epoch).await.map_err(ledger_error)?,
+            _ => self.committee_of(node, epoch).await?,
         };
         let proven = proof.verify(&trust, &HostVerifier).ok().map(|(proven, _)| proven);
         let Some(proven) = proven.filter(|it| it.outcome == Outcome::Applied) else {
             return Ok(None);
         };
         *last = Some((epoch, trust));
+        // Within its history, only the node decides whether a batch exists.
+        if proven.commit.0 >= node.lowest_commit().await.map_err(ledger_error)? {
+            return Ok(None);
+        }
         let body = &proof.linked.proof.body;
         Ok(body.payload.reading().map(|data| (proven.body, body.issuer, data.clone())))
     }
 
     /// The committee of `epoch`, or else the trusted one that is nearest to it.
-    async fn committee_of(&self, node: &NodeClient, epoch: u32) -> Result<Trust, ClientError> {
-        let Some(anchor) = &self.anchor else {
-            let mut trust = Trust::from(&node.genesis().await?);
-            match node.network_config(epoch).await {
-                Ok(shown) => shown.handover().into_iter().for_each(|it| trust.assume(it)),
-                Err(error) if error.is_transient() => return Err(error),
-                Err(_) => {}
-            }
-            return Ok(trust);
-        };
+    async fn committee_of(&self, node: &NodeClient, epoch: u32) -> Result<Trust, LedgerError> {
+        let Some(anchor) = &self.anchor else { return shown_committee(node, epoch).await };
         let mut trust = anchor.clone();
-        if epoch > anchor.config.number {
-            let mut newest = anchor.clone();
-            let followed = node.follow_handovers(&mut newest, |verified| {
-                if verified.config.number <= epoch {
-                    trust.assume(verified);
-                }
-            });
-            if let Err(TrustError::Client(error)) = followed.await {
-                return Err(error);
+        let mut newest = anchor.clone();
+        // Also for an early epoch, because a later recovery can have replaced the anchor.
+        let followed = node.follow_handovers(&mut newest, |verified| {
+            if verified.config.number <= epoch {
+                trust.assume(verified);
             }
+        });
+        match followed.await {
+            Ok(()) => Ok(trust),
+            // A node of protocol 1 has no epochs.
+            Err(TrustError::Client(error)) if epoch == 0 && !error.is_transient() => Ok(trust),
+            Err(TrustError::Client(error)) => Err(ledger_error(error)),
+            Err(error) => Err(refused("untrusted_committee", &error.to_string())),
         }
-        Ok(trust)
     }
+}
+
+/// The committee that the node shows for `epoch`, limited by each later recovery.
+async fn shown_committee(node: &NodeClient, epoch: u32) -> Result<Trust, LedgerError> {
+    let mut trust = Trust::from(&node.genesis().await.map_err(ledger_error)?);
+    let is_known = found_or_none(node.network_config(epoch).await)?.is_some();
+    let mut next = Some(if is_known { epoch } else { 0 });
+    while let Some(number) = next {
+        let Some(shown) = found_or_none(node.network_config(number).await)? else { break };
+        match shown.handover() {
+            Some(handover) if number <= epoch => trust.assume(handover),
+            Some(handover) if handover.signers.is_empty() => trust.recover(handover),
+            _ => {}
+        }
+        next = shown.next.filter(|later| *later > number);
+    }
+    Ok(trust)
 }

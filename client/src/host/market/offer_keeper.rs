@@ -233,7 +233,7 @@ impl OfferKeeper {
         if time_of_updates(ledger).await?.is_none() {
             return Ok(());
         }
-        let for_sale = self.service.port().quote(PeriodRequest::all(id)).await?;
+        let for_sale = self.service.port().quote_measured(PeriodRequest::all(id)).await?;
         if !for_sale.chunks.is_empty() {
             observed.since = Some(for_sale.first.as_millis());
         }

@@ -16,9 +16,10 @@ use weft_market::{
     buyer::EndReason,
     drive::{
         BuyerChannel, ChannelSettings, ChannelSurvey, Dial, Inquirer, Ledger, OpenError,
-        TermsRequestError, extend_channel, open_channel, request_terms, retry_transient,
+        TermsRequestError, extend_channel, open_channel, request_period, request_terms,
+        retry_transient,
     },
-    frame::{Code, Quote},
+    frame::{Code, PeriodRequest, Quote},
     purchase::{ChannelFunds, DepositPlan, DepositRule, LiveStart, StartRule},
     seal::BatchMismatch,
     store::BuyerRecords,
@@ -267,10 +268,12 @@ impl Renewal {
                 None => return Ok(false),
             },
             // The seller may have deleted the paid chunk.
-            EndReason::Silent { .. } if self.may_give_up => match self.quote().await {
-                Ok(quote) if quote.first > lacking => self.skip_to(id, quote.first).await?,
-                _ => return Ok(false),
-            },
+            EndReason::Silent { .. } if self.may_give_up => {
+                match self.first_for_sale(lacking, !counter.unkeyed.is_empty()).await {
+                    Ok(first) if first > lacking => self.skip_to(id, first).await?,
+                    _ => return Ok(false),
+                }
+            }
             EndReason::ChainUsed | EndReason::DepositUsed => self.used_up.push(id),
             EndReason::Settled => {}
             EndReason::Refused(refusal) => match refusal.code {
@@ -300,6 +303,19 @@ impl Renewal {
             _ => return Ok(false),
         }
         Ok(true)
+    }
+
+    /// The first chunk at or after `from` that the seller has not deleted. An erased chunk among
+    /// kept ones matters only if it `is_paid`, because a session passes over the others.
+    async fn first_for_sale(&self, from: u64, is_paid: bool) -> Result<u64, MarketError> {
+        let quote = self.quote().await?;
+        if !is_paid || !(quote.first..quote.next).contains(&from) {
+            return Ok(quote.first.max(from));
+        }
+        let mut request = PeriodRequest::all(self.listing.id);
+        request.chunks = from..quote.next;
+        let run = request_period(&*self.dial, &self.listing, request).await?.chunks;
+        Ok(if run.is_empty() { quote.next } else { run.start })
     }
 
     async fn skip_to(&self, channel: BodyId, to: u64) -> Result<(), MarketError> {

@@ -51,7 +51,7 @@ pub struct SaleStart {
     pub sealed_until: Option<Time>,
     /// Other listed offers of this account and stream, which this sale does not serve.
     pub other_offers: Vec<BodyId>,
-    /// Warnings for the operator: payments that have lapsed, and channels that stay open.
+    /// Warnings for the operator: lapsed payments, open channels, and readings sold again.
     pub warnings: Vec<String>,
     /// The chunks of another copy above all stored ones, also if an earlier start has found them.
     #[doc(hidden)]
@@ -121,6 +121,9 @@ pub(super) async fn find_start(
     let is_same_sale = repeats_readings
         || known.is_some()
         || listed.iter().any(|listing| listing.offer.endpoint == offer.endpoint);
+    // A crash and a restore from an older copy look the same here, so the sale must start.
+    let may_repeat = repeats_readings && known.is_some() && newest.is_empty() && unknown > 0;
+    let warnings = Vec::from_iter(may_repeat.then(|| describe_possible_repeat(stream)));
     let has_lost = is_same_sale && !newest.is_empty();
     if has_lost {
         lost.extend(newest);
@@ -137,7 +140,7 @@ pub(super) async fn find_start(
     .await?;
     let sealed_until = lost.until();
     let is_certain = found.is_current;
-    Ok(SaleStart { next, gaps, sealed_until, lost, is_certain, ..SaleStart::default() })
+    Ok(SaleStart { next, gaps, sealed_until, warnings, lost, is_certain, ..SaleStart::default() })
 }
 
 /// The records that decide where a sale continues.
@@ -184,6 +187,16 @@ fn describe_unknown_sale(Listing { id, .. }: &Listing) -> MarketError {
          an archive node, or run `weft market end {id}` to sell all readings anew"
     );
     MarketError::Terms { what: "directory", rule }
+}
+
+/// The warning for a directory that cannot learn whether a newer copy has sold further readings.
+fn describe_possible_repeat(stream: &str) -> String {
+    format!(
+        "if this directory was restored from an older copy, customers can pay again for the \
+         readings of {stream} since that copy, because the node does not show what was sold; in \
+         that case stop the seller now, and use the newest directory, or restore the copy again \
+         and start at an archive node; after a crash without a restore, no action is needed"
+    )
 }
 
 /// Records that no other copy of the store has used the present sequences of the account. Claims

@@ -113,7 +113,7 @@ impl StreamSale {
             return Err(describe_ended(settle_channels(&*ledger, &records, None).await?));
         };
         put_listing_state(&records, ListingState::Until(listing.offer.expiry)).await?;
-        start.warnings = settle_channels(&*ledger, &records, Some(listing.id)).await?;
+        start.warnings.extend(settle_channels(&*ledger, &records, Some(listing.id)).await?);
         let observations = match wanted.details.describes_readings {
             true => Some(Arc::new(Observations::open(&wanted, &records, secret.clone()).await?)),
             false => None,

@@ -186,6 +186,10 @@ impl SellerActor {
                 // The caller may have dropped its future.
                 let _ = result.send(self.seller.quote_period(&request));
             }
+            TaskEvent::MeasuredPeriod(request, result) => {
+                // The caller may have dropped its future.
+                let _ = result.send(self.seller.quote_measured(&request));
+            }
             TaskEvent::Supply(result) => {
                 // The caller may have dropped its future.
                 let _ = result.send(self.supply.supply());

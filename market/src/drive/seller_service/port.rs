@@ -112,7 +112,7 @@ impl SellerPort {
         })
     }
 
-    /// The chunks for sale with readings in a period.
+    /// The chunks for sale with readings in a period, by the times of their batches.
     pub async fn quote(&self, request: PeriodRequest) -> Result<PeriodQuote, SellerServiceError> {
         let (sender, quote) = oneshot::channel();
         // After an error, the sender is dropped.
@@ -120,10 +120,25 @@ impl SellerPort {
         quote.await.map_err(|_| SellerServiceError::Closed)
     }
 
+    /// As [`Self::quote`], by the times of the measurements.
+    #[doc(hidden)]
+    pub async fn quote_measured(
+        &self,
+        request: PeriodRequest,
+    ) -> Result<PeriodQuote, SellerServiceError> {
+        let (sender, quote) = oneshot::channel();
+        // After an error, the sender is dropped.
+        let _ = self.events.send(TaskEvent::MeasuredPeriod(request, sender)).await;
+        quote.await.map_err(|_| SellerServiceError::Closed)
+    }
+
     /// `None` if the seller cannot answer at present.
     pub(super) async fn answer(&self, inquiry: Inquiry) -> Option<InquiryAnswer> {
         match inquiry {
             Inquiry::Proof { chunk, .. } => self.proofs.answer(chunk).await,
+            Inquiry::Measured(request) => {
+                self.quote_measured(request).await.ok().map(InquiryAnswer::Measured)
+            }
             Inquiry::Supply(_) => {
                 let (sender, supply) = oneshot::channel();
                 self.events.send(TaskEvent::Supply(sender)).await.ok()?;

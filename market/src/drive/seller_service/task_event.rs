@@ -26,6 +26,8 @@ pub(super) enum TaskEvent {
     },
     /// Request for the chunks of a period.
     Period(PeriodRequest, oneshot::Sender<PeriodQuote>),
+    /// Request for a period by the times of its measurements.
+    MeasuredPeriod(PeriodRequest, oneshot::Sender<PeriodQuote>),
     /// Request for the supply.
     Supply(oneshot::Sender<Supply>),
     /// Input for the state machine.
