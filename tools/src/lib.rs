@@ -82,16 +82,26 @@ fn run_process(commit: &str) -> ExitCode {
     program::run_on_threads(
         Cli::from_process(commit),
         |cli: &Cli| cli.json,
-        worker_threads,
+        configure_threads,
         command,
     )
 }
 
-/// A node on at most two cores gets one worker thread: the checks and the machine need the other
-/// core, and a second worker only adds context switches.
-fn worker_threads(cli: &Cli) -> Option<usize> {
+fn configure_threads(cli: &Cli, runtime: &mut tokio::runtime::Builder) {
     let has_few_cores = || thread::available_parallelism().is_ok_and(|cores| cores.get() <= 2);
-    (matches!(cli.command, Command::Node(_)) && has_few_cores()).then_some(1)
+    match cli.command {
+        // The checks and the machine need the other core, and a second worker only adds context
+        // switches.
+        Command::Node(_) if has_few_cores() => {
+            runtime.worker_threads(1);
+        }
+        // Tasks visit all idle threads in turn, so the threads of one burst would stay for ever,
+        // each with the memory that it has freed.
+        Command::Up(_) => {
+            runtime.thread_keep_alive(std::time::Duration::from_millis(100));
+        }
+        _ => {}
+    }
 }
 
 async fn run(command: Command, output: Output) -> Result<(), Failure> {

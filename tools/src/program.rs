@@ -12,6 +12,7 @@ use std::{
 };
 
 use clap::Parser;
+use tokio::runtime::Builder;
 use weft_sdk::{argument, key_source};
 
 use crate::{failure::Failure, output::Output};
@@ -30,14 +31,14 @@ pub fn run<A: Parser>(
     is_json: impl FnOnce(&A) -> bool,
     command: impl AsyncFnOnce(A, Output) -> Result<(), Failure>,
 ) -> ExitCode {
-    run_on_threads(A::try_parse(), is_json, |_| None, command)
+    run_on_threads(A::try_parse(), is_json, |_, _| {}, command)
 }
 
-/// Like [`run`]. `threads` returns the number of worker threads, or `None` for one per core.
+/// Like [`run`]. `threads` can change the threads of the runtime.
 pub(crate) fn run_on_threads<A>(
     parsed: Result<A, clap::Error>,
     is_json: impl FnOnce(&A) -> bool,
-    threads: impl FnOnce(&A) -> Option<usize>,
+    threads: impl FnOnce(&A, &mut Builder),
     command: impl AsyncFnOnce(A, Output) -> Result<(), Failure>,
 ) -> ExitCode {
     let args = match parsed {
@@ -53,7 +54,9 @@ pub(crate) fn run_on_threads<A>(
     };
     argument::use_flags();
     let is_json = is_json(&args);
-    match block_on(threads(&args), command(args, Output::new(is_json).select())) {
+    let mut runtime = Builder::new_multi_thread();
+    threads(&args, &mut runtime);
+    match block_on(runtime, command(args, Output::new(is_json).select())) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => Failure(key_source::explain(failure.0)).report(is_json),
     }
@@ -68,13 +71,9 @@ fn expected_form(cause: &(dyn Error + 'static)) -> Option<&'static str> {
 }
 
 fn block_on(
-    threads: Option<usize>,
+    mut builder: Builder,
     command: impl Future<Output = Result<(), Failure>>,
 ) -> Result<(), Failure> {
-    let mut builder = tokio::runtime::Builder::new_multi_thread();
-    if let Some(threads) = threads {
-        builder.worker_threads(threads);
-    }
     let runtime = builder.enable_all().build();
     let runtime =
         runtime.map_err(|error| Failure::failed(format!("cannot start threads: {error}")))?;
