@@ -69,7 +69,7 @@ class Site:
         def is_settled() -> bool:
             finality = self.call("GET", "/v1/status")["finality"]
             is_on_time = abs(finality["time"] / 1000 - clock.now()) < CLOCK_TOLERANCE
-            return is_on_time and finality["committed"] > newest
+            return bool(is_on_time and finality["committed"] > newest)
 
         poll(f"a commit at {self.weft.folder.name}", is_settled, PATIENCE)
 
