@@ -14,7 +14,7 @@ const TEST: &str = "python3 -m unittest discover --start-directory testing/guide
 
 /// Pages of the step `guides`: about a minute together on two cores.
 const SHORT_PAGES: &[&str] =
-    &["first-five-minutes", "from-blocks-to-the-tangle", "secure-a-smart-home"];
+    &["first-five-minutes", "from-blocks-to-the-tangle", "run-a-site", "secure-a-smart-home"];
 
 /// Programs that the script and the short pages use.
 const PROGRAMS: [&str; 4] = ["python3", "bash", "curl", "jq"];
