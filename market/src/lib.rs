@@ -7,7 +7,7 @@
 //!  ledger    ledger facts for buyer and seller                             (no I/O)
 //!  seller    one stream, many sessions: `handle(now, Input, &mut Out)`     (no I/O, no clock)
 //!  buyer     one channel, one session at a time: the same interface        (no I/O, no clock)
-//!  purchase  rules for deposits, starts and periods                        (no I/O)
+//!  purchase  one offer, many channels: budget, periods, gaps and refunds   (no I/O, no clock)
 //!  store     durable records                                               (disk)
 //!  drive     runs the state machines over network, disk and ledger         (all I/O)
 //!  access    private streams of a gateway, with access receipts            (see its modules)
@@ -19,7 +19,7 @@
 //! cannot revoke a sent frame. Section "Maximum losses" of docs/spec/market.md states what each
 //! side can lose.
 //!
-//! A build for WebAssembly has the buyer with its frames and checks, for the TypeScript client.
+//! A build for WebAssembly has the buyer and the purchase machine, for the TypeScript client.
 //!
 //! Left out on purpose: the ledger's rules for channels (`weft-core`), and access to a ledger
 //! (`weft-client`).
@@ -36,7 +36,6 @@ pub mod fuzz;
 pub mod hello;
 pub mod ledger;
 mod paid_chunk;
-#[cfg(not(target_family = "wasm"))]
 #[doc(hidden)]
 pub mod purchase;
 pub mod seal;

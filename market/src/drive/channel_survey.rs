@@ -21,7 +21,7 @@ use super::{
     retry::{post_sealed, retry_transient},
 };
 use crate::{
-    ledger::{covers, worth},
+    purchase::ChannelRecord,
     store::{BuyerRecords, StoredChannel},
 };
 
@@ -96,8 +96,9 @@ impl ChannelSurvey {
 
     /// Removes and returns the newest channel that can continue and is not among `used_up`.
     pub fn take_resumable(&mut self, used_up: &[BodyId]) -> Option<BuyerChannel> {
-        let is_resumable =
-            |open: &BuyerChannel| open.can_continue() && !used_up.contains(&open.channel.id);
+        let is_resumable = |open: &BuyerChannel| {
+            open.record().can_continue() && !used_up.contains(&open.channel.id)
+        };
         Some(self.open.remove(self.open.iter().rposition(is_resumable)?))
     }
 
@@ -111,19 +112,16 @@ impl ChannelSurvey {
 impl BuyerChannel {
     /// Amount paid so far, by this store or by a newer copy of it.
     pub fn amount_spent(&self) -> Amount {
-        worth(&self.channel, self.counter.paid.max(self.channel.claimed))
+        self.record().funds().spent
     }
 
     /// Amount that the channel can pay in total.
     pub fn capacity(&self) -> Amount {
-        worth(&self.channel, self.channel.terms.length).min(self.channel.terms.deposit)
+        self.record().funds().capacity
     }
 
-    /// Whether the channel can pay another tick, or waits for the key of a paid chunk.
-    fn can_continue(&self) -> bool {
-        let next = self.counter.paid.saturating_add(1);
-        let can_pay = next <= self.channel.terms.length && covers(&self.channel, next);
-        can_pay || !self.counter.unkeyed.is_empty()
+    fn record(&self) -> ChannelRecord {
+        ChannelRecord::new(&self.channel, self.counter.clone(), 0)
     }
 }
 

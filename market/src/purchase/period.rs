@@ -1,8 +1,82 @@
-//! Periods: the times at which readings were measured, and the chunks that a buyer can get.
+//! Periods: the times of measurements, the price of a period, and the check of its delivery.
 
-use core::ops::{Range, RangeInclusive};
+use std::{
+    collections::BTreeSet,
+    ops::{Range, RangeInclusive},
+};
 
-use weft_core::{market::batch::Reading, time::Time};
+use weft_core::{digest::BodyId, market::batch::Reading, time::Time, units::Amount};
+
+use super::{
+    End,
+    facts::{ALL_TIMES, Decision, Facts},
+};
+use crate::frame::PeriodQuote;
+
+/// Maximum number of runs of chunks in a period. Each one takes a request.
+pub const RUNS_MAX: usize = 256;
+
+/// Maximum number of readings in a period, which clients sort in memory.
+pub const PERIOD_READINGS_MAX: u64 = 2_000_000;
+
+/// The price of the readings in a period, as the seller states it. A purchase pays no more.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PeriodCost {
+    /// The chunks with readings in the period, ascending.
+    pub chunks: Vec<Range<u64>>,
+    /// Number of readings in these chunks.
+    pub readings: u64,
+    /// Number of those readings that are not bought yet.
+    pub new_readings: u64,
+    /// Further readings of the period, whose batches nobody proves.
+    pub pruned_readings: u64,
+    /// Time of the latest of those readings.
+    pub pruned_until: Time,
+    /// Price of the new readings.
+    pub price: Amount,
+    /// Amount spent on the offer so far.
+    pub spent: Amount,
+}
+
+impl PeriodCost {
+    /// The lowest limit that buys the period.
+    pub const fn limit(&self) -> Amount {
+        Amount(self.spent.0.saturating_add(self.price.0))
+    }
+}
+
+/// Whether `limit` covers a period with this `price`. A period that is bought needs no limit.
+pub const fn is_affordable(price: Amount, spent: Amount, limit: Amount) -> bool {
+    price.0 == 0 || spent.0.saturating_add(price.0) <= limit.0
+}
+
+/// Count of the kept readings of a period. A crash or a new offer can leave a chunk kept twice.
+pub struct PeriodTally {
+    chunks: Vec<Range<u64>>,
+    missing: u64,
+    seen: BTreeSet<BodyId>,
+}
+
+impl PeriodTally {
+    /// Starts with the `chunks` and the `readings` of a quote.
+    pub const fn new(chunks: Vec<Range<u64>>, readings: u64) -> Self {
+        Self { chunks, missing: readings, seen: BTreeSet::new() }
+    }
+
+    /// Counts a kept chunk. Returns false for a repetition, which must not be exported.
+    pub fn admit(&mut self, sequence: u64, batch: BodyId, readings: u64) -> bool {
+        let is_new = self.seen.insert(batch);
+        if is_new && self.chunks.iter().any(|run| run.contains(&sequence)) {
+            self.missing = self.missing.saturating_sub(readings);
+        }
+        is_new
+    }
+
+    /// Number of quoted readings that no admitted chunk has.
+    pub const fn missing(&self) -> u64 {
+        self.missing
+    }
+}
 
 /// The times of the first and the last measurement in `readings`. A SenML pack and line protocol
 /// have their own times, so the time at which such a message arrived does not count.
@@ -47,6 +121,58 @@ impl PeriodChunks {
         }
         chunks
     }
+}
+
+/// Finds the price of the readings at `times`.
+pub(super) fn quote(facts: &Facts, times: &Range<Time>) -> Decision<End> {
+    let records = facts.survey()?;
+    let runs = find_runs(facts, times)?;
+    let ranges = Vec::from_iter(runs.iter().map(|run| run.chunks.clone()));
+    let unbought = Vec::from_iter(ranges.iter().flat_map(|run| records.bought.absent(run.clone())));
+    let provable = unbought.first().map_or(Ok(0), |first| facts.provable(first.start))?;
+    let chunks = PeriodChunks::divide(&ranges, &unbought, provable);
+    let new = sum_parts(facts, &runs, &chunks.new)?;
+    let unproved = sum_parts(facts, &runs, &chunks.unproved)?;
+    let stated = runs.iter().map(|run| run.readings).fold(0, u64::saturating_add);
+    Ok(End::Quoted(PeriodCost {
+        chunks: chunks.delivered,
+        readings: stated.saturating_sub(unproved.readings),
+        new_readings: new.readings,
+        pruned_readings: unproved.readings,
+        pruned_until: unproved.last,
+        price: Amount(facts.price()?.0.saturating_mul(new.ticks)),
+        spent: records.spent(),
+    }))
+}
+
+/// Readings out of time order give several runs of chunks, between which nothing is bought.
+fn find_runs<'a>(facts: &'a Facts, times: &Range<Time>) -> Decision<Vec<&'a PeriodQuote>> {
+    let mut runs = Vec::new();
+    let mut from = 0;
+    while runs.len() <= RUNS_MAX {
+        let run = facts.run(times.clone(), from..u64::MAX)?;
+        if run.chunks.is_empty() || run.chunks.start < from {
+            return Ok(runs);
+        }
+        from = run.chunks.end;
+        runs.push(run);
+    }
+    Err(End::Scattered.into())
+}
+
+/// Readings, ticks and latest time of all `parts` of the quoted `runs`.
+fn sum_parts(facts: &Facts, runs: &[&PeriodQuote], parts: &[Range<u64>]) -> Decision<PeriodQuote> {
+    let mut sum = PeriodQuote::default();
+    for part in parts {
+        let quote = match runs.iter().find(|run| run.chunks == *part) {
+            Some(run) => *run,
+            None => facts.run(ALL_TIMES, part.clone())?,
+        };
+        sum.readings = sum.readings.saturating_add(quote.readings);
+        sum.ticks = sum.ticks.saturating_add(quote.ticks);
+        sum.last = sum.last.max(quote.last);
+    }
+    Ok(sum)
 }
 
 fn push_range(ranges: &mut Vec<Range<u64>>, range: Range<u64>) {

@@ -30,7 +30,7 @@ use super::{
     Store, StoreError, Table, WriteBatch,
     buyer_position::{range_key, start_range},
 };
-use crate::buyer::Counter;
+use crate::{buyer::Counter, purchase::Settled};
 
 /// Prefix of the keys of found channels.
 const FOUND: &[u8] = b"found";
@@ -183,6 +183,19 @@ impl BuyerRecords {
         Counter::from_bytes(&found.ok_or_else(invalid)?).map_err(|_| invalid())
     }
 
+    /// Writes the payments of a channel, for a driver without a writer of its own.
+    #[doc(hidden)]
+    pub fn put_counter(
+        &self,
+        channel: &BodyId,
+        counter: &Counter,
+        released: u32,
+    ) -> Result<(), StoreError> {
+        let mut batch = progress(channel, counter);
+        put_released(&mut batch, channel, released);
+        self.store.write(&batch)
+    }
+
     /// Reads the value of [`Buyer::released`](crate::buyer::Buyer::released) for a channel.
     pub fn released(&self, channel: &BodyId) -> Result<u32, StoreError> {
         let found = self.store.read(Table::Single, &released_key(channel))?;
@@ -201,8 +214,18 @@ impl BuyerRecords {
 
     /// Deletes a settled or rejected channel, but keeps its amount spent and its range of chunks.
     pub fn forget(&self, purchase: &Purchase) -> Result<(), StoreError> {
+        self.forget_claimed(purchase, None)
+    }
+
+    /// As [`Self::forget`], for a channel that paid out `claimed` ticks, if that is known.
+    #[doc(hidden)]
+    pub fn forget_claimed(
+        &self,
+        purchase: &Purchase,
+        claimed: Option<u32>,
+    ) -> Result<(), StoreError> {
         let channel = StoredChannel::of(purchase.clone());
-        channel.map_or(Ok(()), |channel| self.settle(&channel, None, false))
+        channel.map_or(Ok(()), |channel| self.settle(&channel, claimed, false))
     }
 
     /// Deletes a channel that never opened. The position stays as it was.
@@ -217,9 +240,7 @@ impl BuyerRecords {
         self.store.write(&batch)
     }
 
-    /// As [`Self::forget`], for a channel that paid out `claimed` ticks, if that is known. A newer
-    /// copy of this store paid the ticks that the counter lacks. `is_per_chunk`: each of them
-    /// bought one chunk.
+    /// As [`Self::forget`], by the rule of [`Settled::of`].
     pub(crate) fn settle(
         &self,
         channel: &StoredChannel,
@@ -227,25 +248,10 @@ impl BuyerRecords {
         is_per_chunk: bool,
     ) -> Result<(), StoreError> {
         let StoredChannel { id, terms, .. } = channel;
-        let mut counter = self.counter(id)?;
-        let keyed = counter.keyed();
-        // An unclaimed payment without a key has cost nothing, so its chunk is bought again.
-        if claimed.is_some_and(|claimed| claimed <= keyed)
-            && u64::from(keyed) + counter.exposed() == u64::from(counter.paid)
-        {
-            counter = Counter { paid: keyed, ..Counter::starting_at(counter.lacking()) };
-        }
-        let lacking = counter.lacking();
-        let claimed = claimed.unwrap_or(0);
-        let unknown_ticks = claimed.saturating_sub(counter.paid);
-        counter.paid += unknown_ticks;
-        if is_per_chunk {
-            counter.next = counter.next.saturating_add(unknown_ticks.into());
-        }
-        let is_outdated = unknown_ticks > 0 && !is_per_chunk;
-        let mut batch = self.close_range(channel, &counter, lacking, is_outdated)?;
+        let settled = Settled::of(&self.counter(id)?, self.released(id)?, claimed, is_per_chunk);
+        let mut batch = self.close_range(channel, &settled)?;
         let Amount(before) = self.spent(&terms.offer)?;
-        let spent = before.saturating_add(terms.price.0.saturating_mul(counter.paid.into()));
+        let spent = before.saturating_add(terms.price.0.saturating_mul(settled.ticks.into()));
         batch.put(Table::Spent, terms.offer.as_bytes(), Amount(spent).to_bytes());
         batch.remove(Table::Purchase, id.as_bytes());
         batch.remove(Table::Single, &found_key(id));

@@ -12,10 +12,13 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use weft_core::{codec::Reader, digest::BodyId};
+use weft_core::{codec::Reader, digest::BodyId, market::objects::Channel};
 
 use super::{BuyerRecords, StoreError, StoredChannel, Table, WriteBatch, progress};
-use crate::buyer::Counter;
+use crate::{
+    buyer::Counter,
+    purchase::{Change, ChannelRecord, ChunkSet, LiveStart, Records, Settled, skip_chunks},
+};
 
 /// Place at which a purchase continues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,16 +33,60 @@ pub struct Position {
 }
 
 impl BuyerRecords {
+    /// Reads the records of `offer` for the purchase machine. `open` are its stored channels as the
+    /// ledger has them, the newest last.
+    #[doc(hidden)]
+    pub fn view(&self, offer: &BodyId, open: &[Channel]) -> Result<Records, StoreError> {
+        let mut channels = Vec::new();
+        for channel in open {
+            let counter = self.counter(&channel.id)?;
+            channels.push(ChannelRecord::new(channel, counter, self.released(&channel.id)?));
+        }
+        let position = self.position(offer)?;
+        let kept = self.kept_position(offer)?;
+        Ok(Records {
+            settled: self.spent(offer)?,
+            channels,
+            bought: self.bought(offer)?,
+            position: position.map(|position| position.next),
+            is_outdated: position.is_some_and(|position| position.is_outdated),
+            interrupted: kept.map(|kept| kept.map_or(LiveStart::Next, LiveStart::At)),
+            gaps: self.gaps(offer)?,
+        })
+    }
+
+    /// Writes a change of the purchase machine.
+    #[doc(hidden)]
+    pub fn apply(&self, offer: &BodyId, change: Change) -> Result<(), StoreError> {
+        match change {
+            Change::Skip { channel, to } => self.skip_to(offer, &channel, to),
+            Change::Move { channel, first, is_live } => {
+                let has_moved = self.move_to(offer, &channel, first)?;
+                if has_moved && is_live { self.forget_position(offer) } else { Ok(()) }
+            }
+            Change::KeepPosition => self.keep_position(offer),
+        }
+    }
+
+    /// The chunks that an ended `offer` leaves missing: its gaps, and paid chunks without keys.
+    #[doc(hidden)]
+    pub fn missing(&self, offer: &BodyId) -> Result<ChunkSet, StoreError> {
+        let mut missing = ChunkSet::from_iter(self.gaps(offer)?);
+        for channel in self.channels_of(offer)? {
+            let counter = self.counter(&channel.id)?;
+            missing.insert(counter.lacking()..counter.next);
+        }
+        Ok(missing)
+    }
+
     /// The first chunk of `offer`, at or after `from`, that no open or settled channel has bought.
     pub fn first_unbought(&self, offer: &BodyId, from: u64) -> Result<u64, StoreError> {
-        let skip =
-            |next: u64, range: &Range<u64>| if range.contains(&next) { range.end } else { next };
-        Ok(self.bought(offer)?.iter().fold(from, skip))
+        Ok(self.bought(offer)?.first_absent(from))
     }
 
     /// The first bought chunk of `offer` after the unbought chunk `from`.
     pub fn next_bought(&self, offer: &BodyId, from: u64) -> Result<Option<u64>, StoreError> {
-        Ok(self.bought(offer)?.iter().map(|range| range.start).find(|start| *start > from))
+        Ok(self.bought(offer)?.ranges().iter().map(|range| range.start).find(|start| *start > from))
     }
 
     /// Reads the position in `offer`; `None` before its first channel.
@@ -63,9 +110,7 @@ impl BuyerRecords {
     /// session may use the channel meanwhile.
     pub fn skip_to(&self, offer: &BodyId, channel: &BodyId, to: u64) -> Result<(), StoreError> {
         let mut counter = self.counter(channel)?;
-        let gap = counter.lacking()..to;
-        counter.unkeyed.retain(|paid| paid.sequence >= to);
-        counter.next = counter.next.max(to);
+        let gap = skip_chunks(&mut counter, to);
         let mut batch = progress(channel, &counter);
         put_gap(&mut batch, offer, &gap);
         self.store().write(&batch)
@@ -124,13 +169,7 @@ impl BuyerRecords {
         offer: &BodyId,
         chunks: Range<u64>,
     ) -> Result<Vec<Range<u64>>, StoreError> {
-        let mut parts = Vec::new();
-        let mut next = chunks.start;
-        for bought in self.bought(offer)?.into_iter().chain(Some(chunks.end..chunks.end)) {
-            parts.extend(Some(next..bought.start.min(chunks.end)).filter(|part| !part.is_empty()));
-            next = next.max(bought.end);
-        }
-        Ok(parts)
+        Ok(self.bought(offer)?.absent(chunks))
     }
 
     /// Reads the gaps of `offer` that are not reported yet, ascending.
@@ -148,23 +187,22 @@ impl BuyerRecords {
         self.store().write(&batch)
     }
 
-    /// Creates the writes that keep the chunks of a settled channel, which lacks those from
-    /// `lacking` on. Adjacent ranges become one, so their number does not grow with the channels.
+    /// Creates the writes that keep the chunks of a settled channel. Adjacent ranges become one, so
+    /// their number does not grow with the channels.
     pub(super) fn close_range(
         &self,
         channel: &StoredChannel,
-        counter: &Counter,
-        lacking: u64,
-        is_outdated: bool,
+        settled: &Settled,
     ) -> Result<WriteBatch, StoreError> {
         let offer = &channel.terms.offer;
+        let counter = Counter { paid: settled.ticks, ..Counter::starting_at(settled.gap.end) };
         let mut batch = WriteBatch::default();
-        put_gap(&mut batch, offer, &(lacking..counter.next));
+        put_gap(&mut batch, offer, &settled.gap);
         let is_outdated =
-            is_outdated || self.settled_position(offer)? == Some((counter.next, true));
+            settled.is_outdated || self.settled_position(offer)? == Some((counter.next, true));
         let position = [&counter.next.to_le_bytes()[..], &[is_outdated.into()]].concat();
         batch.put(Table::Single, &position_key(offer), position);
-        let mut chunks = self.range_of(channel, counter)?;
+        let mut chunks = self.range_of(channel, &counter)?;
         let open = self.channels_of(offer)?;
         for (key, value) in self.records_below(Table::Spent, offer.as_bytes())? {
             let other = decode_range(&value)?;
@@ -178,11 +216,9 @@ impl BuyerRecords {
         Ok(batch)
     }
 
-    /// The ranges of chunks that are bought, held or given up, by their starts.
-    fn bought(&self, offer: &BodyId) -> Result<Vec<Range<u64>>, StoreError> {
-        let mut ranges = [&self.paid(offer)?[..], &self.held[..]].concat();
-        ranges.sort_by_key(|range| range.start);
-        Ok(ranges)
+    /// The chunks that are bought, held or given up.
+    fn bought(&self, offer: &BodyId) -> Result<ChunkSet, StoreError> {
+        Ok(self.held.iter().cloned().chain(self.paid(offer)?).collect())
     }
 
     /// The ranges of chunks that the channels of `offer` have bought or given up.

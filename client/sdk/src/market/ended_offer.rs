@@ -10,12 +10,11 @@ use crate::{Error, Notes, argument::FIRST_CHUNK};
 /// The failure of a purchase whose `offer` is not listed. Reports its position and its last gaps.
 pub(super) fn describe_ended_offer(records: &BuyerRecords, offer: BodyId, notes: Notes) -> Error {
     let failure = Error::from(MarketError::NoOffer);
-    let (Ok(Some(position)), Ok(mut gaps)) = (records.position(&offer), records.gaps(&offer))
+    let (Ok(Some(position)), Ok(missing)) = (records.position(&offer), records.missing(&offer))
     else {
         return failure;
     };
-    gaps.extend(Some(position.lacking..position.next).filter(|gap| !gap.is_empty()));
-    for gap in &gaps {
+    for gap in missing.ranges() {
         report_gap(notes, gap, "the offer has ended before they were recorded as received");
     }
     let next = position.next;

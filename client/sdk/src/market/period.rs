@@ -1,6 +1,6 @@
 //! Purchase of a period, and refunds: states the price, buys within it, and returns the deposit.
 
-use std::{collections::HashSet, ops::Range, time::Duration};
+use std::{ops::Range, time::Duration};
 
 use tokio::time::{sleep, timeout};
 use weft_client::host::{
@@ -13,11 +13,13 @@ use weft_core::{
     market::{batch::Reading, objects::Listing},
     time::{Span, Time},
     tx::{ChannelWithdraw, Payload},
+    units::Amount,
 };
 use weft_market::{
     buyer::EndReason,
     drive::{Ledger as _, TermsRequestError},
     frame::{Code, Refusal, Supply},
+    purchase::{PERIOD_READINGS_MAX, PeriodTally, is_affordable},
 };
 use weft_text::format::grouped;
 
@@ -32,9 +34,6 @@ use crate::{
     Error, ErrorKind, Notes,
     argument::{FIRST_CHUNK, MAX_SPEND, NODES, SINCE, UNTIL},
 };
-
-/// Maximum number of readings in a period, which are sorted in memory.
-const READINGS_MAX: u64 = 2_000_000;
 
 /// Time in which a seller sends the keys of paid chunks before a refund.
 const KEYS_TIME: Duration = Duration::from_secs(20);
@@ -142,9 +141,9 @@ impl OfferBuyer {
         price: PeriodPrice,
         budget: Budget,
     ) -> Result<Vec<KeptReading>, Error> {
-        if price.readings > READINGS_MAX {
-            return Err(Error::usage(format!("the period has more than {READINGS_MAX} readings"))
-                .next(format!("split it with {SINCE} and {UNTIL}")));
+        if price.readings > PERIOD_READINGS_MAX {
+            let cause = format!("the period has more than {PERIOD_READINGS_MAX} readings");
+            return Err(Error::usage(cause).next(format!("split it with {SINCE} and {UNTIL}")));
         }
         require_proofs(&price)?;
         require_limit(&price, &budget)?;
@@ -187,15 +186,11 @@ impl OfferBuyer {
                 return Err(Error::new(ErrorKind::Refused, cause).next("repeat it for a new price"));
             }
         }
-        let mut found = 0;
-        let mut seen = HashSet::new();
+        let mut tally = PeriodTally::new(price.chunks.clone(), price.readings);
         for file in own.of_other_offers().into_iter().chain([own]) {
             file.read(|BoughtChunk { sequence: chunk, batch, readings }| {
-                if !seen.insert(batch) {
+                if !tally.admit(chunk, batch, readings.len() as u64) {
                     return Ok(());
-                }
-                if price.chunks.iter().any(|run| run.contains(&chunk)) {
-                    found += readings.len() as u64;
                 }
                 for (place, reading) in readings.into_iter().enumerate() {
                     visit(KeptReading { chunk, place, batch, reading });
@@ -203,7 +198,7 @@ impl OfferBuyer {
                 Ok(())
             })?;
         }
-        let missing = price.readings.saturating_sub(found);
+        let missing = tally.missing();
         if missing > 0 {
             let cause =
                 format!("{missing} readings of the period are neither kept nor for sale again");
@@ -279,10 +274,10 @@ pub fn require_proofs(price: &PeriodPrice) -> Result<(), Error> {
 
 /// Fails unless `budget` covers `price`.
 pub fn require_limit(price: &PeriodPrice, budget: &Budget) -> Result<(), Error> {
-    let needed = price.limit().0;
-    if price.price.0 == 0 || needed <= budget.max {
+    if is_affordable(price.price, price.spent, Amount(budget.max)) {
         return Ok(());
     }
+    let needed = price.limit().0;
     let spent = grouped(price.spent);
     let price = grouped(price.price);
     let cause = format!("the period costs {price}, and {spent} are spent on this offer");

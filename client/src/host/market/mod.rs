@@ -3,12 +3,11 @@
 //! ```text
 //!  sell      a stream of readings -> an offer, chunks on the ledger, buyers served
 //!  buy       an offer and a budget -> readings, each verified against the ledger
-//!  buyer     prices of periods, and refunds
+//!  buyer     prices of periods, and refunds; `purchase_driver` does the I/O for it and for `buy`
 //!  site      one port for one sale or many; `web` takes payments over HTTP
 //!  listing   the offer at which a seller continues; `offer_keeper` follows and renews that offer
 //!  restart   the chunk at which a seller continues; `lost_chunks` finds the reading
-//!  renewal   the channel and the chunk at which a buyer continues
-//!  resume    both under a key that is not in force, or without a membership
+//!  resume    seller and buyer under a key that is not in force, or without a membership
 //!  ledger    ledger interface of both
 //!  history   lookups whose answer depends on the history that a node has
 //!  prove     proofs of batches by the committee; `kept_proofs` has those that sellers keep
@@ -37,7 +36,7 @@ mod lost_chunks;
 mod offer_keeper;
 mod other_work;
 mod prove;
-mod renewal;
+mod purchase_driver;
 mod restart;
 mod resume;
 mod sale_settings;
@@ -80,6 +79,8 @@ pub use self::{
 
 #[doc(hidden)]
 pub use self::lost_chunks::{EndSearch, LostChunks};
+#[doc(hidden)]
+pub use self::purchase_driver::{KeptChunks, find_held};
 
 // Earlier names, which programs may still use.
 #[doc(hidden)]

@@ -1,0 +1,525 @@
+//! Run of a purchase: selects, extends or opens the channel of each session, and judges its end.
+//!
+//! ```text
+//!  plan -> Session -> Pause -> review -> plan -> ..
+//! ```
+//!
+//! Invariants:
+//! - Each deposit follows from the [`DepositRule`].
+//! - A session starts at the position of the one before, and ends before each bought chunk.
+//! - Stored gaps are reported before the next session, and before a regular end.
+
+use core::{ops::Range, time::Duration};
+
+use weft_core::{digest::BodyId, market::terms::GRACE_MAX, time::Backoff, units::Amount};
+
+use super::{
+    Change, ChannelRecord, DepositPlan, DepositRule, End, LiveStart, Order, Records, Selection,
+    SessionPlan, StartRule, Step,
+    facts::{ALL_TIMES, Decision, Facts},
+};
+use crate::{
+    buyer::{EndReason, Event},
+    frame::Code,
+    seal::BatchMismatch,
+};
+
+/// Shortest and longest pause before a session. Pauses grow while sessions end without a payment.
+const PAUSE_MIN: Duration = Duration::from_millis(100);
+const PAUSE_MAX: Duration = Duration::from_secs(30);
+
+/// Pause from which the purchase reports that it waits.
+const PAUSE_REPORTED: Duration = Duration::from_secs(1);
+
+/// State of a purchase that outlives its channels.
+pub(super) struct PurchaseRun {
+    order: Order,
+    pub(super) account: Account,
+    phase: Phase,
+    /// Cause of the pause that comes before the phase.
+    pause: Option<String>,
+    backoff: Backoff,
+    /// The reason for which the last session has ended.
+    reason: EndReason,
+    /// The chunk before which the last session had to stop.
+    stop_before: Option<u64>,
+    /// Whether a session or a wait has begun. An earlier failure ends the run, because its user
+    /// still waits for the start.
+    has_begun: bool,
+    is_stopping: bool,
+    /// Whether this run may give up a paid chunk. A dishonest seller could repeat that loss, so
+    /// only a payment of an earlier run qualifies.
+    may_give_up: bool,
+    /// A payment of this run whose key was missing at the end of the last session.
+    exposed: Option<ExposedPayment>,
+    /// Open channels whose rest buys no chunk.
+    used_up: Vec<BodyId>,
+    /// Chunk whose batch was missing, although it has a proof. It gets a second session.
+    doubted: Option<u64>,
+}
+
+/// The amounts of the channel in use.
+pub(super) struct Account {
+    pub(super) channel: BodyId,
+    pub(super) has_paid: bool,
+    price: Amount,
+    /// Amount spent through all other channels.
+    before: Amount,
+    spent: Amount,
+    /// Amount that the channel can pay in total.
+    capacity: Amount,
+}
+
+#[derive(Clone)]
+enum Phase {
+    /// Finds the next chunks, and a channel for them.
+    Plan,
+    /// Waits for the close of a channel, in whose place the next one opens.
+    Replace(BodyId),
+    /// Moves the usable channel to these chunks, if there are any.
+    Move(Option<Range<u64>>),
+    /// Starts a session that stops before this chunk at the latest.
+    Start(Option<u64>),
+    /// Judges the end of the last session.
+    Review,
+    /// Reports the stored gaps, and ends.
+    Finish(End),
+    Ended(End),
+}
+
+#[derive(Clone, Copy)]
+struct ExposedPayment {
+    channel: BodyId,
+    chunk: u64,
+    amount: Amount,
+}
+
+/// The consequence of the end of a session.
+enum Sequel {
+    Continue,
+    /// Gives up the chunks below this one, which no session would deliver, and continues.
+    SkipTo(u64),
+    End,
+}
+
+impl Account {
+    const NONE: Self = Self {
+        channel: BodyId::ZERO,
+        has_paid: false,
+        price: Amount::ZERO,
+        before: Amount::ZERO,
+        spent: Amount::ZERO,
+        capacity: Amount::ZERO,
+    };
+
+    pub(super) const fn total(&self) -> Amount {
+        Amount(self.before.0.saturating_add(self.spent.0))
+    }
+}
+
+impl PurchaseRun {
+    pub(super) const fn new(order: Order) -> Self {
+        Self {
+            order,
+            account: Account::NONE,
+            phase: Phase::Plan,
+            pause: None,
+            backoff: Backoff::new(PAUSE_MIN, PAUSE_MAX),
+            reason: EndReason::Settled,
+            stop_before: None,
+            has_begun: false,
+            is_stopping: false,
+            may_give_up: true,
+            exposed: None,
+            used_up: Vec::new(),
+            doubted: None,
+        }
+    }
+
+    /// Passes through the phases until one needs a step. A phase whose step must not be repeated
+    /// sets its successor first.
+    pub(super) fn decide(&mut self, facts: &Facts) -> Decision<End> {
+        loop {
+            if let Some(cause) = self.pause.take() {
+                self.has_begun = true;
+                let time = self.backoff.next_pause();
+                return Err(Step::Pause { time, cause: (time >= PAUSE_REPORTED).then_some(cause) });
+            }
+            self.phase = match self.phase.clone() {
+                Phase::Plan => self.plan(facts)?,
+                Phase::Replace(channel) => replace(facts, channel)?,
+                Phase::Move(target) => self.move_channel(facts, target)?,
+                Phase::Start(end) => self.start_session(facts, end)?,
+                Phase::Review => self.review(facts)?,
+                Phase::Finish(end) => report_gaps(facts).map(|()| Phase::Ended(end))?,
+                Phase::Ended(end) => return Ok(end),
+            };
+        }
+    }
+
+    pub(super) fn handle_event(&mut self, event: &Event) {
+        match event {
+            Event::Began { paid, .. } => {
+                self.account.spent = Amount(self.account.price.0.saturating_mul((*paid).into()));
+            }
+            Event::Paid { spent, .. } => {
+                self.account.spent = *spent;
+                self.account.has_paid = true;
+                self.may_give_up = false;
+                self.backoff.reset();
+            }
+            Event::Readings { chunk, .. } => {
+                let count = chunk.without_blinding().len() as u64;
+                self.order.readings = self.order.readings.map(|left| left.saturating_sub(count));
+            }
+            Event::Ended(reason) => self.reason = reason.clone(),
+            Event::Gap { .. } | Event::Waiting(_) => {}
+        }
+    }
+
+    pub(super) fn handle_session_end(&mut self, lasted: Duration) {
+        if lasted > PAUSE_MAX {
+            self.backoff.reset();
+        }
+        let is_complete = self.is_stopping || self.order.readings == Some(0);
+        let spent = self.account.total();
+        let limit = self.order.limit;
+        let is_at_limit = spent.0.saturating_add(self.account.price.0) > limit.0;
+        let reason = match self.reason.clone() {
+            EndReason::ChainUsed | EndReason::DepositUsed | EndReason::SpendCap { .. }
+                if is_at_limit =>
+            {
+                EndReason::SpendCap { spent, limit }
+            }
+            reason @ (EndReason::SpendCap { .. } | EndReason::Cheated { .. }) => reason,
+            reason @ (EndReason::Silent { .. } | EndReason::Broken(_)) if is_complete => reason,
+            _ if is_complete => EndReason::Stopped,
+            reason => {
+                self.pause = Some(reason.to_string());
+                self.phase = Phase::Review;
+                return;
+            }
+        };
+        self.phase = Phase::Ended(End::Bought(reason));
+    }
+
+    pub(super) fn handle_failure(&mut self, cause: String, is_transient: bool) {
+        let is_review = matches!(self.phase, Phase::Review);
+        if is_review && matches!(self.reason, EndReason::Silent { .. }) {
+            // The user must learn of the lost payment, whatever else has failed.
+            self.phase = Phase::Ended(End::Bought(self.reason.clone()));
+        } else if is_transient && self.has_begun {
+            self.pause = Some(cause);
+            if matches!(self.phase, Phase::Move(_) | Phase::Start(_)) {
+                self.phase = Phase::Plan;
+            }
+        } else {
+            self.phase = Phase::Ended(End::Failed);
+        }
+    }
+
+    pub(super) const fn stop(&mut self) {
+        self.is_stopping = true;
+    }
+
+    pub(super) fn reached_limit(&self) -> Option<EndReason> {
+        let Account { before, capacity, price, .. } = self.account;
+        let limit = self.order.limit;
+        let beyond_channel = limit.0.saturating_sub(before.0).saturating_sub(capacity.0);
+        (beyond_channel < price.0)
+            .then(|| EndReason::SpendCap { spent: self.account.total(), limit })
+    }
+}
+
+/// The plan of the next session.
+impl PurchaseRun {
+    fn plan(&mut self, facts: &Facts) -> Decision<Phase> {
+        let records = facts.survey()?;
+        self.used_up.retain(|id| records.channel(*id).is_some());
+        let resumed = self.usable(records);
+        if let Some(channel) = resumed {
+            facts.extend(channel.id)?;
+        }
+        if let Some(lost) = self.lost_payment(records) {
+            return Ok(Phase::Ended(End::Bought(EndReason::Silent { lost })));
+        }
+        let target = self.target(facts, resumed)?;
+        let awaits_key = resumed.is_some_and(ChannelRecord::awaits_key);
+        if !awaits_key && target.as_ref().is_some_and(Range::is_empty) {
+            return Ok(Phase::Finish(End::Bought(EndReason::Stopped)));
+        }
+        if resumed.is_some() { Ok(Phase::Move(target)) } else { self.open_channel(facts, target) }
+    }
+
+    /// The newest channel that can continue.
+    fn usable<'a>(&self, records: &'a Records) -> Option<&'a ChannelRecord> {
+        records.channels.iter().rfind(|it| it.can_continue() && !self.used_up.contains(&it.id))
+    }
+
+    /// The payment of this run that the seller has claimed and ended the channel with, without a
+    /// key. A seller could take such a payment from each further channel.
+    fn lost_payment(&self, records: &Records) -> Option<Amount> {
+        let ExposedPayment { channel, chunk, amount } = self.exposed?;
+        let is_resumed = self.usable(records).is_some_and(|usable| usable.id == channel);
+        (!is_resumed && records.gaps.iter().any(|gap| gap.contains(&chunk))).then_some(amount)
+    }
+
+    /// The chunks that the purchase moves to: the next part of its period, or the live chunks from
+    /// another start.
+    fn target(
+        &self,
+        facts: &Facts,
+        resumed: Option<&ChannelRecord>,
+    ) -> Decision<Option<Range<u64>>> {
+        let Records { bought, interrupted, .. } = facts.records()?;
+        let from = match &self.order.selection {
+            Selection::Period { .. } if interrupted.is_none() => {
+                return Err(Step::Write(Change::KeepPosition));
+            }
+            Selection::Period { chunks, .. } => {
+                let mut parts = chunks.iter().flat_map(|run| bought.absent(run.clone()));
+                return Ok(Some(parts.next().unwrap_or_default()));
+            }
+            Selection::Live { from } => from,
+        };
+        let rule = StartRule {
+            requested: from.map(|from| bought.first_absent(from)),
+            interrupted: *interrupted,
+            resumed: resumed.map(|channel| bought.first_absent(channel.counter.next)),
+        };
+        let first = match rule.decide() {
+            None => return Ok(None),
+            Some(LiveStart::At(first)) => first,
+            Some(LiveStart::Next) => facts.stock()?.end,
+        };
+        Ok(Some(bought.first_absent(first)..u64::MAX))
+    }
+
+    fn open_channel(&mut self, facts: &Facts, target: Option<Range<u64>>) -> Decision<Phase> {
+        let records = facts.records()?;
+        let rule = DepositRule {
+            limit: self.order.limit,
+            quoted: self.quoted(),
+            price: facts.price()?,
+            deposit_min: facts.deposit_min()?,
+            settled: records.settled,
+        };
+        let funds = Vec::from_iter(records.channels.iter().map(ChannelRecord::funds));
+        let replaced = if self.order.has_one_channel { funds.first() } else { None };
+        let deposit = match (rule.plan(&funds), replaced) {
+            (DepositPlan::Exhausted(spent), _) => return Ok(Phase::Finish(self.exhausted(spent))),
+            (DepositPlan::Open(deposit), _) if self.was_useless(deposit) => {
+                return Ok(Phase::Finish(End::Bought(self.reason.clone())));
+            }
+            (_, Some(channel)) => return Ok(Phase::Replace(channel.id)),
+            (DepositPlan::AwaitRefund(channel), None) => {
+                self.account.channel = channel;
+                self.reason = EndReason::Settled;
+                let cause = format!("the rest of the limit is locked until channel {channel} ends");
+                self.pause = Some(cause);
+                return Ok(Phase::Plan);
+            }
+            (DepositPlan::Open(deposit), None) => deposit,
+        };
+        // Asks the seller in each case, so that nothing is locked for an unreachable one.
+        let next = facts.stock()?.end;
+        if deposit < rule.deposit_min.max(rule.price) {
+            return Ok(Phase::Finish(End::SmallDeposit { deposit, minimum: rule.deposit_min }));
+        }
+        let wanted = match (&target, &self.order.selection) {
+            (Some(chunks), _) => chunks.start,
+            (None, Selection::Live { from: Some(from) }) => *from,
+            (None, _) => records.position.unwrap_or(next),
+        };
+        self.phase = Phase::Move(target);
+        Err(Step::Open { deposit, first: records.bought.first_absent(wanted) })
+    }
+
+    /// Whether the last channel was used up without any payment, although it could pay as much as
+    /// `deposit`. A further one would only lock more.
+    const fn was_useless(&self, deposit: Amount) -> bool {
+        let Account { spent, capacity, price, .. } = self.account;
+        is_used_up(&self.reason) && spent.0 == 0 && deposit.0 < capacity.0.saturating_add(price.0)
+    }
+
+    fn exhausted(&self, spent: Amount) -> End {
+        let limit = self.order.limit;
+        if !self.has_begun {
+            End::Exhausted { spent, limit }
+        } else if is_used_up(&self.reason) {
+            End::Bought(self.reason.clone())
+        } else {
+            End::Bought(EndReason::SpendCap { spent, limit })
+        }
+    }
+
+    fn move_channel(&mut self, facts: &Facts, target: Option<Range<u64>>) -> Decision<Phase> {
+        let records = facts.records()?;
+        let Some(channel) = self.usable(records) else { return Ok(self.plan_again()) };
+        let next = channel.counter.next;
+        let change = match &target {
+            // The channel stays, and its session only fetches the keys.
+            Some(_) if channel.awaits_key() => return Ok(Phase::Start(Some(next))),
+            Some(chunks) => {
+                let is_live = self.quoted().is_none();
+                Some(Change::Move { channel: channel.id, first: chunks.start, is_live })
+            }
+            None if records.is_outdated && records.position == Some(next) => {
+                Some(Change::Skip { channel: channel.id, to: facts.stock()?.end })
+            }
+            None => None,
+        };
+        if let Selection::Live { from } = &mut self.order.selection {
+            *from = None;
+        }
+        let start = Phase::Start(target.map(|chunks| chunks.end).filter(|end| *end < u64::MAX));
+        let Some(change) = change else { return Ok(start) };
+        self.phase = start;
+        Err(Step::Write(change))
+    }
+
+    fn start_session(&mut self, facts: &Facts, end: Option<u64>) -> Decision<Phase> {
+        let records = facts.records()?;
+        let Some(channel) = self.usable(records) else { return Ok(self.plan_again()) };
+        let funds = channel.funds();
+        let before = Amount(records.spent().0.saturating_sub(funds.spent.0));
+        self.account = Account {
+            channel: channel.id,
+            has_paid: self.account.has_paid && self.account.channel == channel.id,
+            price: channel.price,
+            before,
+            spent: funds.spent,
+            capacity: funds.capacity,
+        };
+        report_gaps(facts)?;
+        let mut counter = channel.counter.clone();
+        counter.next = records.bought.first_absent(counter.next);
+        let next_bought = records.bought.first_present(counter.next);
+        let spend_max = DepositRule::spend_max(self.order.limit, self.quoted());
+        self.stop_before = next_bought.into_iter().chain(end).min();
+        // A session that fails before its end gives up no chunk.
+        self.reason = EndReason::Settled;
+        self.has_begun = true;
+        self.phase = Phase::Review;
+        Err(Step::Session(SessionPlan {
+            channel: channel.id,
+            counter,
+            released: channel.released,
+            spend_max: Amount(spend_max.0.saturating_sub(before.0)),
+            readings_max: self.order.readings,
+            stop_before: self.stop_before,
+        }))
+    }
+
+    /// Handles a channel that has ended between its selection and its session.
+    fn plan_again(&mut self) -> Phase {
+        self.pause = Some(EndReason::Settled.to_string());
+        Phase::Plan
+    }
+
+    const fn quoted(&self) -> Option<Amount> {
+        match self.order.selection {
+            Selection::Period { quoted, .. } => Some(quoted),
+            Selection::Live { .. } => None,
+        }
+    }
+}
+
+/// The review of the last session.
+impl PurchaseRun {
+    fn review(&mut self, facts: &Facts) -> Decision<Phase> {
+        let Some(channel) = facts.records()?.channel(self.account.channel) else {
+            return Ok(Phase::Plan);
+        };
+        self.exposed = None;
+        match self.sequel(facts, channel)? {
+            Sequel::End => Ok(Phase::Ended(End::Bought(self.reason.clone()))),
+            Sequel::SkipTo(to) => {
+                self.phase = Phase::Plan;
+                Err(Step::Write(Change::Skip { channel: channel.id, to }))
+            }
+            Sequel::Continue => {
+                if channel.awaits_key() && !self.may_give_up {
+                    self.exposed = Some(ExposedPayment {
+                        channel: channel.id,
+                        chunk: channel.counter.lacking(),
+                        amount: channel.worth(channel.counter.exposed()),
+                    });
+                }
+                Ok(Phase::Plan)
+            }
+        }
+    }
+
+    fn sequel(&mut self, facts: &Facts, channel: &ChannelRecord) -> Decision<Sequel> {
+        let lacking = channel.counter.lacking();
+        Ok(match &self.reason {
+            _ if channel.released > channel.counter.paid => Sequel::End,
+            EndReason::Stopped => self.stop_before.map_or(Sequel::End, Sequel::SkipTo),
+            // The seller may have deleted the paid chunk.
+            EndReason::Silent { .. } if self.may_give_up && facts.is_listed()? => {
+                let first = first_for_sale(facts, channel)?;
+                if first > lacking { self.skip_to(first) } else { Sequel::End }
+            }
+            EndReason::ChainUsed | EndReason::DepositUsed => {
+                self.used_up.push(channel.id);
+                Sequel::Continue
+            }
+            EndReason::Settled => Sequel::Continue,
+            EndReason::Refused(refusal) => match refusal.code {
+                // A small value is a grace, which no extension changes.
+                Code::Expiring if (1..=GRACE_MAX.as_millis()).contains(&refusal.expected) => {
+                    Sequel::End
+                }
+                Code::Expiring | Code::Closed => Sequel::Continue,
+                // The end of the offer explains a refusal best.
+                _ => facts.price().map(|_| Sequel::End)?,
+            },
+            EndReason::NotAsSealed { reason: BatchMismatch::NoBatch, .. } => {
+                // The stock comes first, so the node must know each batch below its end.
+                let provable = facts.stock()?.end.min(facts.provable(lacking)?);
+                if provable <= lacking {
+                    let is_repeated = self.doubted.replace(lacking) == Some(lacking);
+                    if is_repeated { Sequel::End } else { Sequel::Continue }
+                } else if channel.awaits_key() && !self.may_give_up {
+                    Sequel::End
+                } else {
+                    self.skip_to(provable)
+                }
+            }
+            _ => Sequel::End,
+        })
+    }
+
+    /// A gap ends with its session: the chunks after that are bought already, or not wanted.
+    fn skip_to(&self, chunk: u64) -> Sequel {
+        Sequel::SkipTo(self.stop_before.map_or(chunk, |end| end.min(chunk)))
+    }
+}
+
+fn replace(facts: &Facts, channel: BodyId) -> Decision<Phase> {
+    // Each further deposit could stay locked too.
+    let is_closed = facts.close(channel)? && facts.survey()?.channel(channel).is_none();
+    Ok(if is_closed { Phase::Plan } else { Phase::Finish(End::Locked(channel)) })
+}
+
+fn report_gaps(facts: &Facts) -> Decision<()> {
+    let gaps = &facts.records()?.gaps;
+    if gaps.is_empty() { Ok(()) } else { Err(Step::Report(gaps.clone())) }
+}
+
+/// The first chunk that `channel` lacks and the seller has not deleted. An erased chunk among kept
+/// ones matters only if it is paid, because a session passes over the others.
+fn first_for_sale(facts: &Facts, channel: &ChannelRecord) -> Decision<u64> {
+    let from = channel.counter.lacking();
+    let stock = facts.stock()?;
+    if !channel.awaits_key() || !stock.contains(&from) {
+        return Ok(stock.start.max(from));
+    }
+    let run = &facts.run(ALL_TIMES, from..stock.end)?.chunks;
+    Ok(if run.is_empty() { stock.end } else { run.start })
+}
+
+const fn is_used_up(reason: &EndReason) -> bool {
+    matches!(reason, EndReason::ChainUsed | EndReason::DepositUsed)
+}
