@@ -320,6 +320,7 @@ impl Components {
             genesis: self.genesis.clone(),
             start_protocol: self.start_protocol,
             opens_offers: self.config.added.api.open_offers,
+            currency: self.config.added.currency.stated(),
             machine: self.config.machine.clone(),
             index,
             checks: shared.checks.clone(),

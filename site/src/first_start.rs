@@ -99,7 +99,7 @@ pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared,
     crate::finder::remember(folder.path());
 
     if is_new {
-        let given_name = create(folder, &settings, &access).await?;
+        let given_name = create(folder, &mut settings, &access).await?;
         settings.name = options.name.or(given_name).unwrap_or(settings.name);
         settings.joining = None;
         settings.is_created = true;
@@ -108,7 +108,7 @@ pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared,
         require_files(folder)?;
         open_reader_endpoint(folder, &settings)?;
         if let Some(ticket) = &ticket {
-            notes.extend(join::join_again(folder, &settings, &access, ticket).await?);
+            notes.extend(join::join_again(folder, &mut settings, &access, ticket).await?);
         }
     }
 
@@ -136,7 +136,7 @@ pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared,
 /// Returns the name that an inviting site has for this one.
 async fn create(
     folder: &Folder,
-    settings: &SiteSettings,
+    settings: &mut SiteSettings,
     access: &AccessStore,
 ) -> Result<Option<String>, Error> {
     let node = open_or_create_key(&folder.node_key())?;
@@ -144,8 +144,8 @@ async fn create(
     let gateway = open_or_create_key(&folder.gateway_key())?;
     open_reader_endpoint(folder, settings)?;
     if let Some(ticket) = &settings.joining {
-        let joined = join::join(folder, settings, access, &join::parse_ticket(ticket)?).await;
-        return joined.map(Some);
+        let ticket = join::parse_ticket(ticket)?;
+        return join::join(folder, settings, access, &ticket).await.map(Some);
     }
     if folder.genesis().exists() {
         return Ok(None);

@@ -46,7 +46,7 @@ fn network_of(ticket: &SiteCode) -> Result<InvitingNetwork, Error> {
 /// Stores the genesis and the inviting site. Returns the name that the other site has for this one.
 pub(crate) async fn join(
     folder: &Folder,
-    settings: &SiteSettings,
+    settings: &mut SiteSettings,
     access: &AccessStore,
     ticket: &SiteCode,
 ) -> Result<String, Error> {
@@ -62,7 +62,7 @@ pub(crate) async fn join(
     let own_host = settings.host.clone().or(own_host).unwrap_or_else(|| "127.0.0.1".to_owned());
     let card = card(folder, settings, network.kind, &own_host)?;
     let request = JoinRequest { secret: ticket.secret_text(), card };
-    let Welcome { name, partner, mut card, balance } =
+    let Welcome { name, partner, mut card, balance, currency } =
         reached.site.post(&["partners"], &request).await?;
 
     // The host of the ticket has worked, whatever addresses the other site has for itself.
@@ -82,6 +82,8 @@ pub(crate) async fn join(
         access.partners.insert(name.expect("the numbers have no end"), partner);
         Ok(())
     })?;
+    settings.adopt_currency(currency);
+    settings.store(folder)?;
     if !folder.genesis().exists() {
         genesis_file::store(&genesis, &folder.genesis())?;
     }
@@ -92,7 +94,7 @@ pub(crate) async fn join(
 /// a container passes the same ticket at each start.
 pub(crate) async fn join_again(
     folder: &Folder,
-    settings: &SiteSettings,
+    settings: &mut SiteSettings,
     access: &AccessStore,
     ticket: &SiteCode,
 ) -> Result<Option<String>, Error> {

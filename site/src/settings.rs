@@ -8,6 +8,7 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
+use weft_client::host::Currency;
 use weft_gateway::config::{AddedConfig, ProofInterval};
 use weft_node::{
     NodeSettings, Setting,
@@ -163,6 +164,17 @@ impl SiteSettings {
             Error::usage(format!("invalid port {value:?} for {key}")).next("write 1 to 65535")
         })?;
         Ok(())
+    }
+
+    /// Takes over the texts of an inviting site about the base unit, where this site has none.
+    pub(crate) fn adopt_currency(&mut self, currency: Currency) {
+        let Currency { name, how_to_get, .. } = currency.checked();
+        for (key, text) in [("node.currency.name", name), ("node.currency.how_to_get", how_to_get)]
+        {
+            if let Some(text) = text {
+                self.set.entry(key.to_owned()).or_insert(text);
+            }
+        }
     }
 
     fn change_part(&mut self, key: &str, value: &str) -> Result<(), Error> {

@@ -45,6 +45,7 @@ mod clock;
 pub mod codes;
 pub mod commands;
 mod counts;
+mod currency;
 mod delivery;
 pub mod derived;
 pub mod devices;
@@ -85,6 +86,7 @@ pub use clock::{
     CLOCK_DIFFERENCE_MAX, ClockComparison, clock_problem, machine_time, machine_uptime,
 };
 pub use counts::StreamCount;
+pub use currency::Currency;
 #[doc(hidden)]
 pub use delivery::Finding;
 pub use error::{ClientError, Problem};

@@ -13,6 +13,7 @@ use tokio::{
     sync::{Semaphore, watch},
     task::spawn_blocking,
 };
+use weft_client::host::Currency;
 use weft_core::{
     address::Address,
     digest::{NodeId, TxId},
@@ -58,6 +59,7 @@ pub(crate) struct Api {
     pub(crate) config: ApiConfig,
     /// The setting `api.open_offers`.
     pub(crate) opens_offers: bool,
+    pub(crate) currency: Currency,
     pub(crate) machine: MachineConfig,
     pub(crate) index: IndexHandle,
     pub(crate) checks: Arc<Checks>,

@@ -122,6 +122,7 @@ const ROUTES: &[&str] = &[
     "/v1/ids",
     "/v1/keys/{id}",
     "/v1/market/channels/{id}",
+    "/v1/market/currency",
     "/v1/market/faucet",
     "/v1/market/faucet/{address}",
     "/v1/market/offers",

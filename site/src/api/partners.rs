@@ -76,10 +76,11 @@ pub(super) async fn join(
     check_card(&request.card)?;
     let host = site.hosts().into_iter().next().unwrap_or_default();
     let own = card(&site.plan.folder, settings, site.plan.kind, &host)?;
+    let currency = settings.node(&site.plan.folder)?.added.currency.stated();
     let (partner, balance) = site.access.update(|access| admit(access, request, &own))?;
     site.admit_partners();
     tracing::info!(partner, "a partner has joined");
-    Ok(Json(Welcome { name: settings.name.clone(), partner, card: own, balance }))
+    Ok(Json(Welcome { name: settings.name.clone(), partner, card: own, balance, currency }))
 }
 
 /// The partner that has made the same request before.

@@ -8,7 +8,7 @@ use std::{
 
 use tokio::task::spawn_blocking;
 use weft_client::host::{
-    NodeClient,
+    Currency, NodeClient,
     market::{
         Budget, BuyerEndpoint, HttpLedger, MarketBuyer, MarketError, PeriodPrice, PurchaseEvent,
         PurchasedReading, StreamPurchase,
@@ -135,6 +135,11 @@ impl OfferBuyer {
         let blindings = BoughtWriter::open(file.blindings(), notes)?;
         let kept = BoughtWriter::open(file, notes)?;
         Ok(Purchase { stream, ends_at_limit: false, kept, blindings, channel, node, notes })
+    }
+
+    /// The base unit, as the node describes it.
+    pub async fn currency(&self) -> Currency {
+        self.context.node.currency().await
     }
 
     /// Lets other commands use the key.

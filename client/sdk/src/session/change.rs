@@ -171,7 +171,14 @@ impl Change {
             let followed = timeout_at(deadline, self.follow(poster, &mut trouble)).await;
             self.close(followed.map_err(|_| self.late(trouble))??);
         }
-        self.acknowledged()
+        match self.acknowledged() {
+            Err(error) if error.code() == Some("insufficient") => {
+                let currency = poster.node().currency().await;
+                let next = currency.with_advice(error.next_step().unwrap_or_default());
+                Err(error.next(next))
+            }
+            result => result,
+        }
     }
 
     /// The transaction as far as it is known. Without an outcome, the commit is 0.

@@ -85,7 +85,9 @@ impl Funds {
             NetworkKind::Test => format!("get test money with `weft faucet {address}`"),
             NetworkKind::Public => format!("fund the account with `weft send {address} {missing}`"),
         };
+        let currency = node.currency().await;
+        let needs = currency.amount(needs);
         let cause = format!("insufficient balance: the account needs {needs}, has {has}");
-        Err(Error::new(ErrorKind::Refused, cause).next(next))
+        Err(Error::new(ErrorKind::Refused, currency.with_advice(cause)).next(next))
     }
 }

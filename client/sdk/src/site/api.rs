@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 use weft_client::host::{
-    FixedPeer, StreamPattern,
+    Currency, FixedPeer, StreamPattern,
     content::{Decoded, foreign},
 };
 use weft_text::format::date;
@@ -218,6 +218,9 @@ pub struct Welcome {
     pub card: SiteCard,
     /// The starting balance, which the inviting site sends.
     pub balance: u64,
+    /// The base unit, as the inviting site describes it.
+    #[serde(default)]
+    pub currency: Currency,
 }
 
 /// An entry of `GET /partners`.

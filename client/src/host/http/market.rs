@@ -4,7 +4,7 @@ use weft_core::digest::BodyId;
 
 use super::{NodeClient, id_paging, present};
 use crate::host::{
-    ChannelPage, ClientError, DetailedOffer, LedgerChannel, ListedOffer, MarketPage,
+    ChannelPage, ClientError, Currency, DetailedOffer, LedgerChannel, ListedOffer, MarketPage,
     offer_search::{OfferSearch, OfferTraits},
 };
 
@@ -104,6 +104,13 @@ impl NodeClient {
         let answer: ChannelPage =
             self.json(&["v1", "accounts", address, "channels"], &query).await?;
         Ok(MarketPage { items: answer.channels, next: answer.next })
+    }
+
+    /// Returns the name of the base unit and the way to get some. Both only add to texts for
+    /// people, so they are missing if the request fails, as at a node of an earlier version.
+    pub async fn currency(&self) -> Currency {
+        let stated: Result<Currency, _> = self.json(&["v1", "market", "currency"], &[]).await;
+        stated.unwrap_or_default().checked()
     }
 
     /// Returns the index of the oldest commit that the node keeps; 1 for a complete history.

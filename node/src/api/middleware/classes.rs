@@ -57,6 +57,7 @@ impl RouteClass {
             | "/v1/modules/{id}"
             | "/v1/selectors/{stream}"
             | "/v1/market/channels/{id}"
+            | "/v1/market/currency"
             | "/v1/market/faucet" => Self::Public,
             "/v1/market/offers" | "/v1/market/offers/{id}" => Self::Redacted,
             _ if route.starts_with("/explorer/") => Self::Public,

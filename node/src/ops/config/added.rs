@@ -11,6 +11,7 @@ use serde::{
     ser::Error as _,
 };
 use toml::{Table, Value};
+use weft_client::host::Currency;
 use weft_core::address::{Address, AddressError, NetworkKind};
 
 use super::Config;
@@ -27,6 +28,48 @@ pub struct AddedConfig {
     pub p2p: AddedP2pConfig,
     /// HTTP API.
     pub api: AddedApiConfig,
+    /// Texts about the base unit, which anybody can read at `GET /v1/market/currency`.
+    pub currency: CurrencyConfig,
+}
+
+/// Keys of `[currency]`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct CurrencyConfig {
+    /// Name of the base unit as it follows an amount, such as `credits`, in at most 32 bytes.
+    /// Default empty.
+    #[serde(deserialize_with = "currency_name")]
+    pub name: String,
+    /// The way to get base units, such as an address to write to, in at most 256 bytes. Default
+    /// empty.
+    #[serde(deserialize_with = "currency_advice")]
+    pub how_to_get: String,
+}
+
+impl CurrencyConfig {
+    /// The texts as the API states them.
+    pub fn stated(&self) -> Currency {
+        Currency::new(&self.name, &self.how_to_get)
+    }
+}
+
+fn currency_name<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    let text = String::deserialize(from)?;
+    if text.is_empty() || Currency::new(&text, "").name.is_some() {
+        return Ok(text);
+    }
+    let limit = Currency::NAME_BYTES_MAX;
+    Err(D::Error::custom(format!(
+        "expected one line of at most {limit} bytes, with no digit first"
+    )))
+}
+
+fn currency_advice<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    let text = String::deserialize(from)?;
+    if text.is_empty() || Currency::new("", &text).how_to_get.is_some() {
+        return Ok(text);
+    }
+    let limit = Currency::HOW_TO_GET_BYTES_MAX;
+    Err(D::Error::custom(format!("expected one line of at most {limit} bytes")))
 }
 
 /// Further keys of `[api]`.

@@ -16,6 +16,7 @@ use serde::Serialize;
 use serde_json::json;
 use tokio::time::{Instant, sleep_until};
 use weft_client::host::{
+    Currency,
     content::foreign,
     machine_time,
     market::{Budget, PurchasedReading},
@@ -136,7 +137,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let file = if args.from.is_none() { buyer.quote_file().await? } else { None };
     let mut whole = None;
     if let Some(price) = &file {
-        output.note(&format!("the offer is a finished file: {}", describe(price)));
+        let currency = buyer.currency().await;
+        output.note(&format!("the offer is a finished file: {}", describe(price, &currency)));
         require_proofs(price)?;
         if args.limit.is_none() {
             require_limit(price, &budget)?;
@@ -252,7 +254,8 @@ async fn quote(
         "new_readings": price.new_readings, "pruned_readings": price.pruned_readings,
         "price": price.price.to_string(),
         "spent": price.spent.to_string() });
-    output.show(&value, || describe(&price))
+    let currency = buyer.currency().await;
+    output.show(&value, || describe(&price, &currency))
 }
 
 async fn buy_period(
@@ -268,7 +271,7 @@ async fn buy_period(
     let table = csv.map(|path| Destination::open(Some(path))).transpose()?;
     let offer = buyer.listing().await?.offer;
     let price = buyer.quote(times.clone()).await?;
-    output.note(&describe(&price));
+    output.note(&describe(&price, &buyer.currency().await));
     let stream = offer.stream.as_str();
     let kept = buyer.buy_period(times.clone(), price, budget).await?;
     let Some((destination, writer)) = table else {
@@ -289,10 +292,10 @@ async fn buy_period(
     output.show(&json!({ "file": file, "rows": rows }), || format!("wrote {file}: {rows} rows"))
 }
 
-fn describe(price: &PeriodPrice) -> String {
+fn describe(price: &PeriodPrice, currency: &Currency) -> String {
     let all = price.readings;
     let new = price.new_readings;
-    let amount = grouped(price.price);
+    let amount = currency.amount(grouped(price.price));
     let unproved = price.pruned_readings;
     let mut parts = vec![match (all, new) {
         (0, _) if unproved > 0 => "no reading can be bought at this node".to_owned(),
@@ -333,7 +336,7 @@ pub(crate) async fn sample(args: SampleArgs, output: Output) -> Result<(), Failu
     }
     let count = terms.chunks.len();
     let quote = terms.quote;
-    let price = quote.price;
+    let price = client.node().currency().await.amount(quote.price);
     let unit = quote.unit.name();
     let chunks = match quote.next.checked_sub(1) {
         Some(last) if quote.first <= last => format!("chunks {} to {last}", quote.first),

@@ -1,7 +1,7 @@
 //! `weft market list` and `end`: search the offers by words, unit and area, and end an own one.
 
 use serde_json::json;
-use weft_client::host::{DetailedOffer, ListedOffer, OfferActivity, StreamFilter};
+use weft_client::host::{Currency, DetailedOffer, ListedOffer, OfferActivity, StreamFilter};
 use weft_core::units::Amount;
 use weft_sdk::{Area, OfferSearch, Profile};
 use weft_text::{
@@ -48,8 +48,9 @@ pub(crate) async fn list(args: ListArgs, output: Output) -> Result<(), Failure> 
     wanted.stream = args.stream;
     wanted.pattern = args.pattern;
     let offers = client.search_offers(&wanted).await?;
+    let currency = client.node().currency().await;
     for offer in &offers {
-        output.show(offer, || describe(offer, args.near))?;
+        output.show(offer, || describe(offer, args.near, &currency))?;
     }
     match (offers.is_empty(), is_search) {
         (true, true) => output.note("no offers match; omit a word, or widen --near"),
@@ -59,7 +60,7 @@ pub(crate) async fn list(args: ListArgs, output: Output) -> Result<(), Failure> 
     Ok(())
 }
 
-fn describe(detailed: &DetailedOffer, near: Option<Area>) -> String {
+fn describe(detailed: &DetailedOffer, near: Option<Area>, currency: &Currency) -> String {
     let ListedOffer { id, seller, offer, .. } = &detailed.listed;
     let (text, profile) = detailed.described();
     let sample = match offer.sample_readings {
@@ -68,7 +69,7 @@ fn describe(detailed: &DetailedOffer, near: Option<Area>) -> String {
     };
     let title = &offer.title;
     let stream = &offer.stream;
-    let price = offer.price;
+    let price = currency.amount(offer.price);
     let unit = &offer.unit;
     let expiry = date(offer.expiry);
     let stream = if title == stream { String::new() } else { format!("  stream {stream:?}") };
@@ -77,17 +78,17 @@ fn describe(detailed: &DetailedOffer, near: Option<Area>) -> String {
         Some(format!("{id}  {title:?}{stream}")),
         (!text.is_empty()).then(|| format!("{text:?}")),
         Some(format!("{price} per {unit}, {sample}, expires {expiry}")),
-        detailed.activity.map(activity),
+        detailed.activity.map(|it| activity(it, currency)),
         (!claims.is_empty()).then(|| format!("claimed by the seller: {claims}")),
         Some(format!("seller {}", labelled(seller))),
     ];
     Vec::from_iter(lines.into_iter().flatten()).join("\n  ")
 }
 
-fn activity(activity: OfferActivity) -> String {
+fn activity(activity: OfferActivity, currency: &Currency) -> String {
     let age = span(now_ms().saturating_sub(activity.committed));
-    let per_day =
-        activity.price_per_day.map(|it| format!(", about {} per day", grouped(Amount(it))));
+    let per_day = activity.price_per_day.map(|it| currency.amount(grouped(Amount(it))));
+    let per_day = per_day.map(|price| format!(", about {price} per day"));
     format!("on the ledger: newest batch {age} ago{}", per_day.unwrap_or_default())
 }
 

@@ -592,6 +592,7 @@ async fn show_offer(
     let value = json!({ "event": "open", "offer": id.to_string(), "stream": stream,
         "price": price.to_string(), "unit": unit, "endpoint": offer.endpoint.to_string(),
         "addresses": offer.addresses, "url": sale.url(), "buy": buy });
+    let price = node.currency().await.amount(price);
     output.show(&value, || {
         format!("selling {stream:?} for {price} per {unit}; command for buyers:\n  {buy}")
     })

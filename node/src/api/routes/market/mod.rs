@@ -6,6 +6,7 @@
 //! Left out on purpose: sessions with sellers.
 
 mod channels;
+mod currency;
 mod faucet;
 mod offers;
 
@@ -14,7 +15,7 @@ use weft_core::{machine::Archive, time::Time, units::CommitIndex};
 use super::table::Routes;
 
 pub(super) fn routes() -> Routes {
-    offers::routes().merge(channels::routes()).merge(faucet::routes())
+    offers::routes().merge(channels::routes()).merge(currency::routes()).merge(faucet::routes())
 }
 
 /// Commit of an answer.
