@@ -154,7 +154,7 @@ pub fn end_tokens(data_dir: &Path) -> Result<(), Box<dyn Error>> {
     }
     let private = data_dir.join("private");
     if private.exists() {
-        PrivateStore::end_query_tokens(Arc::new(FjallStore::open(&private)?))?;
+        PrivateStore::end_query_tokens(Arc::new(FjallStore::open_without_bill(&private)?))?;
     }
     Ok(())
 }

@@ -8,6 +8,7 @@
 //!  seller    one stream, many sessions: `handle(now, Input, &mut Out)`     (no I/O, no clock)
 //!  buyer     one channel, one session at a time: the same interface        (no I/O, no clock)
 //!  purchase  one offer, many channels: budget, periods, gaps and refunds   (no I/O, no clock)
+//!  bill      paid ticks by month, partner and stream                       (no I/O)
 //!  store     durable records                                               (disk)
 //!  drive     runs the state machines over network, disk and ledger         (all I/O)
 //!  access    private streams of a gateway, with access receipts            (see its modules)
@@ -26,6 +27,8 @@
 
 #[cfg(not(target_family = "wasm"))]
 pub mod access;
+#[doc(hidden)]
+pub mod bill;
 pub mod buyer;
 #[cfg(not(target_family = "wasm"))]
 pub mod drive;

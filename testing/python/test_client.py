@@ -236,6 +236,9 @@ class ClientTest(unittest.TestCase):
         channel = self.client.statement(cause="channel").entries[-1].id
         paid = [it.amount for it in statement.entries if (it.id, it.kind) == (channel, "debit")]
         self.assertEqual(sum(paid), 60)
+        rows = self.client.bill(directory="period").rows
+        self.assertEqual({(row.side, row.partner) for row in rows}, {("bought", offer.seller)})
+        self.assertEqual(sum(row.amount - row.unconfirmed for row in rows), 60)
 
     def test_private_stream(self) -> None:
         """A Grant opens a private stream for its reader alone."""

@@ -53,6 +53,7 @@ def check_all(plant: Plant, random: Random) -> None:
         require(plant, partial(check, plant, node))
     for other in (check_reader, check_buyer, check_web_buyer, check_subscriber, check_trace):
         require(plant, partial(other, plant))
+    require(plant, partial(check_bills, plant))
     require(plant, partial(check_door, plant))
     check_stopped_report(plant)
     check_accounts(plant, random)
@@ -190,6 +191,21 @@ def check_web_buyer(plant: Plant) -> str | None:
         return f"{complaint}; {plant.web_buyer.notes()[-400:]}"
     paid = SLEEPER_FUNDS - 1 - plant.funds(WEB_KEY, 0)
     return None if 0 <= paid <= READING_PRICE * len(bought) else f"the buyer over HTTP paid {paid}"
+
+
+def check_bills(plant: Plant) -> str | None:
+    """The bills of both sides have each bought reading since the first day, also over HTTP."""
+    sold = plant.weft.value("market", "bill", "--dir", "seller")["rows"]
+    bought = plant.weft.value("market", "bill", "--dir", "buyer")["rows"]
+    addresses = plant.record.addresses
+    bills = [(bought, addresses[OWNER]), (sold, addresses[CUSTOMER])]
+    if plant.web_buyer.process is not None:
+        bills.append((sold, addresses[WEB_KEY]))
+    due = READING_PRICE * len(plant.record.sent[SOLD])
+    for rows, partner in bills:
+        if sum(int(row["amount"]) for row in rows if row["partner"] == partner) != due:
+            return f"the bill for {partner} does not add up to {due}: {rows}"
+    return None
 
 
 def check_statements(plant: Plant, node: int) -> str | None:

@@ -4,7 +4,10 @@ use std::{num::NonZeroU64, path::PathBuf};
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use weft_sdk::{BoughtReading, BuyOptions, Client, Decoded, DetailedOffer, Error, OfferSearch};
+use weft_sdk::{
+    Bill, BillOptions, BoughtReading, BuyOptions, Client, Decoded, DetailedOffer, Error,
+    OfferSearch,
+};
 use weft_text::parse::{parse_amount, parse_level};
 
 use crate::caller::{Caller, parse_some};
@@ -36,6 +39,13 @@ pub(crate) struct QuoteArgs {
     directory: PathBuf,
     since: Option<String>,
     until: Option<String>,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct BillArgs {
+    directory: Option<PathBuf>,
+    month: Option<String>,
+    partner: Option<String>,
 }
 
 #[derive(Serialize)]
@@ -90,6 +100,14 @@ pub(crate) async fn quote(client: &Client, args: QuoteArgs) -> Result<Value, Err
     let price = client.quote(&args.offer, &options).await?;
     Ok(json!({ "readings": price.readings, "new_readings": price.new_readings,
         "price": price.price.0, "spent": price.spent.0 }))
+}
+
+pub(crate) async fn bill(client: &Client, args: BillArgs) -> Result<Bill, Error> {
+    let mut options = BillOptions::default();
+    options.directory = args.directory;
+    options.month = args.month;
+    options.partner = args.partner;
+    client.bill(&options).await
 }
 
 pub(crate) async fn refund(

@@ -21,6 +21,8 @@ from .grants import GivenGrant, Grant
 from .management import DeviceToken, InputSettings, ListedDevice, NamedDevice
 from .offline import create_key, verify, verify_range
 from .results import (
+    Bill,
+    BillRow,
     BoughtReading,
     CountedReading,
     FollowedReading,
@@ -45,6 +47,8 @@ __all__ = [
     "AgreementChange",
     "AsyncClient",
     "AsyncSale",
+    "Bill",
+    "BillRow",
     "BoughtReading",
     "Claim",
     "Client",

@@ -9,6 +9,8 @@ from decimal import Decimal
 from typing import Any
 
 from .results import (
+    Bill,
+    BillRow,
     BoughtReading,
     CountedReading,
     FollowedReading,
@@ -70,6 +72,12 @@ def offer(item: Any) -> Offer:
         place=place and (place["lat"], place["lon"]),
         licence=profile.get("licence"),
     )
+
+
+def bill(item: Any) -> Bill:
+    numbers = ("quantity", "unit_price", "amount", "undelivered", "lapsed", "unconfirmed")
+    rows = [BillRow(**(row | {name: int(row[name]) for name in numbers})) for row in item["rows"]]
+    return Bill(item["currency"], rows, item["warnings"])
 
 
 def statement(item: Any) -> Statement:

@@ -8,7 +8,7 @@ from . import _items
 from ._calls import run, run_async
 from ._requests import Area, AsyncRequests, Requests, SealLevel, joined
 from ._values import FilePath, When, expand_home, time_text
-from .results import BoughtReading, Offer, Quote, Statement
+from .results import Bill, BoughtReading, Offer, Quote, Statement
 
 
 class PurchaseCalls(Requests):
@@ -83,6 +83,22 @@ class PurchaseCalls(Requests):
         """Asks the seller to return the unused deposits at once. Returns the closed channels."""
         [item] = run(self._request("refund", **_selection(offer, directory)))
         return list(map(str, item))
+
+    def bill(
+        self,
+        *,
+        month: str | None = None,
+        partner: str | None = None,
+        directory: FilePath | None = None,
+    ) -> Bill:
+        """Lists purchases and sales by month of delivery, partner and stream.
+
+        `month` is one month in UTC, such as "2027-01". Without `directory`, the bill covers
+        `weft-market` and the sales of your site.
+        """
+        line = self._request("bill", month=month, partner=partner, directory=expand_home(directory))
+        [item] = run(line)
+        return _items.bill(item)
 
     def statement(
         self,
@@ -159,6 +175,18 @@ class AsyncPurchaseCalls(AsyncRequests):
         """Asks the seller to return the unused deposits at once. Returns the closed channels."""
         [item] = await self._collect(self._request("refund", **_selection(offer, directory)))
         return list(map(str, item))
+
+    async def bill(
+        self,
+        *,
+        month: str | None = None,
+        partner: str | None = None,
+        directory: FilePath | None = None,
+    ) -> Bill:
+        """Lists purchases and sales by month of delivery, partner and stream."""
+        line = self._request("bill", month=month, partner=partner, directory=expand_home(directory))
+        [item] = await self._collect(line)
+        return _items.bill(item)
 
     async def statement(
         self,

@@ -105,6 +105,38 @@ class Quote:
 
 
 @dataclass(frozen=True)
+class BillRow:
+    """The quantity of a stream that was `bought` or `sold` in one month, at one price.
+
+    The last three numbers are parts of `amount`: paid without readings, returned to the buyer
+    without a claim, and not seen as claimed. Trades of earlier versions have no `month`.
+    """
+
+    month: str | None
+    side: str
+    account: str
+    partner: str
+    partner_name: str | None
+    stream: str
+    unit: str
+    quantity: int
+    unit_price: int
+    amount: int
+    undelivered: int
+    lapsed: int
+    unconfirmed: int
+
+
+@dataclass(frozen=True)
+class Bill:
+    """Purchases and sales. `currency` names the base unit; `warnings` tell of missing rows."""
+
+    currency: str | None
+    rows: list[BillRow]
+    warnings: list[str]
+
+
+@dataclass(frozen=True)
 class StatementEntry:
     """A `credit`, `debit`, `lock` or `refund`. A debit that a deposit pays has the `change` 0."""
 

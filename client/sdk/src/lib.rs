@@ -41,6 +41,7 @@
 //! | Agree | [`Client::propose`], [`Client::accept`], [`Client::top_up`], [`Client::settle`] |
 //! | Command a device | [`Client::command`] |
 //! | Buy and sell | [`Client::offers`], [`Client::buy`], [`Client::sell`] |
+//! | Account for money | [`Client::bill`], [`Client::statement`] |
 //!
 //! # Errors and open results
 //!
@@ -123,6 +124,7 @@ pub use self::client::{FollowEvent, internal};
 
 pub use weft_client::host::{
     DetailedOffer, FinalReading, ListedOffer, OfferActivity, Posted, StreamCount, StreamSummary,
+    bill::{Bill, BillRow, BillSide},
     commands::{Command, CommandReport, CommandResult},
     content::{
         Decoded,
@@ -153,7 +155,7 @@ pub use self::{
         terms::Terms,
     },
     client::{
-        AcceptOptions, BoughtReading, BoughtStream, BuyOptions, Client, FollowCursor,
+        AcceptOptions, BillOptions, BoughtReading, BoughtStream, BuyOptions, Client, FollowCursor,
         FollowOptions, FollowedReading, Follower, Measurement, NewGrant, Readings, Settings,
         Transfer,
     },

@@ -39,6 +39,7 @@
 
 pub mod agreements;
 mod answers;
+pub mod bill;
 mod body_view;
 mod certificate;
 mod clock;

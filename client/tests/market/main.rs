@@ -3,6 +3,7 @@
 #![cfg(feature = "market")]
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 
+mod bills;
 mod hellos;
 mod history;
 mod ledger;

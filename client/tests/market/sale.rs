@@ -43,6 +43,11 @@ pub(crate) struct Sale {
 impl Sale {
     /// Sells chunks of two readings for 1 per `unit`, and at most `listed` of them.
     pub(crate) async fn open(unit: Unit, listed: usize) -> Self {
+        Self::open_in(Arc::new(MemoryStore::default()), unit, listed).await
+    }
+
+    /// As [`Self::open`], with the store of the seller.
+    pub(crate) async fn open_in(store: Arc<dyn Store>, unit: Unit, listed: usize) -> Self {
         let ledger = Arc::new(MemoryLedger::new(machine_time()));
         let listen = "127.0.0.1:0".parse().unwrap();
         let mut endpoint = SellerEndpoint::open(listen, Vec::new(), [2; 32]).await.unwrap();
@@ -60,7 +65,7 @@ impl Sale {
         };
         let listing = Listing { id: BodyId([3; 32]), seller: offer.source, bond: Amount(0), offer };
         ledger.state().listing = Some(listing.clone());
-        let seller = SellerRecords::new(Arc::new(MemoryStore::default()));
+        let seller = SellerRecords::new(store);
         let secret = seller.open(&listing.offer.stream, [4; 32]).unwrap();
         let cut = ChunkLimits { count: 2, within: Span::from_secs(3_600) };
         let mut settings = SellerServiceSettings::new(listing.clone(), cut);
@@ -125,13 +130,18 @@ impl Sale {
 
     /// Copies the buyer's store.
     pub(crate) fn back_up(&self) -> Arc<dyn Store> {
-        let (copy, mut batch) = (MemoryStore::default(), WriteBatch::default());
+        let copy = MemoryStore::default();
+        self.copy_buyer_to(&copy);
+        Arc::new(copy)
+    }
+
+    pub(crate) fn copy_buyer_to(&self, copy: &dyn Store) {
+        let mut batch = WriteBatch::default();
         for table in [Table::Single, Table::Purchase, Table::Progress, Table::Spent] {
             for (key, value) in self.buyer.list(table, &[], usize::MAX).unwrap() {
                 batch.put(table, &key, value);
             }
         }
         copy.write(&batch).unwrap();
-        Arc::new(copy)
     }
 }

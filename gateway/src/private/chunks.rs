@@ -206,7 +206,7 @@ impl ChunkStore {
     pub(crate) async fn open(&self) -> Result<&PrivateStore, ChunkError> {
         let dir = self.dir.clone();
         let open = async || {
-            let opened = spawn_blocking(move || FjallStore::open(&dir)).await;
+            let opened = spawn_blocking(move || FjallStore::open_without_bill(&dir)).await;
             let store = opened.map_err(|error| ChunkError::Stopped { cause: error.to_string() })?;
             let store = PrivateStore::open(Arc::new(store?));
             self.rules.apply(&store).await.map(|()| store)

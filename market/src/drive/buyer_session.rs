@@ -28,6 +28,7 @@ use weft_core::{
 
 use super::{
     batch_lookup::look_up_batch,
+    buyer_bill::BuyerBill,
     channel::BuyerChannel,
     clock,
     dial::{self, Dial},
@@ -100,7 +101,7 @@ pub struct BuyerSession {
     seller: Arc<Inquirer>,
     ledger: Arc<dyn Ledger>,
     dial: Arc<dyn Dial>,
-    writer: GroupCommitWriter,
+    bill: BuyerBill,
     /// Events that the caller has not taken yet. The next write waits for them.
     events: VecDeque<Event>,
     next_write: Option<(Ticket, Counter)>,
@@ -154,13 +155,13 @@ impl BuyerSession {
         let seller = Arc::new(Inquirer::new(wanted.listing.clone()));
         let settings = Settings { network: ledger.network(), channel, wanted };
         Self {
+            bill: BuyerBill::new(&settings, &counter, writer),
             buyer: Buyer::new(settings, chain, key, counter),
             channel: id,
             seller,
             channel_lookup: look_up_channel_later(ledger.clone(), id),
             ledger,
             dial,
-            writer,
             events: VecDeque::new(),
             next_write: None,
             current_write: None,
@@ -185,6 +186,7 @@ impl BuyerSession {
     /// As [`Buyer::count_net_readings`].
     pub const fn count_net_readings(&mut self) {
         self.buyer.count_net_readings();
+        self.bill.count_net_readings();
     }
 
     /// As [`Buyer::restore_released`], with the value in the buyer's records.
@@ -201,6 +203,9 @@ impl BuyerSession {
     /// processed. Dropping the future loses nothing.
     pub async fn next(&mut self) -> Option<Result<BuyerSessionEvent, BuyerSessionError>> {
         loop {
+            if let Err(error) = self.bill.flush(self.buyer.counter()).await {
+                return Some(Err(self.fail(error.into())));
+            }
             if let Some(event) = self.events.pop_front() {
                 self.has_ended |= matches!(event, Event::Ended(_));
                 return Some(Ok(BuyerSessionEvent::Event(event)));
@@ -211,14 +216,17 @@ impl BuyerSession {
             match self.step().await {
                 Ok(None) => {}
                 Ok(Some(event)) => return Some(Ok(event)),
-                Err(error) => {
-                    self.has_ended = true;
-                    self.next_write = None;
-                    self.current_write = None;
-                    return Some(Err(error));
-                }
+                Err(error) => return Some(Err(self.fail(error))),
             }
         }
+    }
+
+    /// Ends the session without a further write.
+    fn fail(&mut self, error: BuyerSessionError) -> BuyerSessionError {
+        self.has_ended = true;
+        self.next_write = None;
+        self.current_write = None;
+        error
     }
 
     /// Waits for one event and handles it. All outputs are processed or started on return.
@@ -252,11 +260,10 @@ impl BuyerSession {
             return;
         }
         let Some((ticket, counter)) = self.next_write.take() else { return };
-        let writer = self.writer.clone();
         let mut batch = progress(&self.channel, &counter);
         put_released(&mut batch, &self.channel, self.buyer.released());
-        let write = async move { (ticket, writer.write(batch).await) };
-        self.current_write = Some(Box::pin(write));
+        let write = self.bill.write_counter(batch, counter);
+        self.current_write = Some(Box::pin(async move { (ticket, write.await) }));
     }
 
     fn handle_connection_event(&mut self, event: ConnectionEvent) -> Option<BuyerSessionEvent> {
@@ -301,10 +308,12 @@ impl BuyerSession {
 
     /// Passes an input to the state machine, and processes the outputs.
     fn handle(&mut self, input: Input) {
+        self.bill.handle_input(&input);
         let mut out = Out::default();
         self.buyer.handle(clock::steady(), input, &mut out);
         let Out { write, frames, looks, events, close, redial } = out;
         self.next_write = write.or(self.next_write.take());
+        events.iter().for_each(|event| self.bill.handle_event(event));
         self.events.extend(events);
         if let ConnectionState::Connected(connection) = &self.connection {
             for frame in frames {

@@ -25,13 +25,14 @@
 mod batch_bundler;
 mod batch_lookup;
 mod batch_publisher;
+mod buyer_bill;
 mod buyer_session;
 mod chain_seed;
 mod channel;
 mod channel_survey;
 mod chunk_eraser;
 mod chunk_sealer;
-mod clock;
+pub(crate) mod clock;
 mod dial;
 mod group_commit;
 mod inquirer;

@@ -18,8 +18,9 @@ use super::{
     seller_service::SellerServiceError,
 };
 use crate::{
+    bill::Entry,
     seller::{Collected, Write},
-    store::{SellerRecords, StoreError, write_items},
+    store::{SellerRecords, StoreError, WriteBatch, write_items},
 };
 
 /// Maximum number of channels whose requests are in flight.
@@ -37,8 +38,11 @@ struct Earnings {
 
 enum ChannelStatus {
     Open,
-    /// With the warning of a lapse.
-    Ended(Option<String>),
+    /// With the claimed ticks if they are known, and the warning of a lapse.
+    Ended {
+        claimed: Option<u32>,
+        lapse: Option<String>,
+    },
 }
 
 /// Closes the stored channels whose offers are no longer listed, each with the claim of all its
@@ -54,7 +58,7 @@ pub async fn settle_channels(
     let stored = blocking(records, read_earnings).await?;
     let mut unsettled = stored.len();
     let mut cause = "the ledger is late".to_owned();
-    let mut ended = Vec::new();
+    let mut ended = WriteBatch::default();
     let mut warnings = Vec::new();
     let settling = async {
         let requests = stored.into_iter().map(|earnings| async move {
@@ -66,8 +70,9 @@ pub async fn settle_channels(
             unsettled -= usize::from(result.is_ok());
             match result {
                 Ok(ChannelStatus::Open) => {}
-                Ok(ChannelStatus::Ended(lapse)) => {
-                    ended.push(Write::Forget(channel));
+                Ok(ChannelStatus::Ended { claimed, lapse }) => {
+                    ended.extend(write_items(&[Write::Forget(channel)]));
+                    ended.bill(channel, Entry::Ended(claimed));
                     warnings.extend(lapse);
                 }
                 Err(error) => cause = error.to_string(),
@@ -83,7 +88,7 @@ pub async fn settle_channels(
         ));
     }
     if !ended.is_empty() {
-        blocking(records, move |records| records.store().write(&write_items(&ended))).await?;
+        blocking(records, move |records| records.store().write(&ended)).await?;
     }
     Ok(warnings)
 }
@@ -115,15 +120,11 @@ async fn settle(
 ) -> Result<ChannelStatus, LedgerError> {
     let channel = earnings.channel;
     let claim = earnings.claim.map(|claim| claim.claim);
+    let paid = claim.as_ref().map_or(0, |claim| claim.index);
     let Some(found) = ledger.channel(channel).await? else {
-        let paid = claim.map_or(0, |claim| claim.index);
         let settled = ledger.settled_ticks(channel).await?;
-        return Ok(ChannelStatus::Ended(describe_lapse(
-            channel,
-            paid,
-            earnings.collected,
-            settled,
-        )));
+        let lapse = describe_lapse(channel, paid, earnings.collected, settled);
+        return Ok(ChannelStatus::Ended { claimed: settled, lapse });
     };
     let offer = found.channel.terms.offer;
     if listed == Some(offer) || ledger.listing(offer).await?.is_some() {
@@ -131,7 +132,7 @@ async fn settle(
     }
     let sealed = ledger.seal(Payload::ChannelClose(ChannelClose { channel, claim })).await?;
     post_sealed(ledger, &sealed).await?;
-    Ok(ChannelStatus::Ended(None))
+    Ok(ChannelStatus::Ended { claimed: Some(paid.max(found.channel.claimed)), lapse: None })
 }
 
 fn read_earnings(records: &SellerRecords) -> Result<Vec<Earnings>, StoreError> {

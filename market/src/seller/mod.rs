@@ -53,7 +53,10 @@ use self::{
     timers::{Timer, Timers},
     write_batcher::WriteBatcher,
 };
-use crate::frame::{Code, PeriodQuote, PeriodRequest, Refusal, ToBuyer, ToSeller};
+use crate::{
+    bill::{Entry, Month, Side, Trade},
+    frame::{Code, PeriodQuote, PeriodRequest, Refusal, ToBuyer, ToSeller},
+};
 
 pub(crate) use self::{channel::Collected, sample::SampleRoom};
 pub use self::{
@@ -247,6 +250,26 @@ impl Seller {
     /// The paid ticks of a channel, and its claimed ones if it was looked up.
     pub(crate) fn earnings(&self, channel: &BodyId) -> Option<(u32, Option<Collected>)> {
         self.channels.get(channel).map(|served| (served.counter.index, served.collected()))
+    }
+
+    /// The entries of the bill that belong to the write of `counter`.
+    pub(crate) fn bill_entries(&self, counter: &Counter, is_net: bool) -> Vec<Entry> {
+        let Settings { network, listing, .. } = &self.settings;
+        let month = Month::of(self.system_time());
+        let mut entries = Vec::new();
+        if let Some(served) = self.channels.get(&counter.channel)
+            && let Some(channel) = &served.channel
+        {
+            // An earlier offer can have had another unit.
+            if channel.terms.offer == listing.id {
+                let trade = Trade::new(*network, Side::Seller, channel, &listing.offer);
+                entries
+                    .push(Entry::Opened { trade: Trade { is_net, ..trade }, paid: served.durable });
+            }
+            entries.push(Entry::Claimed(channel.claimed));
+        }
+        entries.push(Entry::Paid { index: counter.index, chunks: counter.paid.clone(), month });
+        entries
     }
 
     /// Whether `counter` has a payment that is not on disk yet.

@@ -30,7 +30,7 @@ use super::{
     Store, StoreError, Table, WriteBatch,
     buyer_position::{range_key, start_range},
 };
-use crate::{buyer::Counter, purchase::Settled};
+use crate::{bill::Entry, buyer::Counter, purchase::Settled};
 
 /// Prefix of the keys of found channels.
 const FOUND: &[u8] = b"found";
@@ -257,6 +257,7 @@ impl BuyerRecords {
         batch.remove(Table::Single, &found_key(id));
         batch.remove(Table::Single, &released_key(id));
         batch.remove(Table::Progress, id.as_bytes());
+        batch.bill(*id, Entry::Ended(claimed));
         self.store.write(&batch)
     }
 }

@@ -4,6 +4,7 @@
 //! lock      locked by the process that uses the directory
 //! format    the line `weft-shelf 1`
 //! data/     the database
+//! bill      a copy of the bill, which needs no lock
 //! ```
 //!
 //! Invariant: the store changes no file in the directory before it holds the lock and has checked
@@ -17,10 +18,16 @@ use std::{
 };
 
 use bytes::Bytes;
-use fjall::{Keyspace, KeyspaceCreateOptions, KvSeparationOptions};
+use fjall::{Keyspace, KeyspaceCreateOptions, KvSeparationOptions, OwnedWriteBatch};
 use weft_durable::{Database, DirectoryError, LockedDirectory};
 
-use super::{Store, StoreError, Table, WriteBatch, disk_error::describe};
+use super::{
+    Store, StoreError, Table, WriteBatch,
+    bill::{BillChange, BillRecords},
+    bill_file::BillFile,
+    disk_error::describe,
+};
+use crate::{bill::Month, drive::clock};
 
 /// Format of the directory. Every change of a record needs a new number. The name is fixed, because
 /// it is part of existing directories.
@@ -33,12 +40,16 @@ const CACHE_BYTES: u64 = 16 << 20;
 /// Size of a memtable, in bytes: fjall's default, with which all stores were created.
 const MEMTABLE_BYTES: u64 = 64 << 20;
 
+/// First byte of the keys of the bill. No [`Table`] has it, so earlier versions ignore them.
+const BILL_TABLE: u8 = 8;
+
 /// Store in a directory.
 pub struct FjallStore {
     database: Database,
     records: Keyspace,
-    /// Locked during write and sync, so that batches are written one after the other.
-    writing: Mutex<()>,
+    /// Locked during write and sync, so that batches are written one after the other. Has the
+    /// file of the bill, if the store keeps one.
+    writing: Mutex<Option<BillFile>>,
     failure: OnceLock<String>,
     /// The last field, because the lock must outlive the database.
     directory: LockedDirectory,
@@ -47,12 +58,58 @@ pub struct FjallStore {
 impl FjallStore {
     /// Opens the store in `dir`, or creates one in an empty or missing directory.
     pub fn open(dir: &Path) -> Result<Self, StoreError> {
+        let mut store = Self::open_without_bill(dir)?;
+        if store.list_keys(bill_keys(), 1)?.is_empty() {
+            let is_older = !store.list_keys(vec![0]..vec![BILL_TABLE], 1)?.is_empty();
+            let start = BillChange::start(is_older.then(|| Month::of(clock::now())));
+            store.write_records(store.database.batch(), &start.records)?;
+        }
+        store.writing = Mutex::new(Some(store.create_bill_file()?));
+        Ok(store)
+    }
+
+    /// As [`Self::open`], for a store that has no payments.
+    #[doc(hidden)]
+    pub fn open_without_bill(dir: &Path) -> Result<Self, StoreError> {
         let directory = lock(dir)?;
         let (database, records) =
             open_database(&dir.join("data")).map_err(|cause| StoreError::Stopped { cause })?;
         let writing = Mutex::default();
         let failure = OnceLock::new();
         Ok(Self { database, records, writing, failure, directory })
+    }
+
+    /// Whether `dir` has a store.
+    #[doc(hidden)]
+    pub fn exists(dir: &Path) -> bool {
+        weft_durable::read_text(dir.join("format")).is_ok_and(|found| found.trim_end() == FORMAT)
+    }
+
+    fn write_records(
+        &self,
+        mut records: OwnedWriteBatch,
+        bill: &BillRecords,
+    ) -> Result<(), StoreError> {
+        for (key, value) in bill {
+            match value.as_slice() {
+                [] => records.remove(&self.records, bill_key(key)),
+                value => records.insert(&self.records, bill_key(key), value),
+            }
+        }
+        self.database.write(records).map_err(|error| self.stop("cannot write a batch", &error))
+    }
+
+    fn read_bill_record(&self, key: &[u8]) -> Result<Vec<u8>, StoreError> {
+        let found = self.records.get(bill_key(key));
+        let found = found.map_err(|error| self.stop("cannot read a record", &error))?;
+        Ok(found.map(|value| value.to_vec()).unwrap_or_default())
+    }
+
+    fn create_bill_file(&self) -> Result<BillFile, StoreError> {
+        let records = self.list_keys(bill_keys(), usize::MAX)?;
+        let records = records.into_iter().map(|(key, value)| (key, value.to_vec())).collect();
+        BillFile::create(self.directory.path(), &records)
+            .map_err(|error| self.stop("cannot write the bill", &error.into()))
     }
 
     fn check_failure(&self) -> Result<(), StoreError> {
@@ -93,7 +150,7 @@ impl fmt::Debug for FjallStore {
 
 impl Store for FjallStore {
     fn write(&self, batch: &WriteBatch) -> Result<(), StoreError> {
-        let _writing = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut bill_file = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
         self.check_failure()?;
         let mut records = self.database.batch();
         for (table, key, value) in batch.iter() {
@@ -102,8 +159,29 @@ impl Store for FjallStore {
                 None => records.remove(&self.records, disk_key(table, key)),
             }
         }
-        self.database.write(records).map_err(|error| self.stop("cannot write a batch", &error))?;
-        self.database.sync().map_err(|error| self.stop("cannot sync", &error))
+        let mut change = BillChange::default();
+        if bill_file.is_some() {
+            for (channel, entry) in &batch.entries {
+                change.apply(channel, entry, |key| self.read_bill_record(key))?;
+            }
+        }
+        self.write_records(records, &change.records)?;
+        let needs_sync = !batch.records.is_empty();
+        if needs_sync {
+            self.database.sync().map_err(|error| self.stop("cannot sync", &error))?;
+        }
+        if let Some(file) = &mut *bill_file
+            && !change.records.is_empty()
+        {
+            // A claim or the end of the session follows each payment, and syncs the file then.
+            let is_last = needs_sync && !change.has_payment;
+            let appended = file.append(&change.records);
+            let synced = appended.and_then(|open| if is_last { open.sync_data() } else { Ok(()) });
+            if synced.is_err() || file.is_full() {
+                *file = self.create_bill_file()?;
+            }
+        }
+        Ok(())
     }
 
     fn read(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
@@ -146,6 +224,14 @@ impl Store for FjallStore {
 
 fn disk_key(table: Table, key: &[u8]) -> Vec<u8> {
     [&[table as u8], key].concat()
+}
+
+fn bill_key(key: &[u8]) -> Vec<u8> {
+    [&[BILL_TABLE], key].concat()
+}
+
+fn bill_keys() -> Range<Vec<u8>> {
+    vec![BILL_TABLE]..vec![BILL_TABLE + 1]
 }
 
 /// Ciphertexts are stored apart from the keys: they do not compress, and compactions need not copy

@@ -6,13 +6,16 @@
 //!
 //! **Invariant: [`Store::write`] returns after the batch is on disk. A batch is atomic, and a crash
 //! never preserves a batch without all earlier ones.** The first failure ends all writing, because
-//! the state of the disk is unknown after a failed sync.
+//! the state of the disk is unknown after a failed sync. Only a batch without records, which has
+//! nothing but entries of the bill, waits for the next sync.
 //!
 //! Left out on purpose: batching of concurrent writes. [`GroupCommitWriter`] makes many batches
 //! durable with one sync.
 //!
 //! [`GroupCommitWriter`]: crate::drive::GroupCommitWriter
 
+mod bill;
+mod bill_file;
 mod buyer;
 mod buyer_position;
 mod disk;
@@ -28,7 +31,12 @@ mod shared;
 use std::{collections::BTreeMap, io, path::PathBuf};
 
 use bytes::Bytes;
+use weft_core::digest::BodyId;
 
+use crate::bill::Entry;
+
+#[doc(hidden)]
+pub use self::bill::StoredBill;
 pub use self::{
     buyer::{BuyerRecords, Purchase},
     buyer_position::Position,
@@ -74,32 +82,43 @@ pub enum Table {
 
 /// Atomic batch of writes. A later write of a key replaces an earlier one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct WriteBatch(BTreeMap<(Table, Vec<u8>), Option<Bytes>>);
+pub struct WriteBatch {
+    records: BTreeMap<(Table, Vec<u8>), Option<Bytes>>,
+    /// Entries of the bill with their channels, in order.
+    entries: Vec<(BodyId, Entry)>,
+}
 
 impl WriteBatch {
     /// Sets a record.
     pub fn put(&mut self, table: Table, key: &[u8], value: impl Into<Bytes>) {
-        self.0.insert((table, key.to_vec()), Some(value.into()));
+        self.records.insert((table, key.to_vec()), Some(value.into()));
     }
 
     /// Removes a record. A missing record is no error.
     pub fn remove(&mut self, table: Table, key: &[u8]) {
-        self.0.insert((table, key.to_vec()), None);
+        self.records.insert((table, key.to_vec()), None);
+    }
+
+    /// Adds an entry to the bill. Only a [`FjallStore`] keeps a bill.
+    #[doc(hidden)]
+    pub fn bill(&mut self, channel: BodyId, entry: Entry) {
+        self.entries.push((channel, entry));
     }
 
     /// Adds the writes of `later`, which replace earlier writes of the same keys.
     pub fn extend(&mut self, later: Self) {
-        self.0.extend(later.0);
+        self.records.extend(later.records);
+        self.entries.extend(later.entries);
     }
 
     /// Whether the batch has no writes.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.records.is_empty() && self.entries.is_empty()
     }
 
     /// All writes in the order of their keys; `None` removes a record.
     pub fn iter(&self) -> impl Iterator<Item = (Table, &[u8], Option<&Bytes>)> {
-        self.0.iter().map(|((table, key), value)| (*table, key.as_slice(), value.as_ref()))
+        self.records.iter().map(|((table, key), value)| (*table, key.as_slice(), value.as_ref()))
     }
 }
 

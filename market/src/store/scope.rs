@@ -33,7 +33,8 @@ impl Scope {
     /// Moves the writes of `batch` into this scope.
     pub(crate) fn apply(self, batch: WriteBatch) -> WriteBatch {
         let scoped = |((table, key), value): ((_, Vec<u8>), _)| ((table, self.key(&key)), value);
-        WriteBatch(batch.0.into_iter().map(scoped).collect())
+        let records = batch.records.into_iter().map(scoped).collect();
+        WriteBatch { records, entries: batch.entries }
     }
 
     fn key(self, key: &[u8]) -> Vec<u8> {

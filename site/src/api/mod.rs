@@ -3,6 +3,7 @@
 //! Invariant: [`table`] is the only source of routes, and states for each one who may call it.
 
 mod backups;
+mod bill;
 mod devices;
 mod guests;
 mod keys;
@@ -108,6 +109,7 @@ fn table() -> Vec<Route> {
         Route::new(Method::POST, "/shares/confirmation", Owner, shares::confirm),
         Route::new(Method::GET, "/backup", Owner, backups::download),
         Route::new(Method::POST, "/last-backup", Owner, backups::record),
+        Route::new(Method::GET, "/bill", Owner, bill::show),
     ]
 }
 

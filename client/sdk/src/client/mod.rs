@@ -1,6 +1,7 @@
 //! Client: the nodes and the key of an application, with one method per operation.
 
 mod agreements;
+mod bill;
 mod buy;
 mod commands;
 mod counts;
@@ -34,6 +35,7 @@ use crate::{
 
 pub use self::{
     agreements::AcceptOptions,
+    bill::BillOptions,
     buy::{BoughtReading, BoughtStream, BuyOptions},
     follow::{FollowCursor, FollowEvent, FollowOptions, FollowedReading, Follower},
     grants::NewGrant,

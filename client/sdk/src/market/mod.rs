@@ -1,5 +1,6 @@
 //! Paid streams: account, directories, trust, the seller and the buyer.
 
+pub(crate) mod bill;
 pub(crate) mod bought_file;
 pub(crate) mod bought_query;
 pub mod context;

@@ -10,7 +10,7 @@ use weft_client::host::{ClientError, GatewayClient, SiteAnswer, SiteRequest};
 use weft_core::epoch::Trust;
 
 use super::api::{FeedLine, SiteProblem, SiteReading};
-use crate::{Error, ErrorKind, Notes, Settings, devices::registry::remote, files::contexts};
+use crate::{Bill, Error, ErrorKind, Notes, Settings, devices::registry::remote, files::contexts};
 
 /// Limit of a request. A change waits up to a minute for each of its transactions.
 const REQUEST_TIME: Duration = Duration::from_secs(200);
@@ -150,6 +150,12 @@ impl SiteClient {
             Ok(problem) => problem.into(),
             Err(_) => self.not_a_site(format!("status {status}")),
         })
+    }
+
+    /// The sales of the site in one month, or in all. `None` before its first sale.
+    pub(crate) async fn bill(&self, month: Option<&str>) -> Result<Option<Bill>, Error> {
+        let query = month.map(|month| ("month", month.to_owned()));
+        self.call("GET", &["bill"], query.as_slice(), None).await
     }
 
     /// The genesis of the site's network, as the committee that its owner trusts.

@@ -7,7 +7,7 @@ use tokio::{
     task::JoinHandle,
     time::{Instant, sleep_until},
 };
-use weft_core::tx::ChannelClose;
+use weft_core::{digest::BodyId, tx::ChannelClose};
 
 use super::{
     SellerServiceEvent, ServiceCommand,
@@ -19,6 +19,7 @@ use super::{
     task_event::TaskEvent,
 };
 use crate::{
+    bill::Entry,
     drive::{
         chunk_sealer::SealerEvent, clock, group_commit::GroupCommitWriter,
         settlement::describe_lapse,
@@ -43,6 +44,8 @@ pub(super) struct SellerActor {
     pub(super) connections: HashMap<Connection, mpsc::Sender<ConnectionCommand>>,
     /// Payments that are not on disk yet, with the ticket of their write.
     pub(super) unsynced_payments: Vec<(Ticket, SellerServiceEvent)>,
+    /// The claimed ticks of settled channels, until the write that deletes their records.
+    pub(super) final_claims: HashMap<BodyId, u32>,
     pub(super) writer: GroupCommitWriter,
     pub(super) ledger_tasks: LedgerTasks,
     pub(super) ciphertexts: Arc<CiphertextCache>,
@@ -225,6 +228,11 @@ impl SellerActor {
                 {
                     self.emit(SellerServiceEvent::Trouble(lapse));
                 }
+                if let Some(claimed) = claimed
+                    && self.seller.knows(&id)
+                {
+                    self.final_claims.insert(id, claimed);
+                }
                 self.seller.handle(now, Input::Channel { id, found: None }, out);
             }
             TaskEvent::Trouble(trouble) => self.emit(SellerServiceEvent::Trouble(trouble)),
@@ -292,8 +300,14 @@ impl SellerActor {
     fn start_write(&mut self, Writes { ticket, items }: Writes) {
         let mut batch = write_items(&items);
         for item in &items {
+            if let Write::Forget(channel) = item {
+                batch.bill(*channel, Entry::Ended(self.final_claims.remove(channel)));
+            }
             let Write::Counter(counter) = item else { continue };
             let channel = counter.channel;
+            for entry in self.seller.bill_entries(counter, self.pricing.is_net) {
+                batch.bill(channel, entry);
+            }
             if let Some((_, Some(collected))) = self.seller.earnings(&channel) {
                 put_collected(&mut batch, &channel, collected);
             }

@@ -137,6 +137,7 @@ impl SellerService {
             pricing,
             connections: HashMap::new(),
             unsynced_payments: Vec::new(),
+            final_claims: HashMap::new(),
             writer: writer.clone(),
             ledger_tasks: LedgerTasks::new(ledger, task_sender.clone(), permits),
             ciphertexts: port.ciphertexts.clone(),

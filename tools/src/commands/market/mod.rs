@@ -5,6 +5,7 @@
 //!
 //! Invariant: all runs of a buyer in one directory together spend at most `--max` on an offer.
 
+mod bill;
 mod buy;
 mod channels;
 mod offers;
@@ -53,6 +54,8 @@ enum Command {
     Buy(buy::Args),
     /// List the payment channels of an account, as buyer and as seller
     Channels(channels::ListArgs),
+    /// List purchases and sales by month, partner and stream, with quantities and prices
+    Bill(bill::Args),
     /// Seller: show the revenue of an account from its channels, and unclaimed payments
     Revenue(revenue::Args),
     /// Seller: collect the payments of buyers; `sell` does this by itself while it runs
@@ -82,6 +85,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Command::Sample(args) => buy::sample(args, output).await,
         Command::Buy(args) => buy::run(args, output).await,
         Command::Channels(args) => channels::list(args, output).await,
+        Command::Bill(args) => bill::run(args, output).await,
         Command::Revenue(args) => revenue::run(args, output).await,
         Command::Claim(args) => tracked(channels::claim(args, output)).await,
         Command::Close(args) => tracked(channels::close(args, output)).await,

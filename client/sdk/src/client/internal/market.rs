@@ -11,16 +11,17 @@ use weft_core::{
     tx::{ChannelTopUp, OfferEnd, Payload, StreamName},
     units::Amount,
 };
-use weft_market::drive::SellerTerms;
+use weft_market::{bill::Month, drive::SellerTerms};
 use weft_text::ids::ShortId;
 
 use super::Internal;
 use crate::{
-    Error, ErrorKind, Sale, SellOptions,
+    Bill, Error, ErrorKind, Sale, SellOptions,
     argument::DIRECTORY,
     devices::for_each,
     ids::IdKind,
     market::{
+        bill::read_bill,
         context::AccountContext,
         offers,
         payments_file::{self, PaidTicks},
@@ -90,6 +91,20 @@ impl Internal<'_> {
     /// The units that buyers have paid by the notes of a seller, by the id of their channel.
     pub fn paid_units(&self, directory: &Path) -> PaidTicks {
         payments_file::read(&self.client.market(directory))
+    }
+
+    /// The bill of one month or of all, without names. `None` if the directory has no records.
+    pub async fn directory_bill(
+        &self,
+        directory: &Path,
+        month: Option<&str>,
+    ) -> Result<Option<Bill>, Error> {
+        let parse = |text: &str| {
+            text.parse::<Month>()
+                .map_err(|error| Error::usage(format!("invalid month {text:?}: {error}")))
+        };
+        let month = month.map(parse).transpose()?;
+        read_bill(&self.client.node, directory, month).await
     }
 
     /// The channels of an account that have not ended.

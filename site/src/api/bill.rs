@@ -1,0 +1,28 @@
+//! Bill: the sales of the site's seller, by month, partner and stream.
+
+use std::sync::Arc;
+
+use axum::{
+    Json,
+    extract::{Query, State, rejection::QueryRejection},
+};
+use serde::Deserialize;
+use weft_sdk::{Bill, Error};
+
+use super::Answer;
+use crate::site::Site;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct BillParams {
+    month: Option<String>,
+}
+
+pub(super) async fn show(
+    State(site): State<Arc<Site>>,
+    params: Result<Query<BillParams>, QueryRejection>,
+) -> Answer<Option<Bill>> {
+    let Query(BillParams { month }) = params.map_err(Error::usage)?;
+    let directory = site.plan.folder.path().join("market");
+    Ok(Json(site.client.internal().directory_bill(&directory, month.as_deref()).await?))
+}
