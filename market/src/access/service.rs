@@ -30,9 +30,6 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for a view of the ledger.
 const VIEW_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Receive window of QUIC, in bytes. A request fits.
-const RECEIVE_BYTES: u32 = 16 * 1024;
-
 /// Send window of QUIC, in bytes. Further chunks get no receipt yet.
 const SEND_BYTES: u64 = 512 * 1024;
 
@@ -68,7 +65,6 @@ impl AccessService {
 
     /// Serves a connection with the protocol [`ALPN`](crate::ALPN) until its session ends.
     pub async fn serve(&self, quic: &Connection) {
-        quic.set_receive_window(VarInt::from_u32(RECEIVE_BYTES));
         quic.set_send_window(SEND_BYTES);
         quic.set_max_concurrent_bi_streams(VarInt::from_u32(1));
         tokio::select! {

@@ -12,6 +12,15 @@ use weft_net::{AlpnEndpoint, AlpnListener, Identity, NetConfig};
 
 use super::MarketError;
 
+/// Unread bytes of one buyer or reader. A hello with all its leaves fits. QUIC takes no credit
+/// back, so the handshake must already state this window.
+const RECEIVE_BYTES: u32 = 42 * 1024;
+
+/// Connections and handshakes of one address prefix: half of all. A buyer needs one connection for
+/// each stream. Further ones are refused.
+const CONNECTIONS_PER_PREFIX: usize = 2_048;
+const HANDSHAKES_PER_PREFIX: usize = 64;
+
 /// Endpoint of a buyer. It opens connections and accepts none.
 #[derive(Debug)]
 pub struct BuyerEndpoint {
@@ -93,10 +102,32 @@ impl SellerEndpoint {
         seed: [u8; 32],
     ) -> Result<Self, MarketError> {
         let identity = Identity::from_seed(seed)?;
-        let config = NetConfig { listen, ..NetConfig::default() };
+        let config = NetConfig {
+            listen,
+            receive_window_bytes: RECEIVE_BYTES,
+            connections_per_prefix: CONNECTIONS_PER_PREFIX,
+            handshakes_per_prefix: HANDSHAKES_PER_PREFIX,
+            ..NetConfig::default()
+        };
         let (door, guests) = AlpnEndpoint::open(config, &identity, weft_market::ALPN).await?;
         let own = door.local_addr()?;
         let addresses = if advertised.is_empty() { vec![own] } else { advertised };
         Ok(Self { guests, endpoint: identity.node_id(), addresses, door: Some(door) })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_handshake_grants_no_more_than_the_receive_window() {
+        let listen = (Ipv4Addr::LOCALHOST, 0).into();
+        let seller = SellerEndpoint::open(listen, Vec::new(), [1; 32]).await.unwrap();
+        let buyer = BuyerEndpoint::open().await.unwrap();
+        let connection = buyer.dial(seller.endpoint, seller.addresses[0]).await.unwrap();
+        let (mut stream, _answers) = connection.open_bi().await.unwrap();
+        let accepted = stream.write(&vec![0; 1 << 20]).await.unwrap();
+        assert!(accepted <= RECEIVE_BYTES as usize, "{accepted} bytes");
     }
 }

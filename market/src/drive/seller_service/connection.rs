@@ -32,9 +32,6 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum number of requests for periods and of inquiries per connection.
 const PERIODS_MAX: u64 = 16;
 
-/// Receive window of QUIC, in bytes. A hello with all its leaves fits.
-const RECEIVE_BYTES: u32 = 32 * 1024;
-
 /// Send window of QUIC, in bytes. Further chunks are not read from the store yet.
 const SEND_BYTES: u64 = 512 * 1024;
 
@@ -44,7 +41,6 @@ const CLOSED: VarInt = VarInt::from_u32(0);
 impl SellerRouter {
     /// Serves a connection with the protocol [`ALPN`](crate::ALPN), and drops `guard` at its end.
     pub async fn serve(&self, quic: Connection, guard: Box<dyn Any + Send>) {
-        quic.set_receive_window(VarInt::from_u32(RECEIVE_BYTES));
         quic.set_send_window(SEND_BYTES);
         quic.set_max_concurrent_bi_streams(VarInt::from_u32(1));
         let mut exporter = Exporter::default();
