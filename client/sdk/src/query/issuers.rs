@@ -82,7 +82,11 @@ impl FollowFilter {
         if self.signers.update(stream, issuer, committed, page.as_ref()) {
             return true;
         }
-        if self.reported.len() < NOTES_MAX && self.reported.insert(issuer.to_owned()) {
+        // The node does not count an owner that only sells the stream.
+        let resolution = page.as_ref().and_then(|page| page.resolution.as_ref());
+        let is_sale = resolution
+            .is_some_and(|it| it.other_issuers == 0 && it.owner.as_deref() == Some(issuer));
+        if !is_sale && self.reported.len() < NOTES_MAX && self.reported.insert(issuer.to_owned()) {
             let cause = match page.and_then(|page| page.issuer) {
                 Some(signer) => format!("{} is the default issuer of {stream}", labelled(&signer)),
                 None => format!("several accounts post to {stream}"),

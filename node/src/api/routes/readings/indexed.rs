@@ -325,14 +325,27 @@ impl IndexedStore<'_> {
         Some((origin, rows))
     }
 
+    /// The transaction that has a row.
+    fn transaction_of(&self, row: &Row) -> Option<TxId> {
+        let position = row.order.position;
+        let archive = Archive::new(self.store);
+        Some(match row.tx {
+            TxId::ZERO => archive.leaves(position.commit())?.get(position.leaf() as usize)?.tx,
+            stated => stated,
+        })
+    }
+
+    /// Whether the transaction of a row has only sealed batches.
+    pub(super) fn is_sealed(&self, row: &Row) -> bool {
+        let entry = self.transaction_of(row).and_then(|tx| self.store.entry(&tx));
+        let body = entry.and_then(|entry| read_body(self.store, &entry.body));
+        body.is_some_and(|body| body.readings().all(|it| it.data.sealed_batch().is_some()))
+    }
+
     fn read_final_body(&mut self, row: &Row) -> Option<FinalBody> {
         let position = row.order.position;
         let archive = Archive::new(self.store);
-        let tx = match row.tx {
-            TxId::ZERO => archive.leaves(position.commit())?.get(position.leaf() as usize)?.tx,
-            stated => stated,
-        };
-        let entry = self.store.entry(&tx)?;
+        let entry = self.store.entry(&self.transaction_of(row)?)?;
         let body = read_body(self.store, &entry.body)?;
         let record = archive.record(position.commit())?;
         let confirmed = || confirmation_time(self.store, &record);

@@ -124,8 +124,30 @@ impl IndexedStore<'_> {
             let end = signer.until.map(|until| self.first_commit_after(until)).transpose()?;
             series.push(SensorSeries { series: found, end });
         }
-        let other_issuers = self.index.issuer_count(stream)?.saturating_sub(series.len() as u64);
+        let mut other_issuers =
+            self.index.issuer_count(stream)?.saturating_sub(series.len() as u64);
+        if other_issuers > 0 && !series.is_empty() && self.is_sold_by_owner(stream, &meaning)? {
+            other_issuers -= 1;
+        }
         Ok(Some(Sensor { meaning, series, other_issuers }))
+    }
+
+    /// Whether the owner of the device posts the sealed batches of a sale beside its signers. They
+    /// repeat the readings of the sensor, so an answer without them omits nothing.
+    fn is_sold_by_owner(&self, stream: &str, meaning: &Meaning) -> ApiResult<bool> {
+        let Some(device) = &meaning.device else { return Ok(false) };
+        if meaning.signers.iter().any(|signer| signer.account == device.owner) {
+            return Ok(false);
+        }
+        let Some(series) = self.index.series(stream, &device.owner)? else { return Ok(false) };
+        let series = [SensorSeries { series, end: None }];
+        for descending in [true, false] {
+            let row = self.rows(&series, &(RowOrder::default()..RowOrder::END), descending).next();
+            if row.transpose()?.is_some_and(|row| !self.is_sealed(&row)) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Rows that count, of commits that the store has, merged in order.
