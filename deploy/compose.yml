@@ -39,6 +39,8 @@ services:
       - "5683:5683/udp"
       - "4810:4810/udp"
       - "4884:4884/udp"
+      - "4885:4885/udp"
+      - "4885:4885"
     healthcheck:
       test: [CMD, weft-entry, doctor]
       interval: 30s

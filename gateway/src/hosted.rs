@@ -24,7 +24,7 @@ use weft_market::{
 
 use crate::{
     lock::lock,
-    private::chunk_stream,
+    private::{ChunkStore, chunk_stream},
     queue::{Backlog, CurrentStore, Store, StoreError},
 };
 
@@ -102,9 +102,44 @@ pub struct QueueHandle {
     pub(crate) current: Arc<CurrentStore>,
     pub(crate) backlog: Arc<Mutex<Backlog>>,
     pub(crate) wakeup: Arc<Notify>,
+    pub(crate) chunks: Arc<ChunkStore>,
+}
+
+/// Lets a stream wait for the proof interval despite one follower, until the drop.
+pub struct IdleFollower {
+    queue: QueueHandle,
+    stream: StreamName,
+}
+
+impl Drop for IdleFollower {
+    fn drop(&mut self) {
+        lock(&self.queue.chunks.unbought).remove(&self.stream);
+        lock(&self.queue.backlog).release_stream(&self.stream);
+        self.queue.wakeup.notify_one();
+    }
 }
 
 impl QueueHandle {
+    pub(crate) fn new(
+        current: &Arc<CurrentStore>,
+        backlog: &Arc<Mutex<Backlog>>,
+        wakeup: &Arc<Notify>,
+        chunks: &Arc<ChunkStore>,
+    ) -> Self {
+        Self {
+            current: current.clone(),
+            backlog: backlog.clone(),
+            wakeup: wakeup.clone(),
+            chunks: chunks.clone(),
+        }
+    }
+
+    /// States that one follower of `stream` is a seller without a buyer.
+    pub fn idle_follower(&self, stream: &StreamName) -> IdleFollower {
+        lock(&self.chunks.unbought).insert(stream.clone());
+        IdleFollower { queue: self.clone(), stream: stream.clone() }
+    }
+
     /// Number of the messages that are in no signed body yet.
     pub fn waiting(&self) -> usize {
         lock(&self.backlog).stats().count

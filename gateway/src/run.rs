@@ -151,8 +151,7 @@ impl Gateway {
         let downlink = shared.connections.clone();
         let live = shared.live.clone();
         let Shared { ingest, metrics, logins, current, backlog, clock, incoming, .. } = shared;
-        let wakeup = engine.wakeup.clone();
-        let queue = QueueHandle { current: current.clone(), backlog: backlog.clone(), wakeup };
+        let queue = QueueHandle::new(&current, &backlog, &engine.wakeup, &engine.chunks);
         let keep = config.queue.fleet_keep.span();
         let chunks = engine.chunks.clone();
         let files = files.watch(metrics.clone(), stuck.clone());

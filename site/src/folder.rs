@@ -6,8 +6,8 @@
 //! owner.key        the owner's account                     node/         key and store of the node
 //! reserve.key      the rest of a new network's money       gateway/      queue, private readings
 //! tls/             the site's authority and certificate    devices/      registry, gateway's key
-//! guest.key        the account of all links
-//! last-backup      time of the last backup
+//! guest.key        the account of all links                sales.toml    streams for sale
+//! last-backup      time of the last backup                 market/       records of the seller
 //! ```
 
 use std::{
@@ -203,6 +203,15 @@ impl Folder {
 
     pub(crate) fn access(&self) -> PathBuf {
         self.0.join("access.toml")
+    }
+
+    pub(crate) fn sales(&self) -> PathBuf {
+        self.0.join("sales.toml")
+    }
+
+    /// The directory of the site's seller.
+    pub(crate) fn market(&self) -> PathBuf {
+        self.0.join("market")
     }
 
     pub(crate) fn last_backup(&self) -> PathBuf {

@@ -27,6 +27,7 @@ mod hosts;
 mod join;
 pub mod memory;
 pub mod restore;
+mod sales;
 mod settings;
 mod site;
 mod tls;

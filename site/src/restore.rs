@@ -1,8 +1,8 @@
 //! Restore of a site, and its way back to the ledger.
 //!
 //! A backup knows no later revocation, commit or reading. So a restore ends each secret except the
-//! tokens of devices, and suspends all Grants. The validator then waits for the partners, and the
-//! gateway for the ledger.
+//! tokens of devices, and suspends all Grants and sales. The validator then waits for the partners,
+//! and the gateway for the ledger.
 //!
 //! Invariant: the folder gets its name only after those secrets have ended.
 
@@ -11,7 +11,7 @@ use std::{fs, io, path::Path, time::Duration};
 use tokio::time::sleep;
 use weft_client::host::machine_time;
 use weft_registry::OperatorToken;
-use weft_sdk::Error;
+use weft_sdk::{Error, market::context::ENDPOINT_FILE};
 use weft_text::{files::canonical_path, format::date};
 
 use crate::{
@@ -19,6 +19,7 @@ use crate::{
     archive::{CheckedBackup, Existing, RestoredPlace, install},
     backup,
     folder::{Folder, cannot_use},
+    sales::Sales,
     settings::SiteSettings,
     site::Site,
 };
@@ -78,8 +79,16 @@ fn end_access(folder: &Folder, time: u64) -> Result<Vec<String>, Error> {
     weft_node::copy::renew(&folder.node()).map_err(|error| cannot_use(&folder.node(), &error))?;
     weft_gateway::hosted::end_tokens(&folder.gateway()).map_err(Error::failed)?;
     backup::record(folder, time)?;
+    remove(&folder.market().join(ENDPOINT_FILE))?;
+    let has_sales = Sales::open(folder)?.update(|stored| {
+        stored.suspend(time);
+        Ok(!stored.sales.is_empty())
+    })?;
     AccessStore::open(folder)?.update(|access| {
-        let notes = notes(access, &settings, time);
+        let mut notes = notes(access, &settings, time);
+        if has_sales {
+            notes.push(format!("note: {}", crate::sales::SUSPENDED));
+        }
         // Names what stays, so that a further kind of secret ends by default.
         *access = Access {
             ending: access.ending.iter().chain(access.links.keys()).cloned().collect(),

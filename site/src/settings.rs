@@ -34,6 +34,7 @@ const DEFAULT_PORTS: SitePorts = SitePorts {
     coap: 5683,
     peers: 4810,
     readers: 4884,
+    buyers: None,
 };
 
 /// The node of a site shares its machine, and sees little traffic.
@@ -108,6 +109,7 @@ impl SiteSettings {
             mqtt: choose(wanted.mqtt, is_tcp_free),
             mqtts: choose(wanted.mqtts, is_tcp_free),
             coap: choose(wanted.coap, is_udp_free),
+            buyers: None,
         };
         let set = BTreeMap::new();
         Self { format: FORMAT, name, is_created: false, joining: None, host: None, ports, set }
@@ -134,6 +136,22 @@ impl SiteSettings {
         write_secret(&folder.settings(), &format!("{head}{text}"))
     }
 
+    /// The port for buyers. The first call for a site stores a free one after that for readers.
+    pub(crate) fn keep_buyers_port(folder: &Folder) -> Result<u16, Error> {
+        let mut settings = Self::load(folder)?.ok_or_else(|| Error::failed("site.toml is gone"))?;
+        if let Some(port) = settings.ports.buyers {
+            return Ok(port);
+        }
+        let mut later = (settings.ports.readers..=u16::MAX).skip(1);
+        let port =
+            later.find(|port| is_tcp_free(*port) && is_udp_free(*port)).ok_or_else(|| {
+                Error::failed("found no free port for buyers")
+                    .next("choose one with `weft up --set ports.buyers=PORT`")
+            })?;
+        settings.ports.buyers = Some(port);
+        settings.store(folder).map(|()| port)
+    }
+
     /// Notes on the default ports that another program had at the first start.
     pub(crate) fn moved_ports(&self) -> Vec<String> {
         let ports = [("MQTT", DEFAULT_PORTS.mqtt, self.ports.mqtt)];
@@ -157,6 +175,7 @@ impl SiteSettings {
             Some("coap") => &mut ports.coap,
             Some("peers") => &mut ports.peers,
             Some("readers") => &mut ports.readers,
+            Some("buyers") => ports.buyers.insert(0),
             _ => return self.change_part(key, value),
         };
         let parsed = value.trim().parse().ok().filter(|port| *port != 0);
@@ -181,8 +200,8 @@ impl SiteSettings {
         let is_of_part = key.starts_with("node.") || key.starts_with("gateway.");
         if !is_of_part || FIXED.contains(&key) {
             return Err(Error::usage(format!("a site has no setting {key} to change")).next(
-                "write ports.NAME with http, https, mqtt, mqtts, coap, peers or readers, or a \
-                 setting of a part, such as gateway.queue.proof_interval or node.node.disk_max",
+                "write ports.NAME with http, https, mqtt, mqtts, coap, peers, readers or buyers, \
+                 or a setting of a part, such as gateway.queue.proof_interval",
             ));
         }
         match value {
@@ -211,8 +230,8 @@ impl SiteSettings {
     pub(crate) fn check_ports(&self, before: Option<&Self>) -> Result<(), Error> {
         let ports = listeners(self.ports);
         let before = before.map(|before| listeners(before.ports));
-        for (name, transport, port) in ports {
-            if before.is_some_and(|before| before.contains(&(name, transport, port))) {
+        for &(name, transport, port) in &ports {
+            if before.as_ref().is_some_and(|before| before.contains(&(name, transport, port))) {
                 continue;
             }
             let twin = ports.iter().find(|it| it.0 != name && (it.1, it.2) == (transport, port));
@@ -303,8 +322,8 @@ impl Transport {
     }
 }
 
-const fn listeners(ports: SitePorts) -> [(&'static str, Transport, u16); 7] {
-    [
+fn listeners(ports: SitePorts) -> Vec<(&'static str, Transport, u16)> {
+    let mut all = vec![
         ("http", Transport::Tcp, ports.http),
         ("https", Transport::Tcp, ports.https),
         ("mqtt", Transport::Tcp, ports.mqtt),
@@ -312,7 +331,11 @@ const fn listeners(ports: SitePorts) -> [(&'static str, Transport, u16); 7] {
         ("coap", Transport::Udp, ports.coap),
         ("peers", Transport::Udp, ports.peers),
         ("readers", Transport::Udp, ports.readers),
-    ]
+    ];
+    if let Some(port) = ports.buyers {
+        all.extend([("buyers", Transport::Udp, port), ("buyers", Transport::Tcp, port)]);
+    }
+    all
 }
 
 fn is_tcp_free(port: u16) -> bool {

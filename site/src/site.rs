@@ -33,6 +33,7 @@ use crate::{
     front,
     hosts::lan_addresses,
     restore,
+    sales::{self, Sales},
     settings::SiteSettings,
     upkeep,
 };
@@ -78,6 +79,7 @@ pub struct Site {
     /// The peers of the settings, which stay admitted.
     listed_peers: Vec<NodeId>,
     pub(crate) counter: Arc<Counter>,
+    pub(crate) sales: Arc<Sales>,
     parts: OnceLock<GatewayParts>,
 }
 
@@ -132,6 +134,7 @@ impl Site {
             node_token: node.reader_token().to_owned(),
             local_login: open_local_login(&plan.folder)?,
             listed_peers,
+            sales: Arc::new(Sales::open(&plan.folder)?),
             parts: OnceLock::new(),
             plan,
         };
@@ -180,6 +183,7 @@ impl Site {
                 coap: addresses.coap.port(),
                 peers: node.p2p_addr().port(),
                 readers: 0,
+                buyers: None,
             },
         };
         self.parts.get_or_init(|| GatewayParts {
@@ -227,6 +231,15 @@ impl Site {
     pub async fn maintain(&self) -> std::convert::Infallible {
         restore::await_ledger(self).await;
         upkeep::run(self).await
+    }
+
+    /// Serves the stored sales. Returns after [`Self::stop_selling`], with all payments claimed.
+    pub async fn sell(&self) {
+        sales::run(self).await;
+    }
+
+    pub fn stop_selling(&self) {
+        self.sales.stop();
     }
 
     /// The names and addresses for other machines, the best one first.

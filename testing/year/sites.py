@@ -1,4 +1,4 @@
-"""The year of a site: a farm with a private sensor, and a carrier whose site has joined it.
+"""The year of a site: a farm with a private sensor, and a carrier that has joined and buys.
 
 Both run in a network of their own, and commands find them as a user's commands do.
 """
@@ -27,6 +27,7 @@ CHECK_DAYS = (0, 1.5, 20, 45, 200, 400)
 TICKET_DAYS = 7
 SHARE_DAYS = 30
 TOKEN_DAYS = 90
+PRICE = 2
 TCP_PORTS = ("http", "https", "mqtt", "mqtts")
 UDP_PORTS = ("coap", "peers", "readers")
 # Exit code of a refused command.
@@ -93,6 +94,7 @@ class Year:
         self.started = self.clock.now()
         base_port = reserve_ports()
         self.farm = Site(user(program, folder / "farm", self.clock), base_port)
+        self.buyers_port = base_port + 2 * len(TCP_PORTS)
         carrier = user(program, folder / "carrier", self.clock)
         self.carrier = Site(carrier, base_port + len(TCP_PORTS))
         # The farmer's other machine, which reaches the site over HTTPS.
@@ -107,10 +109,11 @@ class Year:
     def set_up(self) -> Secrets:
         """Leaves both sites running."""
         owner = self.farm.weft
-        self.farm.start()
+        self.farm.start(f"--set=ports.buyers={self.buyers_port}")
         device_token = owner.value("device", "new", "freezer")["token"]
         self.carrier.start("--join", owner.value("invite", "carrier")["code"])
         owner.run("share", "freezer", "--with", "carrier", "--until", f"{SHARE_DAYS}d").ok()
+        owner.run("market", "sell", "freezer/#", "--price", str(PRICE), "--site").ok()
         self.laptop.run("login", owner.value("login", "--new", "laptop")["code"]).ok()
         scope = ("--read", "freezer/*", "--until", f"{TOKEN_DAYS}d", "--data-dir", "site/node")
         return Secrets(
@@ -146,6 +149,7 @@ class Year:
         if not all(row["proved"] for row in rows):
             raise StepError(f"readings are not proved: {rows}")
         self.check_share()
+        self.check_sale()
         headers = {"Authorization": f"Bearer {secrets.reader_token}"}
         answer = ask(self.farm.url, "GET", f"/v1/series?stream={STREAM}", headers)
         if answer.status != (200 if self.day() < TOKEN_DAYS else 401):
@@ -170,6 +174,17 @@ class Year:
             partners = site.call("GET", "/site/v1/partners")
             if bool(shares) != is_shared or not partners[0]["connected"]:
                 raise StepError(f"{site.weft.folder.name} lists {shares} and {partners}")
+
+    def check_sale(self) -> None:
+        """The farm keeps its offer listed, and the carrier pays for each reading once."""
+        earned = str(PRICE * len(self.sent))
+
+        def is_bought() -> bool:
+            if offer := self.laptop.value("market", "sales").get("offer"):
+                self.carrier.weft.run("market", "buy", offer, "--since", "500d", "--max", "9000")
+            return bool(self.laptop.value("market", "revenue")["total"] == earned)
+
+        poll(f"a revenue of {earned}", is_bought, PATIENCE)
 
     def require_readings(self, weft: Weft, stream: str, *flags: str) -> list[Any]:
         """Waits until a user reads each acknowledged reading once, and returns the rows."""

@@ -39,6 +39,7 @@ pub(crate) struct Args {
     tls_cert: Option<PathBuf>,
     tls_key: Option<PathBuf>,
     url: Option<String>,
+    sold_until: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -109,6 +110,7 @@ impl Args {
         options.advertise.clone_from(&self.advertise);
         options.days = self.days;
         options.keep_mib = self.keep;
+        self.sold_until.iter().try_for_each(|time| options.set_sold_until(time))?;
         options.directory.clone_from(&self.directory);
         Ok(options)
     }

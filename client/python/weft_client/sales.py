@@ -171,6 +171,7 @@ class SaleCalls(Requests):
         tls_cert: FilePath | None = None,
         tls_key: FilePath | None = None,
         url: str | None = None,
+        sold_until: str | None = None,
     ) -> Sale:
         """Offers a stream, which locks a bond, and serves its buyers until the sale stops.
 
@@ -201,6 +202,7 @@ class SaleCalls(Requests):
             tls_cert=expand_home(tls_cert),
             tls_key=expand_home(tls_key),
             url=url,
+            sold_until=sold_until,
             advertise=listed(advertise),
             directory=expand_home(directory),
         )
@@ -254,6 +256,7 @@ class AsyncSaleCalls(AsyncRequests):
         tls_cert: FilePath | None = None,
         tls_key: FilePath | None = None,
         url: str | None = None,
+        sold_until: str | None = None,
     ) -> AsyncSale:
         """Offers a stream, which locks a bond, and serves its buyers until the sale stops."""
         line = self._request(
@@ -279,6 +282,7 @@ class AsyncSaleCalls(AsyncRequests):
             tls_cert=expand_home(tls_cert),
             tls_key=expand_home(tls_key),
             url=url,
+            sold_until=sold_until,
             advertise=listed(advertise),
             directory=expand_home(directory),
         )

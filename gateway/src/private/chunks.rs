@@ -5,8 +5,9 @@
 //! and repeats none.
 
 use std::{
+    collections::BTreeSet,
     path::PathBuf,
-    sync::{Arc, OnceLock, Weak},
+    sync::{Arc, Mutex, OnceLock, Weak},
 };
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
@@ -33,6 +34,7 @@ use super::DeletionRules;
 use crate::{
     Config,
     device::DeviceName,
+    lock::lock,
     metrics::Metrics,
     queue::{BodyContent, Content, Entry, NextBody, Store, StoreError, next_body},
     upload::MessageId,
@@ -68,6 +70,8 @@ pub(crate) struct ChunkStore {
     is_checked: watch::Sender<bool>,
     metrics: Arc<Metrics>,
     pub(crate) rules: DeletionRules,
+    /// The streams that the seller of a site follows while it has no buyer.
+    pub(crate) unbought: Mutex<BTreeSet<StreamName>>,
     /// Set once the gateway serves readers. Weak, because the service owns this store.
     pub(super) service: OnceLock<Weak<AccessService>>,
 }
@@ -86,6 +90,7 @@ impl ChunkStore {
             is_checked: watch::Sender::default(),
             metrics: metrics.clone(),
             rules,
+            unbought: Mutex::default(),
             service: OnceLock::new(),
         }
     }
@@ -195,7 +200,8 @@ impl ChunkStore {
     /// Whether a reader, such as a seller, waits for the next chunk of `stream`.
     pub(crate) fn is_followed(&self, device: AccountRef, name: &StreamName) -> bool {
         let stream = || PrivateStream { device, name: name.clone() };
-        self.store.get().is_some_and(|store| store.is_followed(&stream()))
+        let idle = usize::from(lock(&self.unbought).contains(name));
+        self.store.get().is_some_and(|store| store.follower_count(&stream()) > idle)
     }
 
     /// Whether this run or an earlier one has created the store.

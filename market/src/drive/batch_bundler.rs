@@ -10,7 +10,7 @@ use std::{
 
 use futures_util::{StreamExt as _, future::BoxFuture, stream::FuturesOrdered};
 use tokio::{
-    sync::{mpsc, oneshot},
+    sync::{mpsc, oneshot, watch},
     task::spawn_blocking,
     time::{Instant, sleep_until},
 };
@@ -44,13 +44,26 @@ pub(super) struct BatchRequest {
     pub(super) writes: WriteBatch,
     /// Whether the batch may share a body. Buyers of earlier releases verify no such batch.
     pub(super) may_share: bool,
+    pub(super) caller: Caller,
+}
+
+/// The sealer that waits for a batch.
+pub(super) struct Caller {
     pub(super) done: oneshot::Sender<Result<StoredChunk, LedgerError>>,
+    /// Keeps the stream in use until the outcome is on disk, also if the sealer has ended.
+    pub(super) _usage: watch::Receiver<()>,
+}
+
+/// The access of one sealer to the bundler.
+pub(super) struct BundlerQueue {
+    pub(super) requests: mpsc::Sender<BatchRequest>,
+    pub(super) usage: watch::Receiver<()>,
 }
 
 /// The stored version of a body, and the id of the version that took effect.
 type Published = (SealedBody, Result<BodyId, ChunkSealerError>);
 
-type Callers = Vec<oneshot::Sender<Result<StoredChunk, LedgerError>>>;
+type Callers = Vec<Caller>;
 
 /// Publishes the batches of one store.
 #[derive(Clone)]
@@ -87,11 +100,11 @@ impl BatchBundler {
                 biased;
                 Some((published, callers)) = in_flight.next() => {
                     let chunks = self.finish(published).await?;
-                    for (at, done) in callers.into_iter().enumerate() {
+                    for (at, caller) in callers.into_iter().enumerate() {
                         let chunk = chunks.as_ref().map(|all| all.get(at).cloned());
                         if let Some(chunk) = chunk.map_err(Clone::clone).transpose() {
                             // The sealer may have ended.
-                            let _ = done.send(chunk);
+                            let _ = caller.done.send(chunk);
                         }
                     }
                 }
@@ -121,7 +134,7 @@ impl BatchBundler {
         let mut all = Vec::new();
         for request in members {
             writes.extend(request.writes);
-            callers.push(request.done);
+            callers.push(request.caller);
             all.push(BundleMember { time: clock::now(), data: request.data });
         }
         let payload = match <[_; 1]>::try_from(all) {

@@ -22,7 +22,7 @@ use weft_core::{
 };
 
 use super::{
-    batch_bundler::BatchRequest,
+    batch_bundler::{BatchRequest, BundlerQueue, Caller},
     batch_publisher::BatchPublisher,
     chunk_eraser::ChunkEraser,
     clock,
@@ -103,7 +103,7 @@ pub(super) struct ChunkSealer {
     pub(super) writer: GroupCommitWriter,
     pub(super) ledger: Arc<dyn Ledger>,
     /// The queue of a shared store, which then stores and publishes the chunks.
-    pub(super) bundler: Option<mpsc::Sender<BatchRequest>>,
+    pub(super) bundler: Option<BundlerQueue>,
     pub(super) retention: Retention,
     pub(super) eraser: ChunkEraser,
     /// Sequence after the chunks that were sealed before the last erasure.
@@ -225,8 +225,9 @@ impl ChunkSealer {
                 let (done, result) = oneshot::channel();
                 let stopped =
                     || StoreError::Stopped { cause: "the shared store has stopped".into() };
-                let request = BatchRequest { data, writes, may_share, done };
-                bundler.send(request).await.map_err(|_| stopped())?;
+                let caller = Caller { done, _usage: bundler.usage.clone() };
+                let request = BatchRequest { data, writes, may_share, caller };
+                bundler.requests.send(request).await.map_err(|_| stopped())?;
                 Box::pin(async move { Ok(result.await.map_err(|_| stopped())??) })
             }
             None => {

@@ -62,7 +62,7 @@ pub use self::{
         SellerPort, SellerRouter, SellerService, SellerServiceError, SellerServiceEvent,
         SellerServiceSettings, SellerSession, ServiceOptions,
     },
-    settlement::settle_channels,
+    settlement::{LAPSE_WARNING, settle_channels},
     shared_store::SharedStore,
     terms_request::{
         SampleChunk, SellerTerms, TermsRequestError, request_period, request_quote, request_terms,

@@ -23,6 +23,10 @@ use crate::{
     store::{SellerRecords, StoreError, WriteBatch, write_items},
 };
 
+/// Start of the warning of lapsed payments.
+#[doc(hidden)]
+pub const LAPSE_WARNING: &str = "earnings have lapsed";
+
 /// Maximum number of channels whose requests are in flight.
 const CHANNELS_MAX: usize = 32;
 
@@ -107,7 +111,7 @@ pub(super) fn describe_lapse(
     let worth = worth.map(|worth| format!(", worth {worth},")).unwrap_or_default();
     let doubt = if settled.is_none() { ", unless another command has claimed them" } else { "" };
     Some(format!(
-        "earnings have lapsed: {ticks} paid units{worth} returned to the buyer at the end of \
+        "{LAPSE_WARNING}: {ticks} paid units{worth} returned to the buyer at the end of \
          channel {channel}{doubt}; after an outage, start the seller or run `weft market claim` \
          before its channels expire"
     ))

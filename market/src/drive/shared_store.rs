@@ -1,6 +1,9 @@
 //! Shared store: the chunks and payments of many streams, with one writer and one bundler.
 
-use std::sync::Arc;
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, PoisonError},
+};
 
 use tokio::{
     sync::{mpsc, watch},
@@ -9,7 +12,7 @@ use tokio::{
 use weft_core::tx::StreamName;
 
 use super::{
-    batch_bundler::{BatchBundler, BatchRequest, QUEUE_MAX},
+    batch_bundler::{BatchBundler, BatchRequest, BundlerQueue, QUEUE_MAX},
     batch_publisher::BatchPublisher,
     chunk_sealer::ChunkSealerError,
     group_commit::GroupCommitWriter,
@@ -21,7 +24,9 @@ use crate::store::{SellerRecords, SharedRecords, Store};
 /// A store for many streams of one account. Dropping it ends the publishing of their batches.
 pub struct SharedStore {
     pub(super) writer: GroupCommitWriter,
-    pub(super) bundler: mpsc::Sender<BatchRequest>,
+    bundler: mpsc::Sender<BatchRequest>,
+    /// The sealer of a stream and each of its batches in flight hold a receiver.
+    usage: Mutex<BTreeMap<StreamName, watch::Sender<()>>>,
     /// Limits the ledger requests of all streams together.
     pub(super) permits: LedgerPermits,
     records: SharedRecords,
@@ -59,7 +64,15 @@ impl SharedStore {
             }
         });
         let permits = LedgerPermits::new();
-        Ok(Self { writer, bundler: requests, permits, records, trouble, task })
+        Ok(Self {
+            writer,
+            bundler: requests,
+            usage: Mutex::default(),
+            permits,
+            records,
+            trouble,
+            task,
+        })
     }
 
     /// The records of one stream.
@@ -70,6 +83,28 @@ impl SharedStore {
     /// The newest failure that concerns all streams, for the operator.
     pub fn trouble(&self) -> watch::Receiver<String> {
         self.trouble.clone()
+    }
+
+    /// Whether a failure has ended the publishing for all streams.
+    #[doc(hidden)]
+    pub fn has_stopped(&self) -> bool {
+        self.bundler.is_closed()
+    }
+
+    /// Waits until the batches of a stopped sale have their outcomes on disk. Before that, the
+    /// records lack their chunks, and the next sale would seal their readings again.
+    #[doc(hidden)]
+    pub async fn await_idle(&self, stream: &StreamName) {
+        self.usage_of(stream).closed().await;
+    }
+
+    pub(super) fn queue_of(&self, stream: &StreamName) -> BundlerQueue {
+        BundlerQueue { requests: self.bundler.clone(), usage: self.usage_of(stream).subscribe() }
+    }
+
+    fn usage_of(&self, stream: &StreamName) -> watch::Sender<()> {
+        let mut usage = self.usage.lock().unwrap_or_else(PoisonError::into_inner);
+        usage.entry(stream.clone()).or_default().clone()
     }
 }
 

@@ -12,17 +12,29 @@ use super::{additional_data, cipher::encrypt, nonce, span};
 
 /// Secret of a stream. All chunk keys are derived from it, so its owner can read the whole stream.
 #[derive(Clone)]
-pub struct StreamSecret(Zeroizing<[u8; 32]>);
+pub struct StreamSecret {
+    first: Zeroizing<[u8; 32]>,
+    /// Later secrets in their order, each after the first chunk for which it holds.
+    renewals: Vec<(u64, Zeroizing<[u8; 32]>)>,
+}
 
 impl StreamSecret {
     /// Wraps 32 secret random bytes. Each stream needs its own.
     pub fn new(bytes: [u8; 32]) -> Self {
-        Self(Zeroizing::new(bytes))
+        Self { first: Zeroizing::new(bytes), renewals: Vec::new() }
+    }
+
+    /// Derives the keys from chunk `from` on from other `bytes`.
+    #[doc(hidden)]
+    pub fn renew(&mut self, from: u64, bytes: [u8; 32]) {
+        self.renewals.push((from, Zeroizing::new(bytes)));
     }
 
     /// Derives the key of chunk `sequence`.
     pub fn key(&self, sequence: u64) -> [u8; 32] {
-        let hasher = Hasher::new(Domain::ChunkKey).chain(self.0.as_slice());
+        let renewal = self.renewals.iter().rfind(|(from, _)| *from <= sequence);
+        let secret = renewal.map_or(&self.first, |(_, secret)| secret);
+        let hasher = Hasher::new(Domain::ChunkKey).chain(secret.as_slice());
         hasher.chain(&sequence.to_le_bytes()).finish()
     }
 }

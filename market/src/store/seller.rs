@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! Single      "secret"     32 secret bytes
+//! Single      "renewed" | sequence 8     32 secret bytes for the chunks from this one on
 //! Single      "stream"     name of the stream
 //! Single      "offer"      sealed body of the offer
 //! Single      "blinded"    first blinded chunk 8
@@ -58,6 +59,9 @@ pub(super) const KNOWN: &[u8] = b"known";
 /// Keys of the lost batches, and of the progress of an erasure.
 const LOST: &[u8] = b"lost";
 const EXAMINED: &[u8] = b"examined";
+
+/// Prefix of the keys of renewed secrets.
+const RENEWED: &[u8] = b"renewed";
 
 /// Prefix of the keys of closing channels.
 const CLOSING: &[u8] = b"closing";
@@ -164,12 +168,25 @@ impl SellerRecords {
                 Ok(StreamSecret::new(fresh))
             }
             (Some(name), Some(secret)) if name == stream.as_str().as_bytes() => {
-                let secret = <[u8; 32]>::try_from(&secret[..]);
-                let invalid = StoreError::Damaged { what: "the stream's secret" };
-                Ok(StreamSecret::new(secret.map_err(|_| invalid)?))
+                let invalid = || StoreError::Damaged { what: "the stream's secret" };
+                let decode = |bytes: Bytes| bytes[..].try_into().map_err(|_| invalid());
+                let mut secret = StreamSecret::new(decode(secret)?);
+                for (key, bytes) in super::records_below(&*self.store, Table::Single, RENEWED)? {
+                    let from = u64::from_be_bytes(*key.last_chunk().ok_or_else(invalid)?);
+                    secret.renew(from, decode(bytes)?);
+                }
+                Ok(secret)
             }
             _ => Err(StoreError::Damaged { what: "the stream (the directory has another one)" }),
         }
+    }
+
+    /// Stores the secret for the chunks from `from` on, of which none may be sealed yet.
+    #[doc(hidden)]
+    pub fn renew_secret(&self, from: u64, fresh: [u8; 32]) -> Result<(), StoreError> {
+        let mut batch = WriteBatch::default();
+        batch.put(Table::Single, &[RENEWED, &from.to_be_bytes()].concat(), fresh.to_vec());
+        self.store.write(&batch)
     }
 
     /// Reads the latest offer of the stream.
@@ -460,4 +477,44 @@ pub(crate) fn write_items(items: &[Write]) -> WriteBatch {
 
 pub(super) fn put_number(batch: &mut WriteBatch, key: &[u8], number: u64) {
     batch.put(Table::Single, key, number.to_le_bytes().to_vec());
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::{MemoryStore, seller_proofs::ProofCursor};
+
+    /// The sample has each record as table, key and value. The store does not parse a proof.
+    #[test]
+    fn the_sample_of_secrets_lost_batches_erasures_proofs_and_times_is_read() {
+        let sample = include_bytes!("../../../testing/compat/files/seller-chunks.records");
+        let mut reader = Reader::new(sample);
+        let mut batch = WriteBatch::default();
+        while let Ok(number) = reader.u8() {
+            let tables = [Table::Single, Table::Purchase, Table::Progress];
+            let table = tables.into_iter().find(|table| *table as u8 == number).unwrap();
+            let key = reader.blob("key", 64).unwrap();
+            batch.put(table, key, reader.blob("value", 256).unwrap().to_vec());
+        }
+        let records = SellerRecords::new(Arc::new(MemoryStore::default()));
+        records.store().write(&batch).unwrap();
+        let at = Time::from_millis;
+
+        records.renew_secret(300, [3; 32]).unwrap();
+        let secret = records.open(&StreamName::parse("van/air").unwrap(), [0; 32]).unwrap();
+        for (chunk, byte) in [(8, 1), (9, 2), (299, 2), (300, 3)] {
+            assert_eq!(secret.key(chunk), StreamSecret::new([byte; 32]).key(chunk));
+        }
+        let lost = records.lost_batches().unwrap().remove(0);
+        assert_eq!((lost.chunk, lost.first, lost.last, lost.count), (7, at(5_000), at(6_000), 3));
+        let erased = [at(1_000)..at(2_000), at(3_500)..at(3_600)];
+        assert_eq!(records.examined_below(&erased[..1]).unwrap(), 4);
+        assert_eq!(records.examined_below(&erased).unwrap(), 0);
+        assert_eq!(records.proof_cursor().unwrap(), ProofCursor { swept: 1, next: 4, bytes: 5 });
+        assert_eq!(records.proof_from(0).unwrap(), Some((3, Bytes::from_static(b"proof"))));
+        assert_eq!(records.measured(&[], &secret).unwrap(), [(3, at(3_000)..=at(4_000))]);
+        let measured = SealedBatch { chunk: 3, ..lost };
+        assert!(records.is_measured_outside(&measured, &erased[..1]).unwrap());
+        assert!(!records.is_measured_outside(&measured, &erased).unwrap());
+    }
 }

@@ -39,7 +39,9 @@ pub(super) async fn download(State(site): State<Arc<Site>>) -> Result<Response, 
     if !matches!(timeout(FLUSH_TIME, prove_waiting(&site)).await, Ok(Ok(()))) {
         tracing::info!("the backup has readings that are not proved yet");
     }
+    let pause = site.sales.pause();
     let backup = spawn_blocking(move || backup::take(&folder)).await.map_err(Error::failed)??;
+    drop(pause);
     let (sender, mut pieces) = mpsc::channel(PIECES_MAX);
     spawn_blocking(move || {
         if let Err(error) = backup.pack(BodyWriter(sender.clone())) {

@@ -10,7 +10,8 @@ mod keys;
 mod links;
 mod logins;
 mod partners;
-mod readings;
+pub(crate) mod readings;
+mod sales;
 mod shares;
 pub(crate) mod status;
 #[cfg(test)]
@@ -107,6 +108,11 @@ fn table() -> Vec<Route> {
         Route::new(Method::GET, "/tokens", Owner, tokens::list),
         Route::new(Method::DELETE, "/tokens/{name}", Owner, tokens::remove),
         Route::new(Method::POST, "/shares/confirmation", Owner, shares::confirm),
+        Route::new(Method::POST, "/sales", Owner, sales::store),
+        Route::new(Method::GET, "/sales", Owner, sales::list),
+        Route::new(Method::DELETE, "/sales", Owner, sales::end),
+        Route::new(Method::POST, "/sales/confirmation", Owner, sales::confirm),
+        Route::new(Method::GET, "/sales/payments", Owner, sales::payments),
         Route::new(Method::GET, "/backup", Owner, backups::download),
         Route::new(Method::POST, "/last-backup", Owner, backups::record),
         Route::new(Method::GET, "/bill", Owner, bill::show),

@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
-use weft_sdk::{Error, site::api::SiteStatus};
+use weft_sdk::{
+    Error,
+    site::api::{SitePorts, SiteStatus},
+};
 use weft_text::format::date;
 
 use super::Answer;
@@ -39,6 +42,7 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
              the log of the site"
         ));
     }
+    warnings.extend(site.sales.warnings());
     warnings.extend(of_running(site).await?);
     warnings.extend(site.counter.warning());
     for (name, partner) in site.access.get().partners.iter().filter(|(_, it)| !it.is_paid) {
@@ -48,13 +52,14 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
         ));
     }
 
+    let buyers = site.sales.progress.borrow().port.or(parts.ports.buyers);
     Ok(SiteStatus {
         name: site.name().to_owned(),
         owner: site.owner.clone(),
         balance: site.client.balance().await.ok(),
         gateway: site.gateway.clone(),
         hosts: site.hosts(),
-        ports: parts.ports,
+        ports: SitePorts { buyers, ..parts.ports },
         usable: site.is_usable().await,
         waiting: waiting as u64,
         stalled_since,

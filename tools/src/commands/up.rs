@@ -34,6 +34,9 @@ use crate::{
 const FIRST_START_TIME: Duration = Duration::from_secs(120);
 const LATER_START_TIME: Duration = Duration::from_secs(20);
 
+/// Longest wait for the last claims of the seller.
+const CLAIM_TIME: Duration = Duration::from_secs(5);
+
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Folder with all files of the site [default: ~/.local/share/weft/site]
@@ -122,14 +125,19 @@ async fn serve(
         Banner { folder: folder.path(), status: &status, is_new, sudo: "" }.show(output)?;
         std::future::pending().await
     };
+    let mut selling = pin!(site.sell());
     let ended = tokio::select! {
         asked = asked => asked,
         failed = announced => failed,
         never = site.maintain() => match never {},
+        () = &mut selling => unreachable!("the seller runs until its stop"),
         cause = node.stopped() => Err(gone(&cause)),
         cause = gateway.failed() => Err(Failure::failed(cause)
             .next("start the site again; all acknowledged readings are on disk")),
     };
+    site.stop_selling();
+    // The next start claims the payments that are left.
+    let _ = timeout(CLAIM_TIME, selling).await;
     is_stopping.store(true, Ordering::Relaxed);
     gateway.shutdown().await;
     ended

@@ -5,7 +5,7 @@ use std::path::Path;
 use weft_client::host::{ListedOffer, market::ClaimResult};
 
 use super::Client;
-use crate::{Error, Sale, SellOptions, Seller, market::context::MarketContext};
+use crate::{Error, Notes, Sale, SellOptions, Seller, market::context::MarketContext};
 
 impl Client {
     /// Offers a stream, which locks a bond until the offer ends, and serves its buyers.
@@ -19,7 +19,9 @@ impl Client {
     pub async fn seller(&self, options: &SellOptions) -> Result<Seller, Error> {
         let market = self.market(&options.directory);
         let host = self.settings.advertise.as_deref();
-        let advertiser = Seller::advertiser(&market, host, self.notes).await?;
+        // A site states its addresses itself.
+        let notes = if options.is_site { Notes::NONE } else { self.notes };
+        let advertiser = Seller::advertiser(&market, host, notes).await?;
         let _turn = self.posts.lock().await;
         Seller::open(None, options, &market, advertiser, self.notes).await
     }

@@ -12,13 +12,17 @@ use weft_client::host::{
 use weft_core::{digest::BodyId, keys::Scheme, tx::StreamName};
 use weft_keys::{Key, Seed};
 use weft_market::store::{FjallStore, ListingState, SellerRecords, StoreError};
-use weft_text::files::is_taken;
+use weft_text::files::{beside, is_taken};
 
+use super::directory_mark::DirectoryMark;
 use crate::{
     Error, Notes,
     account::Account,
     session::{funds::Funds, shared_key::SharedKey},
 };
+
+/// File with the key of a seller's endpoint.
+pub const ENDPOINT_FILE: &str = "endpoint.key";
 
 /// The node, the key and the directory of a seller or a buyer.
 #[derive(Clone, Debug)]
@@ -65,6 +69,19 @@ impl MarketContext {
     /// The file that marks a stream of the shared store. Its cursor lies beside that file.
     pub fn shared_mark(&self, stream: &StreamName) -> PathBuf {
         self.dir.join(format!("sell-streams.{}", file_prefix(&stream.id().to_string())))
+    }
+
+    /// The marks of `stream` in the network `genesis`. The files of the key begin with `key_stem`.
+    pub(super) fn directory_mark(
+        &self,
+        stream: &StreamName,
+        genesis: &str,
+        key_stem: &Path,
+    ) -> Result<DirectoryMark, Error> {
+        let name = format!("{}-{}", file_prefix(genesis), file_prefix(&stream.id().to_string()));
+        let in_directory = beside(&self.seller_dir(stream), ".seen");
+        let beside_key = beside(key_stem, ".sold").join(name);
+        DirectoryMark::new(&self.dir.join(ENDPOINT_FILE), in_directory, beside_key)
     }
 
     /// Directories of all streams that were ever for sale.
@@ -139,7 +156,7 @@ impl MarketContext {
 }
 
 fn load_endpoint_seed(dir: &Path) -> Result<[u8; 32], Error> {
-    let file = dir.join("endpoint.key");
+    let file = dir.join(ENDPOINT_FILE);
     if !is_taken(&file) {
         Seed::generate(Scheme::MlDsa44)?.store(&file)?;
     }

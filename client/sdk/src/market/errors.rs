@@ -1,6 +1,9 @@
 //! Maps market errors to exit codes, causes and next steps.
 
-use weft_client::host::{codes, market::MarketError};
+use weft_client::host::{
+    codes,
+    market::{MarketError, SaleDetails},
+};
 use weft_market::{
     buyer::EndReason,
     drive::{BuyerSessionError, LedgerError, OpenError, SellerServiceError, TermsRequestError},
@@ -10,7 +13,7 @@ use weft_market::{
 use super::{DIRECTORY_LOCKED, SPENDING_LIMIT};
 use crate::{
     ChangeResult, Error, ErrorKind,
-    argument::{DIRECTORY, EXPOSURE, KEY, LISTEN, MAX_SPEND, NODES},
+    argument::{DIRECTORY, EXPOSURE, KEY, LISTEN, MAX_SPEND, NODES, SOLD_UNTIL},
     session::{
         change::refused_body,
         shared_key::{INVALID_CALL, LOCAL_FAILURE},
@@ -65,6 +68,12 @@ fn from_ledger(error: &LedgerError) -> Error {
     };
     match code.as_str() {
         INVALID_CALL => return Error::usage(error).with_code(code),
+        SaleDetails::UNKNOWN_SALES => {
+            return Error::usage(error).with_code(code).next(format!(
+                "use the newest directory or an archive node; or pass {SOLD_UNTIL:#} once, with \
+                 the time at which the last seller stopped, and only later readings are sold"
+            ));
+        }
         LOCAL_FAILURE => return Error::failed(error),
         _ => {}
     }

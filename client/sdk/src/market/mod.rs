@@ -4,6 +4,7 @@ pub(crate) mod bill;
 pub(crate) mod bought_file;
 pub(crate) mod bought_query;
 pub mod context;
+mod directory_mark;
 mod ended_offer;
 mod errors;
 mod held_chunks;
@@ -25,6 +26,7 @@ pub mod trust;
 use std::ops::Range;
 
 use serde_json::json;
+pub use weft_market::drive::LAPSE_WARNING;
 
 use crate::Notes;
 

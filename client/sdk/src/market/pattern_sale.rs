@@ -38,6 +38,7 @@ pub struct PatternSource<'a> {
     /// The streams of `relist` that have started.
     relisted: Mutex<BTreeSet<String>>,
     pattern: StreamFilter,
+    client: &'a Client,
     market: MarketContext,
     search: AccessSearch<'a>,
     gateways: Mutex<Gateways>,
@@ -80,6 +81,7 @@ impl<'a> PatternSource<'a> {
             relist: &[],
             relisted: Mutex::default(),
             pattern,
+            client,
             market,
             search,
             gateways: Mutex::new(HashMap::new()),
@@ -132,7 +134,9 @@ impl<'a> PatternSource<'a> {
         let Some(mut access) = found.filter(|access| access.grant.is_none()) else {
             return Ok(None);
         };
+        self.client.internal().refuse_stream_of_site(name.as_str()).await?;
         access.share_gateway(&self.gateways);
+        seller.await_idle(&name).await;
         let source = match seller.shared_records(&name) {
             Some((records, stem)) => PrivateSource::with_records(access, &stem, Some(&records))?,
             None => PrivateSource::open(access, &self.market.seller_dir(&name))?,

@@ -143,6 +143,7 @@ impl PrivateSource {
     ) -> Result<ChunkReader, Error> {
         let Cursor { sold, mut position, lost_until, .. } = self.progress().cursor;
         let lost = LostChunks::new(sold, start.lost.batches().to_vec());
+        let lost = lost.ending_at(start.lost.stated_end());
         if let Some(until) = lost.until().or(lost_until.map(Time::from_millis)) {
             // A seller of many streams has only one session of the gateway for each.
             drop(reader);

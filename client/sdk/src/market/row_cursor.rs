@@ -87,7 +87,7 @@ impl FileRows {
 
     /// Marks the rows that the `lost` chunks can contain as not new.
     fn omit_lost(&self, lost: &LostChunks, are_new: &mut [bool]) -> Result<(), Error> {
-        if lost.batches().is_empty() || !are_new.contains(&true) {
+        if lost.until().is_none() || !are_new.contains(&true) {
             return Ok(());
         }
         let obstacle = if !self.has_times() {

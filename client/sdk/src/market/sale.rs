@@ -185,6 +185,12 @@ impl Sale {
         self.stream.listing()
     }
 
+    /// The number of buyers that are connected.
+    #[doc(hidden)]
+    pub async fn buyers(&self) -> Result<usize, Error> {
+        Ok(self.stream.revenue().await?.iter().filter(|channel| channel.is_connected).count())
+    }
+
     /// Whether the readings come from a private stream.
     pub const fn is_private(&self) -> bool {
         self.private.is_some()

@@ -42,6 +42,16 @@ pub(super) fn report_lost_readings(stream: &StreamName, start: &SaleStart, notes
     ));
 }
 
+/// As [`report_lost_readings`], for the owner of a site, who selects no directory.
+pub(super) fn report_lost_at_site(stream: &StreamName, start: &SaleStart, notes: Notes) {
+    let Some(until) = start.lost.until() else { return };
+    notes.note(&format!(
+        "note: readings of {stream} that another seller, or the site before a restore, may have \
+         sold up to {} are not offered again, so that no customer pays twice",
+        date(until.as_millis())
+    ));
+}
+
 /// Explains the blinding of the chunks, or warns of its absence.
 pub(super) fn report_blinding(sale: &StreamSale, notes: Notes) {
     if !sale.is_blinded() {

@@ -11,9 +11,10 @@ use weft_core::{
         details::OfferDetails,
         terms::{EXPIRY_AHEAD_MAX, Sample, Unit},
     },
-    time::Span,
+    time::{Span, Time},
 };
 use weft_market::{seal::ChunkLimits, seller::Limits};
+use weft_text::parse::parse_start;
 
 use super::DIRECTORY_DEFAULT;
 use crate::{Error, Share, argument::parse_required};
@@ -94,6 +95,15 @@ pub struct SellOptions {
     /// The URL of that port for buyers, such as that of a reverse proxy. The default follows from
     /// the advertised address.
     pub url: Option<String>,
+    /// The time up to which a lost directory has sold the stored readings. A seller asks for it if
+    /// its node has pruned that history, and then sells only later readings.
+    pub sold_until: Option<Time>,
+    /// Whether this is the seller of a site, which ends the other offers of its streams.
+    #[doc(hidden)]
+    pub is_site: bool,
+    /// The time of the backup from which that site was last restored.
+    #[doc(hidden)]
+    pub restored_from: Option<Time>,
 }
 
 impl SellOptions {
@@ -125,6 +135,9 @@ impl SellOptions {
             http: true,
             tls: None,
             url: None,
+            sold_until: None,
+            is_site: false,
+            restored_from: None,
         }
     }
 
@@ -136,6 +149,13 @@ impl SellOptions {
         Ok(())
     }
 
+    /// Sets [`Self::sold_until`] from a span such as `2d`, or from a time in UTC.
+    #[doc(hidden)]
+    pub fn set_sold_until(&mut self, time: &str) -> Result<(), Error> {
+        self.sold_until = Some(parse_required("sold_until", time, parse_start)?);
+        Ok(())
+    }
+
     /// The chunks for sale of each stream in a shared store. One takes about 100 bytes of memory.
     #[doc(hidden)]
     pub fn shared_chunks_max(&self) -> usize {
@@ -143,7 +163,7 @@ impl SellOptions {
             .clamp(SHARED_CHUNKS_MIN, Limits::default().listed)
     }
 
-    pub(super) fn check(&self) -> Result<(), Error> {
+    pub(crate) fn check(&self) -> Result<(), Error> {
         for (name, value, max) in [
             ("price", self.price, u64::MAX),
             ("count", self.count.into(), COUNT_MAX.into()),
@@ -175,6 +195,7 @@ impl SellOptions {
         details.profile.url = url.map(|url| url.trim_end_matches('/').to_owned());
         details.describes_readings = self.describe;
         details.repeats_readings = self.sells_file;
+        details.sold_until = self.sold_until;
         details.net = match self.net {
             Some(true) => NetPrice::Always,
             None if has_history || self.has_history => NetPrice::ForNewOffers,

@@ -10,8 +10,13 @@ use tokio::{
     sync::Mutex,
     task::{JoinSet, spawn_blocking},
 };
-use weft_client::host::market::{HttpLedger, MarketError, SaleStore, SellerSite, StreamSale};
-use weft_core::{time::Time, tx::StreamName};
+use weft_client::host::market::{
+    HttpLedger, MarketError, SaleStart, SaleStore, SellerSite, StreamSale, post,
+};
+use weft_core::{
+    time::Time,
+    tx::{OfferEnd, Payload, StreamName},
+};
 use weft_market::{
     drive::{Ledger as _, SharedStore},
     store::{FjallStore, SellerRecords},
@@ -24,11 +29,13 @@ use super::{
     payments_file::PaymentsFile,
     private_source::PrivateSource,
     sale::Sale,
-    sale_notes::{report_blinding, report_lost_readings, report_start},
+    sale_notes::{
+        report_blinding, report_lost_at_site, report_lost_readings, report_start, report_warnings,
+    },
     sell_options::SellOptions,
 };
 use crate::{
-    Error, Notes,
+    Error, ErrorKind, Notes,
     advertise::Advertiser,
     clock::{CorrectedClock, clock_correction},
     private::chunks::ChunkReader,
@@ -145,8 +152,51 @@ impl Seller {
     /// Offers `stream`, or continues its offer, for the readings that the caller publishes. Each
     /// stream may have one sale at a time.
     pub async fn sell(&self, stream: &str) -> Result<Sale, Error> {
-        self.start(&StreamName::parse(stream).map_err(Error::usage)?, None, EndedOffer::Relist)
-            .await
+        let name = StreamName::parse(stream).map_err(Error::usage)?;
+        self.await_idle(&name).await;
+        self.start(&name, None, EndedOffer::Relist).await
+    }
+
+    /// The same key, port and store, for sales with the terms of `options`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_terms(&self, options: SellOptions) -> Self {
+        Self {
+            site: self.site.clone(),
+            key: self.key.clone(),
+            options,
+            market: self.market.clone(),
+            listed_url: self.listed_url.clone(),
+            parts: self.parts.clone(),
+        }
+    }
+
+    /// Ends the offer of a stream whose sale does not run, and closes its channels.
+    #[doc(hidden)]
+    pub async fn end_offers(&self, name: &StreamName) -> Result<(), Error> {
+        let dir = self.market.seller_dir(name);
+        let store = self.shared_store(name).map_or(SaleStore::Directory(&dir), SaleStore::Shared);
+        report_warnings(&self.site.end_offers(name, store).await?, self.parts.notes);
+        Ok(())
+    }
+
+    /// Fails if only a new seller can publish: the store has failed, or the key was replaced.
+    #[doc(hidden)]
+    pub async fn check(&self) -> Result<(), Error> {
+        if let Some(store) = self.parts.store.as_ref().filter(|store| store.has_stopped()) {
+            return Err(Error::failed(&*store.trouble().borrow()).next("check the disk"));
+        }
+        match self.parts.ledger.require_key().await {
+            Err(error) if !error.is_passing() => Err(MarketError::from(error).into()),
+            _ => Ok(()),
+        }
+    }
+
+    /// Waits until the records of a stream have all chunks of its last sale.
+    pub(super) async fn await_idle(&self, name: &StreamName) {
+        if let Some(store) = self.shared_store(name) {
+            store.await_idle(name).await;
+        }
     }
 
     pub(super) async fn start(
@@ -156,6 +206,7 @@ impl Seller {
         ended: EndedOffer,
     ) -> Result<Sale, Error> {
         let SellerParts { ledger, payments, notes, .. } = &*self.parts;
+        self.refuse_second_seller(name).await?;
         let node = &self.market.node;
         let dir = self.market.seller_dir(name);
         let shared = self.shared_store(name);
@@ -169,7 +220,6 @@ impl Seller {
         }
         let has_history = private.is_some() || shared.is_some();
         let mut details = self.options.details(has_history, self.listed_url.as_deref());
-        details.keeps_ended = ended == EndedOffer::Keep;
         if let Some((reader, _)) = &mut private {
             details.erased = reader.erased_at_start().await?;
             // The batches of a gateway with the seller's key look like those of an earlier sale.
@@ -177,20 +227,65 @@ impl Seller {
         }
         let repeats_readings = details.repeats_readings;
         let before = offers::of_stream(node, &ledger.poster().address(), name.as_str()).await;
+        let before = before.unwrap_or_default();
+        let takes_over = self.options.is_site && !before.is_empty();
+        details.keeps_ended = ended == EndedOffer::Keep && !takes_over;
+        let genesis = ledger.poster().genesis().to_string();
+        let mark = self.market.directory_mark(name, &genesis, &self.key.stem().await)?;
+        details.is_moved = repeats_readings && mark.is_moved();
+        if details.is_moved {
+            details.restored_from = self.options.restored_from;
+            // The lost seller can have sold each reading of the backup.
+            details.sold_until = details.sold_until.max(details.restored_from);
+        }
         let store = shared.map_or(SaleStore::Directory(&dir), SaleStore::Shared);
         let stream = StreamSale::open_at(self.site.clone(), settings, details, store).await?;
         self.key.share().await?;
-        offers::report_replaced(node, before.unwrap_or_default(), *notes).await;
-        report_start(stream.start(), *notes);
-        if repeats_readings {
-            report_lost_readings(name, stream.start(), *notes);
+        offers::report_replaced(node, before, *notes).await;
+        if self.options.is_site {
+            self.take_over(name, stream.start()).await?;
+        } else {
+            report_start(stream.start(), *notes);
+            if repeats_readings {
+                report_lost_readings(name, stream.start(), *notes);
+            }
         }
         if let Some((reader, mut source)) = private {
             private = Some((source.continue_at(stream.start(), reader).await?, source));
         }
+        if repeats_readings {
+            mark.store()?;
+        }
         report_blinding(&stream, *notes);
         stream.revenue().await?.iter().for_each(|one| payments.handle_paid(one.channel, one.paid));
         Ok(Sale::new(stream, private, self.parts.clone()))
+    }
+
+    /// The signers of a site continue after each other, so two of its sellers would not collide.
+    async fn refuse_second_seller(&self, name: &StreamName) -> Result<(), Error> {
+        if self.key.is_of_site().await
+            && let Some(offer) = self.site.find_other_seller(name).await?
+        {
+            let cause = format!("another seller of yours serves {name}, as offer {offer}");
+            return Err(Error::new(ErrorKind::Refused, cause)
+                .next("stop that `weft market sell` first, so that no reading is sold twice"));
+        }
+        Ok(())
+    }
+
+    /// Ends the offers that stopped sellers have left, and reports the start at a site.
+    async fn take_over(&self, name: &StreamName, start: &SaleStart) -> Result<(), Error> {
+        let SellerParts { ledger, notes, .. } = &*self.parts;
+        report_warnings(&start.warnings, *notes);
+        report_lost_at_site(name, start, *notes);
+        for &offer in &start.other_offers {
+            post(ledger, Payload::OfferEnd(OfferEnd { offer })).await?;
+            notes.note(&format!(
+                "note: the earlier offer {offer} has ended; in the folder of its seller, \
+                 `weft market close CHANNEL` collects the last payments and returns a deposit"
+            ));
+        }
+        Ok(())
     }
 
     /// The records of `name` in the shared store, and the path beside which its cursor lies.

@@ -5,6 +5,7 @@
 
 use std::{
     collections::VecDeque,
+    path::PathBuf,
     sync::{self, Arc, MutexGuard, PoisonError},
 };
 
@@ -13,6 +14,7 @@ use weft_client::host::{Poster, market::SealGuard};
 use weft_core::{
     digest::BodyId,
     tx::{Payload, SealedBody},
+    units::Sequence,
 };
 use weft_market::drive::{LedgerError, LedgerFuture};
 
@@ -65,6 +67,16 @@ impl SharedKey {
         state.is_shared = true;
         state.account.remember(&self.poster).await?;
         state.account.unlock()
+    }
+
+    /// Whether this is the owner of a site, for which several programs sign.
+    pub(crate) async fn is_of_site(&self) -> bool {
+        self.state.lock().await.account.is_of_site()
+    }
+
+    /// The path to which the files of the key append their endings.
+    pub(crate) async fn stem(&self) -> PathBuf {
+        self.state.lock().await.account.stem().to_owned()
     }
 
     async fn lock(&self, account: &mut Account) -> Result<(), Error> {
@@ -140,6 +152,12 @@ impl SealGuard for SharedKey {
             let KeyState { account, is_shared } = &mut *self.state.lock().await;
             if *is_shared {
                 self.lock(account).await?;
+            }
+            // Without an answer, the ledger refuses a sequence that another signer has used.
+            if account.is_of_site()
+                && let Ok(known) = self.poster.node().account(&self.poster.address()).await
+            {
+                self.poster.count_from(Sequence(known.next)).await;
             }
             let sealed = self.seal(account, payload, seal).await;
             if *is_shared {

@@ -45,7 +45,7 @@ pub struct SiteStatus {
     pub warnings: Vec<String>,
 }
 
-/// The ports of a site. The last three are UDP ports.
+/// The ports of a site. `coap`, `peers` and `readers` are UDP ports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SitePorts {
@@ -58,6 +58,9 @@ pub struct SitePorts {
     pub peers: u16,
     /// For the readers of shared devices.
     pub readers: u16,
+    /// For buyers, over UDP and TCP. The first sale chooses it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub buyers: Option<u16>,
 }
 
 /// Answer of `GET /keys/{name}`.

@@ -36,6 +36,7 @@ use weft_market::{
 use super::{
     convert, history,
     kept_proofs::{self, KeptProofVerifier},
+    other_work::{self, SoldStreams},
     prove::BatchProver,
     resume,
 };
@@ -64,6 +65,7 @@ pub struct HttpLedger {
     prover: Option<Arc<BatchProver>>,
     kept_proofs: Arc<KeptProofVerifier>,
     guard: Option<Arc<dyn SealGuard>>,
+    pub(super) sold: Arc<SoldStreams>,
     /// Highest commit index that a node has reported.
     newest_commit: Arc<AtomicU64>,
     /// The last poll for a commit, with its ledger time. All that wait for a commit share it.
@@ -102,6 +104,7 @@ impl HttpLedger {
             prover: None,
             kept_proofs: Arc::default(),
             guard: None,
+            sold: Arc::default(),
             newest_commit,
             polled,
         })
@@ -275,7 +278,7 @@ impl Ledger for HttpLedger {
                 // A batch needs no such request, because it is signed again after a collision.
                 // Without an answer, the ledger refuses a used sequence.
                 let next = self.poster.next_sequence().await;
-                let _ = super::other_work::skip(&self.poster, next).await;
+                let _ = other_work::skip(self, next).await;
             }
             let mut expires = Time::ZERO;
             if matches!(&payload, Payload::ChannelTopUp(more) if more.amount > Amount::ZERO) {

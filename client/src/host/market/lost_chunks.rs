@@ -17,6 +17,8 @@ pub struct LostChunks {
     from: u64,
     /// Ascending, and at most [`REORDERED_MAX`].
     batches: Vec<SealedBatch>,
+    /// The stated end of the readings in lost chunks whose batches are unknown.
+    stated_end: Option<Time>,
 }
 
 /// Finds the last reading of the lost chunks in a source that keeps the order of its readings.
@@ -37,7 +39,18 @@ impl LostChunks {
         batches.sort_by_key(|batch| batch.chunk);
         batches.dedup_by_key(|batch| batch.chunk);
         batches.drain(..batches.len().saturating_sub(REORDERED_MAX));
-        Self { from, batches }
+        Self { from, batches, stated_end: None }
+    }
+
+    /// Lets the readings up to `time` count as those of lost chunks.
+    #[must_use]
+    pub fn ending_at(self, time: Option<Time>) -> Self {
+        Self { stated_end: time.filter(|time| *time > Time::ZERO), ..self }
+    }
+
+    /// The time of [`Self::ending_at`].
+    pub const fn stated_end(&self) -> Option<Time> {
+        self.stated_end
     }
 
     /// The batches, ascending.
@@ -47,7 +60,7 @@ impl LostChunks {
 
     /// Time of the latest reading in the newest chunk; `None` if no chunk is lost.
     pub fn until(&self) -> Option<Time> {
-        self.batches.last().map(|newest| newest.last)
+        self.batches.last().map(|newest| newest.last).max(self.stated_end)
     }
 
     /// Whether the batch of each lost chunk is known.
@@ -59,6 +72,7 @@ impl LostChunks {
     /// known ones, which holds for a source in the order of time.
     pub fn may_contain(&self, time: Time) -> bool {
         self.batches.iter().any(|batch| (batch.first..=batch.last).contains(&time))
+            || self.stated_end.is_some_and(|end| time <= end)
             || (!self.is_complete() && self.batches.iter().any(|batch| time <= batch.last))
     }
 

@@ -1,7 +1,9 @@
 //! Other work: the sequences that commands on other machines have used beside a running seller.
 //!
-//! Invariant: no sequence with a batch is skipped. A second copy of the seller must collide there,
-//! because it would seal other readings under the same chunk number.
+//! Invariant: no sequence with a batch of a sold stream is skipped. A second copy of the seller
+//! must collide there, because it would seal other readings under the same chunk number.
+
+use std::{collections::BTreeSet, sync::Mutex};
 
 use weft_core::{
     codec::Decode as _,
@@ -9,15 +11,35 @@ use weft_core::{
     units::Sequence,
 };
 
-use super::history::indexed_batches;
-use crate::host::{BodyView, ClientError, Cursor, HistoryEntry, NodeClient, Poster};
+use super::{HttpLedger, history::indexed_batches, lock};
+use crate::host::{BodyView, ClientError, Cursor, HistoryEntry};
 
 /// Sequences that one call can skip.
 const PAGE: u16 = 1_000;
 
+/// The names of the streams that this process has sold through one ledger.
+#[derive(Default)]
+pub(super) struct SoldStreams(Mutex<BTreeSet<String>>);
+
+impl SoldStreams {
+    pub(super) fn add(&self, stream: &str) {
+        lock(&self.0).insert(stream.to_owned());
+    }
+
+    fn contains(&self, stream: &str) -> bool {
+        lock(&self.0).contains(stream)
+    }
+}
+
 /// Whether other work has used the sequence of `void`, and no later body has one of its chunks.
-pub(super) async fn explains_collision(poster: &Poster, void: &Body) -> Result<bool, ClientError> {
-    if !skip(poster, void.sequence).await? {
+pub(super) async fn explains_collision(
+    ledger: &HttpLedger,
+    void: &Body,
+) -> Result<bool, ClientError> {
+    let poster = ledger.poster();
+    // The body of an earlier run is sent before its sales start.
+    void.readings().for_each(|reading| ledger.sold.add(reading.data.stream.as_str()));
+    if !skip(ledger, void.sequence).await? {
         return Ok(false);
     }
     let address = poster.address();
@@ -33,9 +55,10 @@ pub(super) async fn explains_collision(poster: &Poster, void: &Body) -> Result<b
     Ok(true)
 }
 
-/// Lets `poster` continue after the other work from `first` on. Returns whether `first` has such
+/// Lets `ledger` continue after the other work from `first` on. Returns whether `first` has such
 /// work, which only a node that shows its history can tell.
-pub(super) async fn skip(poster: &Poster, first: Sequence) -> Result<bool, ClientError> {
+pub(super) async fn skip(ledger: &HttpLedger, first: Sequence) -> Result<bool, ClientError> {
+    let poster = ledger.poster();
     let node = poster.node();
     let entries = match node.history(&poster.address(), Cursor(first.0), PAGE).await {
         Err(error) if error.is_withheld() => return Ok(false),
@@ -43,7 +66,7 @@ pub(super) async fn skip(poster: &Poster, first: Sequence) -> Result<bool, Clien
     };
     let mut next = first.0;
     for entry in &entries {
-        if entry.sequence != next || may_have_batch(node, entry).await? {
+        if entry.sequence != next || may_have_batch(ledger, entry).await? {
             break;
         }
         next += 1;
@@ -52,13 +75,20 @@ pub(super) async fn skip(poster: &Poster, first: Sequence) -> Result<bool, Clien
     Ok(next > first.0)
 }
 
-async fn may_have_batch(node: &NodeClient, entry: &HistoryEntry) -> Result<bool, ClientError> {
+async fn may_have_batch(ledger: &HttpLedger, entry: &HistoryEntry) -> Result<bool, ClientError> {
     Ok(match &entry.content {
-        BodyView::Data(data) => ContentType(data.content_type) == ContentType::SEALED_BATCH,
+        BodyView::Data(data) => {
+            ContentType(data.content_type) == ContentType::SEALED_BATCH
+                && ledger.sold.contains(&data.stream)
+        }
         // The history omits the members of a bundle.
         BodyView::Other => {
-            let tx = Transaction::from_bytes(&node.transaction_bytes(entry.id).await?).ok();
-            tx.is_none_or(|tx| tx.body.payload.bundle().is_some())
+            let tx =
+                Transaction::from_bytes(&ledger.node().transaction_bytes(entry.id).await?).ok();
+            tx.is_none_or(|tx| {
+                tx.body.payload.bundle().is_some()
+                    && tx.body.readings().any(|it| ledger.sold.contains(it.data.stream.as_str()))
+            })
         }
         _ => false,
     })

@@ -22,8 +22,9 @@ use weft_market::{
 };
 
 use super::{
-    HttpLedger, MarketError, blocking,
+    HttpLedger, MarketError, SaleDetails, blocking,
     history::{BatchSearch, Coverage, POLL, indexed_batches, newest_batches},
+    ledger::refused,
     listing::WantedOffer,
     lost_chunks::LostChunks,
 };
@@ -37,6 +38,9 @@ const OUTCOME_TIME: Duration = Duration::from_secs(10);
 
 /// Interval at which a running seller records the sequences of its account: below each retention.
 const RECORD_INTERVAL: Duration = Duration::from_secs(10 * 60);
+
+/// Time per skipped number after a restore of the ledger, in ms. A live stream is slower.
+const ROLLBACK_CHUNK_MS: u64 = 100;
 
 /// Findings at the start of a sale.
 #[derive(Clone, Debug, Default)]
@@ -69,16 +73,18 @@ pub(super) async fn find_start(
     listed: &[Listing],
     is_shared: bool,
 ) -> Result<SaleStart, MarketError> {
-    let offer = &wanted.offer;
+    let WantedOffer { offer, details, .. } = wanted;
     let stream = offer.stream.as_str();
     let StoredStart { mut waiting, end, next: stored_next, known, mut lost } =
         blocking(records, |records| StoredStart::read(&records)).await?;
     let address = ledger.poster().address();
+    let was_sold = known.is_some() || !listed.is_empty() || details.is_moved;
     // No buyer depends on the numbers of a new stream, and the history of the account is long.
-    if is_shared && known.is_none() && listed.is_empty() && is_new(ledger, stream).await? {
+    if is_shared && !was_sold && is_new(ledger, stream).await? {
         let known = ledger.node().account(&address).await?.ledger.consumed;
         blocking(records, move |records| records.put_known_until(known)).await?;
-        return Ok(SaleStart { is_certain: true, ..SaleStart::default() });
+        let lost = LostChunks::default().ending_at(details.sold_until);
+        return Ok(SaleStart { lost, is_certain: true, ..SaleStart::default() });
     }
     let restart = ledger.node().sequence_restart(&address, Sequence(known.unwrap_or(0))).await?;
     let consumed = match &restart {
@@ -98,37 +104,34 @@ pub(super) async fn find_start(
     let from = known.into_iter().chain(void_sequences).min().unwrap_or(0);
     let found = search(ledger, stream, from).await?;
     ledger.poster().count_from(after_waiting.unwrap_or(Sequence(0))).await;
-    // A new store has a new secret. Only buyers of a listed offer depend on pruned numbers.
-    let unknown = if known.is_some() || !listed.is_empty() { found.unknown } else { 0 };
+    // A new store has a new secret. Only buyers of an earlier sale depend on pruned numbers.
+    let unknown = if was_sold { found.unknown } else { 0 };
     let mut newest = found.batches.newest;
     newest.retain(|batch| batch.chunk >= stored_next);
-    let repeats_readings = wanted.details.repeats_readings;
-    if let Some(listing) = listed.first()
-        && repeats_readings
-        && known.is_none()
-        && newest.is_empty()
-        && unknown > 0
-    {
-        return Err(describe_unknown_sale(listing));
+    let stated_end = if newest.is_empty() { details.sold_until } else { None };
+    let mut warnings = Vec::new();
+    if details.repeats_readings && newest.is_empty() && unknown > 0 && stated_end.is_none() {
+        if details.is_moved || known.is_none() {
+            return Err(describe_unknown_sales(stream));
+        }
+        // Other commands use the account too, and a stop must not need an operator.
+        warnings.push(describe_possible_repeat(stream));
     }
     let above = newest.iter().map(|batch| batch.chunk.saturating_add(1)).max();
     let above = above.unwrap_or(stored_next);
-    let next = above.saturating_add(unknown);
+    let next = above.saturating_add(unknown).max(after_rollback(stored_next, details));
     let known_until = found.end.max(known.unwrap_or(0));
     let void: Vec<u64> = waiting.iter().map(|chunk| chunk.batch.chunk).collect();
     let gaps = void.iter().map(|chunk| *chunk..chunk.saturating_add(1));
     let gaps = gaps.chain(Some(stored_next..next).filter(|gap| !gap.is_empty())).collect();
-    let is_same_sale = repeats_readings
+    let is_same_sale = details.repeats_readings
         || known.is_some()
         || listed.iter().any(|listing| listing.offer.endpoint == offer.endpoint);
-    // A crash and a restore from an older copy look the same here, so the sale must start.
-    let may_repeat = repeats_readings && known.is_some() && newest.is_empty() && unknown > 0;
-    let warnings = Vec::from_iter(may_repeat.then(|| describe_possible_repeat(stream)));
     let has_lost = is_same_sale && !newest.is_empty();
     if has_lost {
         lost.extend(newest);
     }
-    let lost = LostChunks::new(end, lost);
+    let lost = LostChunks::new(end, lost).ending_at(stated_end);
     let batches = lost.batches().to_vec();
     blocking(records, move |records| {
         // First, because no later start finds the batches below `next` again.
@@ -179,23 +182,28 @@ async fn is_new(ledger: &HttpLedger, stream: &str) -> Result<bool, MarketError> 
     }
 }
 
-/// The refusal of an empty directory that cannot learn which readings `listing` has sold.
-fn describe_unknown_sale(Listing { id, .. }: &Listing) -> MarketError {
-    let rule = format!(
-        "it has no records of your offer {id}, and the node does not show the batches of that \
-         offer, so its customers could pay again for their readings; use the earlier directory or \
-         an archive node, or run `weft market end {id}` to sell all readings anew"
-    );
-    MarketError::Terms { what: "directory", rule }
+/// The first chunk that no buyer can have from a ledger that a restore has rolled back. A buyer
+/// would take a chunk with a used number for a bought one.
+fn after_rollback(stored_next: u64, details: &SaleDetails) -> u64 {
+    let lost_ms = details.restored_from.map_or(0, |time| machine_time().since(time).as_millis());
+    stored_next.saturating_add(lost_ms.div_ceil(ROLLBACK_CHUNK_MS))
 }
 
-/// The warning for a directory that cannot learn whether a newer copy has sold further readings.
+/// The refusal of a copied or empty directory that cannot learn which readings were sold.
+fn describe_unknown_sales(stream: &str) -> MarketError {
+    let cause = format!(
+        "customers could pay again for readings of {stream}: another directory has sold this \
+         stream, and the node does not show how far"
+    );
+    refused(SaleDetails::UNKNOWN_SALES, &cause).into()
+}
+
+/// The warning for a directory that shows no sign of a copy.
 fn describe_possible_repeat(stream: &str) -> String {
     format!(
-        "if this directory was restored from an older copy, customers can pay again for the \
-         readings of {stream} since that copy, because the node does not show what was sold; in \
-         that case stop the seller now, and use the newest directory, or restore the copy again \
-         and start at an archive node; after a crash without a restore, no action is needed"
+        "the node does not show all transactions of this account since the last sale of {stream}; \
+         no action is needed, unless the disk was rolled back or another machine has sold this \
+         stream since: then stop the seller now, because customers can pay again for readings"
     )
 }
 

@@ -77,7 +77,7 @@ async fn may_sign_anew(ledger: &HttpLedger, void: &Body) -> Result<bool, ClientE
     let is_uncontested = void.issuer == poster.issuer()
         && (has_lapsed
             || poster.is_unused(void).await?
-            || other_work::explains_collision(poster, void).await?);
+            || other_work::explains_collision(ledger, void).await?);
     let Payload::Data(data) = &void.payload else {
         return Ok(is_uncontested && void.payload.bundle().is_some());
     };

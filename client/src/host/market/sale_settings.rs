@@ -101,6 +101,15 @@ pub struct SaleDetails {
     /// Whether the source has stored readings, which another directory may have sold.
     #[doc(hidden)]
     pub repeats_readings: bool,
+    /// Whether the store is a copy, or another store has sold the stream since its last sale.
+    #[doc(hidden)]
+    pub is_moved: bool,
+    /// The time up to which stored readings count as sold, unless the node shows what was sold.
+    #[doc(hidden)]
+    pub sold_until: Option<Time>,
+    /// The time of a backup from which both the store and the ledger may be restored.
+    #[doc(hidden)]
+    pub restored_from: Option<Time>,
     /// The spans in which the owner has erased readings.
     #[doc(hidden)]
     pub erased: Vec<Range<Time>>,
@@ -114,6 +123,10 @@ impl SaleDetails {
     /// Code of the refusal to list a stream whose offer stays ended.
     #[doc(hidden)]
     pub const ENDED: &'static str = "offer_ended";
+
+    /// Code of the refusal of a store that cannot learn which readings were sold.
+    #[doc(hidden)]
+    pub const UNKNOWN_SALES: &'static str = "unknown_sales";
 }
 
 /// Use of the net reading, under which the size of a chunk changes no price. Stored readings then

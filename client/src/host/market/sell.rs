@@ -25,16 +25,17 @@ use weft_core::{
 use weft_market::{
     drive::{
         Ledger, SellerService, SellerServiceEvent, SellerServiceSettings, ServiceOptions,
-        settle_channels,
+        request_period, settle_channels,
     },
+    frame::PeriodRequest,
     seal::StreamSecret,
     seller::Revenue,
     store::{FjallStore, ListingState, SellerRecords},
 };
 
 use super::{
-    HttpLedger, MarketError, SaleDetails, SaleSettings, SaleStore, SellerEndpoint, SellerSite,
-    blocking,
+    BuyerEndpoint, HttpLedger, MarketError, SaleDetails, SaleSettings, SaleStore, SellerEndpoint,
+    SellerSite, blocking,
     ledger::refused,
     listing::{WantedOffer, end_own_offer, put_listing_state, time_of_updates},
     offer_keeper::{Observations, OfferKeeper, OfferState},
@@ -101,12 +102,20 @@ impl StreamSale {
         let is_renewable = time_of_updates(&ledger).await?.is_some();
         wanted.check(is_renewable)?;
         ledger.require_key().await?;
-        let (records, secret, before) = open_records(store, wanted.offer.stream.clone()).await?;
+        let (records, mut secret, before) =
+            open_records(store, wanted.offer.stream.clone()).await?;
         let mut options = ServiceOptions::default();
         options.shared = if let SaleStore::Shared(shared) = store { Some(shared) } else { None };
         let listed = ledger.own_listings(&sale.stream).await?;
         let is_shared = options.shared.is_some();
         let mut start = find_start(&ledger, &records, &wanted, &listed, is_shared).await?;
+        ledger.sold.add(&sale.stream);
+        if wanted.details.restored_from.is_some() {
+            let from = start.next;
+            let fresh = super::random_secret()?;
+            blocking(&records, move |records| records.renew_secret(from, fresh)).await?;
+            secret.renew(from, fresh);
+        }
         let Some((listing, is_net)) =
             wanted.list(&ledger, &records, before, sale.cut, is_renewable).await?
         else {
@@ -296,6 +305,46 @@ impl StreamSale {
             record_sequences(&self.ledger, &self.records).await;
         }
         Ok(warnings)
+    }
+}
+
+impl SellerSite {
+    /// Ends the offers of `store` for a stream whose sale does not run, and closes their channels.
+    /// A later sale lists a new offer. Returns warnings like those of [`SaleStart::warnings`].
+    #[doc(hidden)]
+    pub async fn end_offers(
+        &self,
+        stream: &StreamName,
+        store: SaleStore<'_>,
+    ) -> Result<Vec<String>, MarketError> {
+        let (records, _, stored) = open_records(store, stream.clone()).await?;
+        let stored = stored.map(|offer| offer.body.id());
+        for listing in self.ledger.own_listings(stream.as_str()).await? {
+            if stored == Some(listing.id) || listing.offer.endpoint == self.offers.endpoint {
+                end_own_offer(&self.ledger, &records, listing.id).await?;
+            }
+        }
+        put_listing_state(&records, ListingState::Unlisted).await?;
+        Ok(settle_channels(&*self.ledger, &records, None).await?)
+    }
+
+    /// An offer of the account for `stream` at which another seller answers.
+    #[doc(hidden)]
+    pub async fn find_other_seller(
+        &self,
+        stream: &StreamName,
+    ) -> Result<Option<BodyId>, MarketError> {
+        for listing in self.ledger.own_listings(stream.as_str()).await? {
+            // This socket has the place of the last run.
+            if listing.offer.addresses.iter().any(|address| self.addresses.contains(address)) {
+                continue;
+            }
+            let socket = BuyerEndpoint::open().await?;
+            if request_period(&*socket, &listing, PeriodRequest::all(listing.id)).await.is_ok() {
+                return Ok(Some(listing.id));
+            }
+        }
+        Ok(None)
     }
 }
 

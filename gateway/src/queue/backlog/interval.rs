@@ -139,6 +139,14 @@ impl Backlog {
         self.gathered.release_below(end);
     }
 
+    /// Lets the gathered messages of one stream leave at once.
+    pub(crate) fn release_stream(&mut self, stream: &StreamName) {
+        let Gathered { streams, due, .. } = &mut self.gathered;
+        if let Some(newest) = streams.get(stream).and_then(|queue| queue.waiting.back()) {
+            due.insert(stream.clone(), newest.id);
+        }
+    }
+
     /// Returns the messages of each chunk of the next bundle. Unless there are none, no further
     /// bundle follows before [`Self::release_chunks`].
     pub(crate) fn next_chunks(&mut self, now: Time) -> Vec<ScheduledBatch> {

@@ -189,11 +189,11 @@ impl PrivateStore {
         self.records.query(move |records| records.counter(&key)).await
     }
 
-    /// Whether a receiver of [`Self::follow`] exists for `stream`.
+    /// The number of receivers of [`Self::follow`] for `stream`.
     #[doc(hidden)]
-    pub fn is_followed(&self, stream: &PrivateStream) -> bool {
+    pub fn follower_count(&self, stream: &PrivateStream) -> usize {
         let followers = self.followers.lock().unwrap_or_else(PoisonError::into_inner);
-        !followers.is_empty() && followers.get(&stream.key()).is_some_and(|it| !it.is_closed())
+        followers.get(&stream.key()).map_or(0, watch::Sender::receiver_count)
     }
 
     /// Notifies of each chunk of `stream` that becomes readable.

@@ -103,7 +103,7 @@ impl SellerService {
             net_count: is_net.then_some(settings.cut.count),
             writer: writer.clone(),
             ledger: ledger.clone(),
-            bundler: shared.map(|shared| shared.bundler.clone()),
+            bundler: shared.map(|shared| shared.queue_of(&offer.stream)),
             retention: state.retention(&settings, pricing),
             eraser,
             erasable_below: state.next,

@@ -116,6 +116,9 @@ pub(crate) async fn claim(args: ClaimArgs, output: Output) -> Result<(), Failure
     result?;
     if all.is_empty() {
         output.note("no payments found in this directory; --dir DIR selects another");
+        if client.internal().sales().await.is_ok_and(|sales| !sales.is_empty()) {
+            output.note("your site claims by itself: when a buyer leaves, and every six hours");
+        }
     }
     Ok(())
 }

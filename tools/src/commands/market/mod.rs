@@ -10,6 +10,7 @@ mod buy;
 mod channels;
 mod offers;
 mod revenue;
+mod sales;
 mod sell;
 
 use clap::Subcommand;
@@ -44,6 +45,8 @@ impl Args {
 enum Command {
     /// Seller: sell private streams, standard input, a CSV file, or this machine's telemetry
     Sell(Box<sell::Args>),
+    /// Seller: list the streams that your site sells
+    Sales(sales::Args),
     /// Seller: end an offer; its bond returns, and its running seller stops
     End(offers::EndArgs),
     /// Search the offers by words, unit and area
@@ -80,6 +83,7 @@ fn withdraw_about() -> String {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     match args.command {
         Command::Sell(args) => sell::run(*args, output).await,
+        Command::Sales(args) => sales::run(args, output).await,
         Command::End(args) => offers::end(args, output).await,
         Command::List(args) => offers::list(args, output).await,
         Command::Sample(args) => buy::sample(args, output).await,

@@ -116,7 +116,8 @@ fn claims(profile: &Profile, near: Option<Area>) -> Vec<String> {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct EndArgs {
-    /// Id of your offer, or the name of a stream for all your offers of that stream
+    /// Id of your offer, or the name of a stream for all your offers of that stream. At a site,
+    /// also a pattern for the streams that the site sells
     offer: String,
     #[command(flatten)]
     context: ContextArgs,
@@ -125,7 +126,15 @@ pub(crate) struct EndArgs {
 pub(crate) async fn end(args: EndArgs, output: Output) -> Result<(), Failure> {
     let client = args.context.client(output)?;
     let mut ended = Vec::new();
-    let result = client.internal().end_offers(&args.offer, &mut ended).await;
+    let mut result = Ok(());
+    match client.internal().end_sales(&args.offer).await? {
+        Some((sales, offers)) => {
+            let count = sales.streams.len();
+            output.note(&format!("your site no longer sells {:?} (streams: {count})", args.offer));
+            ended = offers;
+        }
+        None => result = client.internal().end_offers(&args.offer, &mut ended).await,
+    }
     for listed in ended {
         if let Err(error) = client.internal().record_end(&args.context.dir, &listed) {
             let cause = error.cause();

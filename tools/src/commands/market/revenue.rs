@@ -42,7 +42,10 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let ticks = sum(&|channel| channel.claimed.into());
     let open = sold.iter().map(|channel| channel.id.to_string()).collect();
     let ended = ended(&client, &address, &open, output).await?;
-    let paid = client.internal().paid_units(&args.dir);
+    let mut paid = client.internal().paid_units(&args.dir);
+    let at_site = client.internal().paid_units_at_site().await?;
+    let place = if at_site.is_empty() { "in this directory" } else { "by your site" };
+    paid.extend(at_site);
     let unclaimed = sum(&|channel| {
         let ticks =
             paid.get(&channel.id.to_string()).map_or(0, |it| it.saturating_sub(channel.claimed));
@@ -61,7 +64,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         format!(
             "revenue: {total}\n  paid out: {paid_out} for {ticks} units in {count} open channels; \
              still locked: {locked}\n  paid out: {} in {closed} closed channels{}\n  \
-             unclaimed: {unclaimed}, as noted in this directory",
+             unclaimed: {unclaimed}, as noted {place}",
             ended.paid_out,
             since.unwrap_or_default(),
         )

@@ -1,5 +1,7 @@
 //! `weft market sell`: sells a stream, or all with a pattern, until the command is interrupted.
 //!
+//! With `--site`, it only stores the terms, and the seller of the site takes its place.
+//!
 //! Invariant: the command claims all payments before it exits. After a crash, the next run resumes
 //! all channels and claims their payments.
 //!
@@ -30,19 +32,27 @@ use weft_client::host::{
     time_text::{self, TimeZone},
 };
 use weft_core::{
-    market::terms::{Unit, offer_bond},
+    market::{
+        details::OfferDetails,
+        terms::{Unit, offer_bond},
+    },
+    time::Time,
     tx::{ContentType, StreamName},
     units::Amount,
 };
 use weft_sdk::{
     Client, Error, Measurement, Place, Sale, SaleEvent, SaleSummary, SellOptions, Seller, Share,
+    internal::sales::{ListedSale, SaleTerms},
     market::{
         pattern_sale::{PatternSource, STREAMS_MAX},
         row_cursor::FileRows,
         sell_options::{DAYS_MAX, parse_unit},
     },
 };
-use weft_text::parse::{Item, parse_content_type, wildcard_filter};
+use weft_text::{
+    format::quote,
+    parse::{Item, parse_content_type, parse_start, wildcard_filter},
+};
 
 use crate::{
     args::market::ContextArgs,
@@ -89,6 +99,11 @@ pub(crate) struct Args {
     /// Price of one reading, or of what --per names, in base units (the smallest amount)
     #[arg(long, value_name = "AMOUNT", value_parser = value_parser!(u64).range(1..))]
     price: u64,
+    /// Let your site sell the private stream or the pattern from now on, also after a restart, and
+    /// return. A repeat replaces the terms, and keeps each --except unless --relist names it
+    #[arg(long, conflicts_with_all = ["source", "content_type", "gateway", "dir", "once"])]
+    #[arg(conflicts_with_all = ["listen", "advertise", "no_http", "tls_cert", "url"])]
+    site: bool,
     /// Unit that the price is for: reading, net-reading, 24-bytes, chunk or minute. A net reading
     /// costs the same in a chunk of any size, so stored readings get large chunks. With --count 1,
     /// a price per reading is listed per chunk [default: net-reading for a new offer of stored
@@ -196,6 +211,10 @@ pub(crate) struct Args {
     /// 65,536 chunks are kept
     #[arg(long, value_name = "MIB", default_value_t = 1024)]
     keep: u32,
+    /// If the node does not show what a lost directory has sold: sell only the stored readings
+    /// after this time, a span such as 2d or a time in UTC
+    #[arg(long, value_name = "TIME", value_parser = parse_start)]
+    sold_until: Option<Time>,
     /// End the offer when the command exits, instead of after --days. The end of an offer refunds
     /// its bond, a deposit of ten times the minimum balance of an account
     #[arg(long)]
@@ -211,10 +230,17 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     settings.key.clone_from(&args.context.key);
     settings.devices = Some(args.registry.devices.clone());
     let client = open_client(settings, output)?;
+    if args.site {
+        return sell_at_site(&args.terms(), &client, output).await;
+    }
     // A stream is for sale from its first final batch on.
     client.internal().flush_site().await;
     let names_input = args.csv.is_some() || args.telemetry || args.stdin.is_some();
     let is_named = names_input || args.from_stream.is_some();
+    // The site of `weft dev` has no HTTPS port, and no seller.
+    if !is_named && client.internal().site_status().await.is_ok_and(|site| site.ports.https > 0) {
+        output.note("note: this sale stops with the command; with --site, your site keeps selling");
+    }
     if let Some(filter) = wildcard_filter(&args.stream).filter(|_| !is_named) {
         let sold = sell_pattern(filter, &args, &client, output).await;
         // A new name can have the characters of a pattern.
@@ -267,6 +293,49 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     served
 }
 
+async fn sell_at_site(terms: &SaleTerms, client: &Client, output: Output) -> Result<(), Failure> {
+    let ListedSale { terms, streams, ended, .. } = client.internal().store_sale(terms).await?;
+    let status = client.internal().site_status().await?;
+    let host = status.hosts.first().map_or("127.0.0.1", String::as_str);
+    let url = format!("http://{host}:{}", status.ports.http);
+    let price = terms.price;
+    let mut failures = Vec::new();
+    for sold in &streams {
+        let stream = &sold.stream;
+        let Some((offer, unit)) = sold.offer.as_ref().zip(sold.unit.as_ref()) else {
+            failures.extend(sold.problem.iter().map(|problem| format!("{stream:?}: {problem}")));
+            continue;
+        };
+        let max = price.saturating_mul(10).max(1_000);
+        let buy = format!("weft market buy {offer} --max {max} --from 0 --node {url}");
+        let value = json!({ "event": "open", "offer": offer, "stream": stream,
+            "price": price.to_string(), "unit": unit, "port": status.ports.buyers, "buy": buy });
+        output.show(&value, || match streams.len() {
+            1 => format!("selling   {stream:?} for {price} per {unit}\nbuy it    {buy}"),
+            _ => format!("selling   {stream:?} for {price} per {unit}, offer {offer}"),
+        })?;
+    }
+    if streams.is_empty() {
+        output.note("note: no stream has these terms yet; the site offers each new one by itself");
+    }
+    if let Some(first) = ended.first().or(terms.except.first()) {
+        let count = ended.len() + terms.except.len();
+        output.note(&format!("left out  {count}, such as {first:?}; --relist NAME sells it again"));
+    }
+    output.note(&format!("offers    {url}/market; partners use `weft market list` at their site"));
+    if let Some(port) = status.ports.buyers {
+        output.note(&format!(
+            "needs     UDP and TCP port {port} of this site, and TCP port {} for visitors, \
+             forwarded for buyers outside of your network",
+            status.ports.http
+        ));
+    }
+    output.note(&format!("end it    weft market end {}", quote(&terms.stream)));
+    let Some(first) = failures.first() else { return Ok(()) };
+    let cause = format!("{} streams are not for sale yet, such as {first}", failures.len());
+    Err(Failure::new(Exit::Refused, cause).next("the site retries; see `weft market sales`"))
+}
+
 /// Recent chunks: the time of the first one, and their number.
 #[derive(Default)]
 struct Burst(Option<(Instant, u32)>);
@@ -307,7 +376,31 @@ impl Args {
         options.advertise.clone_from(&self.advertise);
         options.days = self.days;
         options.keep_mib = self.keep;
+        options.sold_until = self.sold_until;
         options
+    }
+
+    fn terms(&self) -> SaleTerms {
+        let unit = |(unit, is_net)| if is_net { OfferDetails::NET_UNIT } else { Unit::name(unit) };
+        SaleTerms {
+            stream: self.stream.clone(),
+            price: self.price,
+            per: self.per.map(unit).map(str::to_owned),
+            except: self.except.iter().map(ToString::to_string).collect(),
+            relist: self.relist.iter().map(ToString::to_string).collect(),
+            title: self.title.clone(),
+            description: self.description.clone(),
+            place: self.place,
+            licence: self.licence.clone(),
+            describe: Some(!self.no_describe),
+            count: Some(self.count),
+            every_s: Some(self.every),
+            sample: self.sample,
+            sample_delay_s: Some(self.sample_delay),
+            days: Some(self.days),
+            keep_mib: Some(self.keep),
+            sold_until: self.sold_until.map(Time::as_millis),
+        }
     }
 
     fn reading(&self, bytes: Vec<u8>) -> Measurement {

@@ -3,14 +3,14 @@
 use super::*;
 
 /// Writes a backup of `site`, and returns the path of the file.
-fn back_up(site: &TestSite) -> String {
+pub(super) fn back_up(site: &TestSite) -> String {
     let file = site.home.path().join("site.backup").display().to_string();
     site.run(&format!("backup site {file}")).ok();
     file
 }
 
 /// Restores `file` for a new user, who has the ports of the stopped site `lost`.
-fn restore(file: &str, lost: &TestSite, note: &str) -> TestSite {
+pub(super) fn restore(file: &str, lost: &TestSite, note: &str) -> TestSite {
     let site = TestSite { port: lost.port, ..TestSite::stopped() };
     let Ended { err, .. } = site.run(&format!("restore {file}"));
     assert!(err.contains(note), "{err}");
@@ -95,7 +95,7 @@ fn a_restored_validator_continues_the_ledger_of_its_partner_and_suspends_shares(
 
 impl TestSite {
     /// As [`Self::flush`], for a site whose ledger first stands still.
-    fn flush_after_restore(&self) {
+    pub(super) fn flush_after_restore(&self) {
         let start = Instant::now();
         while self.http("POST", "/site/v1/flush", &self.login(), "").is_none_or(|it| it.0 != 200) {
             assert!(start.elapsed() < 3 * DEADLINE, "{}", self.run("doctor").out);

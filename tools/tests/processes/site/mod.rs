@@ -5,6 +5,7 @@ mod kills;
 mod owner;
 mod partners;
 mod readings;
+mod sales;
 
 use std::{
     path::{Path, PathBuf},
@@ -22,7 +23,7 @@ pub(crate) struct TestSite {
     /// `None` while the site is stopped. Before `home`, so that the process ends first.
     pub(crate) process: Option<Process>,
     pub(crate) home: TempDir,
-    /// The HTTP port. The next six ports are those of the site too.
+    /// The HTTP port. The next seven ports are those of the site too.
     pub(crate) port: u16,
 }
 

@@ -43,6 +43,7 @@ impl Internal<'_> {
         options: &SellOptions,
         has_input: bool,
     ) -> Result<Sale, Error> {
+        self.refuse_stream_of_site(stream).await?;
         let client = self.client;
         let market = client.market(&options.directory);
         let host = client.settings.advertise.as_deref();

@@ -224,7 +224,7 @@ impl Internal<'_> {
         }
     }
 
-    fn noted<T>(&self, changed: Changed<T>) -> T {
+    pub(super) fn noted<T>(&self, changed: Changed<T>) -> T {
         changed.notes.iter().for_each(|note| self.client.notes.note(note));
         changed.value
     }

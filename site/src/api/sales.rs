@@ -1,0 +1,200 @@
+//! Sales: stores, lists, confirms and ends them, and waits for the seller to follow.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use axum::{
+    Json,
+    extract::{Query, State, rejection::QueryRejection},
+};
+use serde::Deserialize;
+use tokio::time::{Instant, sleep, timeout};
+use weft_sdk::{
+    Error, ErrorKind, SellOptions,
+    site::{
+        api::Changed,
+        sales::{ConfirmedSales, EndedSales, ListedSale, SaleTerms},
+    },
+};
+use weft_text::parse::wildcard_filter;
+
+use super::{Answer, JsonBody, readings::prove_waiting, shares::find_device};
+use crate::{
+    sales::StoredSales,
+    site::{Site, stalled_since},
+};
+
+/// Longest wait for the seller, which continues after the answer.
+const SELLER_TIME: Duration = Duration::from_secs(120);
+const SELLER_POLL: Duration = Duration::from_millis(100);
+
+/// Maximum number of the seller's notes in an answer.
+const NOTES_MAX: usize = 8;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct EndParams {
+    /// A name or a pattern.
+    stream: String,
+}
+
+/// A sale of which no stream starts is taken back.
+pub(super) async fn store(
+    State(site): State<Arc<Site>>,
+    JsonBody(terms): JsonBody<SaleTerms>,
+) -> Answer<Changed<ListedSale>> {
+    site.settings().map_err(|_| {
+        Error::usage("`weft dev` stores no sales").next("omit --site, or use `weft up`")
+    })?;
+    terms.apply(SellOptions::new(terms.price))?;
+    let streams = site.parts()?.live.streams("").await.map_err(Error::failed)?;
+    check_streams(&site, &terms, &streams)?;
+    require_ledger(&site).await?;
+    prove_waiting(&site).await?;
+
+    let name = terms.stream.clone();
+    let (before, revision) = site.sales.update(|stored| {
+        let before = stored.clone();
+        stored.store(terms)?;
+        stored.offered.extend(stored.select_new(streams));
+        Ok((before, stored.revision))
+    })?;
+    let notes = match await_start(&site, revision).await {
+        Ok(notes) => notes,
+        Err(error) if take_back(&site, before, revision)? => return Err(error.into()),
+        Err(_) => Vec::new(),
+    };
+    let listed = site.sales.list().into_iter().find(|sale| sale.terms.stream == name);
+    let value = listed.ok_or_else(|| {
+        Error::new(ErrorKind::Refused, format!("another command has ended the offer of {name}"))
+            .next("repeat this command to sell it again")
+    })?;
+    Ok(Json(Changed { value, notes }))
+}
+
+pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedSale>> {
+    Ok(Json(site.sales.list()))
+}
+
+pub(super) async fn confirm(State(site): State<Arc<Site>>) -> Answer<Changed<ConfirmedSales>> {
+    require_ledger(&site).await?;
+    let revision = site.sales.update(|stored| {
+        stored.confirm();
+        Ok(stored.revision)
+    })?;
+    // The list has the failures.
+    let notes = await_start(&site, revision).await.unwrap_or_default();
+    Ok(Json(Changed { value: ConfirmedSales { sales: site.sales.list() }, notes }))
+}
+
+/// The seller leaves its buyers at once, also while the ledger stands still.
+pub(super) async fn end(
+    State(site): State<Arc<Site>>,
+    params: Result<Query<EndParams>, QueryRejection>,
+) -> Answer<Changed<EndedSales>> {
+    let Query(EndParams { stream }) = params.map_err(Error::usage)?;
+    let value = site.sales.update(|stored| {
+        let ended = stored.end(&stream);
+        if ended.sales.is_empty() && ended.streams.is_empty() {
+            let cause = format!("the site does not sell {stream:?}");
+            return Err(Error::new(ErrorKind::NotFound, cause).next("see `weft market sales`"));
+        }
+        Ok(ended)
+    })?;
+    let is_stuck = stalled_since(site.node_client()).await.is_some()
+        || site.sales.progress.borrow().failure.is_some();
+    let limit = if is_stuck { Duration::ZERO } else { SELLER_TIME };
+    let has_ended = |all: &StoredSales| value.streams.iter().all(|it| !all.offered.contains(it));
+    let mut notes = Vec::new();
+    if timeout(limit, site.sales.wait_for(has_ended)).await.is_err() {
+        notes.push("note: the end applies at this site; the ledger gets it when it can".to_owned());
+    }
+    Ok(Json(Changed { value, notes }))
+}
+
+pub(super) async fn payments(State(site): State<Arc<Site>>) -> Answer<BTreeMap<String, u32>> {
+    Ok(Json(site.client.internal().paid_units(&site.plan.folder.market())))
+}
+
+/// Refuses a probable typing error. A pattern may wait for the first reading of its device.
+fn check_streams(site: &Site, terms: &SaleTerms, streams: &[String]) -> Result<(), Error> {
+    let name = &terms.stream;
+    let is_pattern = wildcard_filter(name).is_some();
+    if !is_pattern && !terms.except.is_empty() {
+        return Err(Error::usage(format!("exceptions need a pattern, not {name:?}"))
+            .next("omit them, or sell a pattern such as 'box-7/#'"));
+    }
+    let device = name.split('/').next().unwrap_or_default();
+    let can_match = wildcard_filter(device).is_some()
+        || find_device(site, device).is_ok_and(|(it, _)| it.private && it.name.as_str() == device);
+    if streams.iter().any(|stream| terms.covers(stream)) || (is_pattern && can_match) {
+        return Ok(());
+    }
+    Err(Error::new(ErrorKind::NotFound, format!("the site has no private stream {name:?}")).next(
+        "check `weft streams`; public streams are free, and 'DEVICE/#' also sells later streams",
+    ))
+}
+
+async fn require_ledger(site: &Site) -> Result<(), Error> {
+    if site.access.get().is_behind {
+        let cause = "the site has not caught up with the ledger, which can have later sales";
+        return Err(Error::new(ErrorKind::Refused, cause)
+            .next("retry soon; `weft doctor` shows what the site waits for"));
+    }
+    site.require_progress().await
+}
+
+/// Waits until each stream with terms of `revision` has started or failed, and returns the notes.
+/// Fails if all of them have failed.
+async fn await_start(site: &Site, revision: u64) -> Result<Vec<String>, Error> {
+    let deadline = Instant::now() + SELLER_TIME;
+    while Instant::now() < deadline {
+        if let Some(result) = result_of_start(site, revision) {
+            return result;
+        }
+        sleep(SELLER_POLL).await;
+    }
+    Ok(vec!["note: some streams still start; `weft market sales` shows them".to_owned()])
+}
+
+fn result_of_start(site: &Site, revision: u64) -> Option<Result<Vec<String>, Error>> {
+    let streams = site.sales.get().streams_of(revision);
+    let progress = site.sales.progress.borrow();
+    if let Some((_, error)) = progress.failure.as_ref().filter(|(tried, _)| *tried >= revision) {
+        return Some(Err(error.clone()));
+    }
+    let mut failures = Vec::new();
+    let mut notes = Vec::from_iter(progress.warning.iter().map(|it| format!("warning: {it}")));
+    for stream in &streams {
+        let started = progress.streams.get(stream).filter(|it| it.revision == revision)?;
+        failures.extend(started.failure.clone());
+        notes.extend(started.notes.iter().cloned());
+    }
+    if failures.len() == streams.len()
+        && let Some(failure) = failures.pop()
+    {
+        return Some(Err(failure));
+    }
+    if notes.len() > NOTES_MAX {
+        let omitted = notes.split_off(NOTES_MAX).len();
+        notes.push(format!("note: {omitted} notes on further streams are omitted"));
+    }
+    Some(Ok(notes))
+}
+
+/// Brings back the sales of `before`. Returns false if the owner has made a later change.
+fn take_back(site: &Site, before: StoredSales, revision: u64) -> Result<bool, Error> {
+    let has_seller = site.sales.progress.borrow().failure.is_none();
+    site.sales.update(|stored| {
+        if stored.revision != revision {
+            return Ok(false);
+        }
+        stored.revision += 1;
+        stored.sales = before.sales;
+        stored.ended.extend(before.ended);
+        // A running seller may have listed an offer before the failure, and then ends that offer.
+        if !has_seller {
+            stored.offered = before.offered;
+        }
+        Ok(true)
+    })
+}

@@ -1,0 +1,218 @@
+//! Seller of a site: opens port and store, runs a task per stream, and starts anew after a failure.
+
+use std::{collections::BTreeSet, convert::Infallible, net::SocketAddr, time::Duration};
+
+use futures_util::{FutureExt as _, StreamExt as _, stream::FuturesUnordered};
+use tokio::{
+    net::lookup_host,
+    sync::{Semaphore, watch},
+    time::sleep,
+};
+use weft_core::{market::terms::REACH_MAX, time::Time};
+use weft_sdk::{Error, SellOptions, Seller, market::pattern_sale::PatternSource};
+
+use super::{
+    Progress, await_set,
+    notes::{self, NOTES},
+    stream::StreamTasks,
+};
+use crate::{api::readings::prove_waiting, settings::SiteSettings, site::Site, tls};
+
+/// Pause between two searches for new streams, and after a failure of the seller.
+const PAUSE: Duration = Duration::from_secs(10);
+
+/// Pause between two checks of the store, the key and the addresses.
+const CHECK_PAUSE: Duration = Duration::from_secs(30);
+
+/// Number of streams that start or end at the same time.
+const CHANGES_MAX: usize = 32;
+
+/// Runs until the site stops.
+pub(crate) async fn run(site: &Site) {
+    let mut selling = Box::pin(async {
+        tokio::select! {
+            () = keep_selling(site) => {}
+            never = keep_searching(site) => match never {},
+        }
+    });
+    loop {
+        tokio::select! {
+            biased;
+            () = site.sales.pause_begun.notified() => site.sales.pauses.closed().await,
+            () = &mut selling => return,
+        }
+    }
+}
+
+async fn keep_selling(site: &Site) {
+    let sales = &site.sales;
+    loop {
+        let needed = async {
+            // A restored ledger can lack batches and offers of the lost site.
+            let _ = site.access.changes().wait_for(|access| !access.is_behind).await;
+            sales.wait_for(|stored| !stored.offered.is_empty()).await;
+        };
+        tokio::select! {
+            biased;
+            () = await_set(&sales.is_stopping) => return,
+            () = needed => {}
+        }
+        let revision = sales.get().revision;
+        if let Err(error) = notes::about(sales, None, Box::pin(serve(site))).await {
+            tracing::warn!(%error, "the seller has failed, and starts again");
+            sales.progress.send_modify(|progress| progress.failure = Some((revision, error)));
+        }
+        tokio::select! {
+            () = sleep(PAUSE) => {}
+            () = sales.wait_for(|stored| stored.revision != revision) => {}
+            () = await_set(&sales.is_stopping) => return,
+        }
+        if sales.get().offered.is_empty() {
+            sales.progress.send_modify(|progress| progress.failure = None);
+        }
+    }
+}
+
+async fn keep_searching(site: &Site) -> Infallible {
+    loop {
+        site.sales.wait_for(|stored| !stored.sales.is_empty()).await;
+        sleep(PAUSE).await;
+        if let Err(error) = offer_new_streams(site).await {
+            tracing::debug!(%error, "new streams are not for sale yet");
+        }
+    }
+}
+
+async fn offer_new_streams(site: &Site) -> Result<(), Error> {
+    let streams = site.parts()?.live.streams("").await.map_err(Error::failed)?;
+    let new = site.sales.get().select_new(streams);
+    if new.is_empty() {
+        return Ok(());
+    }
+    // A stream is for sale from its first final batch on.
+    prove_waiting(site).await?;
+    site.sales.update(|stored| {
+        stored.offered.extend(stored.select_new(new));
+        Ok(())
+    })
+}
+
+/// Serves all streams, until the site stops or needs a new seller.
+async fn serve(site: &Site) -> Result<(), Error> {
+    let sales = &site.sales;
+    let port = SiteSettings::keep_buyers_port(&site.plan.folder)?;
+    sales.progress.send_modify(|it| {
+        *it = Progress { port: Some(port), failure: it.failure.take(), ..Progress::default() };
+    });
+    let client = site.client.clone().with_notes(NOTES);
+    let options = options(site, port).await?;
+    // Payments must not lapse while their sales wait for the owner.
+    if sales.get().is_suspended()
+        && let Err(error) = client.claim(&options.directory).await
+    {
+        tracing::warn!(%error, "payments stay unclaimed until their sales are confirmed");
+    }
+    let seller = client.seller(&options).await.map_err(|error| {
+        error.next(format!(
+            "the site retries by itself; if another program has port {port}, stop that program, \
+             or run `weft up --set ports.buyers=PORT`"
+        ))
+    })?;
+    sales.progress.send_modify(|progress| progress.failure = None);
+    let all = "#".parse().expect("a valid pattern");
+    let tasks = StreamTasks {
+        site,
+        seller: &seller,
+        options: &options,
+        source: PatternSource::new(all, &client, &site.plan.registry, &options, NOTES),
+        changes: Semaphore::new(CHANGES_MAX),
+        is_closing: watch::Sender::default(),
+    };
+    let closed = async {
+        let result = tokio::select! {
+            () = await_set(&sales.is_stopping) => Ok(()),
+            outdated = await_outdated(site, &seller, &options.advertise, port) => outdated,
+        };
+        tasks.is_closing.send_replace(true);
+        result
+    };
+    tokio::join!(closed, run_streams(&tasks)).0
+}
+
+/// Keeps one task for each offered stream. Returns when the last one has followed the close.
+async fn run_streams(tasks: &StreamTasks<'_>) {
+    let sales = &tasks.site.sales;
+    let mut changes = sales.stored.subscribe();
+    let mut names = BTreeSet::new();
+    let mut running = FuturesUnordered::new();
+    loop {
+        let stored = changes.borrow_and_update().clone();
+        for name in Vec::from_iter(stored.offered.difference(&names).cloned()) {
+            names.insert(name.clone());
+            running.push(async move {
+                notes::about(sales, Some(&name), tasks.run(&name).boxed_local()).await;
+                name
+            });
+        }
+        tokio::select! {
+            biased;
+            () = await_set(&tasks.is_closing) => break,
+            Some(name) = running.next() => drop(names.remove(&name)),
+            _ = changes.changed() => {}
+        }
+    }
+    while running.next().await.is_some() {}
+}
+
+/// Returns when the site has a new address, and fails when the seller cannot publish any more.
+async fn await_outdated(
+    site: &Site,
+    seller: &Seller,
+    listed: &[SocketAddr],
+    port: u16,
+) -> Result<(), Error> {
+    loop {
+        sleep(CHECK_PAUSE).await;
+        seller.check().await?;
+        // A failed lookup only removes addresses, which is no reason to leave the buyers.
+        if addresses(site, port).await.iter().any(|address| !listed.contains(address)) {
+            return Ok(());
+        }
+    }
+}
+
+/// The options that all sales share. Each sale replaces the terms.
+async fn options(site: &Site, port: u16) -> Result<SellOptions, Error> {
+    let folder = &site.plan.folder;
+    let settings = site.settings()?;
+    let mut options = SellOptions::new(1);
+    options.is_site = true;
+    options.restored_from = site.sales.get().restored_from.map(Time::from_millis);
+    options.directory = folder.market();
+    options.listen = Some(crate::settings::everywhere(port));
+    options.advertise = addresses(site, port).await;
+    // A page with HTTPS can only reach a seller whose certificate the browser trusts.
+    let served = settings.gateway(folder)?.tls.clone();
+    if let Some(host) = &settings.host
+        && served.certificate_file != folder.tls(tls::CERTIFICATE)
+    {
+        options.tls = Some((served.certificate_file, served.key_file));
+        options.url = Some(format!("https://{host}:{port}"));
+    }
+    Ok(options)
+}
+
+/// One IPv4 address for each host of the site and of its tickets, because an offer has no names.
+async fn addresses(site: &Site, port: u16) -> Vec<SocketAddr> {
+    let mut hosts = site.hosts();
+    let others = hosts.split_off(1);
+    hosts.extend(site.access.get().hosts.iter().cloned().chain(others));
+    let mut addresses = Vec::new();
+    for host in hosts {
+        let found = lookup_host((host, port)).await.into_iter().flatten();
+        let address = found.filter(SocketAddr::is_ipv4).min();
+        addresses.extend(address.filter(|address| !addresses.contains(address)));
+    }
+    addresses.truncate(REACH_MAX);
+    addresses
+}

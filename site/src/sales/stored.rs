@@ -1,0 +1,206 @@
+//! Stored sales: the content of `sales.toml`, and the rule that selects the terms of a stream.
+//!
+//! Invariant: a stream that the owner has ended or left out returns to a sale only by its name, by
+//! `relist`, or by a new sale. New terms never bring it back.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use weft_sdk::{
+    Error,
+    market::pattern_sale::STREAMS_MAX,
+    site::sales::{EndedSales, SaleTerms, matches},
+};
+use weft_text::parse::wildcard_filter;
+
+/// Maximum number of sales, and of the exceptions of one. Further ones are refused.
+const SALES_MAX: usize = 256;
+
+/// Number of kept warnings of lapsed earnings. The log has the older ones.
+const LAPSES_MAX: usize = 8;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(crate) struct StoredSales {
+    /// The number of the owner's last change.
+    pub(crate) revision: u64,
+    /// The time of the backup from which the site was last restored.
+    pub(crate) restored_from: Option<u64>,
+    /// The streams that can have an offer on the ledger. One without a sale is being ended.
+    pub(crate) offered: BTreeSet<String>,
+    /// The streams that no pattern sells.
+    pub(crate) ended: BTreeSet<String>,
+    /// By name or pattern.
+    pub(crate) sales: BTreeMap<String, StoredSale>,
+    pub(crate) lapses: Vec<Lapse>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct StoredSale {
+    /// The change that has stored or confirmed the terms.
+    pub(crate) revision: u64,
+    pub(crate) is_suspended: bool,
+    pub(crate) terms: SaleTerms,
+}
+
+/// A warning of lapsed earnings. The seller gives it only once.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Lapse {
+    pub(crate) time: u64,
+    pub(crate) text: String,
+}
+
+impl StoredSales {
+    /// The sale with the name of `stream`, or else with the longest pattern. Among equally
+    /// long patterns, the last one in the order of their bytes holds.
+    pub(crate) fn sale_of(&self, stream: &str) -> Option<&StoredSale> {
+        if self.ended.contains(stream) {
+            return None;
+        }
+        self.sales.get(stream).or_else(|| {
+            let covering = self.sales.values().filter(|sale| sale.terms.covers(stream));
+            covering.max_by_key(|sale| sale.terms.stream.len())
+        })
+    }
+
+    /// The offered streams whose terms have this revision.
+    pub(crate) fn streams_of(&self, revision: u64) -> Vec<String> {
+        let has_revision = |stream: &&String| self.revision_of(stream) == Some(revision);
+        self.offered.iter().filter(has_revision).cloned().collect()
+    }
+
+    pub(crate) fn revision_of(&self, stream: &str) -> Option<u64> {
+        self.sale_of(stream).map(|sale| sale.revision)
+    }
+
+    pub(crate) fn is_suspended(&self) -> bool {
+        self.sales.values().any(|sale| sale.is_suspended)
+    }
+
+    /// Adds a sale, or replaces the one with the same name or pattern.
+    pub(crate) fn store(&mut self, mut terms: SaleTerms) -> Result<(), Error> {
+        let relist = std::mem::take(&mut terms.relist);
+        let is_relisted = |name: &str| relist.iter().any(|pattern| matches(pattern, name));
+        if let Some(earlier) = self.sales.remove(&terms.stream) {
+            terms.except.extend(earlier.terms.except.into_iter().filter(|it| !is_relisted(it)));
+        }
+        terms.except.sort();
+        terms.except.dedup();
+        if self.sales.len() >= SALES_MAX || terms.except.len() > SALES_MAX {
+            let cause = format!("a site has at most {SALES_MAX} sales, with as many exceptions");
+            return Err(Error::usage(cause).next("replace several names by one pattern"));
+        }
+        self.ended.remove(&terms.stream);
+        self.ended.retain(|stream| !(terms.covers(stream) && is_relisted(stream)));
+        self.revision += 1;
+        let sale = StoredSale { revision: self.revision, is_suspended: false, terms };
+        self.sales.insert(sale.terms.stream.clone(), sale);
+        Ok(())
+    }
+
+    /// The `streams` that a sale covers, and that are not offered yet. They fit the limit.
+    pub(crate) fn select_new(&self, mut streams: Vec<String>) -> Vec<String> {
+        streams.retain(|stream| !self.offered.contains(stream) && self.sale_of(stream).is_some());
+        streams.truncate(STREAMS_MAX.saturating_sub(self.offered.len()));
+        streams
+    }
+
+    /// Takes a stream off the market, or all present and later streams with a pattern.
+    pub(crate) fn end(&mut self, pattern: &str) -> EndedSales {
+        let is_sold = |stream: &&String| matches(pattern, stream) && self.sale_of(stream).is_some();
+        let streams = Vec::from_iter(self.offered.iter().filter(is_sold).cloned());
+        let sales = Vec::from_iter(self.sales.keys().filter(|it| matches(pattern, it)).cloned());
+        self.sales.retain(|name, _| !sales.contains(name));
+        if wildcard_filter(pattern).is_none() {
+            self.ended.extend(streams.iter().cloned());
+        } else {
+            for StoredSale { terms, .. } in self.sales.values_mut() {
+                if streams.iter().any(|stream| terms.covers(stream)) {
+                    terms.except.push(pattern.to_owned());
+                }
+            }
+        }
+        self.revision += 1;
+        EndedSales { sales, streams }
+    }
+
+    /// Suspends all sales after the restore of a backup from `time`.
+    pub(crate) fn suspend(&mut self, time: u64) {
+        self.restored_from = Some(time);
+        self.sales.values_mut().for_each(|sale| sale.is_suspended = true);
+    }
+
+    pub(crate) fn confirm(&mut self) {
+        self.revision += 1;
+        for sale in self.sales.values_mut().filter(|sale| sale.is_suspended) {
+            sale.is_suspended = false;
+            sale.revision = self.revision;
+        }
+    }
+
+    pub(crate) fn add_lapse(&mut self, lapse: Lapse) {
+        self.lapses.insert(0, lapse);
+        self.lapses.truncate(LAPSES_MAX);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const STREAMS: [&str; 3] = ["hall/air", "van/air", "van/gps"];
+    const PATTERNS: [&str; 5] = ["#", "van/#", "+/air", "van/gps", "hall/air"];
+
+    fn terms(stream: &str, price: u64) -> SaleTerms {
+        SaleTerms { stream: stream.to_owned(), price, ..SaleTerms::default() }
+    }
+
+    fn sell(stored: &mut StoredSales, terms: SaleTerms) {
+        stored.store(terms).unwrap();
+        stored.offered.extend(stored.select_new(STREAMS.map(str::to_owned).into()));
+    }
+
+    fn prices(stored: &StoredSales) -> [u64; 3] {
+        STREAMS.map(|stream| stored.sale_of(stream).map_or(0, |sale| sale.terms.price))
+    }
+
+    #[test]
+    fn an_end_takes_exactly_its_streams_and_outlasts_new_prices_and_a_restore() {
+        for subset in 0..1 << PATTERNS.len() {
+            for ended in PATTERNS {
+                let mut stored = StoredSales::default();
+                for (price, pattern) in (1..).zip(PATTERNS) {
+                    if (subset >> (price - 1)) & 1 == 1 {
+                        sell(&mut stored, terms(pattern, price));
+                    }
+                }
+                let mut expected = prices(&stored);
+                for (price, stream) in expected.iter_mut().zip(STREAMS) {
+                    *price *= if matches(ended, stream) { 0 } else { 10 };
+                }
+                stored.end(ended);
+                for (pattern, sale) in stored.sales.clone() {
+                    sell(&mut stored, terms(&pattern, sale.terms.price * 10));
+                }
+                stored.suspend(1);
+                stored = toml::from_str(&toml::to_string(&stored).unwrap()).unwrap();
+                stored.confirm();
+                assert_eq!(prices(&stored), expected, "{ended} of {subset:05b}");
+            }
+        }
+    }
+
+    #[test]
+    fn the_released_sample_is_read_and_its_streams_return_on_request() {
+        let text = include_str!("../../../testing/compat/files/sales.toml");
+        let mut stored: StoredSales = toml::from_str(text).unwrap();
+        assert!(stored.is_suspended() && stored.lapses.len() == 1);
+        assert_eq!(prices(&stored), [0, 2, 0]);
+        sell(&mut stored, terms("van/gps", 5));
+        assert_eq!(prices(&stored), [0, 2, 5]);
+        sell(&mut stored, SaleTerms { relist: vec!["hall/#".to_owned()], ..terms("#", 3) });
+        assert_eq!(prices(&stored), [3, 3, 5]);
+    }
+}

@@ -1,0 +1,162 @@
+//! Task of one stream: brings its offer in line with the stored terms, and serves that offer.
+//!
+//! Invariant: no start is cancelled, and a sale has stopped before the next one starts.
+
+use std::time::Duration;
+
+use tokio::{
+    sync::{Semaphore, watch},
+    time::{sleep, timeout},
+};
+use weft_client::host::market::SaleDetails;
+use weft_core::{time::Backoff, tx::StreamName};
+use weft_sdk::{
+    Error, ErrorKind, Sale, SellOptions, Seller,
+    market::{OFFER_EXPIRED, pattern_sale::PatternSource},
+};
+
+use super::{StreamProgress, await_set, notes::NOTES, stored::StoredSale};
+use crate::site::Site;
+
+/// First and longest pause after a failure.
+const RETRY_PAUSE_MIN: Duration = Duration::from_secs(2);
+const RETRY_PAUSE_MAX: Duration = Duration::from_secs(60);
+
+/// Pause between two looks for connected buyers.
+const BUYERS_POLL: Duration = Duration::from_secs(1);
+
+/// The parts that the tasks of all streams share.
+pub(super) struct StreamTasks<'a> {
+    pub(super) site: &'a Site,
+    pub(super) seller: &'a Seller,
+    pub(super) options: &'a SellOptions,
+    pub(super) source: PatternSource<'a>,
+    /// Limits the starts and ends in flight.
+    pub(super) changes: Semaphore,
+    pub(super) is_closing: watch::Sender<bool>,
+}
+
+impl StreamTasks<'_> {
+    /// Runs until the offer of `stream` has ended, or the seller closes.
+    pub(super) async fn run(&self, stream: &str) {
+        let sales = &self.site.sales;
+        let mut backoff = Backoff::new(RETRY_PAUSE_MIN, RETRY_PAUSE_MAX);
+        while !*self.is_closing.borrow() && sales.get().offered.contains(stream) {
+            let sale = sales.get().sale_of(stream).cloned();
+            let revision = sale.as_ref().map(|sale| sale.revision);
+            let result = match sale {
+                None => self.end(stream).await,
+                Some(sale) if sale.is_suspended => {
+                    self.await_change(stream, revision).await;
+                    continue;
+                }
+                Some(sale) => self.sell(stream, &sale).await,
+            };
+            let Err(error) = result else {
+                backoff.reset();
+                continue;
+            };
+            tracing::warn!(stream, %error, "a sale has failed, and is retried");
+            let failed = StreamProgress {
+                revision: revision.unwrap_or_default(),
+                failure: Some(error),
+                ..StreamProgress::default()
+            };
+            sales.report(stream, |progress| *progress = failed);
+            // The timeout begins the next try.
+            let _ = timeout(backoff.next_pause(), self.await_change(stream, revision)).await;
+        }
+        sales.progress.send_modify(|progress| drop(progress.streams.remove(stream)));
+    }
+
+    async fn await_change(&self, stream: &str, revision: Option<u64>) {
+        tokio::select! {
+            () = self.site.sales.wait_for(|stored| stored.revision_of(stream) != revision) => {}
+            () = await_set(&self.is_closing) => {}
+        }
+    }
+
+    /// Serves the stream until its terms change.
+    async fn sell(&self, stream: &str, stored: &StoredSale) -> Result<(), Error> {
+        let sales = &self.site.sales;
+        let sale = match Box::pin(self.start(stream, stored)).await {
+            Ok(Some(sale)) => sale,
+            Ok(None) => return Ok(()),
+            Err(error) if error.code() == Some(SaleDetails::ENDED) => {
+                NOTES.note(&format!("note: {stream} is not for sale: {}", error.cause()));
+                return self.keep_ended(stream);
+            }
+            Err(error) => return Err(error),
+        };
+        sales.report(stream, |progress| {
+            progress.revision = stored.revision;
+            progress.failure = None;
+            progress.offer = Some(sale.offer().to_string());
+            progress.unit = Some(sale.unit());
+        });
+        let served = tokio::select! {
+            biased;
+            () = self.await_change(stream, Some(stored.revision)) => Ok(()),
+            failed = self.follow_buyers(&sale) => failed,
+            served = sale.serve(|_| Ok(())) => match served {
+                Ok(()) => self.keep_ended(stream),
+                Err(error) if error.code() == Some(OFFER_EXPIRED) => Ok(()),
+                Err(error) => Err(error),
+            },
+        };
+        let stopped = Box::pin(sale.stop()).await;
+        sales.report(stream, |progress| *progress = StreamProgress::default());
+        served.and(stopped.map(drop))
+    }
+
+    /// `None` if the terms have changed while other streams started.
+    async fn start(&self, stream: &str, stored: &StoredSale) -> Result<Option<Sale>, Error> {
+        let _permit = tokio::select! {
+            biased;
+            () = self.await_change(stream, Some(stored.revision)) => return Ok(None),
+            permit = self.changes.acquire() => permit,
+        };
+        let mut options = stored.terms.apply(self.options.clone())?;
+        options.streams = self.site.sales.get().offered.len();
+        let sale = self.source.sell(stream, &self.seller.with_terms(options)).await?;
+        sale.map(Some).ok_or_else(|| {
+            Error::new(ErrorKind::NotFound, "its device is retired, or no longer yours")
+                .next("end the sale with `weft market end STREAM`")
+        })
+    }
+
+    /// Lets the stream wait for the proof interval exactly while it has no buyer.
+    async fn follow_buyers(&self, sale: &Sale) -> Result<(), Error> {
+        let stream = &sale.listing().offer.stream;
+        let queue = &self.site.parts()?.queue;
+        loop {
+            let buyers = sale.buyers().await?;
+            self.site.sales.report(stream.as_str(), |progress| progress.buyers = buyers);
+            let _idle = (buyers == 0).then(|| queue.idle_follower(stream));
+            while sale.buyers().await? == buyers {
+                sleep(BUYERS_POLL).await;
+            }
+        }
+    }
+
+    /// Stores an end that another program has posted with the owner's key.
+    fn keep_ended(&self, stream: &str) -> Result<(), Error> {
+        self.site.sales.update(|stored| {
+            stored.sales.remove(stream);
+            stored.ended.insert(stream.to_owned());
+            Ok(())
+        })
+    }
+
+    async fn end(&self, stream: &str) -> Result<(), Error> {
+        let _permit = self.changes.acquire().await;
+        self.site.require_progress().await?;
+        Box::pin(self.seller.end_offers(&StreamName::parse(stream).map_err(Error::usage)?)).await?;
+        self.site.sales.update(|stored| {
+            if stored.sale_of(stream).is_none() {
+                stored.offered.remove(stream);
+            }
+            Ok(())
+        })
+    }
+}
