@@ -37,8 +37,15 @@ impl Manager {
             && device.needs_new_key()
         {
             let cause = format!("cannot enable {name}: {reason}, and the key was not replaced");
-            let next =
-                format!("run `weft device replace {name}`, or `weft device key {name} --to FILE`");
+            let new_key = format!("`weft device key {name} --to FILE`");
+            // A replacement needs an entry at the gateway, which a bought device lacks.
+            let next = match presence.at_gateway {
+                Some(_) => format!("run `weft device replace {name}`, or {new_key}"),
+                None => format!(
+                    "run {new_key}; for a sensor that cannot sign, run `weft device new NAME`, \
+                     `weft device name {name} NAME` and `weft device replace NAME`"
+                ),
+            };
             return Err(Error::new(ErrorKind::Refused, cause).next(next));
         }
         let changed = apply(&mut session, &device, grant, DeviceOperation::Enable).await?;
