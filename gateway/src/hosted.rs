@@ -23,6 +23,7 @@ use weft_market::{
 };
 
 use crate::{
+    device::RetainMode,
     lock::lock,
     private::{ChunkStore, chunk_stream},
     queue::{Backlog, CurrentStore, Store, StoreError},
@@ -38,6 +39,8 @@ pub struct Host {
     pub node_token: Option<String>,
     /// Whether a reader token of the node also opens the private streams that it matches.
     pub opens_private: bool,
+    /// The retained MQTT messages of a device without that setting.
+    pub retain: RetainMode,
     /// Starts the counts of new streams.
     pub counter: Option<Arc<dyn StreamCounter>>,
     /// Whether the owner has ended a Grant, which the ledger may still have.

@@ -15,7 +15,7 @@ use weft_gateway::{
     live::LiveReadings,
 };
 use weft_node::{Node, NodeHandle};
-use weft_registry::{RunFile, Token, TokenHash};
+use weft_registry::{RetainMode, RunFile, Token, TokenHash};
 use weft_sdk::{
     Client, Error, ErrorKind, Notes, Settings,
     account::address_of,
@@ -160,6 +160,7 @@ impl Site {
         if let Role::Lasting(_) = self.plan.role {
             host.node_token = Some(self.node_token.clone());
             host.opens_private = true;
+            host.retain = RetainMode::Flagged;
             host.counter = Some(self.counter.clone());
             let access = self.access.changes();
             host.is_node_behind = Some(Arc::new(move || access.borrow().is_behind));

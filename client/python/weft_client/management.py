@@ -28,6 +28,10 @@ class InputSettings:
     """Whether the readings never wait for a bundle."""
     deduplicate: bool | None = None
     """Whether equal messages that state a time are one reading."""
+    retain: Literal["flagged", "last"] | None = None
+    """Whether MQTT retains only messages with RETAIN, or the newest reading of each stream."""
+    keep_levels: bool | None = None
+    """For a new device: whether the stream of a long topic keeps the levels of that topic."""
 
 
 @dataclass(frozen=True)

@@ -42,7 +42,7 @@ pub struct DeviceChange {
     pub token: Option<Token>,
     /// Replaces each input setting that has a value here.
     pub input: Option<InputSettings>,
-    /// Removes the input settings that `input` does not repeat.
+    /// Removes the input settings that `input` does not repeat, other than `keep_levels`.
     pub reset_input: bool,
     /// Links the name to a Device on the ledger. The device token of an earlier owner ends.
     pub claim: Option<Claim>,
@@ -150,8 +150,18 @@ impl DeviceChange {
             return Err(ChangeError::unknown(registry, name));
         }
         let inputs = Inputs::load(registry)?;
-        let old = inputs.devices.get(name).filter(|_| !self.reset_input).cloned();
-        let settings = self.input.clone().unwrap_or_default().or(old.unwrap_or_default());
+        let mut old = inputs.devices.get(name).cloned().unwrap_or_default();
+        let keep_levels = old.keep_levels.filter(|is_set| *is_set);
+        if self.reset_input {
+            old = InputSettings { keep_levels, ..InputSettings::default() };
+        }
+        let settings = self.input.clone().unwrap_or_default().or(old);
+        if settings.keep_levels != keep_levels {
+            return Err(ChangeError::Invalid(format!(
+                "a change of keep_levels would rename streams of {name}; add a new device, or \
+                 name single streams with topic rules"
+            )));
+        }
         settings.check_new(name)?;
         Ok(inputs.with(name, settings))
     }

@@ -55,6 +55,25 @@ pub struct InputSettings {
     /// Whether equal messages that state a time are one reading. Written only if set.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deduplicate: Option<bool>,
+    /// The messages that a new MQTT subscriber gets. Written only if set.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub retain: Option<RetainMode>,
+    /// Whether the stream of a long topic keeps the levels of that topic. Only a new device can get
+    /// this setting, so that no stream changes its name. Written only if set.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub keep_levels: Option<bool>,
+}
+
+/// The messages of a device that MQTT retains for later subscribers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum RetainMode {
+    /// The newest reading of each stream, whatever its protocol and flag.
+    #[default]
+    Last,
+    /// Only MQTT messages with the flag RETAIN, as at a broker. The default of a site.
+    Flagged,
 }
 
 impl Inputs {
@@ -105,6 +124,8 @@ impl InputSettings {
             ignore: if self.ignore.is_empty() { old.ignore } else { self.ignore },
             immediate: self.immediate.or(old.immediate).filter(|is_immediate| *is_immediate),
             deduplicate: self.deduplicate.or(old.deduplicate).filter(|is_set| *is_set),
+            retain: self.retain.or(old.retain),
+            keep_levels: self.keep_levels.or(old.keep_levels).filter(|is_set| *is_set),
         }
     }
 

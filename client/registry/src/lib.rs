@@ -29,7 +29,7 @@ pub use self::{
     claims::{Claim, Claims, parse_address},
     commands::{CommandDefinition, CommandName, Commands, Decimal, DeviceCommands, ValueRange},
     device::{Device, DeviceName, DeviceNameError, NAME_BYTES_MAX, Quota},
-    inputs::{InputSettings, Inputs},
+    inputs::{InputSettings, Inputs, RetainMode},
     operator::OperatorToken,
     private::{EndpointSeed, PrivateDevices, TOKEN_PREFIX},
     profiles::{Profile, Profiles},

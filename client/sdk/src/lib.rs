@@ -139,7 +139,7 @@ pub use weft_client::host::{
 pub use weft_core::{
     device::DisableReason, digest::BodyId, market::terms::Unit, time::Time, tx::ContentType,
 };
-pub use weft_registry::{InputSettings, Quota, TopicPattern, TopicRule};
+pub use weft_registry::{InputSettings, Quota, RetainMode, TopicPattern, TopicRule};
 
 pub use self::{
     agreements::{

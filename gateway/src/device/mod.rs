@@ -14,5 +14,6 @@ pub(crate) use weft_registry::{
 pub use weft_registry::{
     Claim, Claims, CompanySettings, Device, DeviceName, DeviceNameError, InputSettings, Inputs,
     NAME_BYTES_MAX, OperatorToken, Partner, Quota, Registrar, Registry, RegistryError, Report,
-    Reports, Source, Token, TokenHash, TopicPattern, TopicRule, TopicRuleError, TraceSettings,
+    Reports, RetainMode, Source, Token, TokenHash, TopicPattern, TopicRule, TopicRuleError,
+    TraceSettings,
 };

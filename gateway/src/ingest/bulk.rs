@@ -53,6 +53,7 @@ impl Ingest {
                 delivery: Delivery::Untracked,
                 finding: None,
                 is_admitted: true,
+                is_retained: false,
                 answer,
             };
             self.queue.send(incoming).await.map_err(|_| Refusal::Storage)?;

@@ -80,6 +80,8 @@ pub(crate) struct Ingest {
     bridges: Mutex<BTreeSet<DeviceName>>,
     /// For each device, the streams whose masked values were logged.
     masked_streams: Mutex<BTreeMap<DeviceName, BTreeSet<String>>>,
+    /// For each device, the streams whose short form was logged.
+    short_streams: Mutex<BTreeMap<DeviceName, BTreeSet<String>>>,
     /// For each device, its last body that a node refused with `unknown_key`.
     unknown_keys: Mutex<BTreeMap<DeviceName, BodyId>>,
     lookup: Arc<Lookup>,
@@ -108,6 +110,12 @@ impl Submission {
     /// Returns the payload size, in bytes.
     pub(crate) const fn bytes(&self) -> u64 {
         self.incoming.payload_bytes
+    }
+
+    /// Sets the flag RETAIN of MQTT.
+    pub(crate) const fn with_retain(mut self, is_retained: bool) -> Self {
+        self.incoming.is_retained = is_retained;
+        self
     }
 
     /// Ready once the message can go to the writer. Fails if the gateway is stopping.
@@ -163,6 +171,7 @@ impl Ingest {
             wrong_times: Mutex::default(),
             bridges: Mutex::default(),
             masked_streams: Mutex::default(),
+            short_streams: Mutex::default(),
             unknown_keys: Mutex::default(),
             lookup: Arc::new(lookup),
             metrics,

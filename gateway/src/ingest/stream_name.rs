@@ -1,6 +1,6 @@
 //! Stream names: `DEVICE/TOPIC`, or a short form if the ledger does not allow that name.
 //!
-//! Invariant: the short form depends only on device and topic. Readers rely on it, so it is frozen.
+//! Invariant: a short form depends only on device and topic. Readers rely on it, so it is frozen.
 
 use aws_lc_rs::digest::{SHA256, digest};
 use data_encoding::HEXLOWER;
@@ -12,21 +12,58 @@ use crate::device::{DeviceName, NAME_BYTES_MAX};
 const HASH_DIGITS: usize = 12;
 const _: () = assert!(NAME_BYTES_MAX + "/~/".len() + HASH_DIGITS <= STREAM_BYTES_MAX);
 
-/// Returns a valid stream name. The short form is `DEVICE/~HASH/END`, because the end of a topic
-/// names the sensor and the quantity.
-pub(super) fn stream_name(device: &DeviceName, topic: &str) -> String {
+/// Maximum levels of a topic that a short form keeps apart. The last one stands for all further.
+const LEVELS_MAX: usize = 10;
+
+/// Returns `DEVICE/TOPIC`, if that is a valid stream name.
+pub(super) fn whole(device: &DeviceName, topic: &str) -> Option<String> {
     let name = [device.as_str(), "/", topic].concat();
-    if name.len() <= STREAM_BYTES_MAX && !topic.contains(char::is_control) {
-        return name;
+    (name.len() <= STREAM_BYTES_MAX && !topic.contains(char::is_control)).then_some(name)
+}
+
+/// Returns the short form in which each level keeps its place, so that `+` and `#` still match.
+/// From the left, each level that fits stays whole. The first other level becomes `START~HASH`,
+/// and each further one `~`.
+pub(super) fn short_with_levels(device: &DeviceName, topic: &str) -> String {
+    const LEVEL_BYTES_MIN: usize = "/~".len();
+    let mut room = STREAM_BYTES_MAX - device.as_str().len() - HASH_DIGITS;
+    // Most patterns name the first level, so that level matters more than the number of levels.
+    let first_bytes = "/".len() + topic.find('/').unwrap_or(topic.len()).max(1);
+    let count = 1 + room.saturating_sub(first_bytes) / LEVEL_BYTES_MIN;
+    let mut levels = Vec::from_iter(topic.splitn(count.min(LEVELS_MAX), '/').map(str::to_owned));
+    room -= LEVEL_BYTES_MIN * levels.len();
+    let mut first_cut = None;
+    for level in &mut levels {
+        match (room + "~".len()).checked_sub(level.len()) {
+            Some(left) if !level.contains(char::is_control) => room = left,
+            _ if first_cut.is_none() => first_cut = Some(level),
+            _ => "~".clone_into(level),
+        }
     }
-    let hash = HEXLOWER.encode(digest(&SHA256, topic.as_bytes()).as_ref());
-    let start = format!("{device}/~{hash:.HASH_DIGITS$}/");
+    if let Some(level) = first_cut {
+        level.retain(|character| !character.is_control());
+        while level.len() > room {
+            level.pop();
+        }
+        level.push_str(&hash_mark(topic));
+    }
+    format!("{device}/{}", levels.join("/"))
+}
+
+/// Returns the short form `DEVICE/~HASH/END`. The end of a topic names sensor and quantity.
+pub(super) fn short_with_end(device: &DeviceName, topic: &str) -> String {
+    let start = format!("{device}/{}/", hash_mark(topic));
     let topic = format!("/{}", topic.replace(char::is_control, ""));
     let ends = topic.char_indices().map(|(at, _)| topic.split_at(at));
     let mut ends = ends.filter(|(_, end)| start.len() + end.len() <= STREAM_BYTES_MAX);
     let whole_levels = ends.clone().find(|(before, _)| before.ends_with('/'));
     let (_, end) = whole_levels.or_else(|| ends.next()).unwrap_or_default();
     start + end
+}
+
+fn hash_mark(topic: &str) -> String {
+    let hash = HEXLOWER.encode(digest(&SHA256, topic.as_bytes()).as_ref());
+    format!("~{hash:.HASH_DIGITS$}")
 }
 
 #[cfg(test)]
@@ -37,10 +74,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_short_form_has_a_hash_and_the_last_levels() {
+    fn the_short_forms_are_frozen() {
         let topic = "homeassistant/sensor/0x00158d0004a1b2c3/temperature_calibration/state";
-        let name = stream_name(&"home".parse().unwrap(), topic);
+        let name = short_with_end(&"home".parse().unwrap(), topic);
         assert_eq!(name, "home/~f0c513d3a111/temperature_calibration/state");
+        let name = short_with_levels(&"home".parse().unwrap(), topic);
+        assert_eq!(name, "home/homeassistant/sensor/0x00158d0004a1b2c3/~f0c513d3a111/state");
     }
 
     proptest! {
@@ -51,12 +90,30 @@ mod tests {
         ) {
             let plain = format!("{device}/{topic}");
             let device = device.parse().unwrap();
-            let name = stream_name(&device, &topic);
-            prop_assert!(StreamName::parse(&name).is_ok());
-            prop_assert_eq!(name.split('/').next(), Some(device.as_str()));
-            prop_assert_eq!(name == plain, StreamName::parse(&plain).is_ok());
-            let other = format!("x{topic}");
-            prop_assert_ne!(name, stream_name(&device, &other));
+            for shorten in [short_with_end, short_with_levels] {
+                let name_of = |it: &str| whole(&device, it).unwrap_or_else(|| shorten(&device, it));
+                let other = format!("x{topic}");
+                let name = name_of(&topic);
+                prop_assert!(StreamName::parse(&name).is_ok());
+                prop_assert_eq!(name.split('/').next(), Some(device.as_str()));
+                prop_assert_eq!(name == plain, StreamName::parse(&plain).is_ok());
+                prop_assert_ne!(name, name_of(&other));
+            }
+        }
+
+        #[test]
+        fn a_long_topic_keeps_its_first_level_and_the_place_of_each_level(
+            device in "[a-z]{1,16}",
+            topic in "[a-z]{0,16}(/[a-zä ]{0,40}){1,9}",
+        ) {
+            let name = short_with_levels(&device.parse().unwrap(), &topic);
+            let levels = Vec::from_iter(name.split('/').skip(1));
+            prop_assert_eq!(levels.first().copied(), topic.split('/').next());
+            prop_assert_eq!(levels.len(), topic.split('/').count());
+            for (short, level) in levels.into_iter().zip(topic.split('/')) {
+                let is_cut = short.split_once('~').is_some_and(|it| level.starts_with(it.0));
+                prop_assert!(short == level || is_cut);
+            }
         }
     }
 }

@@ -5,9 +5,7 @@ use std::sync::Arc;
 use tokio::sync::oneshot;
 use weft_core::{digest::BodyId, time::Time, tx::SealedBody};
 
-use super::{
-    Ingest, Pending, Submission, bridge_topics, secrets, stream_name::stream_name, time_field,
-};
+use super::{Ingest, Pending, Submission, bridge_topics, secrets, stream_name, time_field};
 use crate::{
     decode::{Decoded, FormatError, decode, is_identity},
     device::{DeviceName, InputSettings},
@@ -18,6 +16,9 @@ use crate::{
 
 /// Maximum streams of a device with a warning about masked values. Further streams get none.
 const MASKED_STREAMS_MAX: usize = 32;
+
+/// Maximum streams of a device whose short form is logged. Further streams are not logged.
+const SHORT_STREAMS_MAX: usize = 256;
 
 impl Ingest {
     /// Validates and decodes a message, independently of the queue. `None` if its topic is ignored.
@@ -31,7 +32,7 @@ impl Ingest {
         let settings = settings.ok_or(Refusal::Login)?;
         let is_bulk = matches!(upload.kind, UploadKind::Point { is_bulk: true, .. });
         let input = self.devices.input(&upload.device);
-        let Some(stream) = stream_of(&upload, input.as_deref()) else {
+        let Some(stream) = self.stream_of(&upload, input.as_deref()) else {
             self.metrics.ignored();
             return Ok(None);
         };
@@ -65,10 +66,41 @@ impl Ingest {
             delivery,
             finding: None,
             is_admitted,
+            is_retained: false,
             answer,
         };
         let lookup = sealed.map(|sealed| self.lookup.spawn(sealed));
         Ok(Some(Submission { incoming, pending: Pending(pending), lookup }))
+    }
+
+    /// Returns the stream of a message; `None` if its topic is ignored.
+    fn stream_of(&self, upload: &Upload<'_>, input: Option<&InputSettings>) -> Option<String> {
+        let device = &upload.device;
+        let topic = input.map_or(Some(upload.topic.into()), |input| input.stream(upload.topic))?;
+        let topic = secrets::mask_text(&topic, upload.token);
+        if let Some(stream) = stream_name::whole(device, &topic) {
+            return Some(stream);
+        }
+        let stream = if input.is_some_and(|input| input.keep_levels == Some(true)) {
+            stream_name::short_with_levels(device, &topic)
+        } else {
+            stream_name::short_with_end(device, &topic)
+        };
+        self.note_shortened(device, &topic, &stream);
+        Some(stream)
+    }
+
+    fn note_shortened(&self, device: &DeviceName, topic: &str, stream: &str) {
+        let mut devices = lock(&self.short_streams);
+        let streams = devices.entry(device.clone()).or_default();
+        if streams.len() < SHORT_STREAMS_MAX && streams.insert(stream.to_owned()) {
+            tracing::warn!(
+                topic = format!("{topic:.256}"),
+                stream,
+                "the topic does not fit into a stream name, so patterns must match this short \
+                 form; to choose a name, run `weft device set DEVICE --topic TOPIC=STREAM`"
+            );
+        }
     }
 
     fn note_withheld(&self, upload: &Upload<'_>) {
@@ -85,7 +117,8 @@ impl Ingest {
 
     /// Notes that a front end has removed a credential from the payload of `upload`.
     pub(crate) fn note_removed_credential(&self, upload: &Upload<'_>) {
-        if let Some(stream) = stream_of(upload, self.devices.input(&upload.device).as_deref()) {
+        if let Some(stream) = self.stream_of(upload, self.devices.input(&upload.device).as_deref())
+        {
             self.note_masked(&upload.device, &stream);
         }
     }
@@ -192,12 +225,6 @@ impl Ingest {
         let time = time.unwrap_or(Time::ZERO);
         Ok((Content::Reading { stream, content_type, time, bytes }, delivery, None))
     }
-}
-
-/// Returns the stream of a message; `None` if its topic is ignored.
-fn stream_of(upload: &Upload<'_>, input: Option<&InputSettings>) -> Option<String> {
-    let name = input.map_or(Some(upload.topic.into()), |input| input.stream(upload.topic))?;
-    Some(stream_name(&upload.device, &secrets::mask_text(&name, upload.token)))
 }
 
 /// Returns the key that identifies the repeats of a reading with the stored form `bytes`.

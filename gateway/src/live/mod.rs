@@ -187,6 +187,16 @@ impl LiveReadings {
         Arc::new(self.clone())
     }
 
+    /// Returns the message `number` of a stream, unless the message is erased or has expired.
+    pub(crate) async fn message(
+        &self,
+        stream: &str,
+        number: u64,
+    ) -> Result<Option<LiveReading>, LiveError> {
+        let Some(stream) = self.claimed(stream) else { return Ok(None) };
+        Ok(self.with_reader(move |reader| Ok(reader.message(&stream, number)?)).await?.flatten())
+    }
+
     /// Returns the private stream that `name` means under the present claim of its device.
     pub(crate) fn claimed(&self, name: &str) -> Option<PrivateStream> {
         let device = self.0.context.devices.claim(&device_name(name)?)?;

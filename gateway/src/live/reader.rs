@@ -5,7 +5,8 @@
 
 use std::{collections::BTreeSet, iter, ops::Range};
 
-use weft_market::access::{PrivateStore, PrivateStream, StreamLayout};
+use weft_core::time::Time;
+use weft_market::access::{ChunkMessages, PrivateStore, PrivateStream, StreamLayout};
 
 use super::{LiveReading, LiveReadings, device_name};
 use crate::{
@@ -64,7 +65,7 @@ impl LiveReader {
     pub(super) fn has(&self, stream: &PrivateStream) -> Result<bool, QueryError> {
         let has_chunks = || Ok(self.scanner.wait(self.scanner.store.length(stream))? > 0);
         // The second look finds a chunk whose messages have just left the queue.
-        if has_chunks()? || self.queued(stream)?.next().transpose()?.is_some() {
+        if has_chunks()? || self.queued(stream, 0..u64::MAX)?.next().transpose()?.is_some() {
             return Ok(true);
         }
         has_chunks()
@@ -76,7 +77,7 @@ impl LiveReader {
         stream: &PrivateStream,
         visit: impl FnOnce(&mut dyn Iterator<Item = Result<Found, QueryError>>) -> Result<(), E>,
     ) -> Result<StreamLayout, E> {
-        let mut queued = self.queued(stream)?;
+        let mut queued = self.queued(stream, 0..u64::MAX)?;
         let oldest = queued.next().transpose()?;
         let number = oldest.as_ref().map(|reading| reading.message - 1);
         let layout = self.scanner.wait(self.scanner.store.layout(stream, number))?;
@@ -92,6 +93,37 @@ impl LiveReader {
         };
         visit(&mut oldest.map(Ok).into_iter().chain(queued).flat_map(rows))?;
         Ok(layout)
+    }
+
+    /// The message `number` of a stream, from a final chunk or else from the queue.
+    pub(super) fn message(
+        &self,
+        stream: &PrivateStream,
+        number: u64,
+    ) -> Result<Option<LiveReading>, QueryError> {
+        let store = &self.scanner.store;
+        let mut found = self.queued(stream, number..number + 1)?.next().transpose()?;
+        let mut chunk = None;
+        store.visit_messages(stream, number, |first| {
+            chunk = Some(first);
+            false
+        })?;
+        if let Some(ChunkMessages { sequence, messages }) = chunk
+            && let Ok(place) = messages.binary_search(&number)
+        {
+            let page = store.read_remaining(stream, Time::ZERO, sequence..sequence + 1);
+            let chunks = self.scanner.wait(page)?.chunks;
+            let mut readings = chunks.into_iter().flat_map(|chunk| chunk.readings);
+            let remaining = readings.find(|(item, _)| usize::from(*item) == place);
+            found = remaining.map(|(_, reading)| LiveReading {
+                stream: stream.name.clone(),
+                message: number + 1,
+                is_proved: true,
+                reading,
+            });
+        }
+        let erasures = self.scanner.wait(store.erasure_filters(vec![stream.clone()]))?;
+        Ok(found.filter(|found| erasures.iter().all(|filter| filter.allows(&found.reading))))
     }
 
     /// The segments with the final chunks of `layout`.
@@ -141,10 +173,11 @@ impl LiveReader {
     fn queued<'a>(
         &'a self,
         own: &'a PrivateStream,
+        numbers: Range<u64>,
     ) -> Result<impl Iterator<Item = Result<LiveReading, QueryError>> + use<'a>, QueryError> {
         let first_new = self.first_new()?;
         let device = device_name(own.name.as_str());
-        let entries = device.map(|device| self.entries(&device, 0..u64::MAX)).transpose()?;
+        let entries = device.map(|device| self.entries(&device, numbers)).transpose()?;
         let convert = move |entry: Entry| match &entry.content {
             Content::Private { device, stream, .. }
                 if *device == own.device && *stream == own.name =>

@@ -123,6 +123,7 @@ impl Upkeep<'_> {
             packing: Packing::Single,
             finding: None,
             is_admitted: false,
+            is_retained: false,
             answer,
         };
         self.ingest.queue.send(incoming).await.is_ok() && matches!(stored.await, Ok(Ok(_)))

@@ -1,13 +1,13 @@
-//! Expiry of devices: deletes the quota records and MQTT sessions of names that are out of use.
+//! Expiry of devices: deletes quota records, MQTT sessions and retained messages of unused names.
 //!
-//! Invariant: no message, receipt or block is deleted here.
+//! Invariant: no queued message, receipt or block is deleted here.
 
 use weft_core::{codec::Decode as _, time::Time};
 
-use super::{MqttSession, Store, StoreError, store::key};
+use super::{MqttSession, Store, StoreError, retained, store::key};
 use crate::device::DeviceName;
 
-/// Most devices and sessions of one write. Further ones wait for the next run.
+/// Most records of one write. Further ones wait for the next run.
 const EXPIRED_MAX: usize = 4_096;
 
 impl Store {
@@ -19,7 +19,8 @@ impl Store {
     ) -> Result<(), StoreError> {
         let mut writes = self.write_batch();
         let mut count = 0;
-        for item in self.records.prefix(b"s").chain(self.records.prefix(b"u")) {
+        let kinds = [retained::ROWS, retained::SIZES, b's', b'u'];
+        for item in kinds.into_iter().flat_map(|kind| self.records.prefix([kind])) {
             let (record, value) = item.into_inner()?;
             let Some(name) = device_of(&record).filter(|name| !is_known(name)) else { continue };
             let is_session = record.starts_with(b"s");
@@ -29,7 +30,7 @@ impl Store {
             {
                 continue;
             }
-            if !is_session {
+            if record.starts_with(b"u") {
                 writes.remove(key(b'v', name.as_str().as_bytes()));
             }
             writes.remove(record);
@@ -43,7 +44,7 @@ impl Store {
 }
 
 fn device_of(record: &[u8]) -> Option<DeviceName> {
-    let name = record.get(1..)?.split(|byte| *byte == 0).next()?;
+    let name = record.get(1..)?.split(|byte| matches!(byte, 0 | b'/')).next()?;
     str::from_utf8(name).ok()?.parse().ok()
 }
 
@@ -62,8 +63,12 @@ mod tests {
             writes.set_usage(&name, Usage { last: Time::from_millis(last), ..Usage::default() });
             writes.set_work(&name, 0, 7);
             writes.commit(None).unwrap();
-            let session =
-                MqttSession { expiry_s: 1, used: Time::from_millis(used), filters: vec![] };
+            let session = MqttSession {
+                expiry_s: 1,
+                used: Time::from_millis(used),
+                filters: vec![],
+                acknowledged: [].into(),
+            };
             store.set_session(&name, &[0; 32], Some(&session), &[]).unwrap();
         }
         store.expire_devices(Time::from_millis(5), |name| name.as_str() == "known").unwrap();

@@ -30,6 +30,8 @@ mod network;
 mod reader_sessions;
 mod receipts;
 mod restored;
+mod retain_flags;
+mod retained;
 mod sessions;
 mod store;
 #[cfg(test)]
@@ -52,6 +54,8 @@ pub(crate) use held::HeldRecord;
 pub(crate) use network::NetworkBinding;
 pub(crate) use reader_sessions::{ReaderKey, ReaderProgress, ReaderRecord, SubscriptionRecord};
 pub(crate) use restored::NextChunk;
+pub(crate) use retain_flags::reader_payload;
+pub(crate) use retained::{RetainedRow, RetainedStream};
 pub(crate) use sessions::MqttSession;
 pub(crate) use store::{Store, StoreError};
 pub(crate) use write_batch::WriteBatch;

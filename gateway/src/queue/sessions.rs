@@ -3,6 +3,8 @@
 //! Invariant: a stored session survives a crash, so that its client retransmits unacknowledged
 //! messages instead of dropping them (MQTT-4.4.0-1).
 
+use std::collections::BTreeSet;
+
 use weft_core::{
     codec::{Decode, DecodeError, Encode, Reader, encode_blob},
     time::Time,
@@ -26,13 +28,18 @@ pub(crate) struct MqttSession {
     /// Time of the last use.
     pub(crate) used: Time,
     pub(crate) filters: Vec<String>,
+    /// The part of `filters` that has QoS 1.
+    pub(crate) acknowledged: BTreeSet<String>,
 }
 
 impl Encode for MqttSession {
     fn encode(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&self.expiry_s.to_le_bytes());
         out.extend_from_slice(&self.used.as_millis().to_le_bytes());
-        self.filters.iter().for_each(|filter| encode_blob(filter.as_bytes(), out));
+        // A filter with QoS 1 appears twice, so that earlier releases still read the record.
+        for filter in self.filters.iter().chain(&self.acknowledged) {
+            encode_blob(filter.as_bytes(), out);
+        }
     }
 }
 
@@ -41,12 +48,18 @@ impl Decode for MqttSession {
         let expiry_s = reader.u32()?;
         let used = Time::from_millis(reader.u64()?);
         let mut filters = Vec::new();
+        let mut acknowledged = BTreeSet::new();
         while reader.remaining() > 0 {
             let filter = String::from_utf8(reader.blob("filter", FILTER_BYTES_MAX)?.to_vec());
             let wrong = DecodeError::NotCanonical { field: "filter", rule: "UTF-8" };
-            filters.push(filter.map_err(|_| wrong)?);
+            let filter = filter.map_err(|_| wrong)?;
+            if filters.contains(&filter) {
+                acknowledged.insert(filter);
+            } else {
+                filters.push(filter);
+            }
         }
-        Ok(Self { expiry_s, used, filters })
+        Ok(Self { expiry_s, used, filters, acknowledged })
     }
 }
 
@@ -131,7 +144,12 @@ mod tests {
 
     fn state(used: u64) -> MqttSession {
         let filters = vec!["dn/a/#".to_owned(), "dn/a/ü".to_owned()];
-        MqttSession { expiry_s: 60, used: Time::from_millis(used), filters }
+        MqttSession {
+            expiry_s: 60,
+            used: Time::from_millis(used),
+            filters,
+            acknowledged: ["dn/a/#".to_owned()].into(),
+        }
     }
 
     #[test]

@@ -15,6 +15,8 @@
 //! p | login 32 | client 32   -> position 8   of that session in the private readings
 //! c | stream               -> next chunk of a private stream (`restored`)
 //! d | stream               -> origin 8 | last 8   progress of a derived stream (`derived`)
+//! a, j                     -> retained MQTT messages (`retained`)
+//! g, i                     -> RETAIN flags of recent messages (`retain_flags`)
 //! m | name                 -> counters, the format number (`migrate`), rights (`commands`)
 //! ```
 //!

@@ -10,6 +10,8 @@ mod derivation;
 
 use std::{
     collections::HashMap,
+    fmt::Display,
+    mem,
     sync::{Arc, Mutex, MutexGuard},
     time::{Duration, Instant},
 };
@@ -23,7 +25,7 @@ use weft_core::time::Time;
 
 use super::{
     Arrivals, Backlog, ConfirmedAcks, Content, Entry, Packing, Store, StoreError, WriteBatch,
-    dedup::Deduplicator, store::Usage,
+    dedup::Deduplicator, retained::RetainedChanges, store::Usage,
 };
 use crate::{
     agreements::Deriver,
@@ -45,7 +47,7 @@ const IDLE_TIME: Duration = Duration::from_secs(1);
 /// Retry delay for clients while the queue is full.
 const FULL_PAUSE: Duration = Duration::from_secs(10);
 
-/// Minimum interval between logged refusals of signed bodies of one device.
+/// Minimum interval between two warnings about one device.
 const LOG_PERIOD: Duration = Duration::from_secs(60);
 
 const DAY_MS: u64 = 86_400_000;
@@ -68,6 +70,8 @@ pub(crate) struct Incoming {
     /// Whether the sender waited for space in the queue, so that a full queue does not refuse the
     /// message.
     pub(crate) is_admitted: bool,
+    /// Whether an MQTT client has set RETAIN.
+    pub(crate) is_retained: bool,
     pub(crate) answer: oneshot::Sender<SubmitResult>,
 }
 
@@ -79,6 +83,7 @@ struct Admission<'a> {
     delivery: Delivery,
     finding: Option<&'a Finding>,
     is_admitted: bool,
+    is_retained: bool,
 }
 
 /// Writer of the queue.
@@ -92,7 +97,7 @@ pub(crate) struct Writer {
     dedup: Deduplicator,
     deriver: Deriver,
     next_id: u64,
-    /// For each device, the last time at which the refusal of a signed body was logged.
+    /// For each device, the time of its last warning.
     logged: HashMap<DeviceName, Instant>,
 }
 
@@ -103,6 +108,7 @@ struct Group {
     bytes: u64,
     remarks: HashMap<MessageId, Remarks>,
     devices: HashMap<DeviceName, DeviceUsage>,
+    retained: RetainedChanges,
     answers: Vec<(oneshot::Sender<SubmitResult>, SubmitResult)>,
 }
 
@@ -179,9 +185,17 @@ impl Writer {
             let entry = Entry { id: MessageId(self.next_id), device, received: now, content };
             let finding = message.finding.as_deref();
             let is_admitted = message.is_admitted;
+            let is_retained = message.is_retained;
             let settings = &settings;
-            let admission =
-                Admission { settings, packing, payload_bytes, delivery, finding, is_admitted };
+            let admission = Admission {
+                settings,
+                packing,
+                payload_bytes,
+                delivery,
+                finding,
+                is_admitted,
+                is_retained,
+            };
             let result = self.admit(entry, admission, &mut group, &mut writes);
             if result.as_ref().is_ok_and(|accepted| !accepted.is_repeat) {
                 self.derive_from_last(&mut group, &mut writes);
@@ -191,6 +205,7 @@ impl Writer {
         for (device, DeviceUsage { usage, .. }) in &group.devices {
             writes.set_usage(device, *usage);
         }
+        mem::take(&mut group.retained).write(&mut writes);
         let written = writes.commit(None);
         if let Err(error) = &written {
             tracing::error!(%error, "cannot write to the queue; messages are refused");
@@ -253,7 +268,7 @@ impl Writer {
         group: &mut Group,
         writes: &mut WriteBatch<'_>,
     ) -> Result<Accepted, Refusal> {
-        let Admission { settings, packing, payload_bytes, delivery, finding, is_admitted } =
+        let Admission { settings, packing, payload_bytes, delivery, finding, is_admitted, .. } =
             admission;
         let at = entry.received;
         if self.dedup.is_reused(delivery).map_err(|_| Refusal::Storage)? {
@@ -278,6 +293,9 @@ impl Writer {
         if !is_admitted && !self.backlog().has_room(group.entries.len() + 1, bytes) {
             return Err(Refusal::Full { retry_after: FULL_PAUSE });
         }
+        if admission.is_retained {
+            self.retain(&entry, group, writes);
+        }
         let id = entry.id;
         writes.add_message(&entry);
         self.dedup.add(delivery, id, at, writes);
@@ -288,6 +306,21 @@ impl Writer {
         group.entries.push((entry, packing));
         group.remarks.extend(finding.map(|_| (id, remarks)));
         Ok(Accepted { id, is_repeat: false, at, remarks })
+    }
+
+    /// Notes the RETAIN of an admitted message. A failed read fails the whole group.
+    fn retain(&mut self, entry: &Entry, group: &mut Group, writes: &mut WriteBatch<'_>) {
+        let now = self.clock.date(entry.received);
+        let flagged = self.store.flag(entry.id, writes);
+        match flagged.and_then(|()| group.retained.apply(&self.store, entry, now)) {
+            Ok(true) => {}
+            Ok(false) => self.log(
+                &entry.device,
+                "message stored, but not retained: the device has too many retained messages; \
+                 clear unused topics with an empty retained message",
+            ),
+            Err(error) => self.store.synced.fail(&error),
+        }
     }
 
     /// Decides about a signed body. Returns the `earlier` message with that body only if it took
@@ -321,10 +354,10 @@ impl Writer {
         Ok((earlier, remarks))
     }
 
-    fn log(&mut self, device: &DeviceName, refusal: &Refusal) {
+    fn log(&mut self, device: &DeviceName, warning: impl Display) {
         if self.logged.get(device).is_none_or(|at| at.elapsed() >= LOG_PERIOD) {
             self.logged.insert(device.clone(), Instant::now());
-            tracing::warn!(%device, "{refusal}");
+            tracing::warn!(%device, "{warning}");
         }
     }
 

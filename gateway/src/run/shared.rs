@@ -29,7 +29,7 @@ use crate::{
     front::{
         coap,
         http::{Http, HttpHandler, PaymentProofs},
-        mqtt::{Connections, Mqtt, OwnDevices, Readers},
+        mqtt::{Connections, Mqtt, OwnDevices, Readers, RetainPolicy},
     },
     hosted::Host,
     ingest::{Ingest, WriterLink},
@@ -120,8 +120,9 @@ impl Shared {
             stop: stop.clone(),
         });
         let opened = host.opens_private.then(|| live.clone());
-        let readers =
-            Readers::new(anonymous, own, opened, config.mqtt.anonymous_readers, metrics.clone());
+        let retain = RetainPolicy::new(devices.clone(), host.retain, &current);
+        let admitted = config.mqtt.anonymous_readers;
+        let readers = Readers::new(anonymous, own, opened, retain, admitted, metrics.clone());
         let issuer = key.signs_for();
         let management = Management::new(
             registry,

@@ -30,6 +30,7 @@ pub(super) async fn add(
     site.require_progress().await?;
     device.claim = true;
     device.private = !device.public;
+    device.input.keep_levels.get_or_insert(true);
     Ok(Json(site.client.add_device(&device).await?))
 }
 

@@ -65,10 +65,15 @@ impl NewEntry {
             _ => {}
         }
         let entry = Device { batch: self.batch, quota: self.quota, ..Device::new(hash) };
-        registrar.registry.devices.insert(name.clone(), entry);
+        let is_returning = registrar.registry.devices.insert(name.clone(), entry).is_some();
         registrar.registry.check_size()?;
-        let input = self.input.clone().or(InputSettings::default());
-        if let Some(inputs) = Inputs::load(registry)?.with(name, input) {
+        let inputs = Inputs::load(registry)?;
+        let mut input = self.input.clone().or(InputSettings::default());
+        if is_returning {
+            // The device continues its streams under their names.
+            input.keep_levels = inputs.devices.get(name).and_then(|old| old.keep_levels);
+        }
+        if let Some(inputs) = inputs.with(name, input) {
             registrar.store_inputs(&inputs)?;
         }
         profiles.store(&registrar, name, profile.clone())?;

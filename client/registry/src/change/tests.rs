@@ -164,3 +164,19 @@ fn a_shown_name_is_one_short_line_and_no_name_of_another_device() {
     assert_eq!(files.record().shown_name, None);
     assert_eq!(files.hash(), hash);
 }
+
+#[test]
+fn no_change_of_a_device_renames_its_streams() {
+    for is_set in [false, true] {
+        let files = Files { name: "bridge".parse().unwrap(), ..Files::unclaimed() };
+        let input = |is_set| InputSettings { keep_levels: Some(is_set), ..Default::default() };
+        let add = |input| NewEntry { input, ..entry(&token()) }.apply(&files.registry, &files.name);
+        add(input(is_set)).unwrap();
+        let opposite = DeviceChange { input: Some(input(!is_set)), ..DeviceChange::default() };
+        assert!(opposite.apply(&files.registry, &files.name).is_err());
+        files.change(&DeviceChange { reset_input: true, ..DeviceChange::default() });
+        ProfileChange::removing().apply(&files.registry, &files.name).unwrap();
+        add(input(!is_set)).unwrap();
+        assert_eq!(files.record().input.keep_levels, is_set.then_some(true));
+    }
+}

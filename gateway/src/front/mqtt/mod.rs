@@ -20,6 +20,7 @@ mod acks;
 mod link;
 mod packets;
 mod readers;
+mod refusal_log;
 mod sender;
 mod session;
 mod state;
@@ -46,7 +47,7 @@ use tokio::{
 use weft_core::time::Time;
 use weft_tls::{Accepted, Client, ConnectionHandler};
 
-pub(crate) use self::readers::{OwnDevices, Readers};
+pub(crate) use self::readers::{OwnDevices, Readers, RetainPolicy};
 use self::wills::Wills;
 use crate::{
     clock::Clock, control::Control, device::DeviceName, ingest::Ingest, lock::lock,

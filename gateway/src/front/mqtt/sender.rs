@@ -22,6 +22,7 @@ use super::{
     Mqtt,
     link::{CloseReason, Link, keep_alive_expired},
     packets::{Connect, DisconnectReason, FilterResult, Inbound, Outbound, Publish},
+    refusal_log::RefusalLog,
     topics,
 };
 use crate::{
@@ -45,6 +46,7 @@ struct SenderSession<'a, Io> {
     commands: &'a Arc<Commands>,
     sender: Sender,
     filters: BTreeSet<String>,
+    refusals: RefusalLog,
     /// The results to come, with their topics.
     open: FuturesUnordered<BoxFuture<'static, (String, CommandReport)>>,
 }
@@ -70,7 +72,8 @@ pub(super) async fn run<Io: AsyncRead + AsyncWrite + Unpin>(
     let assigned = connect.client.is_empty().then(|| mqtt.connections.new_client_id());
     link.send(Outbound::ConnectAccepted { assigned, is_present: false }).await?;
     let (filters, open) = Default::default();
-    let mut session = SenderSession { link, commands, sender, filters, open };
+    let refusals = RefusalLog::new(None, &connect.client, &connect.password);
+    let mut session = SenderSession { link, commands, sender, filters, refusals, open };
     let mut last_received = Instant::now();
     let mut checks = interval(CHECK_PERIOD);
     loop {
@@ -133,10 +136,12 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> SenderSession<'_, Io> {
         result
     }
 
-    /// Acknowledges a command once it waits for its device. Other topics are ignored, because Home
-    /// Assistant and bridges publish their status.
+    /// Acknowledges a command once it waits for its device. Other topics keep the connection,
+    /// because Home Assistant and bridges publish their status.
     async fn handle_publish(&mut self, message: Publish) -> Result<(), CloseReason> {
         let Some(path) = message.topic.strip_prefix(COMMANDS) else {
+            let cause = "a command token publishes only to command/DEVICE/NAME";
+            self.refusals.warn(&message.topic, cause);
             return self.acknowledge(message.id, message.qos, false).await;
         };
         let is_full = self.open.len() >= OPEN_MAX;
@@ -145,6 +150,10 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> SenderSession<'_, Io> {
             Ok(command) => self.commands.accept(self.sender, command).await,
             Err(report) => Ticket::ended(*report),
         };
+        if ticket.is_refused {
+            let cause = "the command was not sent; subscribe to result/# for the cause";
+            self.refusals.warn(&message.topic, cause);
+        }
         let topic = format!("{RESULTS}{path}");
         self.open.push(ticket.report.map(|report| (topic, report)).boxed());
         self.acknowledge(message.id, message.qos, !ticket.is_refused).await

@@ -23,7 +23,9 @@ use super::{
     acks::{AckTracker, SEEN_TIME},
     link::{CloseReason, Link, keep_alive_expired},
     packets::{ClientDisconnect, Connect, DisconnectReason, Inbound, Outbound, Publish},
-    readers, sender,
+    readers,
+    refusal_log::RefusalLog,
+    sender,
     state::ClientState,
     wills::{Will, Wills},
     window::ReceiveWindow,
@@ -61,8 +63,7 @@ struct Session<'a> {
     unreleased: BTreeSet<NonZeroU16>,
     window: ReceiveWindow<'a>,
     registration: Registration<'a>,
-    /// Number of logged refusals.
-    logged: u8,
+    refusals: RefusalLog,
 }
 
 /// Serves an MQTT connection until it ends.
@@ -114,6 +115,7 @@ pub(super) async fn run<Io: AsyncRead + AsyncWrite + Unpin + Send>(
         control: &mqtt.control,
         inbox: mqtt.control.inbox(device.clone()),
         commands: CommandLink::new(accepted.deadline, connect.receive_max),
+        refusals: RefusalLog::new(Some(device.as_str()), &client, &connect.password),
         device,
         token,
         password: (*connect.password).into(),
@@ -123,7 +125,6 @@ pub(super) async fn run<Io: AsyncRead + AsyncWrite + Unpin + Send>(
         acks: AckTracker::default(),
         window: ReceiveWindow::new(&mqtt.ingest),
         registration,
-        logged: 0,
     };
     session.apply_filters();
     link.send(Outbound::ConnectAccepted { assigned, is_present }).await?;
@@ -297,8 +298,7 @@ impl Session<'_> {
                 link.send(Outbound::Completed(id)).await
             }
             Inbound::Subscribe { id, subscriptions } => {
-                let is_claimed = self.ingest.devices.claim(&self.device).is_some();
-                let Ok(granted) = self.state.subscribe(subscriptions, is_claimed).await else {
+                let Ok(granted) = self.state.subscribe(subscriptions).await else {
                     return link.close(DisconnectReason::Unavailable).await;
                 };
                 self.apply_filters();

@@ -37,8 +37,6 @@ pub(super) struct ClientState<'a> {
     client: [u8; 32],
     session: MqttSession,
     resumed: Option<Time>,
-    /// The filters for commands that have QoS 1 on this connection.
-    acknowledged: BTreeSet<String>,
 }
 
 impl<'a> ClientState<'a> {
@@ -59,19 +57,18 @@ impl<'a> ClientState<'a> {
         let resumed = found
             .clone()
             .filter(|session| !is_clean && !has_expired(session, connections.started, now));
-        let (is_present, filters) = match resumed {
-            Some(session) => (true, session.filters),
-            None => (false, Vec::new()),
+        let is_present = resumed.is_some();
+        let session = match resumed {
+            Some(session) => MqttSession { expiry_s, used: now, ..session },
+            None => MqttSession {
+                expiry_s,
+                used: now,
+                filters: Vec::new(),
+                acknowledged: BTreeSet::new(),
+            },
         };
-        let session = MqttSession { expiry_s, used: now, filters };
-        let state = Self {
-            connections,
-            device,
-            client,
-            session,
-            resumed: is_present.then_some(now),
-            acknowledged: BTreeSet::new(),
-        };
+        let state =
+            Self { connections, device, client, session, resumed: is_present.then_some(now) };
         let is_kept = match &found {
             None => expiry_s == 0,
             Some(found) => {
@@ -102,7 +99,7 @@ impl<'a> ClientState<'a> {
 
     /// Whether a command at `topic` has QoS 1.
     pub(super) fn acknowledges(&self, topic: &str) -> bool {
-        self.acknowledged.iter().any(|filter| topics::matches(filter, topic))
+        self.session.acknowledged.iter().any(|filter| topics::matches(filter, topic))
     }
 
     /// Whether a filter of the session matches `topic`.
@@ -114,32 +111,26 @@ impl<'a> ClientState<'a> {
     pub(super) async fn subscribe(
         &mut self,
         subscriptions: Vec<Subscription>,
-        is_claimed: bool,
     ) -> Result<Vec<FilterResult>, Refusal> {
-        let before = self.session.filters.len();
-        let granted = subscriptions.into_iter().map(|one| self.add(one, is_claimed)).collect();
-        if self.session.expiry_s > 0 && self.session.filters.len() != before {
+        let before = self.session.clone();
+        let granted = subscriptions.into_iter().map(|one| self.add(one)).collect();
+        if self.session.expiry_s > 0 && self.session != before {
             self.keep().await?;
         }
         Ok(granted)
     }
 
-    fn add(
-        &mut self,
-        Subscription { filter, options, .. }: Subscription,
-        is_claimed: bool,
-    ) -> FilterResult {
+    fn add(&mut self, Subscription { filter, options, .. }: Subscription) -> FilterResult {
         let is_known = self.session.filters.contains(&filter);
         let has_room = is_known || self.session.filters.len() < FILTERS_MAX;
-        let is_for_commands = is_claimed
-            && filter.len() <= COMMAND_FILTER_BYTES_MAX
+        let is_for_commands = filter.len() <= COMMAND_FILTER_BYTES_MAX
             && topics::is_for_commands(&self.device, &filter);
         let is_granted =
             (is_for_commands || topics::may_subscribe(&self.device, &filter)) && has_room;
         let mut result = FilterResult::new(&filter, is_granted);
-        self.acknowledged.remove(&filter);
+        self.session.acknowledged.remove(&filter);
         if is_granted && is_for_commands && options.qos != QoS::AtMostOnce {
-            self.acknowledged.insert(filter.clone());
+            self.session.acknowledged.insert(filter.clone());
             result = FilterResult::GrantedAtLeastOnce;
         }
         if is_granted && !is_known {
@@ -152,7 +143,7 @@ impl<'a> ClientState<'a> {
     pub(super) async fn unsubscribe(&mut self, filters: &[String]) -> Result<(), Refusal> {
         let before = self.session.filters.len();
         self.session.filters.retain(|filter| !filters.contains(filter));
-        self.acknowledged.retain(|filter| !filters.contains(filter));
+        self.session.acknowledged.retain(|filter| !filters.contains(filter));
         if self.session.expiry_s > 0 && self.session.filters.len() != before {
             self.keep().await?;
         }

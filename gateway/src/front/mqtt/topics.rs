@@ -37,8 +37,9 @@ pub(super) fn may_subscribe(device: &DeviceName, filter: &str) -> bool {
     is_filter(rest)
 }
 
-/// Whether a claimed device may subscribe to `filter` for its commands. Devices have fixed filters,
+/// Whether a device may subscribe to `filter` for its commands. Devices have fixed filters,
 /// such as the topic of a group. Each filter selects only among the commands of its own device.
+/// A device without a claim has no commands, but Zigbee2MQTT exits if its filter is refused.
 pub(super) fn is_for_commands(device: &DeviceName, filter: &str) -> bool {
     let is_own = format!("{filter}/").starts_with(&format!("dn/{device}/command/"));
     let first = filter.split('/').next().unwrap_or_default();

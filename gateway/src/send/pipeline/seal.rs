@@ -120,8 +120,11 @@ impl DeliveryPipeline {
             return Ok((bodies, has_waiting));
         }
         let mut writes = store.write_batch();
-        bodies.iter().for_each(|body| writes.mark_in_flight(body.id, &body.outgoing));
-        bodies.iter().for_each(|body| count_chunks(body, &mut writes));
+        for body in &bodies {
+            writes.mark_in_flight(body.id, &body.outgoing);
+            count_chunks(body, &mut writes);
+            store.flag_readings(&body.outgoing.entries, &mut writes)?;
+        }
         let tries = bodies.iter().map(|body| self.tries(body)).fold(0, u64::saturating_add);
         self.charge(&batch.device, tries, &mut writes)?;
         writes.commit(bodies.iter().filter_map(|body| body.outgoing.sequence).max())?;
@@ -338,6 +341,7 @@ impl DeliveryPipeline {
         let mut writes = self.sender.store.write_batch();
         writes.mark_in_flight(body.id, &body.outgoing);
         count_chunks(&body, &mut writes);
+        self.sender.store.flag_readings(&body.outgoing.entries, &mut writes)?;
         let tries = self.tries(&body);
         let total = shares.values().sum();
         for (device, bytes) in &shares {

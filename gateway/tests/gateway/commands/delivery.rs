@@ -4,13 +4,14 @@ use serde_json::json;
 use tokio::join;
 use weft_client::host::commands::{CommandQuery, CommandReport, CommandResult};
 
-use super::{Home, command, outcome, send, sign};
+use super::{Connection, Home, RELAY, command, outcome, send, sign};
 use crate::{
     control::client,
-    fleet::{OWNER, until},
+    fleet::{OWNER, until, write_claims},
     links::CoapLink,
     support::{DEADLINE, post},
-    wire::publish,
+    transports::{read, text},
+    wire::{dial, packet, publish},
 };
 
 #[tokio::test(flavor = "multi_thread")]
@@ -103,5 +104,32 @@ async fn devices_fetch_over_http_and_coap_and_answer_without_a_reading() {
         home.change("lock", json!({"commands": {"pin": {"payload": "other"}}}));
     };
     assert_eq!(join!(outcome(&gateway, OWNER, command("lock", "pin")), redefine).0, "redefined");
+    home.end(gateway).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_subscription_from_before_the_claim_keeps_its_qos_in_a_resumed_session() {
+    let (home, gateway) = Home::start().await;
+    gateway.shutdown().await;
+    write_claims(&home.fleet.network, &[]);
+    let gateway = home.gateway(home.fleet.api.url()).await;
+    let head = [text("MQTT"), vec![4, 0xc0, 0, 60], text("c")].concat();
+    let connect = packet(0x10, &[head, text("relay"), text(&home.tokens[0])].concat());
+    let mut relay = Connection(dial(&gateway).await);
+    relay.write(&connect).await;
+    assert_eq!(read(&mut relay.0).await, [0x20, 2, 0, 0]);
+    for qos in [0, 1] {
+        relay.write(&packet(0x82, &[&[0, 1][..], &text("cmnd/#"), &[qos]].concat())).await;
+        assert_eq!(read(&mut relay.0).await, [0x90, 3, 0, 1, qos]);
+    }
+    gateway.shutdown().await;
+
+    write_claims(&home.fleet.network, &[("relay", RELAY)]);
+    let gateway = home.gateway(home.fleet.api.url()).await;
+    let mut relay = Connection(dial(&gateway).await);
+    relay.write(&connect).await;
+    assert_eq!(read(&mut relay.0).await, [0x20, 2, 1, 0]);
+    let (result, _) = join!(outcome(&gateway, OWNER, command("relay", "on")), relay.acknowledge());
+    assert_eq!(result, "acknowledged");
     home.end(gateway).await;
 }

@@ -7,7 +7,7 @@ use jiff::tz::TimeZone;
 use serde_json::json;
 use weft_client::host::NodeClient;
 use weft_core::address::NetworkKind;
-use weft_gateway::device::{DeviceName, InputSettings, TopicPattern, TopicRule};
+use weft_gateway::device::{DeviceName, InputSettings, RetainMode, TopicPattern, TopicRule};
 use weft_sdk::{
     Client, DeviceToken, NewDevice, Notes,
     addresses::remembered_kind,
@@ -72,6 +72,10 @@ pub(super) struct NewArgs {
     /// unchanged; at first 127.0.0.1:4884, and all interfaces with an advertised host]
     #[arg(long, value_name = "ADDRESS:PORT", requires = "sealed", value_parser = parse_listen)]
     listen: Option<SocketAddr>,
+    /// Shorten a topic that exceeds a stream name level by level, so that patterns such as
+    /// `zigbee2mqtt/#` still match it; the default at a site
+    #[arg(long)]
+    keep_levels: bool,
     #[command(flatten)]
     company: CompanyArgs,
     #[command(flatten)]
@@ -101,6 +105,7 @@ pub(super) async fn add(
     device.public = args.public;
     device.listen = args.listen;
     device.input = args.input.into_settings();
+    device.input.keep_levels = args.keep_levels.then_some(true);
     let quota = &mut device.quota;
     quota.messages_per_day = args.messages.unwrap_or(quota.messages_per_day);
     quota.bytes_per_day = args.bytes.unwrap_or(quota.bytes_per_day);
@@ -296,6 +301,14 @@ pub(super) struct InputArgs {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "true")]
     deduplicate: Option<bool>,
+    /// Messages that a new MQTT subscriber gets: `flagged` for only those with RETAIN, or `last`
+    /// for the newest reading of each stream [default: flagged at a site, otherwise last]
+    #[arg(long, value_name = "MODE", value_parser = parse_retain)]
+    retain: Option<RetainMode>,
+}
+
+fn parse_retain(text: &str) -> Result<RetainMode, &'static str> {
+    serde_json::from_value(text.into()).map_err(|_| "expected flagged or last")
 }
 
 /// Arguments of `weft device set`.
@@ -338,6 +351,7 @@ impl InputArgs {
         settings.ignore = self.ignore;
         settings.immediate = self.immediate;
         settings.deduplicate = self.deduplicate;
+        settings.retain = self.retain;
         settings
     }
 }

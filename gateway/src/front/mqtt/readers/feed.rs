@@ -25,6 +25,7 @@ use weft_client::host::{
 use weft_core::time::Time;
 
 use super::{
+    flagged::FlaggedAccess,
     issuers::{Origin, OwnDevices, is_of_owner},
     message::{self, ReadingMessage, TopicForm},
     pending::PendingReadings,
@@ -52,6 +53,7 @@ pub(super) struct Feed {
     pub(super) access: Access,
     /// Set if the credential opens private streams.
     pub(super) private: Option<PrivateAccess>,
+    pub(super) flagged: FlaggedAccess,
     /// Set when the feed ends.
     pub(super) closed: watch::Sender<Option<DisconnectReason>>,
     subscribers: Mutex<Vec<Weak<Subscriber>>>,
@@ -72,12 +74,14 @@ impl FeedHandle {
         access: Access,
         commit: u64,
         private: Option<(PrivateAccess, LiveFollower)>,
+        flagged: FlaggedAccess,
         metrics: Arc<Metrics>,
     ) -> Self {
         let closed = watch::Sender::new(None);
         let subscribers = Mutex::default();
         let (private, follower) = private.unzip();
-        let feed = Arc::new(Feed { node, own, access, private, closed, subscribers, metrics });
+        let feed =
+            Arc::new(Feed { node, own, access, private, flagged, closed, subscribers, metrics });
         Self { task: tokio::spawn(feed.clone().run(commit, follower)).abort_handle(), feed }
     }
 }

@@ -4,7 +4,7 @@
 //! one stream name could otherwise disconnect all readers.
 
 use bytes::Bytes;
-use data_encoding::{HEXLOWER, HEXUPPER};
+use data_encoding::HEXUPPER;
 use weft_client::host::{
     Reading, StreamPattern,
     content::{CommitClock, Decoded, decode_final},
@@ -17,7 +17,7 @@ use weft_core::{
 };
 use weft_formats::series::Tags;
 
-use crate::{device::parse_address, front::mqtt::topics};
+use crate::{device::parse_address, front::mqtt::topics, queue::reader_payload, upload::MessageId};
 
 /// First level of the topics of readings, with its separator.
 const PREFIX: &str = "weft/";
@@ -53,16 +53,26 @@ pub(in crate::front::mqtt) struct ReadingMessage {
     pub(in crate::front::mqtt) properties: Vec<(&'static str, String)>,
     /// Time of the reading, in ms.
     pub(super) time: u64,
+    pub(super) stream: String,
+    pub(super) issuer: String,
+    /// The message of a live private reading.
+    pub(super) private_id: Option<MessageId>,
 }
 
 impl ReadingMessage {
     pub(super) fn new(stream: &str, issuer: &str, decoded: Decoded) -> Self {
-        let Decoded { time, text, data, .. } = decoded;
-        let binary = || HEXLOWER.decode(data?.as_bytes()).ok();
-        let payload = text.map(String::into_bytes).or_else(binary).unwrap_or_default();
+        let time = decoded.time;
         let date = time_text::format(Time::from_millis(time), &TimeZone::UTC);
         let properties = vec![("issuer", issuer.to_owned()), ("time", date)];
-        Self { topic: topic(stream), payload: payload.into(), properties, time }
+        Self {
+            topic: topic(stream),
+            payload: reader_payload(decoded).into(),
+            properties,
+            time,
+            stream: stream.to_owned(),
+            issuer: issuer.to_owned(),
+            private_id: None,
+        }
     }
 
     /// The same message under the topic `weft/OWNER/STREAM`.

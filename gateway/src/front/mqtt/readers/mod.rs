@@ -6,7 +6,7 @@
 //! ```
 //!
 //! Invariant: each request to the node has the token of the reader, so the node decides what a
-//! reader receives. The gateway has no read access of its own.
+//! reader receives. Retained messages from the queue obey the patterns that the node states.
 //!
 //! At a site, feed and follower also pass on the private readings that the token opens.
 //!
@@ -14,6 +14,7 @@
 //! message for a reader.
 
 mod feed;
+mod flagged;
 mod follower;
 mod issuers;
 mod message;
@@ -35,9 +36,11 @@ use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard, Semaphore, SemaphorePerm
 use weft_client::host::{self, Access, ClientError, NodeClient};
 use weft_durable::OpenFiles;
 
-pub(crate) use self::issuers::OwnDevices;
 pub(super) use self::message::ReadingMessage;
-use self::{feed::FeedHandle, private::PrivateAccess, subscriber::Subscriber};
+use self::{
+    feed::FeedHandle, flagged::FlaggedAccess, private::PrivateAccess, subscriber::Subscriber,
+};
+pub(crate) use self::{flagged::RetainPolicy, issuers::OwnDevices};
 use super::packets::{Connect, DisconnectReason};
 use crate::{
     config::AnonymousReaders,
@@ -91,6 +94,7 @@ pub(crate) struct Readers {
     own: Arc<OwnDevices>,
     /// Set if reader tokens open private streams.
     live: Option<LiveReadings>,
+    retain: RetainPolicy,
     anonymous: AnonymousReaders,
     metrics: Arc<Metrics>,
     slots: Semaphore,
@@ -104,6 +108,7 @@ impl Readers {
         node: &NodeClient,
         own: OwnDevices,
         live: Option<LiveReadings>,
+        retain: RetainPolicy,
         anonymous: AnonymousReaders,
         metrics: Arc<Metrics>,
     ) -> Self {
@@ -111,6 +116,7 @@ impl Readers {
             node: node.clone(),
             own: Arc::new(own),
             live,
+            retain,
             anonymous,
             metrics,
             slots: Semaphore::new(OpenFiles::of_process().outgoing(READERS_MAX)),
@@ -176,7 +182,14 @@ impl Readers {
             return Err(UNAVAILABLE);
         }
         let own = self.own.clone();
-        let handle = FeedHandle::start(node, own, access, commit, private, self.metrics.clone());
+        let patterns = match &credential {
+            // A grant token opens only a part of the readings of its streams.
+            Credential::Token(token) if !PrivateAccess::is_for(token, &access) => Arc::default(),
+            _ => access.read.as_slice().into(),
+        };
+        let flagged = FlaggedAccess { policy: self.retain.clone(), patterns };
+        let handle =
+            FeedHandle::start(node, own, access, commit, private, flagged, self.metrics.clone());
         let handle = Arc::new(handle);
         feeds.insert(credential, Arc::downgrade(&handle));
         Ok((handle, slot))

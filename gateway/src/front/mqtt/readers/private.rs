@@ -5,6 +5,7 @@
 
 use std::{
     collections::{BTreeSet, HashMap},
+    slice,
     sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
@@ -21,6 +22,7 @@ use crate::{
     front::mqtt::packets::DisconnectReason,
     live::{LiveError, LiveFollower, LiveQuery, LiveReading, LiveReadings, LiveRow},
     lock::lock,
+    upload::MessageId,
 };
 
 /// Time for which the published names of an owner are used, if they have a device and if not.
@@ -102,7 +104,9 @@ impl PrivateAccess {
         }
         let rows = if forms.is_empty() { Vec::new() } else { reading.decode() };
         let row = |decoded: Decoded| LiveRow { decoded, is_proved: reading.is_proved };
-        Ok(rows.into_iter().flat_map(|it| self.messages_of(stream, row(it), &forms)).collect())
+        let messages = rows.into_iter().flat_map(|it| self.messages_of(stream, row(it), &forms));
+        let private_id = Some(MessageId(reading.message - 1));
+        Ok(messages.map(|message| ReadingMessage { private_id, ..message }).collect())
     }
 
     /// Returns the private streams of `pattern` that have topics of this `form`.
@@ -130,17 +134,29 @@ impl PrivateAccess {
         form: &TopicForm,
     ) -> Result<Vec<ReadingMessage>, LiveError> {
         let query = LiveQuery { last: Some(1), per_series: form.has_tags, ..LiveQuery::default() };
-        let rows = match self.live.read(stream, query).await {
-            Ok(page) => page.rows,
-            Err(error) if error.is_temporary() => return Err(error),
-            // One stream must not keep a reader from all others.
-            Err(error) => {
-                tracing::warn!(stream, %error, "a reader gets no retained value");
-                Vec::new()
-            }
-        };
+        let rows = skip_unreadable(stream, self.live.read(stream, query).await)?.rows;
         let forms = [form.clone()];
         Ok(rows.into_iter().rev().flat_map(|row| self.messages_of(stream, row, &forms)).collect())
+    }
+
+    /// Returns the reading `part` of the message `number`, if that reading still exists.
+    pub(super) async fn retained(
+        &self,
+        stream: &str,
+        number: u64,
+        part: u16,
+        form: &TopicForm,
+    ) -> Result<Option<ReadingMessage>, DisconnectReason> {
+        if !opens(&self.patterns, stream) || !self.has_form(stream, form).await? {
+            return Ok(None);
+        }
+        let Some(reading) = skip_unreadable(stream, self.live.message(stream, number).await)?
+        else {
+            return Ok(None);
+        };
+        let decoded = reading.decode().into_iter().find(|decoded| decoded.part == part);
+        let row = decoded.map(|decoded| LiveRow { decoded, is_proved: reading.is_proved });
+        Ok(row.and_then(|row| self.messages_of(stream, row, slice::from_ref(form)).pop()))
     }
 
     fn messages_of(&self, stream: &str, row: LiveRow, forms: &[TopicForm]) -> Vec<ReadingMessage> {
@@ -172,6 +188,17 @@ impl PrivateAccess {
         owners.retain(|_, known| known.read.elapsed() < FOUND_PERIOD);
         owners.insert(owner.clone(), PublishedDevices { read: Instant::now(), devices });
         Ok(is_found)
+    }
+}
+
+/// One stream must not keep a reader from the retained values of all others.
+fn skip_unreadable<T: Default>(stream: &str, read: Result<T, LiveError>) -> Result<T, LiveError> {
+    match read {
+        Err(error) if !error.is_temporary() => {
+            tracing::warn!(stream, %error, "a reader gets no retained value");
+            Ok(T::default())
+        }
+        read => read,
     }
 }
 

@@ -1,4 +1,4 @@
-//! Retained values: the newest reading of a stream, or of each of its series.
+//! Retained values: the flagged message or the newest reading of a stream, or of each series.
 
 use std::{cmp::Reverse, collections::BTreeSet, vec};
 
@@ -6,7 +6,7 @@ use weft_client::host::{
     ClientError, FinalReading, NameScope, StreamPattern, StreamSummary, TimeQuery,
 };
 
-use super::{ReadingMessage, feed::Feed, message::TopicForm};
+use super::{ReadingMessage, feed::Feed, flagged, message::TopicForm};
 use crate::front::mqtt::packets::DisconnectReason;
 
 /// Newest readings of a stream among which each series has its retained value.
@@ -17,7 +17,10 @@ pub(super) struct RetainedValues<'a> {
     feed: &'a Feed,
     form: &'a TopicForm,
     pattern: &'a StreamPattern,
-    /// The streams of private devices. They come first, because a stalled ledger delays the node.
+    /// The last returned stream with flagged messages. These streams come first.
+    last_flagged: Option<String>,
+    has_more_flagged: bool,
+    /// The streams of private devices. They come next, because a stalled ledger delays the node.
     private: BTreeSet<String>,
     /// The streams with private readings whose devices are public now.
     mixed: BTreeSet<String>,
@@ -39,17 +42,41 @@ impl<'a> RetainedValues<'a> {
         let mut mixed = BTreeSet::new();
         if let Some(access) = &feed.private {
             for stream in access.streams(pattern, form).await? {
+                if feed.flagged.policy.follows_flags(&stream) {
+                    continue;
+                }
                 let streams = if access.is_private(&stream) { &mut private } else { &mut mixed };
                 streams.insert(stream);
             }
         }
         let sent = BTreeSet::new();
         let listed = Vec::new().into_iter();
-        Ok(Self { feed, form, pattern, private, mixed, sent, listed, after: None, has_more: true })
+        Ok(Self {
+            feed,
+            form,
+            pattern,
+            last_flagged: None,
+            has_more_flagged: true,
+            private,
+            mixed,
+            sent,
+            listed,
+            after: None,
+            has_more: true,
+        })
     }
 
     /// Returns the messages of the next stream.
     pub(super) async fn next(&mut self) -> Result<Option<Vec<ReadingMessage>>, DisconnectReason> {
+        if self.has_more_flagged {
+            let after = self.last_flagged.take();
+            if let Some(stream) = self.feed.flagged.next_stream(self.pattern.clone(), after).await?
+            {
+                self.last_flagged = Some(stream.name.clone());
+                return flagged::messages(self.feed, stream, self.form).await.map(Some);
+            }
+            self.has_more_flagged = false;
+        }
         let mut messages = Vec::new();
         if let Some(name) = self.private.pop_first() {
             messages = self.private_messages(&name).await?;
@@ -58,7 +85,11 @@ impl<'a> RetainedValues<'a> {
             if self.mixed.remove(&stream.name) {
                 messages = self.private_messages(&stream.name).await?;
             }
-            messages.extend(public_messages(self.feed, stream, self.form).await?);
+            for message in public_messages(self.feed, stream, self.form).await? {
+                if !flagged::needs_flag(self.feed, &message).await? {
+                    messages.push(message);
+                }
+            }
             messages.sort_by_key(|message| Reverse(message.time));
         } else if let Some(name) = self.mixed.pop_first() {
             messages = self.private_messages(&name).await?;
@@ -104,6 +135,7 @@ async fn public_messages(
     form: &TopicForm,
 ) -> Result<Vec<ReadingMessage>, ClientError> {
     let mut readings = match (&form.owner, form.has_tags) {
+        (None, _) if feed.flagged.policy.follows_flags(&stream.name) => Vec::new(),
         // An older node ignores the owner, and states no resolution.
         (Some(_), _) if stream.resolution.is_none() => Vec::new(),
         (Some(_), false) => Vec::from_iter(stream.last),

@@ -17,6 +17,7 @@ use weft_tls::wait_until_set;
 use super::{
     Credential, ReadingMessage,
     feed::Feed,
+    flagged,
     follower::Step,
     message::{self, TopicForm},
     retained::RetainedValues,
@@ -31,6 +32,7 @@ use crate::{
             ClientDisconnect, Connect, DisconnectReason, FilterResult, Inbound, Outbound, Publish,
             PublishOptions, Subscription,
         },
+        refusal_log::RefusalLog,
         topics,
     },
     upload::Refusal,
@@ -51,6 +53,7 @@ struct ReaderSession<'a, Io> {
     link: Link<Io>,
     feed: &'a Feed,
     subscriber: &'a Subscriber,
+    refusals: RefusalLog,
     /// `None` if the feed supplies the readings, and the session ends with the connection.
     stored: Option<StoredSession<'a>>,
 }
@@ -70,6 +73,7 @@ pub(in crate::front::mqtt) async fn run<Io: AsyncRead + AsyncWrite + Unpin>(
         Ok(admitted) => admitted,
         Err(refusal) => return refuse(mqtt, link, refusal).await,
     };
+    let refusals = RefusalLog::new(None, &client, &connect.password);
     let (subscriber, queue) = Subscriber::new(client, mqtt.readers.metrics.clone());
     let feed = &*handle.feed;
     let _turn = mqtt.readers.take_over(key, &subscriber).await;
@@ -84,7 +88,7 @@ pub(in crate::front::mqtt) async fn run<Io: AsyncRead + AsyncWrite + Unpin>(
     let (is_present, expiry_s) =
         stored.as_ref().map_or((false, 0), |it| (it.is_present, it.expiry_s));
     link.send(Outbound::ReaderAccepted { assigned, is_present, expiry_s }).await?;
-    let mut session = ReaderSession { link, feed, subscriber: &subscriber, stored };
+    let mut session = ReaderSession { link, feed, subscriber: &subscriber, refusals, stored };
     let follow = async {
         match follower {
             Some(follower) => follower.run(feed, &subscriber).await,
@@ -140,6 +144,21 @@ async fn is_published(feed: &Feed, filter: &str) -> bool {
     feed.node.names_by(owner).await.is_ok_and(|names| names.iter().any(|one| one.name == device))
 }
 
+/// Returns the options of a live message; `None` if the reader has no subscription for it.
+async fn live_options(
+    feed: &Feed,
+    subscriber: &Subscriber,
+    message: &Arc<ReadingMessage>,
+) -> Result<Option<PublishOptions>, SessionError> {
+    let Some(mut options) = subscriber.options(&message.topic) else { return Ok(None) };
+    // The subscriptions allow the flag with Retain As Published, and the message decides.
+    if options.retain {
+        let is_retained = flagged::is_retained(feed, message.clone()).await;
+        options.retain = is_retained.map_err(SessionError::Disconnect)?;
+    }
+    Ok(Some(options))
+}
+
 async fn wait_for_reason(closed: &watch::Sender<Option<DisconnectReason>>) -> DisconnectReason {
     let reason = closed.subscribe().wait_for(Option::is_some).await.ok().and_then(|set| *set);
     reason.expect("the borrowed sender keeps the channel open")
@@ -167,7 +186,8 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> ReaderSession<'_, Io> {
                     return Err(SessionError::Disconnect(DisconnectReason::KeepAliveTimeout));
                 }
                 Some((message, _share)) = queue.recv() => {
-                    if let Some(options) = self.subscriber.options(&message.topic) {
+                    let options = live_options(self.feed, self.subscriber, &message).await?;
+                    if let Some(options) = options {
                         self.send(Outbound::Reading(message, options)).await?;
                     }
                 }
@@ -183,7 +203,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> ReaderSession<'_, Io> {
     async fn send_step(&mut self, Step { message, after }: Step) -> Result<(), SessionError> {
         let Some(stored) = &mut self.stored else { return Ok(()) };
         if let Some(message) = message
-            && let Some(options) = self.subscriber.options(&message.topic)
+            && let Some(options) = live_options(self.feed, self.subscriber, &message).await?
         {
             stored.is_busy = true;
             let (id, is_resent) =
@@ -218,12 +238,15 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> ReaderSession<'_, Io> {
             }
             // A device without its login must not take an acknowledgement for a stored reading.
             Inbound::Publish(Publish { topic, .. }) if topic.starts_with("up/") => {
-                tracing::debug!(topic, "a reader cannot publish; log in as a device");
+                self.refusals.warn(&topic, "a reader cannot publish; log in as a device");
                 disconnect(DisconnectReason::NotAuthorized)
             }
             // Home Assistant and bridges publish their status, and must stay connected.
-            Inbound::Publish(Publish { id: None, .. }) => Ok(()),
-            Inbound::Publish(Publish { id: Some(id), qos, .. }) => {
+            Inbound::Publish(Publish { topic, id, qos, .. }) => {
+                let cause = "a reader cannot publish; to switch a device, log in with the token \
+                             of `weft command token`, and publish to command/DEVICE/NAME";
+                self.refusals.warn(&topic, cause);
+                let Some(id) = id else { return Ok(()) };
                 self.send(Outbound::ReadOnly { id, is_exact: qos == QoS::ExactlyOnce }).await
             }
             Inbound::Acknowledged(id) => {

@@ -17,13 +17,10 @@ use crate::{
         topics,
         window::{PublishHead, PublishResult, Step},
     },
-    ingest::{Submission, secrets::mask_text},
+    ingest::Submission,
     receipt::Downlink as _,
     upload::{ControlError, Delivery, PacketDelivery, Refusal, Upload, UploadKind, delivery_key},
 };
-
-/// Maximum logged refusals per connection. All are counted in the metrics.
-const LOGGED_MAX: u8 = 16;
 
 impl Session<'_> {
     /// Decodes a message and adds it to the window.
@@ -50,7 +47,8 @@ impl Session<'_> {
             return self.control.send(&self.device, target, message.payload.clone()).map(|()| None);
         }
         let upload = self.upload(message, kind);
-        self.ingest.decode(upload.inspect_err(|refusal| self.ingest.refused(refusal))?)
+        let upload = upload.inspect_err(|refusal| self.ingest.refused(refusal))?;
+        Ok(self.ingest.decode(upload)?.map(|it| it.with_retain(message.is_retained)))
     }
 
     fn upload<'a>(&'a self, message: &'a Publish, kind: UploadKind) -> Result<Upload<'a>, Refusal> {
@@ -122,7 +120,7 @@ impl Session<'_> {
             | Refusal::Quota { .. }
             | Refusal::Control(_) => {}
         }
-        self.log(&topic, &refusal);
+        self.refusals.warn(&topic, &refusal);
         if !link.is_v5() || id.is_none() || matches!(refusal, Refusal::Signed(_)) {
             self.publish_refused(&topic, &refusal);
         }
@@ -143,15 +141,5 @@ impl Session<'_> {
         }
         let to = format!("dn/{}/rcpt", self.device);
         self.connections.publish(&self.device, &to, receipt.to_string().into());
-    }
-
-    fn log(&mut self, topic: &str, refusal: &Refusal) {
-        if self.logged < LOGGED_MAX {
-            self.logged += 1;
-            let device = self.device.as_str();
-            let client = self.client.as_str();
-            let topic = &*mask_text(topic, &self.password);
-            tracing::warn!(device, client, topic, %refusal, "message refused");
-        }
     }
 }
