@@ -6,6 +6,7 @@ Both run in a network of their own, and commands find them as a user's commands 
 from __future__ import annotations
 
 import json
+import subprocess
 import time
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
@@ -49,6 +50,7 @@ class Site:
         self.weft = weft
         self.service = Service(weft, "site")
         self.url = f"http://127.0.0.1:{first_port}"
+        self.mqtt_port = first_port + TCP_PORTS.index("mqtt")
         ports = [*enumerate(TCP_PORTS, first_port), *enumerate(UDP_PORTS, first_port)]
         self.flags = [f"--set=ports.{name}={port}" for port, name in ports]
         self.flags += ["--dir=site", "--host=127.0.0.1", f"--name={weft.folder.name}"]
@@ -62,6 +64,11 @@ class Site:
         self.service.require_running()
         login = (self.weft.folder / "site/local.token").read_text().strip()
         return json.loads(ask(self.url, method, path, {"Authorization": f"Bearer {login}"}).body)
+
+    def mqtt(self, program: str, user_name: str, token: str, *args: str) -> str:
+        """Runs a client of mosquitto, and returns its output."""
+        login = ("-h", "127.0.0.1", "-p", str(self.mqtt_port), "-u", user_name, "-P", token)
+        return subprocess.check_output([program, *login, *args], text=True, timeout=PATIENCE)
 
     def settle(self, clock: Clock) -> None:
         """Waits until the site has a new commit with the time of the clock."""
@@ -111,6 +118,10 @@ class Year:
         owner = self.farm.weft
         self.farm.start(f"--set=ports.buyers={self.buyers_port}")
         device_token = owner.value("device", "new", "freezer")["token"]
+        for message in (("-m", "closed", "-r"), ("-m", "knock")):
+            self.farm.mqtt(
+                "mosquitto_pub", "freezer", device_token, "-t", "door", "-q", "1", *message
+            )
         self.carrier.start("--join", owner.value("invite", "carrier")["code"])
         owner.run("share", "freezer", "--with", "carrier", "--until", f"{SHARE_DAYS}d").ok()
         owner.run("market", "sell", "freezer/#", "--price", str(PRICE), "--site").ok()
@@ -158,6 +169,13 @@ class Year:
             self.require_expired("login", secrets.login_code)
         if self.day() > TICKET_DAYS:
             self.require_expired("up", "--join", secrets.ticket)
+
+    def check_retained(self) -> None:
+        """A new subscriber gets the state of the first day, and not the event after it."""
+        token = self.farm.weft.value("token", "new", "flows", "--read", "freezer/*")["token"]
+        text = self.farm.mqtt("mosquitto_sub", "flows", token, "-t", "weft/freezer/#", "-C", "1")
+        if text != "closed\n":
+            raise StepError(f"the retained message is {text!r}")
 
     def check_share(self) -> None:
         """The carrier reads the sensor until the share ends, and stays a partner."""
@@ -228,6 +246,7 @@ def run(program: Path, folder: Path) -> None:
         for site in sites:
             site.start()
         check("restart", 1)
+        year.check_retained()
     finally:
         for site in sites:
             site.service.kill()
