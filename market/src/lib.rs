@@ -9,6 +9,7 @@
 //!  buyer     one channel, one session at a time: the same interface        (no I/O, no clock)
 //!  purchase  one offer, many channels: budget, periods, gaps and refunds   (no I/O, no clock)
 //!  bill      paid ticks by month, partner and stream                       (no I/O)
+//!  subscription  one monthly budget for the purchases of many streams      (no I/O, no clock)
 //!  store     durable records                                               (disk)
 //!  drive     runs the state machines over network, disk and ledger         (all I/O)
 //!  access    private streams of a gateway, with access receipts            (see its modules)
@@ -46,6 +47,8 @@ pub mod seal;
 pub mod seller;
 #[cfg(not(target_family = "wasm"))]
 pub mod store;
+#[doc(hidden)]
+pub mod subscription;
 mod window;
 
 pub use frame::ALPN;

@@ -12,6 +12,7 @@ use tokio::{
     sync::{mpsc, oneshot},
     task::spawn_blocking,
 };
+use weft_core::digest::BodyId;
 
 use crate::store::{Scope, Store, StoreError, WriteBatch};
 
@@ -53,6 +54,13 @@ impl GroupCommitWriter {
     /// A writer for one scope of the store, which shares the syncs of this one.
     pub(crate) fn scoped(&self, scope: Scope) -> Self {
         Self { scope: Some(scope), ..self.clone() }
+    }
+
+    /// A writer for the purchase of `offer` in the store of a subscription.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_offer(&self, offer: BodyId) -> Self {
+        self.scoped(Scope::of_offer(offer))
     }
 
     /// Writes `batch`, and returns once it is on disk.

@@ -43,6 +43,9 @@ const MEMTABLE_BYTES: u64 = 64 << 20;
 /// First byte of the keys of the bill. No [`Table`] has it, so earlier versions ignore them.
 const BILL_TABLE: u8 = 8;
 
+/// Size of a memtable for a store without chunks, in bytes.
+const SMALL_MEMTABLE_BYTES: u64 = 2 << 20;
+
 /// Store in a directory.
 pub struct FjallStore {
     database: Database,
@@ -58,7 +61,17 @@ pub struct FjallStore {
 impl FjallStore {
     /// Opens the store in `dir`, or creates one in an empty or missing directory.
     pub fn open(dir: &Path) -> Result<Self, StoreError> {
-        let mut store = Self::open_without_bill(dir)?;
+        Self::open_with_bill(dir, MEMTABLE_BYTES)
+    }
+
+    /// As [`Self::open`], for few records that change often. Their old versions take little memory.
+    #[doc(hidden)]
+    pub fn open_small(dir: &Path) -> Result<Self, StoreError> {
+        Self::open_with_bill(dir, SMALL_MEMTABLE_BYTES)
+    }
+
+    fn open_with_bill(dir: &Path, memtable_bytes: u64) -> Result<Self, StoreError> {
+        let mut store = Self::open_with(dir, memtable_bytes)?;
         if store.list_keys(bill_keys(), 1)?.is_empty() {
             let is_older = !store.list_keys(vec![0]..vec![BILL_TABLE], 1)?.is_empty();
             let start = BillChange::start(is_older.then(|| Month::of(clock::now())));
@@ -71,9 +84,13 @@ impl FjallStore {
     /// As [`Self::open`], for a store that has no payments.
     #[doc(hidden)]
     pub fn open_without_bill(dir: &Path) -> Result<Self, StoreError> {
+        Self::open_with(dir, MEMTABLE_BYTES)
+    }
+
+    fn open_with(dir: &Path, memtable_bytes: u64) -> Result<Self, StoreError> {
         let directory = lock(dir)?;
-        let (database, records) =
-            open_database(&dir.join("data")).map_err(|cause| StoreError::Stopped { cause })?;
+        let (database, records) = open_database(&dir.join("data"), memtable_bytes)
+            .map_err(|cause| StoreError::Stopped { cause })?;
         let writing = Mutex::default();
         let failure = OnceLock::new();
         Ok(Self { database, records, writing, failure, directory })
@@ -236,10 +253,10 @@ fn bill_keys() -> Range<Vec<u8>> {
 
 /// Ciphertexts are stored apart from the keys: they do not compress, and compactions need not copy
 /// them.
-fn open_database(path: &Path) -> Result<(Database, Keyspace), String> {
+fn open_database(path: &Path, memtable_bytes: u64) -> Result<(Database, Keyspace), String> {
     let options =
         KeyspaceCreateOptions::default().with_kv_separation(Some(KvSeparationOptions::default()));
-    Database::open(path, ("records", options), CACHE_BYTES, MEMTABLE_BYTES)
+    Database::open(path, ("records", options), CACHE_BYTES, memtable_bytes)
         .map_err(|error| describe("cannot open the database", &error, path))
 }
 

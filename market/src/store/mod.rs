@@ -27,6 +27,7 @@ mod seller;
 mod seller_proofs;
 mod seller_times;
 mod shared;
+mod subscription;
 
 use std::{collections::BTreeMap, io, path::PathBuf};
 
@@ -55,6 +56,9 @@ pub(crate) use self::{
     seller_times::{MeasuredChunk, put_times},
     shared::SharedRecords,
 };
+
+#[doc(hidden)]
+pub use self::subscription::{SubscriptionRecords, SubscriptionState};
 
 /// Number of records per read.
 const PAGE: usize = 256;

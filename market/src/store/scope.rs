@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use weft_core::tx::StreamName;
+use weft_core::{digest::BodyId, tx::StreamName};
 
 use super::{Store, StoreError, Table, WriteBatch};
 
 /// Records of a first read. The neighbouring scope follows, so a list reads in growing pages.
 const PAGE_MIN: usize = 8;
 
-/// Prefix of the keys of one stream: the first bytes of its id.
+/// Prefix of the keys of one stream or offer: the first bytes of its id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Scope(pub(crate) [u8; 16]);
 
@@ -23,6 +23,10 @@ struct ScopedStore {
 impl Scope {
     pub(crate) fn of(stream: &StreamName) -> Self {
         Self(*stream.id().0.first_chunk().expect("16 of 32 bytes"))
+    }
+
+    pub(crate) fn of_offer(offer: BodyId) -> Self {
+        Self(*offer.0.first_chunk().expect("16 of 32 bytes"))
     }
 
     /// The part of `store` in this scope.

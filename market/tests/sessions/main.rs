@@ -9,6 +9,7 @@
 //! - `ledgers`: claims, withdrawals, and a stalled ledger.
 //! - `limits`: limits, terms, samples, and refusals with their reasons.
 //! - `purchase_rules`: deposits, starts and periods, as properties.
+//! - `subscriptions`: one budget for many streams, in virtual time.
 //! - `access`: readers of private streams and their receipts, with a crash at each write.
 
 #![allow(
@@ -28,4 +29,5 @@ mod purchase_rules;
 mod random_steps;
 mod restored_copies;
 mod sellers;
+mod subscriptions;
 mod world;
