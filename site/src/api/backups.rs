@@ -14,7 +14,11 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use futures_util::stream;
-use tokio::{sync::mpsc, task::spawn_blocking, time::timeout};
+use tokio::{
+    sync::mpsc,
+    task::spawn_blocking,
+    time::{sleep, timeout},
+};
 use weft_client::host::machine_time;
 use weft_sdk::Error;
 
@@ -27,6 +31,9 @@ use crate::{
 /// Longest wait for the proof of the waiting readings. The backup has them in any case.
 const FLUSH_TIME: Duration = Duration::from_secs(5);
 
+/// Time for the seller to seal these readings. A restored site does not sell the unsealed ones.
+const SEAL_TIME: Duration = Duration::from_secs(3);
+
 /// Pieces of the archive that wait for a slow client.
 const PIECES_MAX: usize = 16;
 
@@ -38,6 +45,9 @@ pub(super) async fn download(State(site): State<Arc<Site>>) -> Result<Response, 
     site.settings().map_err(|_| Error::usage("`weft dev` has no backups").next("use `weft up`"))?;
     if !matches!(timeout(FLUSH_TIME, prove_waiting(&site)).await, Ok(Ok(()))) {
         tracing::info!("the backup has readings that are not proved yet");
+    }
+    if !site.sales.get().offered.is_empty() {
+        sleep(SEAL_TIME).await;
     }
     let pause = site.sales.pause();
     let backup = spawn_blocking(move || backup::take(&folder)).await.map_err(Error::failed)??;

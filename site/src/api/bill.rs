@@ -23,6 +23,6 @@ pub(super) async fn show(
     params: Result<Query<BillParams>, QueryRejection>,
 ) -> Answer<Option<Bill>> {
     let Query(BillParams { month }) = params.map_err(Error::usage)?;
-    let directory = site.plan.folder.path().join("market");
+    let directory = site.plan.folder.market();
     Ok(Json(site.client.internal().directory_bill(&directory, month.as_deref()).await?))
 }

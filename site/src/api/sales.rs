@@ -60,7 +60,9 @@ pub(super) async fn store(
     })?;
     let notes = match await_start(&site, revision).await {
         Ok(notes) => notes,
-        Err(error) if take_back(&site, before, revision)? => return Err(error.into()),
+        Err(error) if take_back(&site, before, revision)? => {
+            return Err(error.during("the sale was not stored").into());
+        }
         Err(_) => Vec::new(),
     };
     let listed = site.sales.list().into_iter().find(|sale| sale.terms.stream == name);

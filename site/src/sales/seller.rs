@@ -24,8 +24,8 @@ const PAUSE: Duration = Duration::from_secs(10);
 /// Pause between two checks of the store, the key and the addresses.
 const CHECK_PAUSE: Duration = Duration::from_secs(30);
 
-/// Number of streams that start or end at the same time.
-const CHANGES_MAX: usize = 32;
+/// Number of streams that start or end at the same time. More cause timeouts on a slow host.
+const CHANGES_MAX: usize = 16;
 
 /// Runs until the site stops.
 pub(crate) async fn run(site: &Site) {
@@ -114,8 +114,8 @@ async fn serve(site: &Site) -> Result<(), Error> {
     }
     let seller = client.seller(&options).await.map_err(|error| {
         error.next(format!(
-            "the site retries by itself; if another program has port {port}, stop that program, \
-             or run `weft up --set ports.buyers=PORT`"
+            "if another program has port {port}, stop that program, or run \
+             `weft up --set ports.buyers=PORT`"
         ))
     })?;
     sales.progress.send_modify(|progress| progress.failure = None);

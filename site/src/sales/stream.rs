@@ -9,7 +9,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 use weft_client::host::market::SaleDetails;
-use weft_core::{time::Backoff, tx::StreamName};
+use weft_core::{outcome::Outcome, time::Backoff, tx::StreamName};
 use weft_sdk::{
     Error, ErrorKind, Sale, SellOptions, Seller,
     market::{OFFER_EXPIRED, pattern_sale::PatternSource},
@@ -21,6 +21,9 @@ use crate::site::Site;
 /// First and longest pause after a failure.
 const RETRY_PAUSE_MIN: Duration = Duration::from_secs(2);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(60);
+
+/// Lost sequences in a row after which the owner sees a failure.
+const COLLISIONS_MAX: u32 = 4;
 
 /// Pause between two looks for connected buyers.
 const BUYERS_POLL: Duration = Duration::from_secs(1);
@@ -41,6 +44,7 @@ impl StreamTasks<'_> {
     pub(super) async fn run(&self, stream: &str) {
         let sales = &self.site.sales;
         let mut backoff = Backoff::new(RETRY_PAUSE_MIN, RETRY_PAUSE_MAX);
+        let mut collisions = 0;
         while !*self.is_closing.borrow() && sales.get().offered.contains(stream) {
             let sale = sales.get().sale_of(stream).cloned();
             let revision = sale.as_ref().map(|sale| sale.revision);
@@ -54,8 +58,14 @@ impl StreamTasks<'_> {
             };
             let Err(error) = result else {
                 backoff.reset();
+                collisions = 0;
                 continue;
             };
+            // A command of the owner has signed at the same moment, which is no failure.
+            if error.code() == Some(Outcome::SeqUsed.code()) && collisions < COLLISIONS_MAX {
+                collisions += 1;
+                continue;
+            }
             tracing::warn!(stream, %error, "a sale has failed, and is retried");
             let failed = StreamProgress {
                 revision: revision.unwrap_or_default(),
