@@ -124,7 +124,7 @@ class Year:
             )
         self.carrier.start("--join", owner.value("invite", "carrier")["code"])
         owner.run("share", "freezer", "--with", "carrier", "--until", f"{SHARE_DAYS}d").ok()
-        owner.run("market", "sell", "freezer/#", "--price", str(PRICE), "--site").ok()
+        owner.run("market", "sell", "+/temp", "--price", str(PRICE), "--site").ok()
         self.laptop.run("login", owner.value("login", "--new", "laptop")["code"]).ok()
         scope = ("--read", "freezer/*", "--until", f"{TOKEN_DAYS}d", "--data-dir", "site/node")
         return Secrets(
