@@ -73,7 +73,10 @@ pub struct SellerPort {
 pub struct SellerSession {
     pub(super) inbound: Inbound,
     pub(super) outbound: Outbound,
-    is_welcomed: bool,
+    /// The channel of the first hello.
+    channel: Option<BodyId>,
+    /// The highest index that the welcome or a key has confirmed.
+    paid: Option<u32>,
 }
 
 /// The half of a session that takes the frames of the buyer.
@@ -108,7 +111,8 @@ impl SellerPort {
         Ok(SellerSession {
             inbound: Inbound { connection, events: self.events.clone() },
             outbound: Outbound { queue, ciphertexts: self.ciphertexts.clone() },
-            is_welcomed: false,
+            channel: None,
+            paid: None,
         })
     }
 
@@ -133,7 +137,8 @@ impl SellerPort {
     }
 
     /// `None` if the seller cannot answer at present.
-    pub(super) async fn answer(&self, inquiry: Inquiry) -> Option<InquiryAnswer> {
+    #[doc(hidden)]
+    pub async fn answer(&self, inquiry: Inquiry) -> Option<InquiryAnswer> {
         match inquiry {
             Inquiry::Proof { chunk, .. } => self.proofs.answer(chunk).await,
             Inquiry::Measured(request) => {
@@ -151,7 +156,13 @@ impl SellerPort {
 impl SellerSession {
     /// Whether an exchange has returned the welcome, so that the buyer has proved its channel.
     pub const fn is_welcomed(&self) -> bool {
-        self.is_welcomed
+        self.paid.is_some()
+    }
+
+    /// The channel of a session with a welcome, and the highest payment that the seller has stored.
+    #[doc(hidden)]
+    pub fn stored_payment(&self) -> Option<(BodyId, u32)> {
+        self.channel.zip(self.paid)
     }
 
     /// Whether the seller has ended the session.
@@ -168,13 +179,20 @@ impl SellerSession {
         let takes_any = !frames.iter().any(|it| matches!(it, ToSeller::Tick(_) | ToSeller::Ask(_)));
         let is_terms = frames.iter().any(|frame| matches!(frame, ToSeller::Ask(_)));
         for frame in frames {
+            if let ToSeller::Hello(hello) = &frame {
+                self.channel.get_or_insert(hello.channel);
+            }
             self.inbound.send(Some(frame)).await;
         }
         // A session with a request for terms has no second exchange.
         while bytes.len() < EXCHANGE_BYTES || is_terms {
             let Ok(command) = timeout_at(deadline, self.outbound.queue.recv()).await else { break };
             let Some(command) = command else { return (bytes, false) };
-            self.is_welcomed |= matches!(command, ConnectionCommand::Frame(ToBuyer::Welcome(_)));
+            self.paid = self.paid.max(match &command {
+                ConnectionCommand::Frame(ToBuyer::Welcome(welcome)) => Some(welcome.paid),
+                ConnectionCommand::Frame(ToBuyer::Key(key)) => Some(key.index),
+                _ => None,
+            });
             let is_answer = takes_any || matches!(command, ConnectionCommand::Frame(_));
             let Some(parts) = self.outbound.encode(command).await else { return (bytes, false) };
             parts.iter().for_each(|part| bytes.extend_from_slice(part));

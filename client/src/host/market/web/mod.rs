@@ -22,6 +22,7 @@ use axum::{
     routing::get,
 };
 use bytes::Bytes;
+use data_encoding::HEXLOWER;
 use serde::Deserialize;
 use serde_json::json;
 use tokio::{
@@ -33,7 +34,7 @@ use tokio::{
 use weft_core::{codec::Decode as _, time::Time};
 use weft_market::{
     drive::{SellerPort, SellerSession},
-    frame::{Ask, PeriodRequest, Splitter, ToSeller},
+    frame::{Ask, Inquiry, InquiryAnswer, PeriodRequest, Splitter, Supply, ToSeller},
     hello::{http_exporter, request_commitment},
 };
 use weft_tls::{
@@ -45,7 +46,7 @@ use weft_tls::{
 use self::{
     challenge::Challenges,
     sessions::{IDLE_TIME, Sessions},
-    x402::{Hex, Payment},
+    x402::{Hex, Payment, Requirements},
 };
 use super::{lock, site::Offers};
 
@@ -103,6 +104,7 @@ pub(super) async fn serve(
     let router = Router::new()
         .route("/v1/offers/{id}/sample", get(sample))
         .route("/v1/offers/{id}/period", get(period))
+        .route("/v1/offers/{id}/proofs/{chunk}", get(proof))
         .route("/v1/offers/{id}/chunks", get(chunks).post(chunks))
         .layer(from_fn(add_headers))
         .with_state(seller);
@@ -138,23 +140,51 @@ struct PeriodParams {
     until: Option<u64>,
     first: Option<u64>,
     end: Option<u64>,
+    /// Whether the times are those of the measurements, and not those of the messages.
+    #[serde(default)]
+    measured: bool,
 }
 
 async fn period(
     State(seller): State<Arc<WebSeller>>,
     Path(id): Path<String>,
-    Query(PeriodParams { since, until, first, end }): Query<PeriodParams>,
+    Query(PeriodParams { since, until, first, end, measured }): Query<PeriodParams>,
 ) -> Result<Response, Problem> {
     let port = seller.port(&id)?;
     let mut request = PeriodRequest::all(port.offer());
     request.times =
         Time::from_millis(since.unwrap_or(0))..Time::from_millis(until.unwrap_or(u64::MAX));
     request.chunks = first.unwrap_or(0)..end.unwrap_or(u64::MAX);
-    let quote = port.quote(request).await.map_err(|_| NO_OFFER)?;
+    // First, so that the quote of a finished file has all of its chunks.
+    let supply = match port.answer(Inquiry::Supply(port.offer())).await {
+        Some(InquiryAnswer::Supply(Supply::Live)) => "live",
+        Some(InquiryAnswer::Supply(Supply::Loading)) => "loading",
+        Some(InquiryAnswer::Supply(Supply::Finished)) => "finished",
+        _ => return Err(NO_OFFER),
+    };
+    let quote =
+        if measured { port.quote_measured(request).await } else { port.quote(request).await };
+    let quote = quote.map_err(|_| NO_OFFER)?;
     let answer = json!({
         "first": quote.chunks.start, "end": quote.chunks.end, "readings": quote.readings,
         "ticks": quote.ticks, "earliest": quote.first.as_millis(), "latest": quote.last.as_millis(),
+        "supply": supply,
     });
+    Ok(Json(answer).into_response())
+}
+
+/// Answers with the kept proof of a chunk's batch, or else with the next chunk that can have one.
+async fn proof(
+    State(seller): State<Arc<WebSeller>>,
+    Path((id, chunk)): Path<(String, u64)>,
+) -> Result<Response, Problem> {
+    let port = seller.port(&id)?;
+    let answer = match port.answer(Inquiry::Proof { offer: port.offer(), chunk }).await {
+        Some(InquiryAnswer::Proof(proof)) => json!({ "proof": HEXLOWER.encode(&proof) }),
+        Some(InquiryAnswer::NoProof { next: u64::MAX }) => json!({}),
+        Some(InquiryAnswer::NoProof { next }) => json!({ "next": next }),
+        _ => return Err(BUSY),
+    };
     Ok(Json(answer).into_response())
 }
 
@@ -169,12 +199,12 @@ async fn chunks(
     let body = body.ok().and_then(Result::ok).ok_or(MALFORMED)?;
     let payment = match Payment::read(&headers) {
         Ok(payment) => payment,
-        Err(cause) => return seller.require_payment(&port, &cause),
+        Err(cause) => return Ok(seller.requirements(&port, &cause)?.respond(&[])),
     };
     let frames = split([&body[..], &payment.frames.0].concat().into()).ok_or(MALFORMED)?;
     let Some(mut session) = seller.take_session(&port, &payment).await? else {
-        return seller
-            .require_payment(&port, "the challenge or the session is used or has expired");
+        let cause = "the challenge or the session is used or has expired";
+        return Ok(seller.requirements(&port, cause)?.respond(&[]));
     };
     let slot = seller.sessions.reserve(payment.next.0).ok_or(MALFORMED)?;
     let has_hello = frames.iter().any(|frame| matches!(frame, ToSeller::Hello(_)));
@@ -182,9 +212,21 @@ async fn chunks(
         (false, true) => WELCOME_PATIENCE,
         _ => PATIENCE,
     };
+    let before = session.stored_payment();
     let (bytes, is_open) = session.exchange(frames, patience).await;
+    let stored = session.stored_payment();
     let is_open = is_open && slot.keep(port.offer(), session);
-    Ok(([x402::settlement(seller.offers.network.0, is_open)], bytes).into_response())
+    let has_paid = before.is_some() && stored != before;
+    let (network, _) = seller.offers.network;
+    if is_open || (payment.names_terms && has_paid) {
+        return Ok(([x402::settlement(network, stored)], bytes).into_response());
+    }
+    let failure = [x402::settlement(network, None)];
+    if !payment.names_terms {
+        return Ok((failure, bytes).into_response());
+    }
+    let terms = seller.requirements(&port, "the session has ended")?;
+    Ok((failure, terms.respond(&bytes)).into_response())
 }
 
 impl WebSeller {
@@ -192,7 +234,7 @@ impl WebSeller {
         id.parse().ok().and_then(|id| self.offers.router.find(&id)).ok_or(NO_OFFER)
     }
 
-    fn require_payment(&self, port: &SellerPort, cause: &str) -> Result<Response, Problem> {
+    fn requirements(&self, port: &SellerPort, cause: &str) -> Result<Requirements, Problem> {
         let (listing, unit) = self.offers.terms(&port.offer()).ok_or(NO_OFFER)?;
         let challenge = lock(&self.challenges).issue(Instant::now());
         let (network, kind) = self.offers.network;

@@ -1,4 +1,7 @@
 //! Headers of x402 version 2, with the payload of Weft's scheme.
+//!
+//! Invariant: a payment that names its terms in `accepted` gets status 200 exactly with `success`.
+//! Earlier clients name none, and read frames only from an answer with status 200.
 
 use axum::{
     http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header::CONTENT_TYPE},
@@ -8,7 +11,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use serde::{Deserialize, Deserializer, de::Error as _};
 use serde_json::{Value, json};
-use weft_core::{address::NetworkKind, market::objects::Listing, tx::NetworkId};
+use weft_core::{address::NetworkKind, digest::BodyId, market::objects::Listing, tx::NetworkId};
 
 use super::challenge::LIFETIME_S;
 
@@ -33,6 +36,9 @@ pub(super) struct Payment {
     /// Frames of the buyer, such as a payment. The hello is too long, and is the body.
     #[serde(default)]
     pub(super) frames: Hex<Vec<u8>>,
+    /// Whether the header has the member `accepted`.
+    #[serde(skip)]
+    pub(super) names_terms: bool,
 }
 
 #[derive(Default)]
@@ -42,8 +48,18 @@ pub(super) struct Hex<T>(pub(super) T);
 struct Signature {
     #[serde(rename = "x402Version")]
     version: u8,
+    accepted: Option<Accepted>,
     payload: Payment,
 }
+
+/// The terms that the buyer has selected. The ledger has price and payee of its channel.
+#[derive(Deserialize)]
+struct Accepted {
+    scheme: String,
+}
+
+/// The terms of an offer, with a new challenge.
+pub(super) struct Requirements(Value);
 
 impl<'de, T: TryFrom<Vec<u8>>> Deserialize<'de> for Hex<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
@@ -59,14 +75,19 @@ impl Payment {
         let header = headers.get(SIGNATURE).ok_or("the header PAYMENT-SIGNATURE is required")?;
         let json = STANDARD.decode(header).map_err(|_| "PAYMENT-SIGNATURE is not base64")?;
         match serde_json::from_slice(&json) {
-            Ok(Signature { version: 2, payload }) => Ok(payload),
+            Ok(Signature { accepted: Some(accepted), .. }) if accepted.scheme != SCHEME => {
+                Err(format!("the accepted scheme is not {SCHEME}"))
+            }
+            Ok(Signature { version: 2, accepted, payload }) => {
+                Ok(Self { names_terms: accepted.is_some(), ..payload })
+            }
             Ok(Signature { version, .. }) => Err(format!("x402Version is {version}, not 2")),
             Err(error) => Err(format!("PAYMENT-SIGNATURE has no payload of Weft: {error}")),
         }
     }
 }
 
-/// The answer 402, with the terms of `listing` and a new challenge.
+/// The terms of `listing`, for a request that has paid nothing because of `cause`.
 pub(super) fn required(
     network: NetworkId,
     kind: NetworkKind,
@@ -74,10 +95,10 @@ pub(super) fn required(
     unit: &str,
     challenge: &[u8; 32],
     cause: &str,
-) -> Response {
+) -> Requirements {
     let id = listing.id;
     let offer = &listing.offer;
-    let body = json!({
+    Requirements(json!({
         "x402Version": 2,
         "error": cause,
         "resource": {
@@ -99,16 +120,41 @@ pub(super) fn required(
                 "challenge": HEXLOWER.encode(challenge),
             },
         }],
-    });
-    let headers =
-        [(CONTENT_TYPE, HeaderValue::from_static("application/json")), (REQUIRED, encode(&body))];
-    (StatusCode::PAYMENT_REQUIRED, headers, body.to_string()).into_response()
+    }))
 }
 
-/// The header of an answer in a session. The ledger settles later, so it names no transaction.
-pub(super) fn settlement(network: NetworkId, is_open: bool) -> (HeaderName, HeaderValue) {
+impl Requirements {
+    /// The answer 402. Its body also has the last `frames` of a session, which state the reason.
+    pub(super) fn respond(self, frames: &[u8]) -> Response {
+        let Self(mut body) = self;
+        let json = HeaderValue::from_static("application/json");
+        let headers = [(CONTENT_TYPE, json), (REQUIRED, encode(&body))];
+        if let Value::Object(members) = &mut body
+            && !frames.is_empty()
+        {
+            members.insert("frames".to_owned(), HEXLOWER.encode(frames).into());
+        }
+        (StatusCode::PAYMENT_REQUIRED, headers, body.to_string()).into_response()
+    }
+}
+
+/// The header of an answer in a session. The ledger settles later, so it names no transaction, but
+/// the channel and the index of the `stored` payment.
+pub(super) fn settlement(
+    network: NetworkId,
+    stored: Option<(BodyId, u32)>,
+) -> (HeaderName, HeaderValue) {
     let network = format!("weft:{network}");
-    (RESPONSE, encode(&json!({ "success": is_open, "transaction": "", "network": network })))
+    let result = match stored {
+        Some((channel, index)) => json!({
+            "success": true, "transaction": "", "network": network,
+            "extra": { "commitmentId": format!("{channel}:{index}") },
+        }),
+        None => json!({
+            "success": false, "transaction": "", "network": network, "errorReason": "session_ended",
+        }),
+    };
+    (RESPONSE, encode(&result))
 }
 
 fn encode(value: &Value) -> HeaderValue {
