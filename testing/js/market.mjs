@@ -1,19 +1,19 @@
 // Purchases of the installed package from a real seller, over HTTP, through a proxy that fails.
 
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { after, test } from "node:test";
 
 import {
-  client, eventually, killAll, listen, program, start, startNetwork, take, weft,
+  client, eventually, killAll, listen, program, root, start, startNetwork, take, weft,
 } from "./installed.mjs";
 
-const { Client, toCsv } = client;
+const { Client, billToCsv, toCsv } = client;
 const [COUNT, PRICE, KILLS] = [600, 2n, process.argv.includes("--all") ? 10 : 3];
 
-const node = await startNetwork();
+const node = await startNetwork("--set currency.name=credits");
 await eventually(async () => (await fetch(`${node.api}/readyz`)).ok);
 after(killAll);
 
@@ -22,6 +22,9 @@ const payments = [];
 let [target, lost] = ["", 0];
 /** @type {((frames: Buffer, payload: Record<string, string>, hello: Buffer) => Buffer) | null} */
 let rewrite = null;
+/** @type {{status: number, success: boolean, extra?: {commitmentId: string}}[]} */
+const settlements = [];
+let forgesProofs = false;
 
 /** Records each payment, and loses the answers of the next `lost` of them. */
 const proxy = await listen(createServer(async (asked, answer) => {
@@ -33,17 +36,23 @@ const proxy = await listen(createServer(async (asked, answer) => {
   const isTick = asked.method === "POST" && JSON.parse(atob(signature)).payload.frames;
   if (!response || (isTick && lost > 0 && lost--)) return void answer.destroy();
   const frames = Buffer.from(await response.arrayBuffer());
+  const settled = response.headers.get("payment-response");
+  if (settled) settlements.push({ status: response.status, ...JSON.parse(atob(settled)) });
+  if (forgesProofs && asked.url?.includes("/proofs/")) frames.write("00000000", frames.length >> 1);
   answer.writeHead(response.status).end(rewrite && asked.method === "POST" && response.ok
     ? rewrite(frames, JSON.parse(atob(signature)).payload, body) : frames);
 }));
 
 /** @param {string} what */
-async function sell(what) {
-  const terms = `--price ${PRICE} --key net/demo0.key --listen 127.0.0.1:0 --url ${proxy}`;
+async function sell(what, price = PRICE, key = "demo0") {
+  const terms = `--price ${price} --key net/${key}.key --listen 127.0.0.1:0 --url ${proxy}`;
   const seller = start(program, `--json market sell ${what} ${terms}`.split(" "));
   const { offer, addresses } = await seller.next('"open"');
   target = `http://${addresses[0]}`;
-  return { ...seller, offer };
+  const published = async (/** @type {number} */ wanted) => {
+    for (let count = 0; count < wanted;) count += (await seller.next("published")).readings;
+  };
+  return { ...seller, offer, published };
 }
 
 /** @param {string} key the name of a new key file */
@@ -60,7 +69,7 @@ test("a stranger finds a stream, and pays for each reading of a period once", as
   writeFileSync("air.csv", ["time,temp (°C),note", ...rows].join("\n"));
   const seller =
     await sell("roof/air --csv air.csv --time time --place 52.5,13.4 --sample-delay 0");
-  for (let count = 0; count < COUNT;) count += (await seller.next("published")).readings;
+  await seller.published(COUNT);
   const buyer = await funded("period.key");
   const find = () => buyer.offers({ words: "temperature", near: [52.4, 13.1] });
   await eventually(async () => (await find()).length === 1);
@@ -84,9 +93,154 @@ test("a stranger finds a stream, and pays for each reading of a period once", as
   assert.equal(entries.reduce((sum, { change }) => sum + change, opening), closing);
   assert.equal(closing, 10000n - spent);
 
+  assert.ok(settlements.some(({ extra }) => /^[0-9a-f]{64}:[1-9]/.test(extra?.commitmentId ?? "")));
+  for (const { status, success } of settlements) assert.equal(status, success ? 200 : 402);
+
   // An observer repeats each request.
   for (const { url, init } of payments) assert.equal((await fetch(url, init)).status, 402);
   await seller.kill("SIGTERM");
+});
+
+/**
+ * Writes a table with one reading per hour, and returns the arguments that sell it.
+ * @param {string} stream
+ */
+function table(stream, first = 0) {
+  const rows = Array.from({ length: 48 }, (_, at) => `${1_767_225_600 + at * 3600},${first + at}`);
+  writeFileSync(`${stream}.csv`, ["time,temp", ...rows].join("\n"));
+  return `${stream} --csv ${stream}.csv --time time`;
+}
+
+/**
+ * Leaves only the fields that release 0.2.0 has stored.
+ * @param {string} directory
+ */
+function makeEarly(directory) {
+  for (const name of readdirSync(directory).filter((name) => name.endsWith(".json"))) {
+    const record = JSON.parse(readFileSync(`${directory}/${name}`, "utf8"));
+    const early = JSON.stringify(record, ["version", "stream", "spent", "bought"]);
+    writeFileSync(`${directory}/${name}`, early);
+  }
+}
+
+test("a file is bought whole for its quoted price, and once across prices", async () => {
+  const first = await sell(table("shed"));
+  await first.published(48);
+  const buyer = await funded("prices.key");
+  const day = { since: "2026-01-01", until: "2026-01-02" };
+  const { price, newReadings } = await buyer.quote(first.offer, day);
+  const rest = 3n * BigInt(48 - newReadings);
+  for (const directory of ["new", "early"]) {
+    await take(buyer.purchase(first.offer, { ...day, directory, maxSpend: price }), Infinity);
+  }
+  makeEarly("early");
+  await first.kill("SIGTERM");
+  const second = await sell(table("shed"), 3n);
+  for (const directory of ["new", "early"]) {
+    const readings = await take(buyer.purchase(second.offer, { directory, maxSpend: rest }), 99);
+    assert.deepEqual(readings.map(({ values }) => values.temp), [...Array(48).keys()]);
+    assert.deepEqual((await buyer.bought(second.offer, { directory })).readings, readings);
+    const { rows } = await buyer.bill({ directory });
+    assert.deepEqual(rows.map(({ amount }) => amount), [price, rest]);
+  }
+  assert.equal(await buyer.balance(), 10000n - 2n * (price + rest));
+  const csv = await billToCsv(await buyer.bill({ directory: "new" }));
+  assert.match(csv, /^\d{4}-\d\d,bought,\w+,\w+,,shed,net-reading,/m);
+  assert.ok(csv.endsWith(`,${rest / 3n},3,${rest},credits,0,0,0\n`), csv);
+
+  await weft("key new poor.key");
+  const poor = new Client(undefined, { key: "poor.key" }).purchase(second.offer, { maxSpend: 144 });
+  await assert.rejects(take(poor, 1), /the minimum deposit is 1000/);
+  await second.kill();
+
+  // Another account offers other readings with the same name and times.
+  const other = await sell(`${table("shed", 100)} --dir other`, PRICE, "demo1");
+  await other.published(48);
+  for (const directory of ["new", "early"]) {
+    assert.equal((await buyer.quote(other.offer, { directory })).newReadings, 48);
+  }
+  await other.kill();
+});
+
+test("the stored record of a subscription gives its bill", async () => {
+  const buyer = new Client(undefined, { key: "net/demo1.key" });
+  const record = JSON.parse(readFileSync(`${root}/testing/compat/files/web-offer.json`, "utf8"));
+  const { genesis } = await (await fetch(`${node.api}/v1/tips`)).json();
+  const path = `stored/web-${"0".repeat(32)}-${(await buyer.address()).slice(-16)}.json`;
+  mkdirSync("stored");
+  writeFileSync(path, JSON.stringify({ ...record, genesis }));
+  const { rows } = await buyer.bill({ directory: "stored", month: "2027-01" });
+  assert.deepEqual(rows.map(({ stream, amount }) => [stream, amount]), [["fleet/a", 6n]]);
+});
+
+test("a period selects within a pack, and the seller proves what a node has pruned", async () => {
+  const seller = await sell("logger - --content-type senml-json");
+  const pack = Array.from({ length: 6 }, (_, v) => ({ n: "t", v, t: 1_767_225_600 + v * 3600 }));
+  seller.input.write(`${JSON.stringify(pack)}\n`);
+  await seller.published(1);
+  // A node prunes only after hours, so a proxy hides the history of this one.
+  let lowest = 1;
+  const pruned = await listen(createServer(async (asked, answer) => {
+    const [route] = (asked.url ?? "").split("?");
+    const send = (/** @type {object} */ value) => answer.end(JSON.stringify(value));
+    if (route.startsWith("/v1/proofs/")) return answer.writeHead(410).end();
+    if (route === "/v1/readings") return send({ readings: [], pruned_before: 1 });
+    if (route === "/v1/status") return send({ finality: { lowest } });
+    return answer.writeHead(307, { location: node.api + asked.url }).end();
+  }));
+  await funded("pruned.key");
+  const buyer = new Client(pruned, { key: "pruned.key" });
+  const options = { since: "2026-01-01 02:00", until: "2026-01-01 04:00", maxSpend: 99 };
+  const buy = () => take(buyer.purchase(seller.offer, options), Infinity);
+  await eventually(async () => (await fetch(`${target}/v1/offers/${seller.offer}/proofs/0`)).ok);
+  // Within its history, only the node counts.
+  await assert.rejects(buy(), /has no valid ones; nothing was locked/);
+  lowest = 1e9;
+  forgesProofs = true;
+  await assert.rejects(buy(), /has no valid ones; nothing was locked/);
+  forgesProofs = false;
+  assert.deepEqual((await buy()).map(({ value }) => value), [2, 3]);
+  await seller.kill();
+});
+
+test("a subscription follows new streams and prices, within its budget", async () => {
+  const { address: seller } = await weft("key show net/demo0.key");
+  /** @type {(stream: string, price: number, values: number[]) => Promise<() => unknown>} */
+  const offer = async (stream, price, values) => {
+    const terms = `--price ${price} --key net/demo0.key --listen 127.0.0.1:0`;
+    const running = start(program, `--json market sell ${stream} - ${terms}`.split(" "));
+    running.input.write(`${values.join("\n")}\n`);
+    for (let count = 0; count < values.length; count++) await running.next("published");
+    return () => running.kill("SIGTERM");
+  };
+  const buyer = await funded("fleet.key");
+  /** @type {string[]} */
+  const notes = [];
+  const onNote = (/** @type {string} */ note) => void notes.push(note);
+  const options = { seller, budget: 3500, maxPrice: 3, since: "1h", directory: "fleet", onNote };
+  const stopFirst = await offer("fleet/a", 2, [1, 2, 3]);
+  await offer("fleet/dear", 4, [99]);
+  const poor = buyer.subscribe("fleet/#", { ...options, budget: 999 });
+  await assert.rejects(take(poor, 1), /the budget of 999 is below 1000/);
+  const values = (await take(buyer.subscribe("fleet/#", options), 2)).map(({ value }) => value);
+  assert.deepEqual(values, [1, 2]);
+
+  // The first run has not finished its second chunk.
+  values.pop();
+  for await (const { value } of buyer.subscribe("fleet/#", { ...options, refund: true })) {
+    assert.ok(await buyer.balance() >= 10000n - 3500n);
+    if (values.push(Number(value)) === 7) break;
+    if (value !== 3) continue;
+    await stopFirst();
+    await offer("fleet/a", 3, [4, 5]);
+    await offer("fleet/b", 1, [6, 7]);
+  }
+  assert.deepEqual(values.sort(), [1, 2, 3, 4, 5, 6, 7]);
+  assert.ok(notes.some((note) => note.includes('"fleet/dear": its price is 4')), String(notes));
+  const { rows } = await buyer.bill({ directory: "fleet" });
+  const billed = rows.map((row) => `${row.stream} ${row.quantity} x ${row.unitPrice}`);
+  assert.deepEqual(billed, ["fleet/a 3 x 2", "fleet/a 2 x 3", "fleet/b 2 x 1"]);
+  assert.equal(await buyer.balance(), 10000n - 14n);
 });
 
 /** Withholds each key, ends the session at a payment, and then wants it for a later chunk. */
@@ -134,9 +288,10 @@ test("a seller that sends no key gets the price of one chunk, over all runs", as
   const { challenge } = (await (await fetch(url)).json()).accepts[0].extra;
   const payload = { challenge, next: "11".repeat(32), frames: `02${seller.offer}00` };
   const signature = btoa(JSON.stringify({ x402Version: 2, payload }));
-  const { headers } =
+  const { status, headers } =
     await fetch(url, { method: "POST", headers: { "payment-signature": signature } });
   assert.equal(JSON.parse(atob(headers.get("payment-response") ?? "")).success, false);
+  assert.equal(status, 200, "an earlier client names no terms, and reads frames only with 200");
   await seller.kill();
 });
 

@@ -182,7 +182,7 @@ def check_buyer(plant: Plant) -> str | None:
 
 
 def check_web_buyer(plant: Plant) -> str | None:
-    """The buyer over HTTP has each reading, and has paid for no more."""
+    """The buyer over HTTP has each reading, has paid for no more, and bills each payment."""
     if plant.web_buyer.process is None:
         return None
     plant.web_buyer.require_running()
@@ -190,7 +190,10 @@ def check_web_buyer(plant: Plant) -> str | None:
     if complaint := compare("the buyer over HTTP", bought, plant.record.sent[SOLD]):
         return f"{complaint}; {plant.web_buyer.notes()[-400:]}"
     paid = SLEEPER_FUNDS - 1 - plant.funds(WEB_KEY, 0)
-    return None if 0 <= paid <= READING_PRICE * len(bought) else f"the buyer over HTTP paid {paid}"
+    billed = plant.web_buyer.rows()[-1]["billed"] if bought else 0
+    if not 0 <= paid <= billed <= READING_PRICE * len(bought):
+        return f"the buyer over HTTP paid {paid}, and bills {billed} for {len(bought)} readings"
+    return None
 
 
 def check_bills(plant: Plant) -> str | None:

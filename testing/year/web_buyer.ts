@@ -21,7 +21,9 @@ async function buy(): Promise<void> {
     const options = { maxSpend, committee, firstChunk: 0, directory: "web-buyer" };
     try {
       for await (const { text, chunk } of client.purchase(offer, options)) {
-        console.log(JSON.stringify({ text, chunk }));
+        const { rows } = await client.bill(options);
+        const billed = rows.reduce((sum, { amount, lapsed }) => sum + Number(amount - lapsed), 0);
+        console.log(JSON.stringify({ text, chunk, billed }));
       }
     } catch (error) {
       console.error(String(error));

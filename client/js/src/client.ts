@@ -10,12 +10,15 @@ import { type FollowOptions, follow } from "./follow.js";
 import type { CallOptions } from "./http.js";
 import { Key } from "./key.js";
 import { fetchSample } from "./market/batches.js";
+import { type Bill, type BillOptions, type Currency, bill, fetchCurrency } from "./market/bill.js";
 import type { Ledger } from "./market/channels.js";
 import { type Offer, type OfferOptions, fetchOffer, searchOffers } from "./market/offers.js";
 import {
-  type Bought, type PurchaseOptions, type Quote, type Refund, type StoreOptions, type TrustOptions,
+  type Bought, type PurchaseOptions, type Quote, type Refund, type TrustOptions,
   bought, purchase, quote, refund,
 } from "./market/purchase.js";
+import type { StoreOptions } from "./market/stores.js";
+import { type SubscribeOptions, subscribe } from "./market/subscription.js";
 import type { PeriodOptions } from "./market/times.js";
 import { type NameOptions, type Selection, select } from "./names.js";
 import { Nodes } from "./nodes.js";
@@ -217,7 +220,9 @@ export class Client {
   }
 
   /** Asks the seller for the price of a period, or of all stored readings. Locks nothing. */
-  quote(offer: Offer | string, options: StoreOptions & PeriodOptions = {}): Promise<Quote> {
+  quote(
+    offer: Offer | string, options: StoreOptions & TrustOptions & PeriodOptions = {},
+  ): Promise<Quote> {
     return quote(this.ledger, offer, options);
   }
 
@@ -225,10 +230,30 @@ export class Client {
    * Buys from the seller with the own key, and yields each verified reading, until `maxSpend`. The
    * next run repeats a chunk that the loop did not finish, at no cost. With `since` or `until`, the
    * call buys what the store lacks of that period, returns the rest of its deposit, and yields all
-   * readings of the period. It locks nothing if the price is above `maxSpend`.
+   * readings of the period. It locks nothing if the price is above `maxSpend`. A finished file is
+   * such a period by default. Readings from other offers of the stream are not bought again.
    */
   purchase(offer: Offer | string, options: PurchaseOptions): AsyncGenerator<PaidReading, void> {
     return purchase(this.ledger, offer, options);
+  }
+
+  /**
+   * Buys all streams of one seller that have a pattern, and yields each verified reading. Follows
+   * new streams and new prices, within `budget` and `maxPrice`. The next run continues, and repeats
+   * a chunk that the loop did not finish, at no cost.
+   */
+  subscribe(pattern: string, options: SubscribeOptions): AsyncGenerator<PaidReading, void> {
+    return subscribe(this.ledger, pattern, options);
+  }
+
+  /** Lists the payments of `purchase` and `subscribe` by month of delivery, seller and stream. */
+  bill(options: BillOptions = {}): Promise<Bill> {
+    return bill(this.ledger, options);
+  }
+
+  /** Returns the name of the base unit and how to get it, if the node states them. */
+  currency({ signal }: CallOptions = {}): Promise<Currency> {
+    return fetchCurrency(this.nodes, signal);
   }
 
   /** Returns the readings that `purchase` has bought, and the amounts. Asks no seller. */

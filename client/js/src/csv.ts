@@ -17,9 +17,9 @@ export async function toCsv(readings: Iterable<Row> | AsyncIterable<Row>): Promi
     rows.push([[time.toJSON() ?? "", stream], cells]);
   }
   const columns = [...names].sort();
-  let text = await line([...FIXED, ...columns]);
+  let text = await toCsvLine([...FIXED, ...columns]);
   for (const [start, cells] of rows) {
-    text += await line([...start, ...columns.map((name) => cells.get(name) ?? "")]);
+    text += await toCsvLine([...start, ...columns.map((name) => cells.get(name) ?? "")]);
   }
   return text;
 }
@@ -30,7 +30,7 @@ function label(name: string, units: Row["units"]): string {
   return FIXED.includes(whole) ? `${whole} (field)` : whole;
 }
 
-async function line(texts: string[]): Promise<string> {
+export async function toCsvLine(texts: string[]): Promise<string> {
   const quoted = (cell: string) => /[",\r\n]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell;
   return `${(await call("cells", texts)).map(quoted).join(",")}\n`;
 }

@@ -13,10 +13,13 @@ export {
 export type { FollowOptions } from "./follow.js";
 export type { CallOptions } from "./http.js";
 export { Key } from "./key.js";
+export {
+  type Bill, type BillOptions, type BillRow, type Currency, billToCsv,
+} from "./market/bill.js";
 export type { Offer, OfferOptions } from "./market/offers.js";
-export type {
-  Bought, PurchaseOptions, Quote, Refund, StoreOptions, TrustOptions,
-} from "./market/purchase.js";
+export type { Bought, PurchaseOptions, Quote, Refund, TrustOptions } from "./market/purchase.js";
+export type { StoreOptions } from "./market/stores.js";
+export type { SubscribeOptions } from "./market/subscription.js";
 export type { PeriodOptions } from "./market/times.js";
 export type { NameOptions, Omission } from "./names.js";
 export type { ReadOptions, Stream } from "./query.js";

@@ -2,8 +2,8 @@
 
 import { UsageError } from "./errors.js";
 import type { Key } from "./key.js";
-import { openDatabase } from "./market/database.js";
-import type { PurchaseStore, StoreName } from "./market/types.js";
+import { listDatabase, openDatabase } from "./market/database.js";
+import type { PurchaseStore, StoreName, StoredRecord } from "./market/types.js";
 
 export type ModuleName = "ledger" | "market";
 
@@ -16,6 +16,8 @@ export interface Platform {
   openKey(path: string | undefined): Promise<Key>;
   /** Opens the store of a purchase. Only one user at a time may write. */
   openStore(name: StoreName, writes: boolean, signal?: AbortSignal): Promise<PurchaseStore>;
+  /** Reads the records of all stores of an account. */
+  listStores(directory: string, address: string): Promise<StoredRecord[]>;
   /** Returns a module of client/js/wasm. */
   readWasm(name: ModuleName): Promise<ArrayBuffer>;
 }
@@ -27,6 +29,7 @@ export const platform: Platform = {
     throw new UsageError("this platform has no key files; pass a Key, as from Key.generate()");
   },
   openStore: openDatabase,
+  listStores: listDatabase,
   async readWasm(name) {
     const { default: base64 } =
       await (name === "market" ? import("./market-wasm.js") : import("./weft-wasm.js"));

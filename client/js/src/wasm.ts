@@ -6,7 +6,11 @@ import type { BodyStatus, Outcome, Row } from "./api.js";
 import { toBytes, toText } from "./bytes.js";
 import { UsageError, WeftError, describe } from "./errors.js";
 import type {
-  BuyerInput, BuyerOutput, Channel, KeptChunk, ListedOffer, Terms,
+  Answer, BillEntry, BuyerInput, BuyerOutput, Evidence, Funds, Goal, Listed, Lookup, PeriodCost,
+  PlannerAction, PlannerInput, SessionPlan, Step,
+} from "./market/steps.js";
+import type {
+  BudgetMonth, Channel, Counter, KeptChunk, ListedOffer, OfferTerms, Range, Terms,
 } from "./market/types.js";
 import { type ModuleName, platform } from "./platform.js";
 import type { Selector } from "./selector.js";
@@ -29,16 +33,33 @@ interface Functions {
     random: string;
   }): Transaction | null;
   batches(request: { stream: string; drafts: string[] }): { draft: string; count: number }[];
+  billApply(request: { tally: string; entries: BillEntry[]; now: number }): string;
+  billDelay(now: number): number;
+  billLine(request: { line: string; prefix: string }): {
+    month: string | null; partner: string; stream: string; unit: string; price: string;
+    paid: number; undelivered: number; lapsed: number; unconfirmed: number;
+  };
+  billOpen(request: { offer: ListedOffer; address: string; network: string; paid: number }): string;
+  billSum(request: { lines: string[]; tallies: string[] }): string[];
   buyerEnd(handle: number): null;
-  buyerStart(request: Trusted & {
-    offer: ListedOffer; channel: Channel; signer: Signer; spendMax: string; exposure?: string;
-    level: string; end?: number; refunds?: true;
+  buyerStart(request: Trusted & SessionPlan & {
+    offer: ListedOffer; channel: Channel; signer: Signer; exposure?: string; level: string;
+    machine?: number;
   }): number;
   buyerStep(request: { handle: number; now: number; input: BuyerInput }): BuyerOutput;
   cells(texts: string[]): string[];
   channelChange(request: Validity & { id: string; expiry?: number }): string;
   channelOpen(request: Validity & { offer: ListedOffer; channel: Terms; expiry: number }): string;
+  channelSettle(request: { counter: Counter; claimed?: number; isPerChunk: boolean }): {
+    ticks: number; gap: Range;
+  };
+  channelSkip(request: { counter: Counter; to: number }): { counter: Counter; gap: Range };
+  chunkKeptProof(request: Trusted & {
+    offer: ListedOffer; chunk: number; proof: string; handovers: string[]; lowest: number;
+  }): { body: string; kept: string } | null;
   chunkOf(content: string): number | null;
+  chunkProven(request: Trusted & Evidence & { offer: ListedOffer; body: string }): boolean;
+  chunkSet(request: { ranges: Range[]; without?: Range[] }): Range[];
   claimedIds(proof: string): [id: string, body: string];
   claimedSpan(proof: string): Span;
   commitment(secret: string): string;
@@ -52,14 +73,30 @@ interface Functions {
   joinRanges(proofs: string[]): string;
   key(file: string): { id: string; publicKey: string; text: string };
   nextSequence(request: { next: number; counter: number; restart?: object }): number;
+  periodAffords(request: { cost: PeriodCost; limit: string }): boolean;
+  periodMissing(request: {
+    cost: PeriodCost; kept: [sequence: number, batch: string, readings: number][];
+  }): number;
+  plannerEnd(handle: number): null;
+  plannerStart(request: {
+    budget: string; maxPrice: string; per: string; month?: BudgetMonth; listed: Listed;
+    bought: (Funds & { terms: OfferTerms })[];
+  }): number;
+  plannerStep(request: { handle: number; now: number; inputs: PlannerInput[] }): {
+    actions: PlannerAction[]; hasEnded: boolean;
+  };
+  plannerStore(text: string): string;
+  purchaseEnd(handle: number): null;
+  purchaseStart(goal: Goal): number;
+  purchaseStep(request: { handle: number; answer?: Answer }): Step;
   reading(request: {
     stream: string; contentType: string; content: string; time: number; now: number;
   }): string;
   register(signer: Signer): Sealed;
   sample(request: Trusted & {
-    offer: ListedOffer; frames: string; proofs: (string | undefined)[];
+    offer: ListedOffer; frames: string; proofs: Evidence[];
   }): KeptChunk[];
-  sampleBatches(request: { offer: ListedOffer; frames: string }): string[];
+  sampleBatches(request: { offer: ListedOffer; frames: string }): Lookup[];
   seal(request: { signer: Signer; first: number; drafts: string[] }): Sealed[];
   selects(request: Selector & { row: Row }): boolean;
   status(status: Partial<BodyStatus>): {
@@ -91,7 +128,7 @@ interface Exports {
 }
 
 /** The functions of the second module, which has the feature `market`. */
-const MARKET = /^(buyer|channel|sample)|^(cells|chunkOf|commitment)$/;
+const MARKET = /^(bill|buyer|channel|chunk|period|planner|purchase|sample)|^(cells|commitment)$/;
 
 const loaded: Partial<Record<ModuleName, Promise<Exports>>> = {};
 

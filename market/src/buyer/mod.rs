@@ -256,8 +256,8 @@ impl Buyer {
     }
 
     /// The sequence of the received chunk that names the batch in `body`.
-    #[cfg(not(target_family = "wasm"))]
-    pub(crate) fn sequence_of(&self, body: weft_core::digest::BodyId) -> Option<u64> {
+    #[doc(hidden)]
+    pub fn sequence_of(&self, body: weft_core::digest::BodyId) -> Option<u64> {
         self.pending.values().find(|it| it.chunk.batch == body).map(|it| it.chunk.sequence)
     }
 

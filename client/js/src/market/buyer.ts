@@ -1,149 +1,212 @@
-// Buyer of one offer: buys ranges of chunks through a series of channels, and ends the last one.
-//
-// Invariant: all runs with one store pay each chunk once, and together at most the limit.
+// Buyer of one offer: performs the steps of the purchase machine, which makes each decision.
 
 import { TimeLimit, sleep } from "../backoff.js";
 import type { Bytes } from "../bytes.js";
-import { RefusedError, UnreachableError, describe } from "../errors.js";
+import { NotFoundError, RefusedError, UnreachableError, describe } from "../errors.js";
 import { call } from "../wasm.js";
-import { trusted } from "./batches.js";
-import { type Channels, type Ledger, firstLacking } from "./channels.js";
-import { fetchOffer } from "./offers.js";
-import { lacking } from "./ranges.js";
+import { Channels, type Ledger, fetchDepositMin } from "./channels.js";
+import { fetchOffer, toTerms } from "./offers.js";
+import { Proofs } from "./proofs.js";
+import { type RecordKeeper, passTurnOfMonth } from "./record.js";
 import { Seller } from "./seller.js";
 import { Session } from "./session.js";
-import type { Channel, End, KeptChunk, ListedOffer, Range } from "./types.js";
+import type { Answer, Ending, Goal, Results, SessionPlan, Task } from "./steps.js";
+import type { KeptChunk } from "./types.js";
 
 export interface BuyerOptions {
   committee?: Bytes;
   level?: string;
   exposure?: bigint;
+  /** Whether the store is open for reads only, so that its channel counts as open. */
+  isReadOnly?: boolean;
+  /** Whether the limit also bounds the deposit. Otherwise a small one rises to the minimum. */
+  limitsDeposit?: boolean;
+  beforePayment?(): Promise<void>;
   onNote(note: string): void;
   onLocked?(): void;
   onPaid?(spent: bigint): void;
   signal?: AbortSignal;
 }
 
-interface Goal {
-  /** Most that all channels may pay. */
-  limit: bigint;
-  /** The first chunk that the session does not buy. */
-  end: number;
-  isLive?: boolean;
-  refunds?: true;
-  /** Ends a session that only completes earlier payments. */
+/** The access to a listed offer. */
+interface Listing { seller: Seller; proofs: Proofs }
+
+interface SessionGoal extends SessionPlan {
+  /** Handle of the purchase machine. Without one, the session asks for a refund. */
+  machine?: number;
+  /** Ends a session that buys nothing new, as does its first failed connection. */
   deadline?: AbortSignal;
 }
 
 /** Time in which a seller answers a request for keys, or for a refund. */
 const ANSWER_MS = 20_000;
 
-/** Pause before a channel that is about to expire is extended or replaced. */
-const EXPIRING_PAUSE_MS = 500;
-
-const NOT_CLOSED = "the seller has not closed the channel, whose rest returns within 25 hours; " +
-  "call again to open another one";
+/** The steps that wait for a stopped seller. A request to a node has its own retries. */
+const SELLER_STEPS = ["stock", "run"];
 
 export class Buyer {
-  readonly seller: Seller;
+  readonly channels: Channels;
+  private listed?: Listing;
+  /** The error of the last step that has failed. */
+  private failure: unknown;
 
   constructor(
     private readonly ledger: Ledger,
-    private readonly channels: Channels,
-    private readonly offer: ListedOffer,
+    readonly keeper: RecordKeeper,
+    private readonly offer: string,
     private readonly options: BuyerOptions,
   ) {
-    this.seller = new Seller(offer);
+    this.channels = new Channels(ledger, keeper, options.signal);
   }
 
-  /** Yields the chunks of `wanted` that are not bought yet. Returns false at the limit. */
-  async *buy(wanted: Range[], limit: bigint): AsyncGenerator<KeptChunk, boolean> {
-    const { channels, offer } = this;
-    const isLive = wanted[0]?.[1] === Infinity;
-    for (let next = 0; ;) {
-      let channel = await this.current();
-      if (channel?.counter.unkeyed.length) {
-        const end = yield* this.session(channel, { limit, end: channel.counter.next });
-        if (end.code === "expiring") await sleep(EXPIRING_PAUSE_MS, this.options.signal);
-        else if (end.code === "closed") await this.close();
-        else if (end.code !== "stopped") throw new RefusedError(end.code, end.text);
-        continue;
+  /** Fails if the offer is not listed. */
+  async listing(): Promise<Listing> {
+    return this.listed ?? this.lookUp();
+  }
+
+  /** Pursues a goal, and yields each chunk after the store has it. */
+  async *run<Wanted extends Goal>(
+    goal: Wanted, deadline?: AbortSignal,
+  ): AsyncGenerator<KeptChunk, Results[Wanted["kind"]]> {
+    const signal = deadline ?? this.options.signal;
+    const handle = await call("purchaseStart", goal);
+    try {
+      for (let answer: Answer | undefined; ;) {
+        const step = await call("purchaseStep", { handle, answer });
+        if (step.kind === "done") return step.result as Results[Wanted["kind"]];
+        if (step.kind === "failed") throw this.failure;
+        try {
+          signal?.throwIfAborted();
+          if (step.kind === "session") {
+            const start = performance.now();
+            yield* this.session({ ...step.plan, machine: handle, deadline });
+            answer = ["sessionOver", Math.round(performance.now() - start)];
+          } else {
+            answer = await this.perform(step, goal);
+          }
+        } catch (error) {
+          signal?.throwIfAborted();
+          this.failure = error;
+          const isTransient = error instanceof UnreachableError && SELLER_STEPS.includes(step.kind);
+          answer = ["failed", { cause: describe(error), isTransient }];
+        }
       }
-      const [target] = wanted.flatMap(([first, end]) =>
-        lacking(channels.record.bought, [Math.max(first, next), end]));
-      if (!target) return true;
-      if (limit - channels.spent < BigInt(offer.price)) return false;
-      const [isNew, spent] = [!channel, channels.spent];
-      if (!channel) await channels.open(offer, limit - spent, target[0]);
-      channel ??= await channels.current();
-      if (!channel) throw new RefusedError("closed", "the new channel is closed already; retry");
-      this.options.onLocked?.();
-      const counter = { ...channel.counter, next: target[0] };
-      const end = yield* this.session({ ...channel, counter }, { limit, end: target[1], isLive });
-      next = Math.max(target[0], firstLacking(channels.record.channel?.counter ?? counter));
-      if (end.code === "spending_limit") return false;
-      if (end.code === "stopped") next = target[1];
-      else if (end.code === "expiring") await sleep(EXPIRING_PAUSE_MS, this.options.signal);
-      else if (!["channel_used", "closed"].includes(end.code)) {
-        throw new RefusedError(end.code, end.text);
-      } else {
-        // Each further deposit could stay locked too.
-        if (!await this.close()) throw new RefusedError("locked", NOT_CLOSED);
-        // The rest of the limit buys no chunk, or the seller closes each channel.
-        if (isNew && channels.spent === spent && end.code === "channel_used") return false;
-        if (isNew && channels.spent === spent) throw new RefusedError(end.code, end.text);
-      }
+    } finally {
+      await call("purchaseEnd", handle);
     }
   }
 
-  /** Fetches the keys of paid chunks, and ends the channel. Returns whether its rest is back. */
+  /** As `run`, for a caller that reads the chunks from the store. */
+  reach<Wanted extends Goal>(goal: Wanted): Promise<Results[Wanted["kind"]]> {
+    return drain(this.run(goal));
+  }
+
+  /** Fetches the keys of paid chunks, and has the channel closed. Returns whether it is. */
   async refund(): Promise<boolean> {
-    const { channels } = this;
-    const channel = await channels.current();
-    if (channel?.counter.unkeyed.length) {
-      await this.complete(channel, { limit: channels.spent, end: channel.counter.next });
+    const { keeper } = this;
+    await this.channels.survey();
+    if (keeper.record.channel?.counter.unkeyed.length) {
+      const nothing: Goal = { kind: "period", chunks: [], limit: "0" };
+      await this.askSeller((deadline) => drain(this.run(nothing, deadline))).catch(unlessEnded);
     }
-    return this.close();
+    if (keeper.record.channel) await this.reach({ kind: "refund" }).catch(unlessEnded);
+    await this.channels.survey();
+    return !keeper.record.channel;
   }
 
-  /** The open channel. Fails once if an ended one has paid for chunks that never arrived. */
-  private async current(): Promise<Channel | undefined> {
-    const channel = await this.channels.current();
-    if (channel && await this.channels.extend(channel)) return channel;
-    if (this.channels.record.channel) await this.retire();
-    return undefined;
-  }
-
-  private async close(): Promise<boolean> {
-    const { channels } = this;
-    const channel = await channels.current();
-    let isClosed = true;
-    if (channel) {
-      const end = await this.complete(channel, { limit: 0n, end: Infinity, refunds: true });
-      isClosed = end?.code === "closed" && await channels.waitForClose(channel);
-      if (!isClosed) await channels.withdraw(channel);
+  /** Tells the user of the chunks that are given up, and forgets them. */
+  async reportGaps(): Promise<void> {
+    const { gaps = [] } = this.keeper.record;
+    for (const [first, end] of gaps) {
+      this.options.onNote(`chunks ${first} to ${end - 1} are missing: no key or no proof arrived`);
     }
-    if (channels.record.channel) await this.retire();
-    return isClosed;
+    if (gaps.length > 0) await this.keeper.save({ gaps: undefined });
   }
 
-  private async retire(): Promise<void> {
-    const lost = await this.channels.retire();
-    if (lost.length === 0) return;
-    const cause = `the channel has ended without the keys of the paid chunks ${lost.join(", ")}`;
-    throw new RefusedError("cheated", `${cause}; call again to continue without them`);
+  private async perform(step: Task, goal: Goal): Promise<Answer> {
+    const { keeper, channels, options: { signal, onNote, limitsDeposit } } = this;
+    switch (step.kind) {
+      case "offer":
+        return ["offer", await this.price()];
+      case "depositMin":
+        return ["depositMin", limitsDeposit ? await fetchDepositMin(this.ledger, signal) : "0"];
+      case "deposits":
+        await channels.survey();
+        return ["deposits", keeper.record.channel ? [keeper.channel.id] : []];
+      case "stock":
+        return ["stock", await (await this.listing()).seller.period({}, signal)];
+      case "run":
+        return ["run", await (await this.listing()).seller.period(step, signal)];
+      case "provable":
+        return ["provable", await (await this.listing()).proofs.firstProvable(step.from)];
+      case "kept":
+        return ["kept", goal.kind === "hold" ? goal.newest : null];
+      case "extend":
+        return ["whether", await channels.extend()];
+      case "close":
+        return ["whether", await this.requestClose() && await channels.waitForClose()];
+      case "awaitClose":
+        return ["whether", await channels.waitForClose()];
+      case "pause":
+        if (step.cause) onNote(`waiting: ${step.cause}`);
+        await sleep(step.timeMs, signal);
+        return ["resumed", null];
+      case "survey":
+        keeper.isLive = false;
+        if (!this.options.isReadOnly) await channels.survey();
+        break;
+      case "open":
+        await channels.open((await this.listing()).seller.offer, BigInt(step.deposit), step.first);
+        break;
+      case "move":
+        keeper.isLive = step.isLive;
+        await keeper.saveCounter({ ...keeper.channel.counter, next: step.first });
+        this.options.onLocked?.();
+        break;
+      case "skip":
+        await keeper.skip(step.to);
+        break;
+      case "report":
+        await this.reportGaps();
+        break;
+      case "read":
+    }
+    return ["records", keeper.view];
   }
 
-  /** Runs a session without a reader. Returns nothing if the seller does not answer. */
-  private async complete(channel: Channel, goal: Goal): Promise<End | undefined> {
+  /** An update of the offer can have moved the seller. */
+  private async lookUp(): Promise<Listing> {
+    const { ledger: { nodes }, options: { committee, signal } } = this;
+    const offer = await fetchOffer(nodes, this.offer, signal);
+    const { genesis } = await nodes.network(signal);
+    this.keeper.stage({ stream: offer.stream, terms: toTerms(offer), genesis });
+    const seller = this.listed?.seller ?? new Seller(offer);
+    seller.update(offer);
+    return this.listed ??= { seller, proofs: new Proofs(nodes, seller, committee, signal) };
+  }
+
+  private async price(): Promise<string | null> {
+    try {
+      return (await this.lookUp()).seller.offer.price;
+    } catch (error) {
+      unlessEnded(error);
+      this.failure = error;
+      return null;
+    }
+  }
+
+  private async requestClose(): Promise<boolean> {
+    const plan = { counter: this.keeper.channel.counter, spendMax: "0" };
+    const code = await this.askSeller((deadline) => drain(this.session({ ...plan, deadline })));
+    return code === "closed";
+  }
+
+  /** Returns nothing if the seller does not answer. */
+  private async askSeller<T>(ask: (deadline: AbortSignal) => Promise<T>): Promise<T | undefined> {
     const limit = new TimeLimit(ANSWER_MS, this.options.signal);
-    const session = this.session(channel, { ...goal, deadline: limit.signal });
     limit.start();
     try {
-      for (;;) {
-        const step = await session.next();
-        if (step.done) return step.value;
-      }
+      return await ask(limit.signal);
     } catch (error) {
       this.options.signal?.throwIfAborted();
       if (!(error instanceof UnreachableError || limit.signal.aborted)) throw error;
@@ -154,37 +217,57 @@ export class Buyer {
     }
   }
 
-  private async *session(channel: Channel, goal: Goal): AsyncGenerator<KeptChunk, End> {
-    const { ledger: { nodes, poster }, channels, offer, seller } = this;
-    const { committee, level = "gateway", exposure, onNote, onPaid } = this.options;
-    const signal = goal.deadline ?? this.options.signal;
-    const left = goal.limit - BigInt(channels.record.spent);
+  /** Returns the code of the session's end. */
+  private async *session({ deadline, ...goal }: SessionGoal): AsyncGenerator<KeptChunk, string> {
+    const { keeper, channels } = this;
+    const { level = "gateway", exposure, beforePayment, onNote, onPaid } = this.options;
+    const signal = deadline ?? this.options.signal;
+    const { seller, proofs } = await this.listing();
+    await channels.beginTally(seller.offer);
     const handle = await call("buyerStart", {
-      ...await trusted(nodes, committee, signal), offer, channel, level, refunds: goal.refunds,
-      signer: await poster.signer(signal),
-      spendMax: String(left > 0n ? left : 0n),
-      exposure: exposure?.toString(),
-      end: goal.end === Infinity ? undefined : goal.end,
+      ...goal, ...await proofs.trusted(), offer: seller.offer, channel: keeper.channel, level,
+      signer: await this.ledger.poster.signer(signal), exposure: exposure?.toString(),
     });
-    const events = new Session({
-      nodes, seller, handle, signal, triesOnce: goal.deadline !== undefined,
+    const ticksMax = BigInt(goal.spendMax) / BigInt(keeper.channel.price);
+    const session = new Session({
+      seller, proofs, handle, signal, triesOnce: deadline !== undefined,
       async save(counter) {
-        await channels.saveCounter(channel, counter, goal.isLive ?? false);
-        onPaid?.(channels.spent);
+        await passTurnOfMonth(signal);
+        await beforePayment?.();
+        await keeper.saveCounter(counter);
+        onPaid?.(keeper.spent);
       },
-      isExhausted: () => !goal.refunds && goal.limit - channels.spent < BigInt(offer.price),
-      isOpen: () => goal.deadline ? channels.isOpen(channel)
-        : fetchOffer(nodes, offer.id, signal).then(() => channels.extend(channel)),
-    }).run();
-    try {
-      for (;;) {
-        const { done, value } = await events.next();
-        if (done) return value;
-        if (value.kind === "note") onNote(value.text);
-        else yield await channels.store.keep(value.chunk).then(() => value.chunk);
+      isExhausted: () => goal.machine !== undefined && keeper.channel.counter.paid >= ticksMax,
+      isOpen: () => deadline ? channels.isOpen() : this.lookUp().then(() => channels.extend()),
+    });
+    let code = "";
+    for await (const event of session.run()) {
+      if (event.kind === "end") code = event.code;
+      else if (event.kind === "note") onNote(event.text);
+      else if (event.kind === "resent") await keeper.saveResent(event.above);
+      else if (event.kind === "chunk") yield await keeper.keep(event.chunk).then(() => event.chunk);
+      else {
+        onNote(`the seller lacks chunks ${event.chunks[0]} to ${event.chunks[1] - 1}`);
+        await keeper.exclude([event.chunks]);
       }
-    } finally {
-      await events.return({ kind: "end", code: "stopped", text: "" });
     }
+    return code;
+  }
+}
+
+/** Fails unless a purchase has ended with its last chunk or at its limit. */
+export function requireRegular({ code, text }: Ending): void {
+  if (code !== "stopped" && code !== "spending_limit") throw new RefusedError(code, text);
+}
+
+/** Throws each error except that of an offer that has ended. */
+export function unlessEnded(error: unknown): undefined {
+  if (!(error instanceof NotFoundError)) throw error;
+}
+
+async function drain<T>(steps: AsyncGenerator<unknown, T>): Promise<T> {
+  for (;;) {
+    const step = await steps.next();
+    if (step.done) return step.value;
   }
 }

@@ -1,4 +1,4 @@
-// Channels of a purchase: opens, extends and ends the one channel of a record.
+// Channels of a purchase: opens, extends and settles the one channel of a record, on the ledger.
 //
 // Invariant: the secret and the signed body of a channel are stored before the body leaves. A body
 // that is given up locks at most a deposit, which returns at its expiry: its secret pays nothing.
@@ -11,8 +11,8 @@ import type { Nodes } from "../nodes.js";
 import type { Poster } from "../poster.js";
 import type { Submitter } from "../submitter.js";
 import { type Sealed, call } from "../wasm.js";
-import { withChunk, withoutChunk } from "./ranges.js";
-import type { Channel, Counter, ListedOffer, PurchaseRecord, PurchaseStore } from "./types.js";
+import type { RecordKeeper } from "./record.js";
+import type { Channel, ListedOffer } from "./types.js";
 
 export interface Ledger { nodes: Nodes; poster: Poster; submitter: Submitter }
 
@@ -20,58 +20,30 @@ interface ChannelState { state: string; claimed: number; expiry: number }
 
 const LIFETIME_MS = 24 * 3_600_000;
 
-/** Most paid units of one channel. */
-const UNITS_MAX = 65_536n;
-
 /** Checks of a close that the seller has promised, and the pause between them. */
 const [CLOSE_CHECKS, CLOSE_PAUSE_MS] = [100, 100];
 
+/** The least amount that a channel locks. */
+export async function fetchDepositMin({ nodes }: Ledger, signal?: AbortSignal): Promise<string> {
+  const request = { path: "/v1/network", signal };
+  return (await nodes.json<{ config: { params: { dust: string } } }>(request)).config.params.dust;
+}
+
 export class Channels {
-  record: PurchaseRecord;
   /** The channel that this run has signed. */
   private signed?: string;
 
   constructor(
     private readonly ledger: Ledger,
-    readonly store: PurchaseStore,
+    private readonly keeper: RecordKeeper,
     private readonly signal?: AbortSignal,
-  ) {
-    this.record = store.record ?? { version: 1, spent: "0", bought: [] };
-  }
+  ) {}
 
-  /** The amount that all channels have paid. */
-  get spent(): bigint {
-    const { spent, channel } = this.record;
-    return BigInt(spent) + BigInt(channel?.price ?? 0) * BigInt(channel?.counter.paid ?? 0);
-  }
-
-  /** The part of the deposit that has paid nothing. */
-  get locked(): bigint {
-    return BigInt(this.record.channel?.deposit ?? 0) + BigInt(this.record.spent) - this.spent;
-  }
-
-  async save(change: Partial<PurchaseRecord>): Promise<void> {
-    const record = { ...this.record, ...change };
-    await this.store.save(record);
-    this.record = record;
-  }
-
-  /** Each paid chunk is without its key in one stored counter. */
-  saveCounter(channel: Channel, counter: Counter, isLive: boolean): Promise<void> {
-    const sequences = counter.unkeyed.map(({ sequence }) => sequence);
-    const bought = sequences.reduce(withChunk, this.record.bought);
-    const position = isLive ? firstLacking(counter) : this.record.position;
-    return this.save({ bought, position, channel: { ...channel, counter } });
-  }
-
-  /** Opens a channel that can pay `amount`, or as much as one channel can. */
+  /** Opens a channel with `amount`, or with the minimum deposit if that is more. */
   async open(offer: ListedOffer, amount: bigint, next: number): Promise<void> {
     const { ledger: { nodes }, signal } = this;
-    const request = { path: "/v1/network", signal };
-    const { config } = await nodes.json<{ config: { params: { dust: string } } }>(request);
-    const [least, most] = [BigInt(config.params.dust), BigInt(offer.price) * UNITS_MAX];
-    const wanted = amount < most ? amount : most;
-    const deposit = String(wanted > least ? wanted : least);
+    const least = BigInt(await fetchDepositMin(this.ledger, signal));
+    const deposit = String(amount > least ? amount : least);
     const terms = { secret: toHex(randomBytes(64)), deposit, price: offer.price };
     const { time, expires, commit } = await validity(nodes, signal);
     const expiry = (commit?.time ?? time) + LIFETIME_MS;
@@ -80,82 +52,87 @@ export class Channels {
     this.signed = id;
     const counter = { paid: 0, next, unkeyed: [] };
     const channel = { ...terms, id, counter, opening: { sequence, bytes, expires } };
-    await this.save({ stream: offer.stream, channel });
+    await this.keeper.save({ channel });
+    await this.survey();
   }
 
-  /** Completes the opening of the channel, and returns that channel while the ledger has it. */
-  async current(): Promise<Channel | undefined> {
-    const { channel } = this.record;
-    if (!channel) return undefined;
-    const { opening, ...opened } = channel;
-    if (opening && (channel.id === this.signed || !await this.lookUp(channel))) {
-      const { commit } = await validity(this.ledger.nodes, this.signal);
-      const sealed = { ...opening, body: channel.id };
-      const isLate = (commit?.time ?? 0) > opening.expires;
-      const result = isLate ? undefined : await this.ledger.submitter.execute(sealed, this.signal);
-      if (result && !result.isApplied) {
-        await this.save({ channel: undefined });
-        throw withoutEffect(channel.id, result.outcome, "refused");
-      }
-    }
-    if (!await this.isOpen(channel)) return undefined;
-    if (opening) await this.save({ channel: opened });
-    return opened;
+  /** Completes the opening of the channel, and settles a channel that has ended. */
+  async survey(): Promise<void> {
+    const { keeper } = this;
+    if (!keeper.record.channel) return;
+    const { id, opening } = keeper.channel;
+    if (opening && (id === this.signed || !await this.lookUp())) await this.submit(opening);
+    const found = await this.lookUp();
+    if (!isOpen(found)) await keeper.settle(found?.claimed);
+    else if (opening) await keeper.save({ channel: { ...keeper.channel, opening: undefined } });
   }
 
-  async isOpen(channel: Channel): Promise<boolean> {
-    return isOpen(await this.lookUp(channel));
+  async isOpen(): Promise<boolean> {
+    return isOpen(await this.lookUp());
   }
 
   /** Moves the expiry once half of the lifetime is left. Returns whether the channel is open. */
-  async extend(channel: Channel): Promise<boolean> {
-    const found = await this.lookUp(channel);
+  async extend(): Promise<boolean> {
+    const found = await this.lookUp();
     if (!found || !isOpen(found)) return false;
     const { time, expires, commit } = await validity(this.ledger.nodes, this.signal);
     const now = commit?.time ?? time;
     if (found.expiry < now + LIFETIME_MS / 2) {
-      await this.change({ id: channel.id, time, expires, expiry: now + LIFETIME_MS });
+      await this.change({ id: this.keeper.channel.id, time, expires, expiry: now + LIFETIME_MS });
     }
     return true;
   }
 
-  async waitForClose(channel: Channel): Promise<boolean> {
+  async waitForClose(): Promise<boolean> {
     for (let count = 0; count < CLOSE_CHECKS; count++) {
-      if (!await this.isOpen(channel)) return true;
+      if (!await this.isOpen()) return true;
       await sleep(CLOSE_PAUSE_MS, this.signal);
     }
     return false;
   }
 
-  /** Ends a channel without its seller. The rest returns within 25 hours. */
-  async withdraw({ id }: Channel): Promise<void> {
+  /** Ends the channel without its seller, and forgets it. The rest returns within 25 hours. */
+  async withdraw(): Promise<void> {
     const { time, expires } = await validity(this.ledger.nodes, this.signal);
-    await this.change({ id, time, expires });
+    await this.change({ id: this.keeper.channel.id, time, expires });
+    const found = await this.lookUp();
+    // A newer copy of the store can have paid more.
+    const isKnown = !isOpen(found) || (found?.claimed ?? 0) > this.keeper.channel.counter.paid;
+    await this.keeper.settle(isKnown ? found?.claimed : undefined);
   }
 
-  /**
-   * Forgets the channel. Returns the paid chunks that have never arrived. A chunk whose price the
-   * seller can no longer claim counts as not bought.
-   */
-  async retire(): Promise<number[]> {
-    const { channel, spent, bought } = this.record;
-    if (!channel) return [];
-    const missing = new Map(channel.counter.unkeyed.map((chunk) => [chunk.sequence, chunk]));
-    if (missing.size > 0) {
-      for await (const { sequence } of this.store.chunks()) missing.delete(sequence);
-    }
-    const found = await this.lookUp(channel);
-    // The seller can also claim a payment that the counter has taken back.
-    const claimable = Math.max(channel.counter.paid, channel.counter.released ?? 0);
-    const paid = Math.max(found?.claimed ?? 0, found && !isOpen(found) ? 0 : claimable);
-    const free = [...missing.values()].filter(({ index, ticks }) => index - ticks >= paid);
-    for (const { sequence } of free) missing.delete(sequence);
-    await this.save({
-      spent: String(BigInt(spent) + BigInt(channel.price) * BigInt(paid)),
-      bought: free.map(({ sequence }) => sequence).reduce(withoutChunk, bought),
-      channel: undefined,
-    });
-    return [...missing.keys()];
+  /** Stages a tally for a channel without one. */
+  async beginTally(offer: ListedOffer): Promise<void> {
+    const { channel } = this.keeper;
+    if (channel.tally) return;
+    const { address, network } = await this.ledger.poster.signer(this.signal);
+    const tally = await call("billOpen", { offer, address, network, paid: channel.counter.paid });
+    this.keeper.stage({ channel: { ...channel, tally } });
+  }
+
+  /** Stages the deliveries and the claims that the tally lacks. */
+  async updateTally(): Promise<void> {
+    const { keeper } = this;
+    if (!keeper.record.channel) return;
+    const found = await this.lookUp();
+    await keeper.findArrived();
+    if (isOpen(found)) return;
+    keeper.stage({ channel: await keeper.tallied([["ended", found?.claimed]]) });
+  }
+
+  private async submit(opening: NonNullable<Channel["opening"]>): Promise<void> {
+    const { ledger, keeper, signal } = this;
+    const { id, deposit } = keeper.channel;
+    const { commit } = await validity(ledger.nodes, signal);
+    if ((commit?.time ?? 0) > opening.expires) return;
+    const { isApplied, outcome } = await ledger.submitter.execute({ ...opening, body: id }, signal);
+    if (isApplied) return;
+    await keeper.save({ channel: undefined });
+    if (outcome.code !== "insufficient") throw withoutEffect(id, outcome, "refused");
+    const least = await fetchDepositMin(ledger, signal);
+    const detail = `insufficient balance for a deposit of ${deposit}; the minimum deposit is ` +
+      `${least}, and its unused part returns; fund the account`;
+    throw withoutEffect(id, { ...outcome, detail }, "refused");
   }
 
   private async change(request: { id: string; time: number; expires: number; expiry?: number }) {
@@ -174,18 +151,17 @@ export class Channels {
     return sealed[0] as Sealed;
   }
 
-  private async lookUp({ id }: Channel): Promise<ChannelState | undefined> {
-    const request = { path: `/v1/market/channels/${id}`, signal: this.signal };
-    return this.ledger.nodes.json<ChannelState>(request).catch((error) => {
+  /** Also stages the claim of the channel. */
+  private async lookUp(): Promise<ChannelState | undefined> {
+    const { keeper } = this;
+    const request = { path: `/v1/market/channels/${keeper.channel.id}`, signal: this.signal };
+    const found = await this.ledger.nodes.json<ChannelState>(request).catch((error) => {
       if (!(error instanceof NotFoundError)) throw error;
       return undefined;
     });
+    if (found) keeper.stage({ channel: { ...keeper.channel, claimed: found.claimed } });
+    return found;
   }
-}
-
-/** The first chunk whose readings have not arrived. */
-export function firstLacking({ next, unkeyed }: Counter): number {
-  return Math.min(next, ...unkeyed.map(({ sequence }) => sequence));
 }
 
 function isOpen(found?: ChannelState): boolean {

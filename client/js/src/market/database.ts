@@ -4,7 +4,7 @@
 // as a write, so a new tab takes over, and the earlier one fails before its next payment leaves.
 
 import { RefusedError, UsageError, WeftError, describe } from "../errors.js";
-import type { KeptChunk, PurchaseRecord, PurchaseStore, StoreName } from "./types.js";
+import type { KeptChunk, PurchaseRecord, PurchaseStore, StoreName, StoredRecord } from "./types.js";
 
 interface Entry { revision: number; record?: PurchaseRecord }
 
@@ -62,17 +62,22 @@ export async function openDatabase(
   };
 }
 
-/** The offers of which this browser has readings or a deposit, whether they are listed or not. */
-export async function storedOffers(
-  directory = DIRECTORY_DEFAULT,
-): Promise<{ offer: string; stream: string }[]> {
+export async function listDatabase(directory: string, address: string): Promise<StoredRecord[]> {
   const database = await connect(directory);
   const records = database.transaction(RECORDS).objectStore(RECORDS);
+  const own = IDBKeyRange.bound(`${address}/`, `${address}/~`);
   const [names, entries] =
-    await Promise.all([result(records.getAllKeys()), result<Entry[]>(records.getAll())])
+    await Promise.all([result(records.getAllKeys(own)), result<Entry[]>(records.getAll(own))])
       .catch(fail).finally(() => database.close());
-  return entries.flatMap(({ record }, at) => (record?.channel || record?.bought.length
-    ? [{ offer: String(names[at]).slice(-64), stream: record.stream ?? "" }] : []));
+  return entries.flatMap(({ record }, at) =>
+    (record ? [{ name: String(names[at]).slice(address.length + 1), record }] : []));
+}
+
+/** The offers of which an account has readings or a deposit, whether they are listed or not. */
+export async function storedOffers(address: string): Promise<{ offer: string; stream: string }[]> {
+  const all = await listDatabase(DIRECTORY_DEFAULT, address);
+  return all.filter(({ record }) => record.channel || record.bought.length > 0)
+    .map(({ name, record }) => ({ offer: name, stream: record.stream ?? "" }));
 }
 
 async function connect(directory: string): Promise<IDBDatabase> {

@@ -1,9 +1,9 @@
 // Offers: their search at a node, and their form for programs.
 
 import { NotFoundError, RefusedError, UsageError } from "../errors.js";
-import type { CallOptions } from "../http.js";
+import type { CallOptions, Request } from "../http.js";
 import type { Nodes } from "../nodes.js";
-import type { ListedOffer } from "./types.js";
+import type { ListedOffer, OfferTerms } from "./types.js";
 
 export interface OfferOptions extends CallOptions {
   /** Words that title, stream, fields and description must have together. */
@@ -48,10 +48,19 @@ const PAGE_ITEMS = 200;
 export async function searchOffers(nodes: Nodes, options: OfferOptions): Promise<Offer[]> {
   const { words: q, unit, near, pattern, seller, signal } = options;
   const area = near?.filter((number) => number !== undefined).join(",");
-  const query = { q, unit, near: area, pattern, seller, activity: 1, limit: PAGE_ITEMS };
-  const offers = await nodes.retry(async (node) => {
+  const query = { q, unit, near: area, pattern, seller, activity: 1 };
+  const offers = (await listOffers(nodes, query, signal)).map(toOffer);
+  if (!near) return offers;
+  return offers.sort((one, other) => closeness(other, near) - closeness(one, near));
+}
+
+export function listOffers(
+  nodes: Nodes, search: NonNullable<Request["query"]>, signal?: AbortSignal,
+): Promise<ListedOffer[]> {
+  const query = { ...search, limit: PAGE_ITEMS };
+  return nodes.retry(async (node) => {
     // An older node lacks this route, and would ignore the search.
-    if (q || unit || near || pattern) {
+    if (search.q || search.unit || search.near || search.pattern) {
       await node.json({ path: "/v1/market/faucet", signal }).catch((error) => {
         if (!(error instanceof NotFoundError)) throw error;
         throw new RefusedError("unsupported", `${node.url} cannot search offers; upgrade it`);
@@ -61,13 +70,11 @@ export async function searchOffers(nodes: Nodes, options: OfferOptions): Promise
     for (let after = "0"; ;) {
       const request = { path: "/v1/market/offers", query: { ...query, after }, signal };
       const page = await node.json<{ offers: ListedOffer[]; next: string }>(request);
-      found.push(...page.offers.map(toOffer));
+      found.push(...page.offers);
       if (page.next === after) return found;
       after = page.next;
     }
   }, signal);
-  if (!near) return offers;
-  return offers.sort((one, other) => closeness(other, near) - closeness(one, near));
 }
 
 export function fetchOffer(
@@ -80,6 +87,10 @@ export function offerId(offer: Offer | string): string {
   const id = typeof offer === "string" ? offer.trim().toLowerCase() : offer?.id;
   if (/^[0-9a-f]{64}$/.test(id)) return id;
   throw new UsageError(`invalid offer ${String(id)}; pass one of offers(), or its whole id`);
+}
+
+export function toTerms({ id, seller, source, stream, unit, price }: ListedOffer): OfferTerms {
+  return { id, seller, source, stream, unit, price };
 }
 
 function toOffer({ id, seller, stream, title, unit, profile = {}, ...more }: ListedOffer): Offer {

@@ -1,24 +1,21 @@
 // Purchases from a seller over HTTP: live readings, periods with their prices, and refunds.
 
+import { sleep } from "../backoff.js";
 import type { PaidReading } from "../buy.js";
 import type { Bytes } from "../bytes.js";
 import { NotFoundError, RefusedError, UsageError } from "../errors.js";
 import type { CallOptions } from "../http.js";
-import { platform } from "../platform.js";
-import { firstProvable, toReadings } from "./batches.js";
-import { Buyer } from "./buyer.js";
-import { Channels, type Ledger } from "./channels.js";
-import { DIRECTORY_DEFAULT } from "./database.js";
-import { type Offer, fetchOffer, offerId } from "./offers.js";
-import { lacking } from "./ranges.js";
-import { type Period, Seller } from "./seller.js";
+import { call } from "../wasm.js";
+import { toReadings } from "./batches.js";
+import { Buyer, requireRegular } from "./buyer.js";
+import { type Ledger, fetchDepositMin } from "./channels.js";
+import { holdChunks } from "./held.js";
+import { type Offer, offerId } from "./offers.js";
+import { RecordKeeper } from "./record.js";
+import type { Ending, PeriodCost } from "./steps.js";
+import { type StoreOptions, Stores, isSameStore } from "./stores.js";
 import { type PeriodOptions, toPeriod } from "./times.js";
-import type { ListedOffer, Range } from "./types.js";
-
-export interface StoreOptions extends CallOptions {
-  /** Folder of the records, or in a browser the name of its database. Default: `weft-market`. */
-  directory?: string;
-}
+import { ENDLESS, type KeptChunk, type Range, type Supply } from "./types.js";
 
 export interface TrustOptions extends CallOptions {
   /** The committee that must certify each batch, as for `verify`. Default: the node's genesis. */
@@ -28,7 +25,10 @@ export interface TrustOptions extends CallOptions {
 export interface PurchaseOptions extends StoreOptions, TrustOptions, PeriodOptions {
   /** Most that all runs with this `directory` spend on the offer, in base units. */
   maxSpend: bigint | number | string;
-  /** Without a period: the first chunk, or the next new one. Default: where the last run ended. */
+  /**
+   * Without a period: the first chunk, or the next new one. Default: where the last run ended, or
+   * else all readings of a finished file, or else the next new chunk.
+   */
   firstChunk?: number | "next";
   /** Required signer of the readings: the gateway, or the device per batch or per message. */
   level?: "gateway" | "batch" | "message";
@@ -51,13 +51,19 @@ export interface Quote {
   /** Further readings, which only a node that has not pruned their batches can prove. */
   prunedReadings: number;
   spent: bigint;
+  /** The least amount that a purchase locks. Its unused part returns. */
+  minDeposit?: bigint;
+  supply?: Supply;
+  /** Times of the first and the last reading that the seller has, in any period. */
+  earliest?: Date;
+  latest?: Date;
 }
 
 export interface Bought {
   spent: bigint;
   /** Unused deposit, which `refund` returns. */
   locked: bigint;
-  /** Sorted by time. */
+  /** Sorted by time. Includes the readings of earlier offers that `purchase` has counted. */
   readings: PaidReading[];
 }
 
@@ -67,166 +73,179 @@ export interface Refund {
   isReturned: boolean;
 }
 
-/** Most readings of a period, which are sorted in memory. */
-const READINGS_MAX = 2_000_000;
+/** Pause between two requests to a seller that is still publishing its file. */
+const LOADING_PAUSE_MS = 500;
 
 export async function* purchase(
-  ledger: Ledger, wanted: Offer | string, options: PurchaseOptions,
+  ledger: Ledger, offer: Offer | string, options: PurchaseOptions,
 ): AsyncGenerator<PaidReading, void> {
-  const [limit, period] = [toAmount("maxSpend", options?.maxSpend), toPeriod(options)];
+  const limit = String(toAmount("maxSpend", options?.maxSpend));
+  const period = toPeriod(options);
   const { signal, onNote = console.warn } = options;
-  const offer = await fetchOffer(ledger.nodes, wanted, signal);
   const exposure = options.exposure ? toAmount("exposure", options.exposure) : undefined;
-  const channels = await open(ledger, wanted, options, true);
+  const id = offerId(offer);
+  const stores = await Stores.of(ledger, options);
+  const keeper = new RecordKeeper(await stores.open(id, "write", signal));
   try {
-    const buyer = new Buyer(ledger, channels, offer, { ...options, exposure, onNote });
-    if (!period) {
-      const first = await liveStart(ledger, channels, offer, options);
-      for await (const chunk of buyer.buy([[first, Infinity]], limit)) {
-        yield* await toReadings(offer.stream, chunk);
+    const buyer = new Buyer(ledger, keeper, id, { ...options, exposure, onNote });
+    const { stream } = (await buyer.listing()).seller.offer;
+    const wanted = period ?? await findStart(buyer, options);
+    const related = await holdOthers(buyer, stores, id);
+    if (related.length > 0) await keeper.save({});
+    if (typeof wanted === "number") {
+      for await (const chunk of buyLive(buyer, wanted, limit)) {
+        yield* await toReadings(stream, chunk);
       }
-      return onNote(`the spending limit is reached: spent ${channels.spent} of at most ${limit}`);
+      return onNote(`the spending limit is reached: spent ${keeper.spent} of at most ${limit}`);
     }
-    const { chunks, ...quoted } = await price(ledger, channels, offer, period, signal);
-    if (quoted.prunedReadings > 0) {
-      onNote(`the node has pruned the proofs of the first ${quoted.prunedReadings} readings`);
-    }
-    const steps = buyer.buy(chunks, requireAffordable(quoted, limit));
-    let step = await steps.next();
-    while (!step.done) step = await steps.next();
-    if (!await buyer.refund()) onNote("the rest of the deposit returns within 25 hours");
-    if (!step.value) {
-      throw new RefusedError("refused", "the period costs more than its quote; call again");
-    }
-    await requireKept(channels, chunks, quoted.readings);
-    yield* await kept(channels, offer.stream, period);
+    const cost = await buyer.reach({ kind: "quote", times: wanted });
+    await requireBuyable(cost, limit);
+    const ending = await buyer.reach({ kind: "period", chunks: cost.chunks, limit: cost.limit });
+    await handleEnding(buyer, ending);
+    if (!await endChannel(buyer)) onNote("the rest of the deposit returns within 25 hours");
+    await requireDelivered(keeper, cost, stores.chunks([id, ...related]));
+    yield* await sortedReadings(stream, stores.chunks([id, ...related]), wanted);
   } finally {
-    await channels.store.close();
+    await keeper.store.close();
   }
 }
 
 export async function quote(
-  ledger: Ledger, wanted: Offer | string, options: StoreOptions & PeriodOptions,
+  ledger: Ledger, offer: Offer | string, options: StoreOptions & TrustOptions & PeriodOptions,
 ): Promise<Quote> {
-  const period = toPeriod(options) ?? [0, Date.now()];
-  const offer = await fetchOffer(ledger.nodes, wanted, options.signal);
-  const channels = await open(ledger, wanted, options, false);
-  const quoted: Quote & { chunks?: Range[] } =
-    await price(ledger, channels, offer, period, options.signal).finally(channels.store.close);
-  delete quoted.chunks;
-  return quoted;
+  const times = toPeriod(options) ?? [0, Date.now()];
+  const { signal } = options;
+  const id = offerId(offer);
+  const stores = await Stores.of(ledger, options);
+  const keeper = new RecordKeeper(await stores.open(id, "read", signal));
+  await keeper.store.close();
+  const settings = { ...options, onNote: console.warn, isReadOnly: true };
+  const buyer = new Buyer(ledger, keeper, id, settings);
+  const stock = await (await buyer.listing()).seller.period({}, signal);
+  await holdOthers(buyer, stores, id);
+  const cost = await buyer.reach({ kind: "quote", times });
+  const span = { earliest: new Date(stock.earliest), latest: new Date(stock.latest) };
+  return {
+    readings: cost.readings,
+    newReadings: cost.newReadings,
+    prunedReadings: cost.prunedReadings,
+    price: BigInt(cost.price),
+    spent: BigInt(cost.spent),
+    minDeposit: BigInt(await fetchDepositMin(ledger, signal)),
+    supply: stock.supply,
+    ...(stock.readings > 0 && span),
+  };
 }
 
 export async function bought(
-  ledger: Ledger, wanted: Offer | string, options: StoreOptions & PeriodOptions,
+  ledger: Ledger, offer: Offer | string, options: StoreOptions & PeriodOptions,
 ): Promise<Bought> {
-  const period = toPeriod(options) ?? [0, Infinity];
-  const channels = await open(ledger, wanted, options, false);
-  const readings = kept(channels, channels.record.stream ?? "", period);
-  const { spent, locked } = channels;
-  return { spent, locked, readings: await readings.finally(channels.store.close) };
+  const period = toPeriod(options);
+  const id = offerId(offer);
+  const stores = await Stores.of(ledger, options);
+  const { store, record, spent, locked } = new RecordKeeper(await stores.open(id, "read"));
+  await store.close();
+  const chunks = stores.chunks([id, ...record.related ?? []]);
+  return { spent, locked, readings: await sortedReadings(record.stream ?? "", chunks, period) };
 }
 
 export async function refund(
-  ledger: Ledger, wanted: Offer | string, options: StoreOptions & TrustOptions,
+  ledger: Ledger, offer: Offer | string, options: StoreOptions & TrustOptions,
 ): Promise<Refund> {
-  const channels = await open(ledger, wanted, options, true);
-  try {
-    const amount = channels.locked;
-    const offer = await fetchOffer(ledger.nodes, wanted, options.signal).catch((error) => {
-      if (!(error instanceof NotFoundError)) throw error;
-    });
-    if (offer) {
-      const buyer = new Buyer(ledger, channels, offer, { ...options, onNote: console.warn });
-      return { amount, isReturned: await buyer.refund() };
-    }
-    const channel = await channels.current();
-    if (channel) await channels.withdraw(channel);
-    await channels.retire();
-    return { amount, isReturned: !channel };
-  } finally {
-    await channels.store.close();
-  }
+  const id = offerId(offer);
+  const stores = await Stores.of(ledger, options);
+  const keeper = new RecordKeeper(await stores.open(id, "write", options.signal));
+  const amount = keeper.locked;
+  const buyer = new Buyer(ledger, keeper, id, { ...options, onNote: console.warn });
+  return { amount, isReturned: await endChannel(buyer).finally(keeper.store.close) };
 }
 
-async function open(
-  ledger: Ledger, offer: Offer | string, options: StoreOptions, writes: boolean,
-): Promise<Channels> {
-  const { directory = DIRECTORY_DEFAULT, signal } = options;
-  const name = { directory, offer: offerId(offer), address: await ledger.poster.address(signal) };
-  const store = await platform.openStore(name, writes, signal);
-  if ((store.record?.version ?? 1) === 1) return new Channels(ledger, store, signal);
-  await store.close();
-  throw new UsageError("a later release has stored this purchase; update the package");
+/** Returns the names of the other stores whose chunks count as bought. */
+async function holdOthers(buyer: Buyer, stores: Stores, id: string): Promise<string[]> {
+  const others = (await stores.list()).filter(({ name }) => !isSameStore(name, id));
+  return (await holdChunks(buyer, stores, others)).map(({ name }) => name);
 }
 
-/** Asks the seller in each case, so that nothing is locked for one that does not run. */
-async function liveStart(
-  { nodes }: Ledger, { record }: Channels, offer: ListedOffer, options: PurchaseOptions,
-): Promise<number> {
-  const { firstChunk = record.position ?? "next", signal } = options;
-  const { end } = await new Seller(offer).period({}, signal);
-  if (firstChunk === "next") return end;
-  if (!Number.isSafeInteger(firstChunk) || firstChunk < 0) {
+/**
+ * The first live chunk, or the period of a whole file. Asks the seller in each case, so that the
+ * call fails for one that does not run.
+ */
+async function findStart(buyer: Buyer, options: PurchaseOptions): Promise<number | Range> {
+  const { firstChunk = buyer.keeper.record.position, signal, onNote = console.warn } = options;
+  const { seller } = await buyer.listing();
+  let stock = await seller.period({}, signal);
+  if (firstChunk === "next") return stock.end;
+  if (firstChunk !== undefined) {
+    if (Number.isSafeInteger(firstChunk) && firstChunk >= 0) return firstChunk;
     throw new UsageError(`invalid firstChunk ${firstChunk}; pass 0 or more, or "next"`);
   }
-  return Math.max(firstChunk, await firstProvable(nodes, offer, signal));
+  if (stock.supply === "loading") onNote("waiting: the seller is still publishing its file");
+  while (stock.supply === "loading") {
+    await sleep(LOADING_PAUSE_MS, signal);
+    stock = await seller.period({}, signal);
+  }
+  return stock.supply === "live" ? stock.end : [0, ENDLESS];
 }
 
-async function price(
-  { nodes }: Ledger, channels: Channels, offer: ListedOffer, [since, until]: Range,
-  signal?: AbortSignal,
-): Promise<Quote & { chunks: Range[] }> {
-  const [seller, first] = [new Seller(offer), await firstProvable(nodes, offer, signal)];
-  const runs = await seller.runs({ since, until, first }, signal);
-  const stated = first > 0 ? await seller.runs({ since, until, first: 0 }, signal) : runs;
-  const chunks = runs.map(({ first, end }): Range => [first, end]);
-  let [newReadings, ticks] = [0, 0n];
-  for (const [first, end] of chunks.flatMap((run) => lacking(channels.record.bought, run))) {
-    const part = await seller.period({ first, end }, signal);
-    [newReadings, ticks] = [newReadings + part.readings, ticks + BigInt(part.ticks)];
-  }
-  const count = (all: Period[]) => all.reduce((sum, { readings }) => sum + readings, 0);
-  const [readings, price] = [count(runs), ticks * BigInt(offer.price)];
-  const prunedReadings = Math.max(count(stated) - readings, 0);
-  return { chunks, readings, newReadings, prunedReadings, spent: channels.spent, price };
+async function* buyLive(buyer: Buyer, from: number, limit: string) {
+  await handleEnding(buyer, yield* buyer.run({ kind: "live", from, limit }));
 }
 
-/** Returns the amount that all channels have paid after the period. */
-function requireAffordable({ readings, price, spent }: Quote, limit: bigint): bigint {
-  if (readings > READINGS_MAX) {
-    throw new UsageError(`the period has more than ${READINGS_MAX} readings; split it`);
+async function handleEnding(buyer: Buyer, ending: Ending): Promise<void> {
+  if (ending.code !== "locked") return requireRegular(ending);
+  await buyer.channels.withdraw();
+  const next = "its rest returns within 25 hours; call again to open another one";
+  throw new RefusedError(ending.code, `${ending.text}; ${next}`);
+}
+
+/** Returns whether the rest of the deposit is back. Fails once for paid chunks that are lost. */
+async function endChannel(buyer: Buyer): Promise<boolean> {
+  const isClosed = await buyer.refund();
+  if (!isClosed) await buyer.channels.withdraw();
+  const { gaps = [] } = buyer.keeper.record;
+  if (gaps.length === 0) return isClosed;
+  await buyer.keeper.save({ gaps: undefined });
+  const lost = gaps.map(([first, end]) => `${first} to ${end - 1}`).join(", ");
+  const cause = `the channel has ended without the keys of the paid chunks ${lost}`;
+  throw new RefusedError("cheated", `${cause}; call again to continue without them`);
+}
+
+async function requireBuyable(cost: PeriodCost, limit: string): Promise<void> {
+  if (cost.prunedReadings > 0) {
+    const cause = `${cost.prunedReadings} readings of the period cannot be bought: this node has ` +
+      "pruned their proofs, and the seller has no valid ones; nothing was locked";
+    const next = `use an archive node, or begin after ${new Date(cost.prunedUntil).toJSON()}`;
+    throw new NotFoundError("not_found", `${cause}; ${next}`);
   }
-  if (price === 0n || spent + price <= limit) return spent + price;
-  const cause = `the period costs ${price}, and ${spent} are spent on this offer`;
-  const next = `raise maxSpend to ${spent + price}, or select a shorter period`;
+  if (await call("periodAffords", { cost, limit })) return;
+  const cause = `the period costs ${cost.price}, and ${cost.spent} are spent on this offer`;
+  const next = `raise maxSpend to ${cost.limit}, or select a shorter period`;
   throw new RefusedError("spending_limit", `${cause}; nothing was locked; ${next}`);
 }
 
-async function requireKept({ store }: Channels, chunks: Range[], wanted: number) {
-  const counts = new Map<number, number>();
-  for await (const { sequence, readings } of store.chunks()) {
-    const isWanted = chunks.some(([first, end]) => sequence >= first && sequence < end);
-    if (isWanted) counts.set(sequence, readings.length);
+async function requireDelivered(
+  keeper: RecordKeeper, cost: PeriodCost, chunks: AsyncIterable<KeptChunk>,
+): Promise<void> {
+  const kept: [number, string, number][] = [];
+  for await (const chunk of chunks) kept.push([chunk.sequence, chunk.batch, chunk.readings.length]);
+  const unbought = await call("chunkSet", { ranges: cost.chunks, without: keeper.view.bought });
+  const missing = await call("periodMissing", { cost, kept });
+  if (missing === 0) return;
+  if (unbought.length > 0) {
+    throw new RefusedError("refused", "the period costs more than its quote; call again");
   }
-  const missing = [...counts.values()].reduce((left, count) => left - count, wanted);
-  if (missing <= 0) return;
   const cause = `${missing} readings of the period are neither kept nor for sale again`;
   throw new NotFoundError("not_found", `${cause}; bought() has the kept ones`);
 }
 
-async function kept({ store }: Channels, stream: string, [since, until]: Range) {
-  const chunks = new Map<number, PaidReading[]>();
-  const selects = (time: number) => time >= since && time < until;
-  for await (const chunk of store.chunks()) {
-    const readings = await toReadings(stream, chunk, selects);
-    if (readings.length > 0) chunks.set(chunk.sequence, readings);
-  }
-  const all = [...chunks.values()].flat();
+async function sortedReadings(stream: string, chunks: AsyncIterable<KeptChunk>, period?: Range) {
+  const parts = [];
+  for await (const chunk of chunks) parts.push(await toReadings(stream, chunk, period));
+  const all = parts.flat();
   return all.sort((one, other) => Number(one.time) - Number(other.time) || one.chunk - other.chunk);
 }
 
-function toAmount(name: string, amount: bigint | number | string | undefined): bigint {
+export function toAmount(name: string, amount: bigint | number | string | undefined): bigint {
   const isExact = typeof amount !== "number" || Number.isSafeInteger(amount);
   const digits = String(amount).trim();
   if (isExact && /^[1-9]\d*$/.test(digits) && BigInt(digits) < 2n ** 64n) return BigInt(digits);

@@ -1,72 +1,95 @@
-// A seller over HTTP: its sample, its prices, and the requests of a session with x402.
+// A seller over HTTP: its sample, its prices, its proofs, and the requests of a session with x402.
 //
 // Invariant: no request to a seller has the reader token of a node.
 
-import { fromHex, toHex, toText } from "../bytes.js";
-import {
-  NotFoundError, RefusedError, UnreachableError, UsageError, isTransient,
-} from "../errors.js";
+import { fromHex, toBytes, toHex, toText } from "../bytes.js";
+import { NotFoundError, RefusedError, UnreachableError, isTransient } from "../errors.js";
 import { type Request, collect, open } from "../http.js";
-import type { ListedOffer } from "./types.js";
-
-/** The first run of chunks that a request selects, with its readings and its price. */
-export interface Period { first: number; end: number; readings: number; ticks: number }
+import { ENDLESS, type ListedOffer, type Period, type Range } from "./types.js";
 
 /** The first request of a session has `challenge`, and each other one has `secret`. */
 export interface Payment { challenge?: string; secret?: string; next: string; frames: string }
 
-/** Most runs of chunks in a period. Each one takes a request. */
-const RUNS_MAX = 256;
+/** The body of an answer 402. `frames` are the last ones of a session. */
+interface Requirements { accepts?: { extra?: { challenge?: string } }[]; frames?: unknown }
+
+/** Longer terms would not fit into the header of a payment. */
+const TERMS_CHARS_MAX = 2_048;
+
+/** The first byte of a JSON object, with which no frame begins. */
+const BRACE = 0x7b;
 
 const NEXT_STEP = "the seller may be stopped; a page with https needs a seller with https";
 
 export class Seller {
   /** In the order of the next tries. */
-  private urls: string[];
+  private urls: string[] = [];
+  /** The terms of the last challenge, which each payment repeats. */
+  private accepted?: object;
 
-  constructor(private readonly offer: ListedOffer) {
+  constructor(public offer: ListedOffer) {
+    this.update(offer);
+  }
+
+  /** Takes the present addresses of the offer. The one that has answered stays the first. */
+  update(offer: ListedOffer): void {
     const named = offer.profile?.url;
-    this.urls = named ? [named] : offer.addresses.map((address) => `http://${address}`);
+    const urls = named ? [named] : offer.addresses.map((address) => `http://${address}`);
+    this.urls = [...new Set([...this.urls.filter((url) => urls.includes(url)), ...urls])];
+    this.offer = offer;
   }
 
   async sample(signal?: AbortSignal): Promise<string> {
     return toHex(await this.request({ path: "sample", signal }));
   }
 
-  async period(query: Request["query"], signal?: AbortSignal): Promise<Period> {
+  /** An earlier seller selects by the times of its messages, and counts as live. */
+  async period(wanted: { times?: Range; chunks?: Range }, signal?: AbortSignal): Promise<Period> {
+    const [since, until] = wanted.times ?? [];
+    const [first, end] = wanted.chunks ?? [];
+    const query = { since, until, first, end, measured: "true" };
     const period = parse<Period>(await this.request({ path: "period", query, signal }));
-    const counts = [period?.first, period?.end, period?.readings, period?.ticks];
-    if (counts.every((count) => Number.isSafeInteger(count) && Number(count) >= 0)) {
-      return period as Period;
+    if (!period || !isValid(period, wanted.chunks)) {
+      throw new RefusedError("refused", "the seller has sent an invalid price; try another offer");
     }
-    throw new RefusedError("refused", "the seller has sent an invalid price; try another offer");
+    const isFile = period.supply === "loading" || period.supply === "finished";
+    return isFile ? period : { ...period, supply: "live" };
   }
 
-  /** Readings out of time order give several runs of chunks, between which nothing is bought. */
-  async runs(wanted: { since: number; until: number; first: number }, signal?: AbortSignal) {
-    const runs: Period[] = [];
-    for (let { first } = wanted; runs.length <= RUNS_MAX;) {
-      const run = await this.period({ ...wanted, first }, signal);
-      if (run.first >= run.end || run.first < first) return runs;
-      runs.push(run);
-      first = run.end;
-    }
-    throw new UsageError(`the period lies in more than ${RUNS_MAX} runs of chunks; split it`);
+  /** The unverified proof of a chunk's batch, or else the next chunk that can have one. */
+  async proof(chunk: number, signal?: AbortSignal): Promise<{ proof?: string; next: number }> {
+    // An earlier seller lacks the route.
+    const answer = await this.request({ path: `proofs/${chunk}`, accepts: 404, signal });
+    const { proof, next } = parse<{ proof?: unknown; next?: unknown }>(answer) ?? {};
+    if (isHex(proof)) return { proof, next: ENDLESS };
+    return { next: isCount(next) && next > chunk ? next : ENDLESS };
   }
 
   async challenge(signal?: AbortSignal): Promise<string> {
     const answer = await this.request({ path: "chunks", accepts: 402, signal });
-    const terms = parse<{ accepts?: { extra?: { challenge?: string } }[] }>(answer);
-    const challenge = terms?.accepts?.[0]?.extra?.challenge;
-    if (typeof challenge === "string" && /^[0-9a-f]{64}$/.test(challenge)) return challenge;
-    throw new UnreachableError(this.urls[0] ?? "", "the answer has no challenge", NEXT_STEP);
+    const terms = parse<Requirements>(answer)?.accepts?.[0];
+    const challenge = terms?.extra?.challenge;
+    const hasChallenge = isHex(challenge) && challenge.length === 64;
+    if (!hasChallenge || JSON.stringify(terms).length > TERMS_CHARS_MAX) {
+      throw new UnreachableError(this.urls[0] ?? "", "the answer has no challenge", NEXT_STEP);
+    }
+    this.accepted = terms;
+    return challenge;
   }
 
-  /** Sends frames, and returns those of the seller. A request is valid once, so none is retried. */
-  async exchange(payload: Payment, hello: string, signal?: AbortSignal): Promise<string> {
-    const headers = { "payment-signature": btoa(JSON.stringify({ x402Version: 2, payload })) };
-    const request = { path: "chunks", headers, body: fromHex(hello), waits: true, signal };
-    return toHex(await this.request(request, this.urls.slice(0, 1)));
+  /**
+   * Sends frames, and returns those of the seller, or nothing if the seller has no such session. A
+   * request is valid once, so none is retried.
+   */
+  async exchange(payload: Payment, hello: string, signal?: AbortSignal) {
+    const json = toBytes(JSON.stringify({ x402Version: 2, accepted: this.accepted, payload }));
+    const headers = { "payment-signature": btoa(String.fromCharCode(...json)) };
+    const body = fromHex(hello);
+    const request = { path: "chunks", headers, body, waits: true, accepts: 402, signal };
+    const answer = await this.request(request, this.urls.slice(0, 1));
+    if (answer[0] !== BRACE) return toHex(answer);
+    const frames = parse<Requirements>(answer)?.frames;
+    return isHex(frames) ? frames : undefined;
   }
 
   private async request(request: Request, urls = this.urls): Promise<Uint8Array> {
@@ -84,6 +107,21 @@ export class Seller {
     }
     throw new UnreachableError(`the seller at ${urls.join(", ")}`, failure, NEXT_STEP);
   }
+}
+
+function isValid(period: Period, among: Range = [0, ENDLESS]): boolean {
+  const { first, end, readings, ticks, earliest, latest } = period;
+  return [first, end, readings, ticks].every(isCount)
+    && [earliest, latest].every((time) => Number.isInteger(time) && time >= 0)
+    && (first >= end || (first >= among[0] && end <= among[1]));
+}
+
+function isCount(value: unknown): value is number {
+  return Number.isSafeInteger(value) && Number(value) >= 0;
+}
+
+function isHex(value: unknown): value is string {
+  return typeof value === "string" && value.length % 2 === 0 && /^[0-9a-f]+$/.test(value);
 }
 
 function parse<T>(bytes: Uint8Array): T | undefined {

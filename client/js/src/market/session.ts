@@ -5,16 +5,16 @@
 
 import { TimeLimit, sleep } from "../backoff.js";
 import { randomBytes, toHex } from "../bytes.js";
-import { ProofError, RefusedError, UnreachableError } from "../errors.js";
-import type { Nodes } from "../nodes.js";
+import { ProofError, UnreachableError } from "../errors.js";
 import { call } from "../wasm.js";
-import { batchProof } from "./batches.js";
+import type { Proofs } from "./proofs.js";
 import type { Seller } from "./seller.js";
-import type { BuyerEvent, BuyerInput, BuyerOutput, Counter, End } from "./types.js";
+import type { BuyerEvent, BuyerInput, BuyerOutput } from "./steps.js";
+import type { Counter } from "./types.js";
 
 export interface SessionOptions {
-  nodes: Nodes;
   seller: Seller;
+  proofs: Proofs;
   /** Handle of the buyer, which the session ends. */
   handle: number;
   save(counter: Counter): Promise<void>;
@@ -33,6 +33,9 @@ const CHECK_MS = 30_000;
 /** Shortest and longest pause after a failed connection. */
 const [PAUSE_MIN_MS, PAUSE_MAX_MS] = [250, 15_000];
 
+/** Pause after which the buyer repeats the lookup of a missing batch. */
+const LOOKUP_PAUSE_MS = 1_100;
+
 /** Time for the last frames of a session. */
 const CLOSE_MS = 2_000;
 
@@ -42,6 +45,7 @@ export class Session {
   private frames = "";
   private closes = false;
   private isStopping = false;
+  private missesBatch = false;
   /** The secret of the next request, while the seller has the session. */
   private secret?: string;
   private pauseMs = 0;
@@ -51,16 +55,16 @@ export class Session {
 
   constructor(private readonly options: SessionOptions) {}
 
-  async *run(): AsyncGenerator<Exclude<BuyerEvent, End>, End> {
+  async *run(): AsyncGenerator<BuyerEvent, void> {
     try {
-      for (let end: End | undefined; ;) {
+      for (let hasEnded = false; ;) {
         this.options.signal?.throwIfAborted();
         const event = this.events.shift();
-        if (event?.kind === "end") end = event;
-        else if (event) yield event;
+        hasEnded ||= event?.kind === "end";
+        if (event) yield event;
         else if (this.write) await this.store(this.write);
         else if (this.closes) await this.close();
-        else if (end) return end;
+        else if (hasEnded) return;
         else await this.advance();
       }
     } finally {
@@ -75,12 +79,14 @@ export class Session {
     else if (!this.isStopping && this.options.isExhausted()) await this.stop();
     else if (performance.now() - this.checked > CHECK_MS) await this.check();
     else if (!this.secret) await this.connect();
+    else if (this.missesBatch && !this.frames) await this.repeatLookups();
     else if (this.frames || this.lookups.size === 0) await this.exchange({ secret: this.secret });
     else await Promise.race(this.lookups);
   }
 
   private async step(input: BuyerInput): Promise<string> {
-    const { nodes, handle, signal } = this.options;
+    const { proofs, handle } = this.options;
+    this.missesBatch ||= input.kind === "batch" && !input.proof && !input.kept;
     const request = { handle, now: Math.floor(performance.now()), input };
     const out = await call("buyerStep", request, ProofError);
     this.events.push(...out.events);
@@ -88,9 +94,9 @@ export class Session {
     this.frames += out.frames;
     this.closes ||= out.closes;
     this.pauseMs = out.redialMs ?? this.pauseMs;
-    for (const body of out.looks) {
-      const found = batchProof(nodes, body, out.epoch, signal)
-        .then((proof): BuyerInput => ({ kind: "batch", body, proof }));
+    for (const look of out.looks) {
+      const found = proofs.find(look, out.epoch)
+        .then((evidence): BuyerInput => ({ kind: "batch", body: look.body, ...evidence }));
       const finish = () => {
         this.lookups.delete(lookup);
         this.found.push(found);
@@ -105,6 +111,12 @@ export class Session {
     this.write = null;
     await this.options.save(counter);
     await this.step({ kind: "synced", ticket });
+  }
+
+  private async repeatLookups(): Promise<void> {
+    this.missesBatch = false;
+    await sleep(LOOKUP_PAUSE_MS, this.options.signal);
+    await this.step({ kind: "frames", frames: "" });
   }
 
   private async stop(): Promise<void> {
@@ -122,6 +134,8 @@ export class Session {
     await sleep(this.pauseMs * (1 - Math.random() / 4), signal);
     const challenge = await seller.challenge(signal).catch((error) => this.report(error));
     if (challenge) return this.exchange({ challenge });
+    // The seller may have ended the offer, as for a new price.
+    await this.check();
     this.pauseMs = Math.min(Math.max(2 * this.pauseMs, PAUSE_MIN_MS), PAUSE_MAX_MS);
   }
 
@@ -132,10 +146,7 @@ export class Session {
     const hello = challenge ? await this.step({ kind: "up", challenge, next }) : "";
     const payment = { ...proof, next, frames: this.frames };
     [this.secret, this.frames] = [secret, ""];
-    const frames = await seller.exchange(payment, hello, signal).catch((error) => {
-      // The seller has ended the session.
-      if (!(error instanceof RefusedError && error.status === 402)) this.report(error);
-    });
+    const frames = await seller.exchange(payment, hello, signal).catch((why) => this.report(why));
     await (frames === undefined ? this.disconnect() : this.step({ kind: "frames", frames }));
   }
 

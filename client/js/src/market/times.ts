@@ -24,7 +24,7 @@ export function toPeriod({ since, until }: PeriodOptions): Range | undefined {
   throw new UsageError("the period is empty; set until after since");
 }
 
-function toTime(name: string, time: Date | number | string, now: number): number {
+export function toTime(name: string, time: Date | number | string, now: number): number {
   const ms = Math.floor(time instanceof Date ? time.getTime() : parse(String(time).trim(), now));
   if (Number.isSafeInteger(ms)) return Math.max(ms, 0);
   const forms = `a Date, "2026-12-15", "2026-12-15T14:00Z" or "7d"`;

@@ -1,4 +1,4 @@
-// Data of purchases: the answers of nodes, the stored records, and the steps of a buyer.
+// Data of purchases: the answers of nodes and sellers, and the stored records.
 
 /** An offer in the answer of a node. Amounts are decimal text. */
 export interface ListedOffer {
@@ -21,14 +21,31 @@ export interface ListedOffer {
   activity?: { committed: number; price_per_day: number | null };
 }
 
-/** Sequences of chunks. The end is exclusive. */
+export type OfferTerms =
+  Pick<ListedOffer, "id" | "seller" | "source" | "stream" | "unit" | "price">;
+
+/** Whether further readings come: without an end, from a file that still loads, or none. */
+export type Supply = "live" | "loading" | "finished";
+
+/** The first run of chunks that a request selects, with its readings, price and times. */
+export interface Period {
+  first: number; end: number; readings: number; ticks: number; earliest: number; latest: number;
+  supply: Supply;
+}
+
+/** The end of a range that has none. */
+export const ENDLESS = Number.MAX_SAFE_INTEGER;
+
+/** Sequences of chunks, or times. The end is exclusive. */
 export type Range = [first: number, end: number];
+
+export interface PaidChunk { index: number; ticks: number; sequence: number; batch: string }
 
 /** The payments of a channel, with the paid chunks whose keys are missing. */
 export interface Counter {
   paid: number;
   next: number;
-  unkeyed: { index: number; ticks: number; sequence: number; batch: string }[];
+  unkeyed: PaidChunk[];
   /** The highest payment that was taken back for a restored seller, which can still claim it. */
   released?: number;
 }
@@ -39,11 +56,17 @@ export interface Terms { secret: string; deposit: string; price: string }
 export interface Channel extends Terms {
   id: string;
   counter: Counter;
+  /** The highest claim that the ledger has shown. */
+  claimed?: number;
+  /** The months of the payments, encoded. */
+  tally?: string;
   /** The signed body, until the ledger shows the channel. */
   opening?: { sequence: number; bytes: string; expires: number };
 }
 
-/** All that one account has paid for one offer. */
+export interface BudgetMonth { end: number; spentBefore: string }
+
+/** All that one account has paid for one offer. An early record ends with `channel`. */
 export interface PurchaseRecord {
   version: 1;
   stream?: string;
@@ -54,7 +77,25 @@ export interface PurchaseRecord {
   /** The next chunk of a purchase without a period. */
   position?: number;
   channel?: Channel;
+  genesis?: string;
+  terms?: OfferTerms;
+  /** Chunks that are given up, and not reported yet. */
+  gaps?: Range[];
+  /** Names of the other stores whose chunks count as bought. */
+  related?: string[];
+  /** The bill of the earlier channels, as encoded lines. */
+  bill?: string[];
+  /** The part of `spent` that `bill` covers. An earlier release has paid the rest. */
+  billed?: string;
+  /** Name of the store of the subscription that buys this offer. */
+  owner?: string;
+  /** The first chunk that the program of that subscription has not taken. */
+  yielded?: number;
+  /** Only in the store of a subscription itself, which has no payments. */
+  subscription?: { since: number; month: BudgetMonth };
 }
+
+export interface StoredRecord { name: string; record: PurchaseRecord }
 
 export interface KeptChunk {
   sequence: number;
@@ -74,27 +115,4 @@ export interface PurchaseStore {
   /** Yields the kept chunks, of which some can repeat. */
   chunks(): AsyncGenerator<KeptChunk, void>;
   close(): Promise<void>;
-}
-
-export type BuyerInput =
-  | { kind: "up"; challenge: string; next: string }
-  | { kind: "frames"; frames: string }
-  | { kind: "batch"; body: string; proof?: string }
-  | { kind: "synced"; ticket: number }
-  | { kind: "down" | "settled" | "stop" };
-
-export interface End { kind: "end"; code: string; text: string }
-
-export type BuyerEvent = { kind: "chunk"; chunk: KeptChunk } | { kind: "note"; text: string } | End;
-
-export interface BuyerOutput {
-  write: { ticket: number; counter: Counter } | null;
-  hello: string;
-  frames: string;
-  /** Bodies whose proofs the buyer needs, for the committee of `epoch`. */
-  looks: string[];
-  epoch: number;
-  events: BuyerEvent[];
-  closes: boolean;
-  redialMs: number | null;
 }

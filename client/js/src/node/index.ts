@@ -2,13 +2,14 @@
 
 import { type Platform, platform } from "../platform.js";
 import { hasKey, openKey } from "./key-file.js";
-import { openStore } from "./purchase-files.js";
+import { listStores, openStore } from "./purchase-files.js";
 
 Object.assign(platform, {
   variable: (name) => process.env[name] || undefined,
   hasKey,
   openKey,
   openStore,
+  listStores,
 } satisfies Omit<Platform, "readWasm">);
 
 export * from "../index.js";

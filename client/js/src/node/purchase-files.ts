@@ -3,12 +3,14 @@
 // Invariant: a record is replaced whole or not at all. A torn line loses only its own chunk, whose
 // payment the record still shows as open.
 
-import { type FileHandle, mkdir, open, readFile, rename } from "node:fs/promises";
+import { type FileHandle, mkdir, open, readFile, readdir, rename } from "node:fs/promises";
 import { join } from "node:path";
 
 import { TimeLimit } from "../backoff.js";
 import { RefusedError, WeftError, describe, hasCode } from "../errors.js";
-import type { KeptChunk, PurchaseRecord, PurchaseStore, StoreName } from "../market/types.js";
+import type {
+  KeptChunk, PurchaseRecord, PurchaseStore, StoreName, StoredRecord,
+} from "../market/types.js";
 import { openLocked, syncFolder } from "./counter-file.js";
 
 /** Time in which an ended purchase releases its files. */
@@ -20,8 +22,7 @@ export async function openStore(
   const stem = join(directory, `web-${offer.slice(0, 32)}-${address.slice(-16)}`);
   const fail = (cause: unknown): never => {
     if (cause instanceof WeftError || signal?.aborted) throw cause;
-    const next = "check the directory and its free space, or restore it from a backup";
-    throw new WeftError("failed", `cannot use ${stem}.*: ${describe(cause)}; ${next}`, { cause });
+    throw unusable(`${stem}.*`, cause);
   };
   const lock = writes ? await takeLock(directory, `${stem}.lock`, signal).catch(fail) : undefined;
   const record = await readRecord(`${stem}.json`).catch(async (error) => {
@@ -43,6 +44,27 @@ export async function openStore(
     chunks: () => readChunks(`${stem}.chunks`),
     close: async () => void await Promise.all([lines?.close(), lock?.close()]),
   };
+}
+
+export async function listStores(directory: string, address: string): Promise<StoredRecord[]> {
+  const files = await readdir(directory).catch((error) => {
+    if (!hasCode(error, "ENOENT")) throw unusable(directory, error);
+    return [];
+  });
+  const all = [];
+  for (const file of files.sort()) {
+    const [, name, account] = /^web-([0-9a-f]{32})-(\w+)\.json$/.exec(file) ?? [];
+    if (!name || account !== address.slice(-16)) continue;
+    const path = join(directory, file);
+    const record = await readRecord(path).catch((error) => Promise.reject(unusable(path, error)));
+    if (record) all.push({ name, record });
+  }
+  return all;
+}
+
+function unusable(path: string, cause: unknown): WeftError {
+  const next = "check the directory and its free space, or restore it from a backup";
+  return new WeftError("failed", `cannot use ${path}: ${describe(cause)}; ${next}`, { cause });
 }
 
 async function takeLock(directory: string, path: string, signal?: AbortSignal) {

@@ -9,5 +9,5 @@ platform.readWasm = async () => {
   return answer.arrayBuffer();
 };
 
-export { Client, Key, toCsv } from "../index.js";
+export { Client, Key, billToCsv, toCsv } from "../index.js";
 export { storedOffers } from "../market/database.js";

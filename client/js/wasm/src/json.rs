@@ -31,7 +31,11 @@ impl<'a> Argument<'a> {
 
     /// Whether the field is present, and is not `false`.
     pub(crate) fn has(self, name: &'a str) -> bool {
-        !matches!(self.field(name).value, Value::Null | Value::Bool(false))
+        self.field(name).is_set()
+    }
+
+    pub(crate) const fn is_set(self) -> bool {
+        !matches!(self.value, Value::Null | Value::Bool(false))
     }
 
     pub(crate) fn items(self) -> Answer<impl Iterator<Item = Self>> {

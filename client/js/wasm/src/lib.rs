@@ -7,8 +7,8 @@
 //! ```
 //! Bytes are hexadecimal text. `client/js/src/wasm.ts` has the types of requests and results.
 //!
-//! Invariant: a result depends on its request alone, and for a buyer on its earlier steps. Keys,
-//! times and random numbers are arguments.
+//! Invariant: a result depends on its request alone, and for a state machine on its earlier
+//! steps. Keys, times and random numbers are arguments.
 
 mod attach;
 mod delivery;

@@ -1,18 +1,26 @@
 //! Sealed batches, from their proofs.
 //!
-//! Invariant: a returned batch is certified, took effect, and has the offer's stream and source.
+//! Invariants:
+//! - A returned batch is certified, took effect, and has the offer's stream and source.
+//! - The proof of a seller counts only under the trusted committee or one of its verified
+//!   successors, and only for a commit below the history of the buyer's node.
 
+use serde_json::Value;
 use weft_core::{
     codec::Decode as _,
     digest::BodyId,
-    epoch::{InclusionProof, Trust},
+    epoch::{Handover, InclusionProof, Trust},
     keys::DeviceVerifier,
     market::{batch::SealedBatch, objects::Listing},
     outcome::Outcome,
-    tx::ContentType,
 };
 
-use crate::{Answer, json::Argument, proof::read_trust};
+use super::listing;
+use crate::{
+    Answer,
+    json::{Argument, hex, object},
+    proof::read_trust,
+};
 
 /// Reads the trusted committee of a request, which must belong to its `genesis`.
 pub(super) fn trust(request: Argument<'_>) -> Answer<Trust> {
@@ -23,14 +31,17 @@ pub(super) fn trust(request: Argument<'_>) -> Answer<Trust> {
     Ok(trust)
 }
 
-/// Returns the batch in `body`, or `None` without a proof. `trust` follows the proof's handovers.
+/// Returns the batch in `body`: from the `proof` of a node, whose handovers `trust` follows, or the
+/// `kept` one of [`verify_kept`].
 pub(super) fn proven(
     body: BodyId,
-    proof: Argument<'_>,
-    Listing { offer, .. }: &Listing,
+    evidence: Argument<'_>,
+    listing: &Listing,
     trust: &mut Trust,
 ) -> Answer<Option<SealedBatch>> {
-    let Some(proof) = proof.optional() else { return Ok(None) };
+    let Some(proof) = evidence.field("proof").optional() else {
+        return evidence.field("kept").optional().map(Argument::decode).transpose();
+    };
     let inclusion: InclusionProof = proof.decode()?;
     let (proven, _) = inclusion.verify(trust, &DeviceVerifier)?;
     let linked = &inclusion.linked;
@@ -43,14 +54,52 @@ pub(super) fn proven(
     if let Some(handover) = last.filter(|it| it.config.number > trust.config.number) {
         trust.assume(handover);
     }
-    let body = &linked.proof.body;
-    let data = body.payload.reading().filter(|data| {
-        let is_offered = body.issuer == offer.source && data.stream == offer.stream;
-        is_offered
-            && proven.outcome == Outcome::Applied
-            && data.content_type == ContentType::SEALED_BATCH
-    });
-    Ok(data.and_then(|data| SealedBatch::from_bytes(&data.bytes).ok()))
+    Ok(offered(&inclusion, proven.outcome, listing))
+}
+
+/// Returns whether `body` has a batch of the offer.
+pub(super) fn is_proven(request: Argument<'_>) -> Answer {
+    let (listing, _) = listing(request.field("offer"))?;
+    let body = request.field("body").decode()?;
+    Ok(proven(body, request, &listing, &mut trust(request)?)?.is_some().into())
+}
+
+/// Returns the body and the batch that a seller's proof shows for `chunk`, or null.
+pub(super) fn verify_kept(request: Argument<'_>) -> Answer {
+    let Ok(proof) = request.field("proof").decode::<InclusionProof>() else {
+        return Ok(Value::Null);
+    };
+    let mut trust = trust(request)?;
+    let mut newest = trust.clone();
+    // Also beyond the epoch of the proof, because a recovery ends the power of a committee.
+    for handover in request.field("handovers").items()? {
+        let handover: Handover = handover.decode()?;
+        newest.advance(&handover, &DeviceVerifier)?;
+        if newest.config.number <= proof.linked.proof.certificate.epoch() {
+            trust.clone_from(&newest);
+        }
+    }
+    let Ok((proven, _)) = proof.verify(&trust, &DeviceVerifier) else { return Ok(Value::Null) };
+    // Within its history, only the node decides whether a batch exists.
+    if proven.commit.0 >= request.field("lowest").number()? {
+        return Ok(Value::Null);
+    }
+    let (listing, _) = listing(request.field("offer"))?;
+    let chunk = request.field("chunk").number()?;
+    let batch = offered(&proof, proven.outcome, &listing).filter(|batch| batch.chunk == chunk);
+    Ok(batch.map(|batch| object(vec![("body", hex(&proven.body)), ("kept", hex(&batch))])).into())
+}
+
+fn offered(proof: &InclusionProof, outcome: Outcome, listing: &Listing) -> Option<SealedBatch> {
+    let body = &proof.linked.proof.body;
+    let data = body.payload.reading()?;
+    let is_offered = body.issuer == listing.offer.source && data.stream == listing.offer.stream;
+    if is_offered && outcome == Outcome::Applied { data.sealed_batch() } else { None }
+}
+
+/// The request for the batch in `body`, which the seller has named for `chunk`.
+pub(super) fn lookup_view(body: BodyId, chunk: Option<u64>) -> Value {
+    object(vec![("body", hex(&body)), ("chunk", chunk.into())])
 }
 
 /// Returns the sequence of the chunk that a batch seals, or null for other content.

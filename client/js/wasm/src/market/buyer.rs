@@ -10,24 +10,29 @@ use weft_core::{
     market::{
         batch::SealLevel,
         objects::{Channel, Listing},
-        terms::GRACE_MAX,
     },
     time::Time,
     tx::NetworkId,
 };
 use weft_market::{
-    PaidChunk,
     buyer::{
         Buyer, Counter, EndReason, Event, Exposure, Input, Out, PurchaseOptions, Settings, Ticket,
     },
-    frame::{Code, Refusal, ToSeller},
+    frame::{Code, Refusal, ToBuyer, ToSeller},
     hello::{http_exporter, request_commitment},
 };
 
-use super::{batch, channel, chunk_view, listing, split};
+use super::{
+    batch, channel, chunk_view,
+    handles::Handles,
+    listing,
+    purchase::with_machine,
+    record::{counter, counter_view, range_view},
+    split, variant,
+};
 use crate::{
     Answer,
-    json::{Argument, hex, object},
+    json::{Argument, object},
     key::{self, parse_address},
 };
 
@@ -35,12 +40,12 @@ struct Session {
     buyer: Buyer,
     listing: Listing,
     trust: Trust,
-    /// Whether the session buys nothing, and asks for the close of its channel.
-    refunds: bool,
+    /// Handle of the purchase machine. Without one, the session asks for the close of its channel.
+    machine: Option<u64>,
 }
 
 thread_local! {
-    static SESSIONS: RefCell<Vec<Option<Session>>> = const { RefCell::new(Vec::new()) };
+    static SESSIONS: RefCell<Handles<Session>> = const { RefCell::new(Handles::new()) };
 }
 
 /// Creates a buyer, and returns its handle.
@@ -64,38 +69,28 @@ pub(crate) fn start(request: Argument<'_>) -> Answer {
     let payer = parse_address(signer.field("address").text()?)?;
     let channel = Channel { id, payer, terms, claimed: 0 };
     let network = signer.field("network").array()?;
-    let mut counter = counter(stored.field("counter"))?;
-    let refunds = request.field("refunds").optional();
-    if refunds.is_some() {
+    let (mut counter, mut released) = counter(request.field("counter"))?;
+    let machine = request.field("machine").optional().map(Argument::number).transpose()?;
+    if machine.is_none() {
         // The seller then sends no chunk.
         counter = Counter { paid: counter.paid, ..Counter::starting_at(u64::MAX) };
+        released = 0;
     }
     let settings = Settings { network: NetworkId(network), channel, wanted };
     let mut buyer = Buyer::new(settings, chain, Arc::new(key::open(signer)?.0), counter);
-    if let Some(released) = stored.field("counter").field("released").optional()
-        && refunds.is_none()
-    {
-        buyer.restore_released(released.number()?.try_into()?);
-    }
+    buyer.restore_released(released);
     if is_net {
         buyer.count_net_readings();
     }
     if let Some(end) = request.field("end").optional() {
         buyer.stop_before(end.number()?);
     }
-    let session =
-        Session { buyer, listing, trust: batch::trust(request)?, refunds: refunds.is_some() };
-    SESSIONS.with_borrow_mut(|sessions| {
-        while sessions.pop_if(|last| last.is_none()).is_some() {}
-        sessions.push(Some(session));
-        Ok((sessions.len() - 1).into())
-    })
+    let session = Session { buyer, listing, trust: batch::trust(request)?, machine };
+    Ok(SESSIONS.with_borrow_mut(|sessions| sessions.insert(session)))
 }
 
 pub(crate) fn end(handle: Argument<'_>) -> Answer {
-    let handle = usize::try_from(handle.number()?)?;
-    SESSIONS.with_borrow_mut(|sessions| sessions.get_mut(handle).map(Option::take));
-    Ok(Value::Null)
+    SESSIONS.with_borrow_mut(|sessions| sessions.remove(handle))
 }
 
 /// Returns the commitment to the secret of a request.
@@ -105,19 +100,33 @@ pub(crate) fn commitment(secret: Argument<'_>) -> Answer {
 
 /// Passes one input to a buyer, and returns its outputs.
 pub(crate) fn step(request: Argument<'_>) -> Answer {
-    let handle = usize::try_from(request.field("handle").number()?)?;
     let now = request.field("now").time()?;
     SESSIONS.with_borrow_mut(|sessions| {
-        let session = sessions.get_mut(handle).and_then(Option::as_mut).ok_or("unknown buyer")?;
-        let mut out = Out::default();
-        for input in session.inputs(request.field("input"))? {
-            session.buyer.handle(now, input, &mut out);
-        }
-        Ok(session.view(out))
+        sessions.find(request.field("handle").number()?)?.handle(now, request.field("input"))
     })
 }
 
 impl Session {
+    fn handle(&mut self, now: Time, input: Argument<'_>) -> Answer {
+        let mut out = Out::default();
+        let mut resent_above = None;
+        for input in self.inputs(input)? {
+            let counter = self.buyer.counter();
+            match (&input, self.machine) {
+                (Input::Stop, Some(machine)) => with_machine(machine, |it| it.stop())?,
+                (Input::Frame(ToBuyer::Welcome(welcome)), _) if welcome.paid < counter.paid => {
+                    resent_above = Some(welcome.paid.max(counter.keyed()));
+                }
+                _ => {}
+            }
+            self.buyer.handle(now, input, &mut out);
+        }
+        if let Some(machine) = self.machine {
+            with_machine(machine, |it| out.events.iter().for_each(|event| it.handle_event(event)))?;
+        }
+        Ok(self.view(out, resent_above))
+    }
+
     fn inputs(&mut self, input: Argument<'_>) -> Answer<Vec<Input>> {
         let one = match input.field("kind").text()? {
             "up" => {
@@ -133,8 +142,7 @@ impl Session {
             },
             "batch" => {
                 let body = input.field("body").decode()?;
-                let found =
-                    batch::proven(body, input.field("proof"), &self.listing, &mut self.trust)?;
+                let found = batch::proven(body, input, &self.listing, &mut self.trust)?;
                 Input::Batch { body, found: found.map(Box::new) }
             }
             "synced" => Input::Synced { ticket: Ticket(input.field("ticket").number()?) },
@@ -146,8 +154,16 @@ impl Session {
         Ok(vec![one])
     }
 
-    fn view(&self, Out { write, mut frames, looks, events, close, redial }: Out) -> Value {
-        if self.refunds && events.iter().any(|event| matches!(event, Event::Began { .. })) {
+    /// The seller lacks the stored payments above the index `resent_above`.
+    fn view(&self, out: Out, resent_above: Option<u32>) -> Value {
+        let Out { mut write, mut frames, looks, events, close, redial } = out;
+        let mut resent = resent_above.map(|above| variant("resent", vec![("above", above.into())]));
+        let refunds = self.machine.is_none();
+        if refunds {
+            write = None;
+            resent = None;
+        }
+        if refunds && events.iter().any(|event| matches!(event, Event::Began { .. })) {
             frames.push(ToSeller::Error(Refusal::REFUND));
         }
         let bytes = |is_hello: bool| {
@@ -155,16 +171,17 @@ impl Session {
                 frames.iter().filter(|frame| matches!(frame, ToSeller::Hello(_)) == is_hello);
             HEXLOWER.encode(&Vec::from_iter(selected.flat_map(ToSeller::to_bytes))).into()
         };
-        let write = write.filter(|_| !self.refunds).map(|(Ticket(ticket), counter)| {
+        let write = write.map(|(Ticket(ticket), counter)| {
             let counter = counter_view(&counter, self.buyer.released());
             object(vec![("ticket", ticket.into()), ("counter", counter)])
         });
+        let lookup = |body| batch::lookup_view(body, self.buyer.sequence_of(body));
         object(vec![
             ("write", write.into()),
             ("hello", bytes(true)),
             ("frames", bytes(false)),
-            ("looks", looks.iter().map(hex).collect()),
-            ("events", events.iter().filter_map(event_view).collect()),
+            ("looks", looks.into_iter().map(lookup).collect()),
+            ("events", resent.into_iter().chain(events.iter().filter_map(event_view)).collect()),
             ("closes", close.is_some().into()),
             ("redialMs", redial.map(|pause| pause.as_millis()).into()),
             ("epoch", self.trust.config.number.into()),
@@ -172,60 +189,27 @@ impl Session {
     }
 }
 
-fn counter(stored: Argument<'_>) -> Answer<Counter> {
-    let small = |argument: Argument<'_>| Ok::<u32, crate::Refusal>(argument.number()?.try_into()?);
-    let unkeyed = stored.field("unkeyed").items()?.map(|chunk| {
-        let index = small(chunk.field("index"))?;
-        let ticks = small(chunk.field("ticks"))?;
-        let sequence = chunk.field("sequence").number()?;
-        let batch = chunk.field("batch").decode()?;
-        Ok(PaidChunk { index, sequence, batch, ticks })
-    });
-    let paid = small(stored.field("paid"))?;
-    let next = stored.field("next").number()?;
-    Ok(Counter { paid, next, unkeyed: unkeyed.collect::<Answer<_>>()? })
-}
-
-fn counter_view(Counter { paid, next, unkeyed }: &Counter, released: u32) -> Value {
-    let view = |&PaidChunk { index, sequence, batch, ticks }: &PaidChunk| {
-        let index = ("index", index.into());
-        let ticks = ("ticks", ticks.into());
-        object(vec![index, ticks, ("sequence", sequence.into()), ("batch", hex(&batch))])
-    };
-    let unkeyed = unkeyed.iter().map(view).collect();
-    let paid = ("paid", (*paid).into());
-    let next = ("next", (*next).into());
-    object(vec![paid, next, ("unkeyed", unkeyed), ("released", released.into())])
-}
-
 fn event_view(event: &Event) -> Option<Value> {
-    let note = |text: String| vec![("kind", "note".into()), ("text", text.into())];
-    Some(object(match event {
+    Some(match event {
         Event::Began { .. } | Event::Paid { .. } => return None,
         Event::Readings { sequence, batch, chunk, .. } => {
-            vec![("kind", "chunk".into()), ("chunk", chunk_view(*sequence, *batch, chunk))]
+            variant("chunk", vec![("chunk", chunk_view(*sequence, *batch, chunk))])
         }
-        Event::Gap { from, to } => note(format!("the seller lacks chunks {from} to {}", to - 1)),
-        Event::Waiting(refusal) => note(format!("waiting: {refusal}")),
-        Event::Ended(reason) => {
-            let text = ("text", reason.to_string().into());
-            vec![("kind", "end".into()), ("code", end_code(reason).into()), text]
+        Event::Gap { from, to } => variant("gap", vec![("chunks", range_view(&(*from..*to)))]),
+        Event::Waiting(refusal) => {
+            variant("note", vec![("text", format!("waiting: {refusal}").into())])
         }
-    }))
+        Event::Ended(reason) => variant("end", vec![("code", end_code(reason).into())]),
+    })
 }
 
-const fn end_code(reason: &EndReason) -> &'static str {
+pub(super) const fn end_code(reason: &EndReason) -> &'static str {
     match reason {
         EndReason::Stopped => "stopped",
-        EndReason::SpendCap { .. } => "spending_limit",
-        EndReason::DepositUsed | EndReason::ChainUsed => "channel_used",
-        EndReason::Settled | EndReason::Refused(Refusal { code: Code::Closed, .. }) => "closed",
-        // A small value is a grace, which no extension changes.
-        EndReason::Refused(Refusal { code: Code::Expiring, expected, .. })
-            if *expected == 0 || *expected > GRACE_MAX.as_millis() =>
-        {
-            "expiring"
+        EndReason::SpendCap { .. } | EndReason::DepositUsed | EndReason::ChainUsed => {
+            "spending_limit"
         }
+        EndReason::Settled | EndReason::Refused(Refusal { code: Code::Closed, .. }) => "closed",
         EndReason::TooDear { .. } => "too_dear",
         EndReason::NotAsSealed { .. } => "not_as_sealed",
         EndReason::Cheated { .. } | EndReason::Silent { .. } => "cheated",

@@ -34,13 +34,19 @@ pub(super) fn terms(
     let salt = Salt::decode(&mut Reader::new(rest))?;
     let deposit = channel.field("deposit").amount()?;
     let price = channel.field("price").amount()?;
-    let length = deposit.0.checked_div(price.0).unwrap_or(0).min(CHAIN_MAX.into()).try_into()?;
+    let length = chain_length(deposit, price);
     let chain = PayChain::new(salt, *secret, length).ok_or("the deposit pays for no unit")?;
     let offer = listing.id;
     let payee = listing.seller;
     let root = chain.root();
     let grace = GRACE;
     Ok((ChannelOpen { offer, payee, salt, deposit, price, length, root, expiry, grace }, chain))
+}
+
+/// The number of ticks that a channel can pay.
+pub(super) fn chain_length(deposit: Amount, price: Amount) -> u32 {
+    let ticks = deposit.0.checked_div(price.0).unwrap_or(0);
+    u32::try_from(ticks).unwrap_or(CHAIN_MAX).min(CHAIN_MAX)
 }
 
 pub(crate) fn draft_open(request: Argument<'_>) -> Answer {

@@ -1,8 +1,13 @@
-//! Purchases: the buyer of `weft-market`, with the offers, frames and chunks of its requests.
+//! Purchases: the state machines of `weft-market`, with the offers and chunks of their requests.
 
 mod batch;
+mod bill;
 mod buyer;
 mod channel;
+mod handles;
+mod planner;
+mod purchase;
+mod record;
 mod sample;
 
 use data_encoding::HEXLOWER;
@@ -30,14 +35,33 @@ use crate::{
 
 pub(crate) fn handle_request(name: &str, argument: Argument<'_>) -> Answer {
     match name {
+        "billApply" => bill::apply(argument),
+        "billDelay" => bill::delay(argument),
+        "billLine" => bill::describe(argument),
+        "billOpen" => bill::open(argument),
+        "billSum" => bill::sum(argument),
         "buyerEnd" => buyer::end(argument),
         "buyerStart" => buyer::start(argument),
         "buyerStep" => buyer::step(argument),
         "cells" => cells(argument),
         "channelChange" => channel::draft_change(argument),
         "channelOpen" => channel::draft_open(argument),
+        "channelSettle" => record::settle(argument),
+        "channelSkip" => record::skip(argument),
+        "chunkKeptProof" => batch::verify_kept(argument),
         "chunkOf" => batch::sequence(argument),
+        "chunkProven" => batch::is_proven(argument),
+        "chunkSet" => record::join(argument),
         "commitment" => buyer::commitment(argument),
+        "periodAffords" => purchase::affords(argument),
+        "periodMissing" => purchase::missing(argument),
+        "plannerEnd" => planner::end(argument),
+        "plannerStart" => planner::start(argument),
+        "plannerStep" => planner::step(argument),
+        "plannerStore" => planner::store_name(argument),
+        "purchaseEnd" => purchase::end(argument),
+        "purchaseStart" => purchase::start(argument),
+        "purchaseStep" => purchase::step(argument),
         "sample" => sample::verify(argument),
         "sampleBatches" => sample::batches(argument),
         name => Err(crate::unknown(name)),
@@ -57,17 +81,37 @@ impl Argument<'_> {
         Ok(self.bytes()?.as_slice().try_into()?)
     }
 
+    fn tuple<const N: usize>(self) -> Answer<[Self; N]> {
+        let items = Vec::from_iter(self.items()?);
+        Ok(items.as_slice().try_into()?)
+    }
+
     /// An amount is decimal text.
     fn amount(self) -> Answer<Amount> {
         Ok(Amount(self.text()?.parse()?))
     }
 }
 
+fn amount_view(amount: Amount) -> Value {
+    amount.0.to_string().into()
+}
+
+/// An object with the field `kind`.
+fn variant(kind: &str, mut fields: Vec<(&str, Value)>) -> Value {
+    fields.push(("kind", kind.into()));
+    object(fields)
+}
+
+/// On the ledger, a net reading is a reading.
+fn ledger_unit(name: &str) -> Option<Unit> {
+    if name == OfferDetails::NET_UNIT { Some(Unit::Reading) } else { Unit::from_name(name) }
+}
+
 /// Reads the parts of a node's offer that a buyer checks. The flag tells whether it is net.
 fn listing(offer: Argument<'_>) -> Answer<(Listing, bool)> {
     let name = offer.field("unit").text()?;
     let is_net = name == OfferDetails::NET_UNIT;
-    let unit = Unit::from_name(name).or(is_net.then_some(Unit::Reading));
+    let unit = ledger_unit(name);
     let terms = Offer {
         stream: StreamName::parse(offer.field("stream").text()?)?,
         source: parse_address(offer.field("source").text()?)?,

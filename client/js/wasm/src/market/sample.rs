@@ -2,23 +2,17 @@
 
 use serde_json::Value;
 use weft_core::{digest::BodyId, market::batch::SealLevel};
-use weft_market::{
-    buyer::{TermsRequest, TermsResponse},
-    frame::ToBuyer,
-};
+use weft_market::{buyer::TermsRequest, frame::ToBuyer};
 
 use super::{batch, chunk_view, listing, split};
-use crate::{
-    Answer,
-    json::{Argument, hex},
-};
+use crate::{Answer, json::Argument};
 
 const MALFORMED: &str = "the seller has sent a malformed frame";
 
 /// Returns the bodies whose proofs [`verify`] needs.
 pub(crate) fn batches(request: Argument<'_>) -> Answer {
     let (_, bodies) = read(request)?;
-    Ok(bodies.iter().map(hex).collect())
+    Ok(bodies.into_iter().map(|(body, chunk)| batch::lookup_view(body, Some(chunk))).collect())
 }
 
 /// Returns the chunks of a sample that have one of `proofs`, which have the order of [`batches`].
@@ -27,7 +21,7 @@ pub(crate) fn verify(request: Argument<'_>) -> Answer {
     let mut chunks = Vec::new();
     let (listing, _) = listing(request.field("offer"))?;
     let trust = batch::trust(request)?;
-    for (body, proof) in bodies.into_iter().zip(request.field("proofs").items()?) {
+    for ((body, _), proof) in bodies.into_iter().zip(request.field("proofs").items()?) {
         let Some(batch) = batch::proven(body, proof, &listing, &mut trust.clone())? else {
             continue;
         };
@@ -37,14 +31,15 @@ pub(crate) fn verify(request: Argument<'_>) -> Answer {
     Ok(Value::Array(chunks))
 }
 
-fn read(request: Argument<'_>) -> Answer<(TermsRequest, Vec<BodyId>)> {
+fn read(request: Argument<'_>) -> Answer<(TermsRequest, Vec<(BodyId, u64)>)> {
     let frames: Vec<ToBuyer> = split(request.field("frames").bytes()?).ok_or(MALFORMED)?;
     let mut terms = TermsRequest::new(listing(request.field("offer"))?.0, SealLevel::Gateway);
     let mut bodies = Vec::new();
     for frame in frames {
-        if let TermsResponse::Look(body) = terms.handle_frame(frame)? {
-            bodies.push(body);
+        if let ToBuyer::Sample(sample) = &frame {
+            bodies.push((sample.batch, sample.sequence));
         }
+        terms.handle_frame(frame)?;
     }
     Ok((terms, bodies))
 }

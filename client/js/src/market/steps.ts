@@ -1,0 +1,122 @@
+// Inputs and outputs of the state machines in the WebAssembly. Amounts are decimal text.
+//
+// market/src/purchase/steps.rs and market/src/subscription/planner.rs explain each of them.
+
+import type {
+  BudgetMonth, Counter, KeptChunk, OfferTerms, PaidChunk, Period, PurchaseRecord, Range,
+} from "./types.js";
+
+export type Goal =
+  | { kind: "hold"; chunks: Range[]; newest: KeptChunk }
+  | { kind: "quote"; times: Range }
+  | { kind: "live"; limit: string; from?: number }
+  | { kind: "period"; limit: string; chunks: Range[] }
+  | { kind: "refund" };
+
+/** The result of each goal. A refund lists the channels that stay open. */
+export interface Results {
+  hold: Range[]; quote: PeriodCost; live: Ending; period: Ending; refund: string[];
+}
+
+export interface Ending { code: string; text: string }
+
+export interface PeriodCost {
+  chunks: Range[];
+  readings: number;
+  newReadings: number;
+  prunedReadings: number;
+  prunedUntil: number;
+  price: string;
+  spent: string;
+  /** The lowest limit that buys the period. */
+  limit: string;
+}
+
+export interface SessionPlan { counter: Counter; spendMax: string; end?: number | null }
+
+/** A step that yields no chunks. */
+export type Task =
+  | { kind: "offer" | "depositMin" | "deposits" | "stock" | "kept" | "survey" | "read" }
+  | { kind: "extend" | "close" | "awaitClose" | "report" }
+  | { kind: "run"; times: Range; chunks: Range }
+  | { kind: "provable"; from: number }
+  | { kind: "skip"; to: number }
+  | { kind: "move"; first: number; isLive: boolean }
+  | { kind: "open"; deposit: string; first: number }
+  | { kind: "pause"; timeMs: number; cause: string | null };
+
+export type Step =
+  | Task
+  | { kind: "session"; plan: SessionPlan }
+  | { kind: "done"; result: unknown }
+  | { kind: "failed" };
+
+export type Answer =
+  | ["offer" | "depositMin", string | null]
+  | ["deposits", string[]]
+  | ["stock" | "run", Period]
+  | ["provable" | "sessionOver", number]
+  | ["kept", KeptChunk | null]
+  | ["records", PurchaseRecord]
+  | ["whether", boolean]
+  | ["resumed", null]
+  | ["failed", { cause: string; isTransient: boolean }];
+
+/** The body that a seller has named as the batch of a chunk. */
+export interface Lookup { body: string; chunk: number | null }
+
+/** The unverified proof of a node, or a batch from the verified proof of the seller, or neither. */
+export interface Evidence { proof?: string; kept?: string }
+
+export type BuyerInput =
+  | { kind: "up"; challenge: string; next: string }
+  | { kind: "frames"; frames: string }
+  | { kind: "batch"; body: string } & Evidence
+  | { kind: "synced"; ticket: number }
+  | { kind: "down" | "settled" | "stop" };
+
+export type BuyerEvent =
+  | { kind: "chunk"; chunk: KeptChunk }
+  | { kind: "gap"; chunks: Range }
+  | { kind: "resent"; above: number }
+  | { kind: "note"; text: string }
+  | { kind: "end"; code: string };
+
+export interface BuyerOutput {
+  write: { ticket: number; counter: Counter } | null;
+  hello: string;
+  frames: string;
+  /** Batches whose proofs the buyer needs, for the committee of `epoch`. */
+  looks: Lookup[];
+  epoch: number;
+  events: BuyerEvent[];
+  closes: boolean;
+  redialMs: number | null;
+}
+
+export type BillEntry =
+  | ["paid", Counter]
+  | ["delivered", PaidChunk]
+  | ["resent" | "claimed", number]
+  | ["ended", number | undefined];
+
+export interface Funds { spent: string; locked: string }
+
+export interface Listed { offers: OfferTerms[]; depositMin: string }
+
+export interface Backlog { firstTicks: number; ticks: number }
+
+export type PlannerInput =
+  | { kind: "offers" } & Listed
+  | { kind: "funds" | "done" | "failed"; offer: string; backlog?: Backlog } & Funds
+  | { kind: "close" };
+
+export type OfferTask =
+  | { kind: "probe" | "refund"; offer: string }
+  | { kind: "buy"; offer: string; limit: string };
+
+export type PlannerAction =
+  | OfferTask
+  | { kind: "stop"; offer: string }
+  | { kind: "store"; month: BudgetMonth }
+  | { kind: "report"; text: string };
