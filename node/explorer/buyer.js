@@ -1,6 +1,6 @@
 // Client of the market page, with a key that the page has made for this browser.
 //
-// Invariant: the page never asks for a key. Its own key leaves the browser only as signatures.
+// Invariant: the key leaves the browser only as signatures, or as a file that the visitor saves.
 
 import { at } from "./node.js";
 import { readerToken } from "./token.js";
@@ -8,10 +8,15 @@ import { readerToken } from "./token.js";
 /** @typedef {typeof import("../../client/js/src/page/index.js")} Library */
 /** @typedef {InstanceType<Library["Client"]>} Client */
 
-const KEY_ITEM = "weft.market.key";
+export const KEY_ITEM = "weft.market.key";
 
 /** @returns {Promise<Library>} */
 export const library = () => import(at("/explorer/client.js"));
+
+// Another tab has restored a key, so the account on this page is no longer that of the browser.
+addEventListener("storage", ({ key, oldValue }) => {
+  if (key === KEY_ITEM && oldValue) location.reload();
+});
 
 /** A client without a key, for samples. */
 export async function visitor() {

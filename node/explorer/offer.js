@@ -2,6 +2,7 @@
 
 import { buyer, sentence } from "./buyer.js";
 import { el, empty, facts, panel, replace } from "./dom.js";
+import { nameForm } from "./names.js";
 import { json } from "./node.js";
 import { fieldNames, freshness, perDay, price, sampleOf, sellerState } from "./offers.js";
 import { purchasePanel } from "./purchase.js";
@@ -26,7 +27,8 @@ export async function offerView(main, id) {
   const trade = el("div", { class: "columns trade" });
   replace(main,
     el("div", { class: "title" }, el("h1", {}, offer ? untrusted(offer.title) : "No offer"),
-      offer && sellerState(offer), el("a", { href: "#/market" }, "All offers")),
+      offer && sellerState(offer), el("a", { href: "#/market" }, "All offers"),
+      el("a", { href: "#/market/bill" }, "Your bill")),
     !offer && el("p", { class: "notice" }, "The ledger has no such offer. It may have ended."),
     trade,
     offer && el("div", { class: "columns" }, termsPanel(offer), claimsPanel(offer)),
@@ -50,10 +52,20 @@ const termsPanel = (offer) => panel("Terms and sample", "from the ledger",
     ["Price", price(offer), perDay(offer)],
     ["Freshness", freshness(offer)],
     ["Stream", streamLink(offer.stream, offer.source)],
-    ["Seller", accountLink(offer.seller)],
+    ["Seller", sellerOf(offer)],
     ["Ends", relativeTime(offer.expiry), "A running seller renews its offer."],
     ["Offer", bodyLink(offer.id)],
   ])));
+
+/**
+ * The ledger has no names, and each seller could claim any name. So the visitor gives one.
+ * @param {Offer} offer
+ */
+function sellerOf({ seller }) {
+  const link = el("span", {}, accountLink(seller));
+  return el("div", { class: "row" }, link, el("details", {}, el("summary", {}, "Name this seller"),
+    nameForm(seller, () => replace(link, accountLink(seller)))));
+}
 
 /** @param {Offer} offer */
 function claimsPanel(offer) {

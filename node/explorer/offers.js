@@ -1,10 +1,11 @@
 // Search among the offers, and their cards with sample, freshness and price.
 
-import { library, sentence, visitor } from "./buyer.js";
+import { KEY_ITEM, buyer, library, sentence, visitor } from "./buyer.js";
+import { money, unitName } from "./currency.js";
 import { el, empty, replace } from "./dom.js";
 import { json } from "./node.js";
 import { sparkline } from "./sparkline.js";
-import { accountLink, amount, pill, relativeTime, span, untrusted, whole } from "./words.js";
+import { accountLink, pill, relativeTime, span, untrusted } from "./words.js";
 
 /** @typedef {import("../../client/js/src/market/types.js").ListedOffer} Offer */
 
@@ -31,7 +32,8 @@ export async function offersView(main, query) {
   const rest = el("div", {}, more);
   replace(main,
     el("div", { class: "title" }, el("h1", {}, "Market"),
-      el("p", { class: "lead" }, "Data streams for sale, paid per reading.")),
+      el("p", { class: "lead" }, "Data streams for sale, paid per reading."),
+      el("a", { href: "#/market/bill" }, "Your bill and key")),
     searchForm(query), ownOffers(), cards, rest);
   const wanted = INPUTS.flatMap(([name]) => (query.get(name) ? [[name, query.get(name)]] : []));
   const search = { ...Object.fromEntries(wanted), activity: "1", limit: String(PAGE) };
@@ -56,7 +58,8 @@ export async function offersView(main, query) {
 function ownOffers() {
   const element = el("p", { class: "note own", hidden: true });
   const show = async () => {
-    const stored = await (await library()).storedOffers();
+    if (!localStorage.getItem(KEY_ITEM)) return;
+    const stored = await (await library()).storedOffers(await (await buyer()).address());
     const links = stored.flatMap(({ offer, stream }, at) =>
       [at > 0 && ", ", el("a", { href: `#/market/${offer}` }, untrusted(stream))]);
     replace(element, "Readings and deposits in this browser: ", links);
@@ -143,11 +146,11 @@ export const freshness = ({ activity }) => el("span", { class: "note", title: "F
   activity ? ["Newest batch: ", relativeTime(activity.committed)] : "No batch on this node");
 
 /** @param {Offer} offer */
-export const price = (offer) => `${amount(offer.price)} per ${offer.unit}`;
+export const price = (offer) => `${money(offer.price)} per ${unitName(offer.unit)}`;
 
 /** @param {Offer} offer */
 export const perDay = ({ activity }) =>
-  (activity?.price_per_day ? `about ${whole(activity.price_per_day)} per day` : null);
+  (activity?.price_per_day ? `about ${money(Math.ceil(activity.price_per_day))} per day` : null);
 
 /** @param {Offer} offer */
 export const fieldNames = ({ profile }) =>

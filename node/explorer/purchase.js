@@ -3,21 +3,23 @@
 // Invariant: the page pays only after a click. The library's store keeps each payment, so a reload
 // or a second tab pays for no chunk again.
 
+import { requestPersistence } from "./backup.js";
 import { library, sentence } from "./buyer.js";
+import { currencyName, money } from "./currency.js";
 import { el, panel, replace, table } from "./dom.js";
 import { saveFile } from "./download.js";
+import { ALL, PeriodChoice } from "./period.js";
 import { sparkline } from "./sparkline.js";
 import { amount, moment, number, untrusted, whole } from "./words.js";
 
 /** @typedef {import("./buyer.js").Client} Client */
 /** @typedef {import("./sparkline.js").Reading} Reading */
+/** @typedef {import("../../client/js/src/index.js").Quote} Quote */
 
 /** The newest readings in the chart, and in the table. */
 const [DRAWN, LISTED] = [300, 5];
 
-/** The choices of a period; the first one buys new readings. */
-const PERIODS =
-  [["", "New readings"], ["1h", "Last hour"], ["1d", "Last day"], ["7d", "Last week"]];
+const LIMIT_DEFAULT = 1000n;
 
 class Purchase {
   /** @type {AbortController | undefined} */
@@ -28,14 +30,21 @@ class Purchase {
   spent = 0n;
   locked = 0n;
   isDrawn = true;
-  limit = el("input", { type: "number", min: 1, step: 1, value: 1000, required: true });
-  period = el("select", { onchange: () => this.showPrice() },
-    PERIODS.map(([value, label]) => el("option", { value }, label)));
+  minDeposit = 0n;
+  /** Whether the visitor has typed a limit. Otherwise the limit follows the stated price. */
+  hasOwnLimit = false;
+  /** Number of requests for a price. Only the answer to the last one counts. */
+  quotes = 0;
+  limit = el("input", { type: "number", min: 1, step: 1, value: LIMIT_DEFAULT, required: true,
+    oninput: () => (this.hasOwnLimit = true) });
+  period = new PeriodChoice(() => this.showPrice());
+  terms = el("p", { class: "note message" });
   buyButton = el("button", { class: "button main" }, "Buy");
   stopButton = el("button", { class: "button", type: "button", onclick: () => this.stop() });
-  saveButton =
-    el("button", { class: "button", type: "button", onclick: () => this.save() }, "Download CSV");
-  message = el("p", { class: "note message", role: "status" });
+  saveButton = el("button", { class: "button", type: "button",
+    onclick: () => this.save().catch((error) => replace(this.message, sentence(error))),
+  }, "Download CSV");
+  message = el("p", { class: "message", role: "status" });
   totals = el("p", { class: "readout" });
   readings = el("div", { class: "stack" });
 
@@ -56,38 +65,68 @@ class Purchase {
     this.draw();
   }
 
+  /** Asks the seller what it has. Until then, a click could wait for readings that never come. */
+  async preset() {
+    this.buyButton.disabled = true;
+    try {
+      const stock = await this.client.quote(this.offer, ALL);
+      this.minDeposit = stock.minDeposit ?? 0n;
+      replace(this.terms, describeStock(stock), " A purchase locks a deposit of at least ",
+        `${money(this.minDeposit)}, whose unused part returns.`);
+      this.period.preset(stock);
+      await this.showPrice();
+    } catch (error) {
+      replace(this.message, sentence(error));
+    }
+    this.buyButton.disabled = false;
+  }
+
   async showPrice() {
-    const since = this.period.value;
-    replace(this.message, since && "Asking the seller for the price …");
-    if (!since) return;
-    const text = await this.client.quote(this.offer, { since }).then(
-      ({ newReadings, price }) => `${whole(newReadings)} further readings cost ${amount(price)}.`,
-      sentence,
-    );
-    if (since === this.period.value && !this.running) replace(this.message, text);
+    const request = ++this.quotes;
+    const isWanted = () => request === this.quotes && !this.running;
+    try {
+      const period = this.period.read();
+      if (isWanted()) replace(this.message, period && "Asking the seller for the price …");
+      const quote = period && await this.client.quote(this.offer, period);
+      if (!isWanted()) return;
+      const isPart = period !== ALL && Boolean(quote?.price);
+      replace(this.message, quote && describePrice(quote),
+        isPart && " They are sold in chunks, which can reach beyond the period.");
+      if (!this.hasOwnLimit) this.limit.value = String(suggestLimit(quote));
+    } catch (error) {
+      if (isWanted()) replace(this.message, sentence(error));
+    }
   }
 
   async buy() {
     const { signal } = this.running = new AbortController();
-    const since = this.period.value || undefined;
+    this.quotes++;
+    requestPersistence();
     await this.act("Locking the deposit …", async () => {
-      if (await this.client.balance() + this.locked === 0n) {
-        return "This browser's account has no money. Fund it first.";
+      const period = this.period.read();
+      const quote = period && await this.client.quote(this.offer, period);
+      if (quote?.readings === 0) return describePrice(quote);
+      const balance = await this.client.balance();
+      if (quote?.price !== 0n && this.locked === 0n && balance < this.minDeposit) {
+        return `This account has ${money(balance)}, and the minimum deposit is ` +
+          `${money(this.minDeposit)}. Add ${money(this.minDeposit - balance)} or more.`;
       }
       await this.load();
       const readings = this.client.purchase(this.offer, {
-        maxSpend: this.spent + BigInt(this.limit.valueAsNumber), since, firstChunk: "next", signal,
+        ...period, firstChunk: "next", signal,
+        maxSpend: this.spent + BigInt(this.limit.valueAsNumber),
         onNote: (note) => replace(this.message, sentence(note)),
         onLocked: () => replace(this.message, "The deposit is locked. Waiting for readings …"),
         onPaid: (spent) => this.update({ spent }),
       });
       try {
-        for await (const reading of readings) if (!since) this.add(reading);
+        for await (const reading of readings) if (!period) this.add(reading);
       } catch (error) {
         if (!signal.aborted) throw error;
         if (signal.reason === "left") return "";
       }
-      const ending = signal.aborted ? "Stopped." : since ? "Bought." : "The limit is reached.";
+      const complete = quote?.supply === "loading" ? "Bought the published part." : "Bought.";
+      const ending = signal.aborted ? "Stopped." : period ? complete : "The limit is reached.";
       return `${ending} ${await this.refund()}`;
     });
   }
@@ -101,11 +140,13 @@ class Purchase {
     this.stopButton.disabled = true;
     const { amount: rest, isReturned } = await this.client.refund(this.offer);
     if (rest === 0n) return "";
-    return `The unused ${amount(rest)} ${isReturned ? "have returned" : "return within 25 hours"}.`;
+    return `The unused ${money(rest)} ${isReturned ? "have returned" : "return within 25 hours"}.`;
   }
 
+  /** Saves the readings of the selected range of dates, or else all. */
   async save() {
-    const { readings } = await this.client.bought(this.offer);
+    const period = this.period.dates.hidden ? undefined : this.period.read();
+    const { readings } = await this.client.bought(this.offer, period);
     const text = await (await library()).toCsv(readings);
     saveFile(`weft-${this.offer.slice(0, 8)}.csv`, new Blob([text], { type: "text/csv" }));
   }
@@ -146,13 +187,44 @@ class Purchase {
     this.stopButton.hidden = !this.running && this.locked === 0n;
     this.stopButton.textContent = this.running ? "Stop" : `Take back ${amount(this.locked)}`;
     this.saveButton.hidden = this.count === 0;
-    replace(this.totals, el("b", { class: "spent" }, amount(this.spent)), el("span", {}, "spent"),
+    replace(this.totals, el("b", { class: "spent" }, amount(this.spent)),
+      el("span", {}, `${currencyName} spent`),
       el("b", { class: "count" }, whole(this.count)), el("span", {}, "readings bought"));
     const rows = this.newest.slice(-LISTED).reverse().map((reading) =>
       [moment(Number(reading.time)), untrusted(valuesOf(reading))]);
     replace(this.readings, this.count > 0 && [sparkline(this.newest, "Bought"),
       table("Bought readings", [["Time", ""], ["Values", "wide"]], rows)]);
   }
+}
+
+/**
+ * A running stream can grow between the quote and the click. A period costs only its own price.
+ * @param {Quote | undefined} quote
+ */
+function suggestLimit(quote) {
+  if (!quote?.price) return LIMIT_DEFAULT;
+  return quote.supply === "finished" ? quote.price : quote.price + LIMIT_DEFAULT;
+}
+
+/** @param {Quote} stock */
+function describeStock({ supply, earliest, latest }) {
+  const day = (/** @type {Date} */ time) => time.toLocaleString("en-GB", { dateStyle: "medium" });
+  if (supply === "loading") return "The seller is still publishing its file.";
+  if (!earliest || !latest) return "The seller has no stored readings.";
+  const kind = supply === "finished" ? "a finished file with readings" : "readings";
+  return `The seller has ${kind} from ${day(earliest)} to ${day(latest)}.`;
+}
+
+/** @param {Quote} quote */
+function describePrice({ readings, newReadings, prunedReadings, price }) {
+  if (prunedReadings > 0) {
+    return `Nobody can prove the first ${whole(prunedReadings)} readings. Select later days.`;
+  }
+  if (readings === 0) return "The seller has no readings in this period.";
+  if (newReadings === 0) return "You have bought these readings already. They cost nothing.";
+  const further = newReadings < readings ? "further " : "";
+  const noun = newReadings === 1 ? "reading costs" : "readings cost";
+  return `${whole(newReadings)} ${further}${noun} ${money(price)}.`;
 }
 
 /** @param {Reading} reading */
@@ -169,6 +241,7 @@ const valuesOf = ({ values, units, text }) => Object.entries(values).map(([name,
 export async function purchasePanel(client, offer, isListed, onChange) {
   const purchase = new Purchase(client, offer, onChange);
   await purchase.load();
+  if (isListed) purchase.preset();
   /** @param {Event} event */
   const onsubmit = (event) => {
     event.preventDefault();
@@ -176,9 +249,9 @@ export async function purchasePanel(client, offer, isListed, onChange) {
   };
   const element = panel("Buy", "paid directly to the seller", el("div", { class: "inside" },
     el("form", { class: "controls", onsubmit },
-      isListed && [el("label", {}, "Readings", purchase.period),
+      isListed && [...purchase.period.elements,
         el("label", {}, "Spend at most", purchase.limit), purchase.buyButton],
       purchase.stopButton, purchase.saveButton),
-    purchase.message, purchase.totals, purchase.readings));
+    purchase.message, purchase.terms, purchase.totals, purchase.readings));
   return { element, end: () => purchase.running?.abort("left") };
 }
