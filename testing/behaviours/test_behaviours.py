@@ -234,7 +234,7 @@ class Abilities(unittest.TestCase):
         operations = set(re.findall(r"(?<!hidden\)\])\n    pub async fn (\w+)", methods))
         present = (
             "address balance balance_of buy flush follow post post_batches post_many proof read "
-            "range_proof send series streams offers quote refund statement"
+            "range_proof send series streams offers quote refund statement bill"
         )
         # The options of `offers` are the search.
         present += " search_offers"

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
-import { createServer } from "node:http";
+import { createServer, request as forward } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { after, test } from "node:test";
 
@@ -180,13 +180,16 @@ test("a period selects within a pack, and the seller proves what a node has prun
   await seller.published(1);
   // A node prunes only after hours, so a proxy hides the history of this one.
   let lowest = 1;
-  const pruned = await listen(createServer(async (asked, answer) => {
+  const pruned = await listen(createServer((asked, answer) => {
     const [route] = (asked.url ?? "").split("?");
     const send = (/** @type {object} */ value) => answer.end(JSON.stringify(value));
     if (route.startsWith("/v1/proofs/")) return answer.writeHead(410).end();
     if (route === "/v1/readings") return send({ readings: [], pruned_before: 1 });
     if (route === "/v1/status") return send({ finality: { lowest } });
-    return answer.writeHead(307, { location: node.api + asked.url }).end();
+    const { method, headers } = asked;
+    const passed = forward(node.api + asked.url, { method, headers }, (response) =>
+      response.pipe(answer.writeHead(response.statusCode ?? 502, response.headers)));
+    return asked.pipe(passed.on("error", () => answer.destroy()));
   }));
   await funded("pruned.key");
   const buyer = new Client(pruned, { key: "pruned.key" });

@@ -7,7 +7,6 @@ const COMMANDS = {
   addDevice: "device new",
   agreement: "agree show",
   agreements: "agree list",
-  bill: "market bill",
   cancel: "agree cancel",
   claim: "market claim",
   claimDevice: "device claim",

@@ -52,7 +52,9 @@ export class Proofs {
 
   /** Whether the source of the offer has sealed this batch for its stream. */
   async isOffered(lookup: Lookup): Promise<boolean> {
-    const request = { ...await this.trusted(), ...await this.find(lookup), body: lookup.body };
+    // A site withholds only the batches that are not for sale.
+    const evidence = await this.find(lookup).catch(unless(401, 403));
+    const request = { ...await this.trusted(), ...evidence, body: lookup.body };
     return call("chunkProven", { ...request, offer: this.seller.offer }, ProofError);
   }
 
