@@ -237,7 +237,7 @@ class Abilities(unittest.TestCase):
             "range_proof send series streams offers quote refund statement bill"
         )
         # The options of `offers` are the search.
-        present += " search_offers"
+        present += " search_offers subscribe"
         self.assertLess(set(present.split()), operations)
         key = site().new_key()
         for operation in sorted(operations - set(present.split())):

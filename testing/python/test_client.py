@@ -240,6 +240,25 @@ class ClientTest(unittest.TestCase):
         self.assertEqual({(row.side, row.partner) for row in rows}, {("bought", offer.seller)})
         self.assertEqual(sum(row.amount - row.unconfirmed for row in rows), 60)
 
+    def test_subscribe(self) -> None:
+        """Both clients continue one subscription, which logs its notes and returns its deposit."""
+        [demo] = self.client.offers("telemetry/paid")
+        terms: dict[str, Any] = {"seller": demo.seller, "max_price": demo.price, "limit": 1}
+        terms["directory"] = "subscribed"
+        with self.assertRaisesRegex(weft.RefusedError, "`budget` to at least 1000"):
+            next(self.client.subscribe("telemetry/#", budget=999, **terms))
+        with self.assertLogs("weft_client") as notes:
+            first = list(self.client.subscribe("telemetry/#", budget=5_000, **terms))
+        self.assertIn('following "telemetry/paid"', str(notes.output))
+
+        async def resume() -> list[int]:
+            client = weft.AsyncClient(self.net.url, key=FUNDED)
+            readings = client.subscribe("telemetry/#", budget=5_000, refund=True, **terms)
+            return [one.chunk async for one in readings]
+
+        self.assertEqual(asyncio.run(resume())[0], first[-1].chunk + 1)
+        self.assertEqual(self.client.statement(cause="channel").entries[-1].kind, "refund")
+
     def test_private_stream(self) -> None:
         """A Grant opens a private stream for its reader alone."""
         owner = self.net.weft

@@ -1,4 +1,4 @@
-//! Calls of a buyer. During `buy`, the program confirms each reading before the purchase continues.
+//! Calls of a buyer. The program confirms each bought reading before its purchase continues.
 
 use std::{num::NonZeroU64, path::PathBuf};
 
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use weft_sdk::{
     Bill, BillOptions, BoughtReading, BuyOptions, Client, Decoded, DetailedOffer, Error,
-    OfferSearch,
+    OfferSearch, SubscribeOptions, argument::parse_required, market::sell_options::parse_unit,
 };
 use weft_text::parse::{parse_amount, parse_level};
 
@@ -23,6 +23,21 @@ pub(crate) struct Args {
     committee: Option<PathBuf>,
     since: Option<String>,
     until: Option<String>,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct SubscribeArgs {
+    pattern: String,
+    seller: String,
+    budget: String,
+    max_price: String,
+    per: String,
+    since: Option<String>,
+    directory: PathBuf,
+    limit: Option<u64>,
+    refund: bool,
+    level: String,
+    committee: Option<PathBuf>,
 }
 
 #[derive(Deserialize)]
@@ -70,15 +85,30 @@ pub(crate) async fn buy(client: &Client, args: Args, caller: &Caller) -> Result<
     options.since = args.since;
     options.until = args.until;
     let mut purchase = client.buy(&args.offer, &options).await?;
-    while let Some(BoughtReading { decoded, ref stream, ref issuer, body, chunk, place, .. }) =
-        purchase.next().await?
-    {
-        for decoded in decoded {
-            caller
-                .item(Row { decoded, stream, issuer, body: body.to_string(), chunk, place })
-                .await?;
-        }
-        caller.confirm().await?;
+    while let Some(reading) = purchase.next().await? {
+        deliver(reading, caller).await?;
+    }
+    Ok(())
+}
+
+pub(crate) async fn subscribe(
+    client: &Client,
+    args: SubscribeArgs,
+    caller: &Caller,
+) -> Result<(), Error> {
+    let budget = parse_required("budget", &args.budget, parse_amount)?;
+    let max_price = parse_required("max_price", &args.max_price, parse_amount)?;
+    let mut options = SubscribeOptions::new(args.seller, budget, max_price);
+    options.per = parse_required("per", &args.per, parse_unit)?.0;
+    options.since = args.since;
+    options.directory = args.directory;
+    options.limit = args.limit;
+    options.refund = args.refund;
+    options.level = parse_required("level", &args.level, parse_level)?;
+    options.committee = args.committee;
+    let mut subscription = client.subscribe(&args.pattern, &options).await?;
+    while let Some(reading) = subscription.next().await? {
+        deliver(reading, caller).await?;
     }
     Ok(())
 }
@@ -116,4 +146,13 @@ pub(crate) async fn refund(
     directory: PathBuf,
 ) -> Result<Value, Error> {
     Ok(client.refund(offer, &directory).await?.iter().map(ToString::to_string).collect())
+}
+
+/// Returns once the program has processed all rows of `reading`.
+async fn deliver(reading: BoughtReading, caller: &Caller) -> Result<(), Error> {
+    let BoughtReading { decoded, ref stream, ref issuer, body, chunk, place, .. } = reading;
+    for decoded in decoded {
+        caller.item(Row { decoded, stream, issuer, body: body.to_string(), chunk, place }).await?;
+    }
+    caller.confirm().await
 }

@@ -79,6 +79,47 @@ class PurchaseCalls(Requests):
         )
         return map(_items.bought, run(purchase))
 
+    def subscribe(
+        self,
+        pattern: str,
+        *,
+        seller: str,
+        budget: int,
+        max_price: int,
+        per: str = "reading",
+        since: When | None = None,
+        directory: FilePath = "weft-market",
+        limit: int | None = None,
+        refund: bool = False,
+        level: SealLevel = "gateway",
+        committee: FilePath | None = None,
+    ) -> Iterator[BoughtReading]:
+        """Buys all streams of `seller` that have `pattern`, and yields each verified reading.
+
+        The payments of a calendar month in UTC and all deposits stay within `budget`. The call
+        follows new streams, and new prices up to `max_price` for one unit `per`. At either limit,
+        it logs a note and waits. The first run with a `directory` begins at `since`, or now, and
+        each later one catches up. After a `break`, the last chunk of each stream can come again.
+
+        The iterator ends after `limit` readings and the chunks that are paid by then. With
+        `refund`, the seller then returns the deposits at once.
+        """
+        subscription = self._request(
+            "subscribe",
+            pattern=pattern,
+            seller=seller,
+            budget=str(budget),
+            max_price=str(max_price),
+            per=per,
+            since=time_text(since),
+            directory=expand_home(directory),
+            limit=limit,
+            refund=refund,
+            level=level,
+            committee=expand_home(committee),
+        )
+        return map(_items.bought, run(subscription))
+
     def refund(self, offer: str | Offer, *, directory: FilePath = "weft-market") -> list[str]:
         """Asks the seller to return the unused deposits at once. Returns the closed channels."""
         [item] = run(self._request("refund", **_selection(offer, directory)))
@@ -169,6 +210,39 @@ class AsyncPurchaseCalls(AsyncRequests):
             committee=expand_home(committee),
         )
         async for item in run_async(purchase):
+            yield _items.bought(item)
+
+    async def subscribe(
+        self,
+        pattern: str,
+        *,
+        seller: str,
+        budget: int,
+        max_price: int,
+        per: str = "reading",
+        since: When | None = None,
+        directory: FilePath = "weft-market",
+        limit: int | None = None,
+        refund: bool = False,
+        level: SealLevel = "gateway",
+        committee: FilePath | None = None,
+    ) -> AsyncIterator[BoughtReading]:
+        """Buys all streams of `seller` that have `pattern`, and yields each verified reading."""
+        subscription = self._request(
+            "subscribe",
+            pattern=pattern,
+            seller=seller,
+            budget=str(budget),
+            max_price=str(max_price),
+            per=per,
+            since=time_text(since),
+            directory=expand_home(directory),
+            limit=limit,
+            refund=refund,
+            level=level,
+            committee=expand_home(committee),
+        )
+        async for item in run_async(subscription):
             yield _items.bought(item)
 
     async def refund(self, offer: str | Offer, *, directory: FilePath = "weft-market") -> list[str]:

@@ -40,7 +40,7 @@
 //! | Share | [`Client::grant`], [`Client::grants`], [`Client::revoke`] |
 //! | Agree | [`Client::propose`], [`Client::accept`], [`Client::top_up`], [`Client::settle`] |
 //! | Command a device | [`Client::command`] |
-//! | Buy and sell | [`Client::offers`], [`Client::buy`], [`Client::sell`] |
+//! | Buy and sell | [`Client::offers`], [`Client::buy`], [`Client::subscribe`], [`Client::sell`] |
 //! | Account for money | [`Client::bill`], [`Client::statement`] |
 //!
 //! # Errors and open results
@@ -167,6 +167,7 @@ pub use self::{
         sale::{Sale, SaleEvent, SaleSummary},
         sell_options::SellOptions,
         seller::Seller,
+        subscription::{SubscribeOptions, Subscription},
     },
     notes::{Note, Notes},
     private::share::Share,

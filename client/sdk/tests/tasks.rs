@@ -2,7 +2,7 @@
 
 use weft_sdk::{
     AcceptOptions, BuyOptions, Client, ErrorKind, FollowOptions, NewGrant, Proposal, ReadOptions,
-    SellOptions, Settings, Settlement, Terms, Transfer,
+    SellOptions, Settings, Settlement, SubscribeOptions, Terms, Transfer,
 };
 
 #[tokio::test]
@@ -47,6 +47,11 @@ async fn each_call_can_be_spawned_and_reports_a_missing_node() {
             .err(),
             async { client.read("a", &ReadOptions::last(1)).await?.collect().await }.await.err(),
             async { client.follow("a", &FollowOptions::default()).await?.next().await }.await.err(),
+            async {
+                client.subscribe("#", &SubscribeOptions::new("ann", 1, 1)).await?.next().await
+            }
+            .await
+            .err(),
             async { client.buy("abcd", &BuyOptions::new(1)).await?.next().await }.await.err(),
         ]
     });

@@ -1,4 +1,4 @@
-//! Tests of a seller with a pattern, of purchases by time, and of the statements of both sides.
+//! Tests of a seller with a pattern, of periods and subscriptions, and of both statements.
 
 use std::{
     fs,
@@ -246,6 +246,72 @@ fn a_seller_with_a_pattern_sells_each_reading_once_over_kills() {
     assert_eq!(dev.stated(SELLER, "channel", "credit"), i128::from(2 * 2 * (2 * KILLS + 1)));
     let alone = format!("market sell van/a - --price 2 --dir seller --listen {}", dev.listen);
     dev.run(&alone, SELLER).fails(2, &["among other streams"]);
+}
+
+#[test]
+#[ignore = "long"]
+fn a_subscription_pays_each_reading_once_over_new_streams_new_prices_and_a_kill() {
+    let dev = Dev::start();
+    let sell = |stream: &str, price: u64| {
+        let line = format!(
+            "market sell van/{stream} - --price {price} --dir seller-{stream} --listen 127.0.0.1:0"
+        );
+        let seller = Process::start(dev.dir.path(), stream, &dev.args(&line, SELLER));
+        let offer = seller.json()["offer"].as_str().unwrap().to_owned();
+        (seller, offer)
+    };
+    let publish = |seller: &mut Process, values: &[&str]| {
+        values.iter().for_each(|value| seller.write(value));
+        await_readings(seller, values.len() as u64);
+    };
+    let (mut busy, offer) = sell("busy", 300);
+    publish(&mut busy, &["0", "1"]);
+    dev.run(&format!("market buy {offer} --max 1000 --from 0 --limit 1 --refund"), BUYER).ok();
+    let seller = dev.rows("market list --stream van/busy", BUYER)[0]["seller"].clone();
+    let line = |terms: &str| {
+        format!("market subscribe van/# --seller {} --since 1h {terms}", seller.as_str().unwrap())
+    };
+    let subscribe = |terms| Process::start(dev.dir.path(), terms, &dev.args(&line(terms), BUYER));
+    let expect = |buyer: &Process, values: &[&str]| {
+        values.iter().for_each(|value| assert_eq!(buyer.json()["text"], *value));
+    };
+    let buyer = subscribe("--budget 2300 --max-price 400");
+    expect(&buyer, &["1"]);
+    let quote = dev.rows(&format!("market buy {offer} --quote"), BUYER);
+    assert_eq!(quote[0]["new_readings"], 0);
+    dev.run(&format!("market buy {offer} --max 5000"), BUYER).fails(1, &["a subscription buys"]);
+
+    // The next deposit of the busy stream needs that of the new, idle one.
+    let (mut idle, _) = sell("idle", 1);
+    publish(&mut idle, &["-1"]);
+    expect(&buyer, &["-1"]);
+    dev.run(&line("--budget 1999 --max-price 400"), BUYER).fails(4, &["at least 2000"]);
+    assert!(busy.terminate().success());
+    let (mut busy, _) = sell("busy", 400);
+    publish(&mut busy, &["2", "3", "4", "5", "6"]);
+    expect(&buyer, &["2", "3", "4", "5"]);
+    wait_until(|| buyer.errors().contains("budget_used"));
+    assert!(buyer.kill().is_empty());
+
+    let buyer = subscribe("--budget 2900 --max-price 400");
+    wait_until(|| buyer.errors().contains("1,901 are spent"));
+    assert!(buyer.kill().is_empty());
+    let buyer = subscribe("--budget 9000 --max-price 399 --refund");
+    wait_until(|| buyer.errors().contains("price_too_high"));
+    assert!(busy.terminate().success());
+    let (_busy, offer) = sell("busy", 7);
+    expect(&buyer, &["6"]);
+    assert!(buyer.terminate().success());
+
+    let (texts, paid) = buy_all(&dev, &offer.into());
+    assert_eq!((texts.len(), paid), (7, 300 + 1_901 + 7));
+    let node = dev.ready["nodes"][0]["api"].as_str().unwrap();
+    let bill = json(&run(dev.dir.path(), &["market", "bill", "--json", "--node", node]).ok());
+    let billed = bill["rows"].as_array().unwrap().iter().map(|row| amount(&row["amount"]));
+    assert_eq!(billed.sum::<i128>(), paid);
+    assert_eq!(dev.rows("read van/busy --last 9", BUYER).len(), 7);
+    let returned = dev.stated(BUYER, "channel", "refund");
+    assert_eq!(dev.stated(BUYER, "channel", "lock"), paid + returned);
 }
 
 /// Buys all of `offer` into the buyer's folder. Returns the texts, and all payments so far.

@@ -1,4 +1,4 @@
-//! Purchases of a client: finds offers, buys a stream or a period, and asks for refunds.
+//! Purchases of a client: finds offers, buys streams and periods, subscribes, and asks for refunds.
 //!
 //! Invariant: a chunk counts as received only after the program has processed its last reading.
 
@@ -22,7 +22,7 @@ use weft_core::{digest::BodyId, time::Time};
 
 use super::Client;
 use crate::{
-    Error, Notes,
+    Error, Notes, SubscribeOptions, Subscription,
     devices::{PAGE, for_each},
     market::{
         DIRECTORY_DEFAULT, DIRECTORY_LOCKED, SPENDING_LIMIT, offers,
@@ -161,6 +161,19 @@ impl Client {
         })
     }
 
+    /// Buys all streams of one seller that have `pattern`, such as `van-4/#`, and follows new
+    /// streams and new prices. Fails with the code `spending_limit` if the budget is below the
+    /// minimum deposits of the listed streams.
+    pub async fn subscribe(
+        &self,
+        pattern: &str,
+        options: &SubscribeOptions,
+    ) -> Result<Subscription, Error> {
+        let _turn = self.posts.lock().await;
+        let market = self.market(&options.directory);
+        await_release(|| Subscription::open(pattern, options, market.clone(), self.notes)).await
+    }
+
     /// Asks the seller to close the channels that `directory` has opened for `offer`, which returns
     /// their rests at once. Returns the closed channels. Each other one ends within 25 hours.
     pub async fn refund(&self, offer: &str, directory: &Path) -> Result<Vec<BodyId>, Error> {
@@ -172,17 +185,8 @@ impl Client {
     async fn open_buyer(&self, offer: &str, options: &BuyOptions) -> Result<OfferBuyer, Error> {
         let offer = offer.parse().map_err(|error| Error::usage(error).during("offer"))?;
         let trust = BatchTrust { committee: options.committee.clone(), trust_node: false };
-        let start = Instant::now();
-        loop {
-            match self.internal().buyer(&offer, &options.directory, &trust).await {
-                Err(error)
-                    if error.code() == Some(DIRECTORY_LOCKED) && start.elapsed() < RELEASE_TIME =>
-                {
-                    sleep(RELEASE_TIME / 30).await;
-                }
-                opened => return opened,
-            }
-        }
+        let internal = self.internal();
+        await_release(|| internal.buyer(&offer, &options.directory, &trust)).await
     }
 }
 
@@ -213,6 +217,22 @@ impl BoughtStream {
             chunk,
             place,
         }))
+    }
+}
+
+/// Repeats `open` while a cancelled call may still hold its directory.
+async fn await_release<T, F>(open: impl Fn() -> F) -> Result<T, Error>
+where
+    F: Future<Output = Result<T, Error>>,
+{
+    let start = Instant::now();
+    loop {
+        match open().await {
+            Err(error)
+                if error.code() == Some(DIRECTORY_LOCKED) && start.elapsed() < RELEASE_TIME => {}
+            opened => return opened,
+        }
+        sleep(RELEASE_TIME / 30).await;
     }
 }
 

@@ -9,10 +9,17 @@ use weft_client::host::{
     Attach, LedgerChannel, NodeClient,
     market::{HttpLedger, MarketError},
 };
-use weft_core::{digest::BodyId, keys::Scheme, tx::StreamName};
+use weft_core::{
+    digest::{BodyId, Hasher},
+    keys::Scheme,
+    tx::StreamName,
+};
 use weft_keys::{Key, Seed};
 use weft_market::store::{FjallStore, ListingState, SellerRecords, StoreError};
-use weft_text::files::{beside, is_taken};
+use weft_text::{
+    files::{beside, is_taken},
+    format::hex,
+};
 
 use super::directory_mark::DirectoryMark;
 use crate::{
@@ -144,6 +151,12 @@ impl MarketContext {
         self.dir.join(format!("buy-{}", file_prefix(&offer.to_string())))
     }
 
+    /// Directory for the records of a subscription, by the addresses of both sides and its pattern.
+    pub(super) fn subscription_dir(&self, buyer: &str, seller: &str, pattern: &str) -> PathBuf {
+        self.dir
+            .join(format!("subscribe-{}", file_id(&[buyer, seller, pattern].map(str::as_bytes))))
+    }
+
     /// File with the genesis whose committee a purchase trusts.
     pub fn genesis_file(&self, offer: BodyId) -> PathBuf {
         self.dir.join(format!("buy-{}.genesis.toml", file_prefix(&offer.to_string())))
@@ -163,7 +176,12 @@ fn load_endpoint_seed(dir: &Path) -> Result<[u8; 32], Error> {
     Ok(Seed::load(&file)?.bytes)
 }
 
+/// A digest of `parts` for a file name. Only the last part may vary in length.
+pub(super) fn file_id(parts: &[&[u8]]) -> String {
+    file_prefix(&hex(&Hasher::personal(b"weft.dir").chain(&parts.concat()).finish())).to_owned()
+}
+
 /// First 16 digits of an id, for a file name.
-fn file_prefix(id: &str) -> &str {
+pub(super) fn file_prefix(id: &str) -> &str {
     id.get(..16).unwrap_or(id)
 }

@@ -21,11 +21,13 @@ mod sale_notes;
 pub mod sell_options;
 pub(crate) mod seller;
 pub(crate) mod source_choice;
+mod stream_lock;
+pub mod subscription;
 pub mod trust;
 
 use std::ops::Range;
 
-use serde_json::json;
+use serde_json::{Value, json};
 pub use weft_market::drive::LAPSE_WARNING;
 
 use crate::Notes;
@@ -44,8 +46,13 @@ pub const OFFER_EXPIRED: &str = "offer_expired";
 
 /// Reports missing `chunks`. The JSON form of the note has their first and last number.
 pub fn report_gap(notes: Notes, chunks: &Range<u64>, cause: &str) {
+    let (text, gap) = describe_gap(chunks, cause);
+    notes.note_with(&text, &[("gap", gap)]);
+}
+
+fn describe_gap(chunks: &Range<u64>, cause: &str) -> (String, Value) {
     let first = chunks.start;
     let last = chunks.end.saturating_sub(1);
     let text = format!("gap: chunks {first} to {last} are missing: {cause}");
-    notes.note_with(&text, &[("gap", json!({ "first": first, "last": last }))]);
+    (text, json!({ "first": first, "last": last }))
 }

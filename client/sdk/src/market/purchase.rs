@@ -23,12 +23,14 @@ use weft_market::{
 use weft_text::ids::ShortId;
 
 use super::{
+    DIRECTORY_LOCKED,
     bought_file::{BoughtFile, BoughtWriter},
     context::{AccountContext, MarketContext},
     ended_offer::describe_ended_offer,
     errors::from_end,
     held_chunks::held_chunks,
     report_gap,
+    stream_lock::StreamLock,
     trust::BatchTrust,
 };
 use crate::{
@@ -37,8 +39,8 @@ use crate::{
 };
 
 /// Possible causes of a gap.
-const GAP_CAUSES: &str = "the seller lacks them, neither the node nor the seller has their proofs, \
-                          or another copy of this directory bought them";
+pub(super) const GAP_CAUSES: &str = "the seller lacks them, neither the node nor the seller has \
+                                     their proofs, or another copy of this directory bought them";
 
 /// A purchase with an open channel. Other commands can use its key.
 pub struct Purchase {
@@ -46,8 +48,8 @@ pub struct Purchase {
     /// Whether a rest that buys no chunk counts as the spending limit, also after a payment. A
     /// command ends with the code `channel_used` instead.
     pub ends_at_limit: bool,
-    kept: BoughtWriter,
-    blindings: BoughtWriter,
+    files: ChunkFiles,
+    _lock: Option<Arc<StreamLock>>,
     /// The channel of the last note.
     channel: BodyId,
     node: NodeClient,
@@ -61,6 +63,15 @@ pub struct OfferBuyer {
     pub(super) context: AccountContext,
     pub(super) notes: Notes,
     pub(super) dir: PathBuf,
+    lock: Option<Arc<StreamLock>>,
+    /// Whether a subscription of the directory has that lock, which leaves quotes and refunds.
+    is_subscribed: bool,
+}
+
+/// The files that keep the chunks of one offer.
+pub(super) struct ChunkFiles {
+    readings: BoughtWriter,
+    blindings: BoughtWriter,
 }
 
 impl OfferBuyer {
@@ -93,8 +104,12 @@ impl OfferBuyer {
         let path = dir.clone();
         let store = spawn_blocking(move || FjallStore::open(&path)).await.map_err(Error::failed)?;
         let store: Arc<dyn Store> = Arc::new(store.map_err(MarketError::from)?);
+        let mut lock = None;
+        let mut is_subscribed = false;
         let held = match ledger.listing(offer).await.map_err(MarketError::from)? {
             Some(listing) => {
+                lock = StreamLock::for_offer(&args.dir, &listing)?.map(Arc::new);
+                is_subscribed = lock.is_none();
                 let own = file_of(&dir, &listing, &ledger);
                 held_chunks(&own, &listing, &context.ledger, &*dial).await?
             }
@@ -103,7 +118,7 @@ impl OfferBuyer {
         let records = BuyerRecords::new(store.clone()).holding(held);
         let records = (records, GroupCommitWriter::start(store));
         let buyer = MarketBuyer::new(records, context.key.clone(), ledger, dial);
-        Ok(Self { offer, buyer, context, notes, dir })
+        Ok(Self { offer, buyer, context, notes, dir, lock, is_subscribed })
     }
 
     /// Buys the chunks of `period`, or without one from the position of the directory on.
@@ -113,6 +128,11 @@ impl OfferBuyer {
         period: Option<PeriodPrice>,
     ) -> Result<Purchase, Error> {
         let Self { offer, buyer, context, notes, .. } = self;
+        if self.is_subscribed {
+            return Err(Error::failed("a subscription buys this stream into the same directory")
+                .with_code(DIRECTORY_LOCKED)
+                .next("`weft export` has its readings; for others, stop the subscription first"));
+        }
         let open = async {
             let opened = buyer.buy(*offer, budget, period).await;
             context.lock.share().await?;
@@ -131,10 +151,9 @@ impl OfferBuyer {
         if channel != BodyId::ZERO {
             notes.note(&format!("channel {channel}"));
         }
-        let file = self.file(stream.listing());
-        let blindings = BoughtWriter::open(file.blindings(), notes)?;
-        let kept = BoughtWriter::open(file, notes)?;
-        Ok(Purchase { stream, ends_at_limit: false, kept, blindings, channel, node, notes })
+        let files = ChunkFiles::open(self.file(stream.listing()), notes)?;
+        let _lock = self.lock.clone();
+        Ok(Purchase { stream, ends_at_limit: false, files, _lock, channel, node, notes })
     }
 
     /// The base unit, as the node describes it.
@@ -173,12 +192,7 @@ impl Purchase {
             }
             match event {
                 Ok(PurchaseEvent::Reading(bought)) => {
-                    if bought.place == 0 {
-                        if let Some(blinding) = self.stream.blinding().map(slice::from_ref) {
-                            self.blindings.add(bought.chunk, bought.batch, blinding)?;
-                        }
-                        self.kept.add(bought.chunk, bought.batch, self.stream.chunk())?;
-                    }
+                    self.files.add(&self.stream, &bought)?;
                     return Ok(Some(*bought));
                 }
                 Ok(PurchaseEvent::Gap { from, to }) => {
@@ -211,7 +225,33 @@ impl Purchase {
     }
 }
 
-fn file_of(dir: &Path, Listing { offer, .. }: &Listing, ledger: &HttpLedger) -> BoughtFile {
+impl ChunkFiles {
+    pub(super) fn open(file: BoughtFile, notes: Notes) -> Result<Self, Error> {
+        let blindings = BoughtWriter::open(file.blindings(), notes)?;
+        Ok(Self { readings: BoughtWriter::open(file, notes)?, blindings })
+    }
+
+    /// Stores the current chunk of `purchase`, if `bought` is its first reading.
+    pub(super) fn add(
+        &mut self,
+        purchase: &StreamPurchase,
+        bought: &PurchasedReading,
+    ) -> Result<(), Error> {
+        if bought.place > 0 {
+            return Ok(());
+        }
+        if let Some(blinding) = purchase.blinding().map(slice::from_ref) {
+            self.blindings.add(bought.chunk, bought.batch, blinding)?;
+        }
+        self.readings.add(bought.chunk, bought.batch, purchase.chunk())
+    }
+}
+
+pub(super) fn file_of(
+    dir: &Path,
+    Listing { offer, .. }: &Listing,
+    ledger: &HttpLedger,
+) -> BoughtFile {
     BoughtFile::of_purchase(dir, offer.stream.as_str(), offer.source.text(ledger.kind()))
 }
 

@@ -13,7 +13,7 @@ use std::{
 };
 
 use tokio::{
-    sync::Mutex,
+    sync::{Mutex, Semaphore},
     time::{Instant, sleep},
 };
 use weft_core::{
@@ -66,6 +66,8 @@ pub struct HttpLedger {
     kept_proofs: Arc<KeptProofVerifier>,
     guard: Option<Arc<dyn SealGuard>>,
     pub(super) sold: Arc<SoldStreams>,
+    /// Limits the lookups of batches in flight.
+    lookups: Arc<Semaphore>,
     /// Highest commit index that a node has reported.
     newest_commit: Arc<AtomicU64>,
     /// The last poll for a commit, with its ledger time. All that wait for a commit share it.
@@ -105,6 +107,7 @@ impl HttpLedger {
             kept_proofs: Arc::default(),
             guard: None,
             sold: Arc::default(),
+            lookups: Arc::new(Semaphore::new(Semaphore::MAX_PERMITS)),
             newest_commit,
             polled,
         })
@@ -128,6 +131,13 @@ impl HttpLedger {
     #[must_use]
     pub fn guarded(self, guard: Arc<dyn SealGuard>) -> Self {
         Self { guard: Some(guard), ..self }
+    }
+
+    /// Looks up at most `count` batches at once, for many purchases that all keep running.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn limiting_lookups(self, count: usize) -> Self {
+        Self { lookups: Arc::new(Semaphore::new(count)), ..self }
     }
 
     /// Returns the poster.
@@ -201,6 +211,7 @@ impl HttpLedger {
     }
 
     async fn find_batch(&self, id: BodyId) -> Result<Option<(Address, Data)>, LedgerError> {
+        let _permit = self.lookups.acquire().await;
         if let Some(prover) = &self.prover {
             return prover.proven_batch(&self.node, id).await;
         }

@@ -197,9 +197,7 @@ fn print(
     table: &mut Option<Table>,
     output: Output,
 ) -> Result<(), Failure> {
-    let PurchasedReading { chunk, place, batch, is_proved, ticks, reading } = bought;
-    let row = ReadingRow::new(stream, *chunk, *place, reading, batch.to_string());
-    let row = row.with_payment(*ticks, *is_proved).with_blinding(blinding);
+    let row = ReadingRow::bought(stream, bought, blinding);
     if let Some(table) = table {
         table.add(&row)?;
     }
@@ -409,9 +407,15 @@ impl ReadingRow {
         }
     }
 
-    /// Adds the fields of a bought reading.
-    fn with_payment(self, ticks: u32, proved: bool) -> Self {
-        Self { ticks: Some(ticks), proved: Some(proved), ..self }
+    /// Creates the row of a reading with its payment.
+    pub(super) fn bought(
+        stream: &str,
+        bought: &PurchasedReading,
+        blinding: Option<&Reading>,
+    ) -> Self {
+        let PurchasedReading { chunk, place, batch, is_proved, ticks, reading } = bought;
+        let row = Self::new(stream, *chunk, *place, reading, batch.to_string());
+        Self { ticks: Some(*ticks), proved: Some(*is_proved), ..row }.with_blinding(blinding)
     }
 
     fn with_blinding(self, blinding: Option<&Reading>) -> Self {

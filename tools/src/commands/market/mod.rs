@@ -12,6 +12,7 @@ mod offers;
 mod revenue;
 mod sales;
 mod sell;
+mod subscribe;
 
 use clap::Subcommand;
 use weft_core::{market::terms::WITHDRAW_DELAY, units::Amount};
@@ -37,7 +38,7 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) const fn is_purchase(&self) -> bool {
-        matches!(self.command, Command::Buy(_))
+        matches!(self.command, Command::Buy(_) | Command::Subscribe(_))
     }
 }
 
@@ -55,6 +56,8 @@ enum Command {
     Sample(buy::SampleArgs),
     /// Buyer: buy a stream or a period, and print each reading as a JSON line
     Buy(buy::Args),
+    /// Buyer: buy all streams of a seller with a pattern, within a budget per month
+    Subscribe(subscribe::Args),
     /// List the payment channels of an account, as buyer and as seller
     Channels(channels::ListArgs),
     /// List purchases and sales by month, partner and stream, with quantities and prices
@@ -88,6 +91,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Command::List(args) => offers::list(args, output).await,
         Command::Sample(args) => buy::sample(args, output).await,
         Command::Buy(args) => buy::run(args, output).await,
+        Command::Subscribe(args) => subscribe::run(args, output).await,
         Command::Channels(args) => channels::list(args, output).await,
         Command::Bill(args) => bill::run(args, output).await,
         Command::Revenue(args) => revenue::run(args, output).await,

@@ -1,0 +1,435 @@
+//! Tasks of a subscription: one probe, purchase or refund of one offer.
+//!
+//! Invariants:
+//! - No purchase advances after the end of the stored month, so a crash cannot charge a payment to
+//!   the month before.
+//! - A task reports its last funds after its last write.
+
+use std::{
+    future::poll_fn, mem, ops::Range, path::PathBuf, pin::pin, sync::Arc, task::Poll,
+    time::Duration,
+};
+
+use tokio::{
+    sync::{Mutex, Semaphore, mpsc, oneshot, watch},
+    task::spawn_blocking,
+    time::{sleep, timeout},
+};
+use weft_client::host::{
+    machine_time,
+    market::{
+        Budget, BuyerEndpoint, HttpLedger, MarketBuyer, MarketError, PurchaseEvent, StreamPurchase,
+    },
+};
+use weft_core::{
+    digest::BodyId,
+    market::{batch::SealLevel, objects::Listing},
+    outcome::Outcome,
+    time::Time,
+    units::Amount,
+};
+use weft_keys::Key;
+use weft_market::{
+    buyer::EndReason,
+    drive::{ChannelSurvey, GroupCommitWriter, Ledger as _, OpenError, TermsRequestError},
+    store::{BuyerRecords, StoreError, SubscriptionRecords},
+    subscription::{Funds, OfferTerms, TaskEnd},
+};
+use weft_text::files::beside;
+
+use super::{
+    DeliveredChunk, SubscribedReading, catalogue::terms_of, reports::Reports, start::StartSearch,
+};
+use crate::{
+    Error, ErrorKind, Notes,
+    market::{
+        bought_file::BoughtFile,
+        context::file_prefix,
+        held_chunks::held_chunks,
+        purchase::{ChunkFiles, GAP_CAUSES, file_of},
+        stream_lock::StreamLock,
+    },
+};
+
+/// Time for the seller's answers about the start and the backlog of a stream.
+const ANSWER_TIME: Duration = Duration::from_secs(60);
+
+/// Time in which a purchase ends after its stop.
+pub(super) const STOP_TIME: Duration = Duration::from_secs(20);
+
+/// Time for the keys of paid chunks before a refund. A session detects a silent seller earlier.
+const KEYS_TIME: Duration = Duration::from_secs(180);
+
+/// Pause between two checks for the writes of a cancelled purchase.
+const WRITE_POLL: Duration = Duration::from_millis(10);
+
+/// The resources that all tasks of a subscription share.
+pub(super) struct TaskContext {
+    pub(super) market_dir: PathBuf,
+    /// Directory of the store. The names of the files with the readings begin like it.
+    pub(super) store_dir: PathBuf,
+    pub(super) records: SubscriptionRecords,
+    pub(super) writer: GroupCommitWriter,
+    pub(super) key: Arc<Key>,
+    pub(super) ledger: Arc<HttpLedger>,
+    pub(super) dial: Arc<BuyerEndpoint>,
+    pub(super) since: Time,
+    pub(super) level: SealLevel,
+    /// Limits the probes, openings and refunds in flight.
+    pub(super) requests: Semaphore,
+    /// The first channel opens alone, because its body can be the one that registers the key.
+    pub(super) has_opened: Mutex<bool>,
+    pub(super) month_end: watch::Sender<Time>,
+    pub(super) funds: mpsc::Sender<(BodyId, Funds)>,
+    pub(super) deliveries: mpsc::Sender<DeliveredChunk>,
+    pub(super) reports: Reports,
+    pub(super) notes: Notes,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum TaskKind {
+    Probe,
+    Buy { limit: Amount },
+    Refund,
+}
+
+/// An early end of a task.
+pub(super) enum TaskError {
+    /// The limit, the channel or the offer has ended, which the planner handles.
+    Regular,
+    /// A later task may succeed.
+    Passing(Error),
+    /// A further task could lose money, so the subscription ends.
+    Fatal(Error),
+}
+
+/// The end of a task.
+pub(super) struct TaskReport {
+    pub(super) offer: BodyId,
+    pub(super) funds: Funds,
+    pub(super) end: Result<TaskEnd, Error>,
+}
+
+pub(super) struct Task {
+    context: Arc<TaskContext>,
+    offer: BodyId,
+    /// The terms that the planner has admitted.
+    terms: OfferTerms,
+    records: BuyerRecords,
+    stop: watch::Receiver<bool>,
+}
+
+impl TaskContext {
+    /// The file with the bought readings of an offer.
+    pub(super) fn file(&self, listing: &Listing) -> BoughtFile {
+        let stem = beside(&self.store_dir, &format!("-{}", file_prefix(&listing.id.to_string())));
+        file_of(&stem, listing, &self.ledger)
+    }
+}
+
+impl Task {
+    pub(super) fn new(
+        context: Arc<TaskContext>,
+        terms: OfferTerms,
+        stop: watch::Receiver<bool>,
+    ) -> Self {
+        Self { records: context.records.of_offer(terms.id), context, offer: terms.id, terms, stop }
+    }
+
+    /// Fails if the store cannot tell the funds.
+    pub(super) async fn run(self, kind: TaskKind) -> Result<TaskReport, StoreError> {
+        // The boxes keep a task as small as its own kind needs.
+        let result = match kind {
+            TaskKind::Probe => self.cancel_after(Duration::ZERO, Box::pin(self.probe())).await,
+            TaskKind::Buy { limit } => Box::pin(self.buy(limit)).await.map(|()| TaskEnd::Done),
+            TaskKind::Refund => Box::pin(self.refund()).await.map(|()| TaskEnd::Done),
+        };
+        let stream = &self.terms.stream;
+        let end = match result {
+            Ok(end) => Ok(end),
+            Err(TaskError::Regular) => Ok(TaskEnd::Done),
+            Err(TaskError::Passing(error)) => {
+                self.context.reports.report_wait(stream, error.cause());
+                Ok(TaskEnd::Failed)
+            }
+            Err(TaskError::Fatal(error)) => Err(error.during(format!("stream {stream:?}"))),
+        };
+        // A blocking write outlives its cancelled caller, and can still add a channel.
+        while Arc::strong_count(self.records.store()) > 1 {
+            sleep(WRITE_POLL).await;
+        }
+        Ok(TaskReport { offer: self.offer, funds: self.context.records.funds(self.offer)?, end })
+    }
+
+    async fn probe(&self) -> Result<TaskEnd, TaskError> {
+        let _permit = self.context.requests.acquire().await;
+        let listing = self.listing().await?;
+        let backlog =
+            within(ANSWER_TIME, StartSearch::new(&self.context, &listing).backlog()).await?;
+        Ok(backlog.map_or(TaskEnd::Done, TaskEnd::Backlog))
+    }
+
+    async fn buy(&self, limit: Amount) -> Result<(), TaskError> {
+        let (_lock, purchase) = self.cancel_after(STOP_TIME, Box::pin(self.open(limit))).await?;
+        let delivered = self.deliver(purchase).await;
+        // The planner asks for no refund of an empty channel, but its close completes the bill.
+        if matches!(delivered, Err(TaskError::Regular))
+            && self.context.records.funds(self.offer)?.locked == Amount::ZERO
+        {
+            return self.cancel_after(STOP_TIME, Box::pin(self.refund())).await;
+        }
+        delivered
+    }
+
+    async fn open(&self, limit: Amount) -> Result<(StreamLock, StreamPurchase), TaskError> {
+        let context = &*self.context;
+        let _permit = context.requests.acquire().await;
+        if *self.stop.borrow() {
+            return Err(TaskError::Regular);
+        }
+        let listing = self.listing().await?;
+        let lock = StreamLock::for_subscription(&context.market_dir, &listing)?;
+        let first = within(ANSWER_TIME, StartSearch::new(context, &listing).first_chunk()).await?;
+        let file = context.file(&listing);
+        let held = held_chunks(&file, &listing, &context.ledger, &*context.dial).await?;
+        let records = context.records.clone();
+        spawn_blocking(move || records.put_offer(&listing)).await.map_err(Error::failed)??;
+
+        // The settlement of a channel can still move the offer's own position.
+        let is_resumed = context.records.funds(self.offer)?.locked > Amount::ZERO
+            && self.records.position(&self.offer)?.is_some_and(|it| it.next == first);
+        let from = (!is_resumed).then_some(first);
+        let budget = Budget { level: context.level, from, ..Budget::of(limit.0) };
+        let buyer = self.buyer(self.records.clone().holding(held));
+        let has_opened = context.has_opened.lock().await;
+        let first_opening = (!*has_opened).then_some(has_opened);
+        let purchase = buyer.buy(self.offer, budget, None).await?;
+        if let Some(mut has_opened) = first_opening {
+            *has_opened = true;
+        }
+        Ok((lock, purchase))
+    }
+
+    /// Stores each chunk of `purchase`, and waits until the program has processed that chunk.
+    async fn deliver(&self, mut purchase: StreamPurchase) -> Result<(), TaskError> {
+        let TaskContext { reports, notes, .. } = &*self.context;
+        let file = self.context.file(purchase.listing());
+        let mut files = ChunkFiles::open(file.clone(), *notes)?;
+        let mut readings = Vec::new();
+        let mut stop_time = pin!(self.await_stop(STOP_TIME));
+        let mut is_stopping = false;
+        self.report_funds().await?;
+        loop {
+            let event = tokio::select! {
+                biased;
+                () = self.await_stop(Duration::ZERO), if !is_stopping => {
+                    is_stopping = true;
+                    purchase.stop();
+                    continue;
+                }
+                event = self.next_in_month(&mut purchase) => event,
+                () = &mut stop_time => None,
+            };
+            match event.transpose()? {
+                Some(PurchaseEvent::Reading(bought)) => {
+                    files.add(&purchase, &bought)?;
+                    readings.push(SubscribedReading {
+                        stream: file.stream.clone(),
+                        issuer: file.source.clone(),
+                        blinding: if bought.place == 0 {
+                            purchase.blinding().cloned()
+                        } else {
+                            None
+                        },
+                        bought: *bought,
+                    });
+                    if readings.len() == purchase.chunk().len() {
+                        self.hand_over(mem::take(&mut readings)).await?;
+                        self.report_funds().await?;
+                    }
+                }
+                Some(PurchaseEvent::Gap { from, to }) => {
+                    self.report_missing(&file, from..to, GAP_CAUSES).await?;
+                }
+                Some(PurchaseEvent::Waiting(cause)) => reports.report_wait(&file.stream, &cause),
+                Some(PurchaseEvent::Ended(end)) => return Err(MarketError::Ended(end).into()),
+                None => return Ok(()),
+            }
+        }
+    }
+
+    /// Returns once the program has processed `readings`, and got all notes before them.
+    async fn hand_over(&self, readings: Vec<SubscribedReading>) -> Result<(), TaskError> {
+        let (processed, confirmation) = oneshot::channel();
+        let chunk = DeliveredChunk { readings: readings.into_iter(), processed };
+        // Without a receiver, the confirmation fails too.
+        let _ = self.context.deliveries.send(chunk).await;
+        confirmation.await.map_err(|_| TaskError::Regular)
+    }
+
+    /// The next event of `purchase`, which pauses from the end of a month until the next is stored.
+    async fn next_in_month(
+        &self,
+        purchase: &mut StreamPurchase,
+    ) -> Option<Result<PurchaseEvent, MarketError>> {
+        let mut month_end = self.context.month_end.subscribe();
+        let mut next = pin!(purchase.next());
+        loop {
+            let end = *month_end.borrow_and_update();
+            let in_month = poll_fn(|waker| {
+                if machine_time() < end { next.as_mut().poll(waker) } else { Poll::Pending }
+            });
+            tokio::select! {
+                event = in_month => return event,
+                _ = month_end.changed() => {}
+            }
+        }
+    }
+
+    async fn refund(&self) -> Result<(), TaskError> {
+        let _permit = self.context.requests.acquire().await;
+        match self.close_channels().await {
+            Err(TaskError::Regular) => self.settle_ended_offer().await,
+            result => result,
+        }
+    }
+
+    async fn close_channels(&self) -> Result<(), TaskError> {
+        let buyer = self.buyer(self.records.clone());
+        if buyer.awaits_key(self.offer).await? {
+            let nothing = buyer.quote(self.offer, Time::ZERO..Time::ZERO).await?;
+            let budget = Budget { level: self.context.level, ..Budget::of(u64::MAX) };
+            let purchase = buyer.buy(self.offer, budget, Some(nothing)).await?;
+            match within(KEYS_TIME, self.deliver(purchase)).await {
+                Ok(()) | Err(TaskError::Regular) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        let results = buyer.refund(self.offer, None).await?;
+        Ok(results.into_iter().try_for_each(|(_, closed)| closed)?)
+    }
+
+    /// Records the closes with which a seller ends an offer, and reports the last gaps.
+    async fn settle_ended_offer(&self) -> Result<(), TaskError> {
+        let stored = self.context.records.offers()?.into_iter().find(|it| it.id == self.offer);
+        let Some(listing) = stored else { return Ok(()) };
+        // This only waits for the closes, and the survey shows the result.
+        let _ = self.buyer(self.records.clone()).refund(self.offer, None).await;
+        let survey = ChannelSurvey::take(&*self.context.ledger, &self.records, &listing).await;
+        let open = survey.map_err(MarketError::from)?.open;
+        for channel in open.iter().filter(|open| !open.counter.unkeyed.is_empty()) {
+            self.records.skip_to(&self.offer, &channel.channel.id, channel.counter.next)?;
+        }
+        for gap in self.records.gaps(&self.offer)? {
+            let cause = "their offer has ended before they arrived";
+            self.report_missing(&self.context.file(&listing), gap, cause).await?;
+        }
+        Ok(self.records.forget_gaps(&self.offer)?)
+    }
+
+    /// Leaves out the chunks that had arrived before a crash, but were not recorded as received.
+    async fn report_missing(
+        &self,
+        file: &BoughtFile,
+        mut gap: Range<u64>,
+        cause: &str,
+    ) -> Result<(), TaskError> {
+        file.read(|chunk| {
+            gap.start = gap.start.saturating_add((chunk.sequence == gap.start).into());
+            Ok(())
+        })?;
+        if !gap.is_empty() {
+            self.context.reports.report_gap(&file.stream, &gap, cause);
+            self.hand_over(Vec::new()).await?;
+        }
+        Ok(())
+    }
+
+    async fn report_funds(&self) -> Result<(), StoreError> {
+        let funds = self.context.records.funds(self.offer)?;
+        // The tasks end with their coordinator.
+        let _ = self.context.funds.send((self.offer, funds)).await;
+        Ok(())
+    }
+
+    async fn listing(&self) -> Result<Listing, MarketError> {
+        let ledger = &self.context.ledger;
+        let listing = ledger.listing(self.offer).await?.ok_or(MarketError::NoOffer)?;
+        if terms_of(&listing, ledger.kind()) != self.terms {
+            let rule = "the node has listed it with other terms".to_owned();
+            return Err(MarketError::Terms { what: "offer", rule });
+        }
+        Ok(listing)
+    }
+
+    fn buyer(&self, records: BuyerRecords) -> MarketBuyer {
+        let TaskContext { writer, key, ledger, dial, .. } = &*self.context;
+        let writer = writer.for_offer(self.offer);
+        MarketBuyer::new((records, writer), key.clone(), ledger.clone(), dial.clone())
+    }
+
+    /// Runs `work`, but no longer than `delay` after the stop.
+    async fn cancel_after<T>(
+        &self,
+        delay: Duration,
+        work: impl Future<Output = Result<T, TaskError>>,
+    ) -> Result<T, TaskError> {
+        tokio::select! {
+            result = work => result,
+            () = self.await_stop(delay) => Err(TaskError::Regular),
+        }
+    }
+
+    async fn await_stop(&self, delay: Duration) {
+        // A dropped sender is a stop too.
+        let _ = self.stop.clone().wait_for(|is_stopped| *is_stopped).await;
+        if !delay.is_zero() {
+            sleep(delay).await;
+        }
+    }
+}
+
+impl From<MarketError> for TaskError {
+    fn from(error: MarketError) -> Self {
+        match error {
+            MarketError::NoOffer
+            | MarketError::Open(OpenError::TooSmall { .. })
+            | MarketError::Ended(
+                EndReason::Stopped
+                | EndReason::SpendCap { .. }
+                | EndReason::DepositUsed
+                | EndReason::ChainUsed
+                | EndReason::Settled,
+            ) => Self::Regular,
+            MarketError::Open(OpenError::Ledger(error))
+                if error.has_outcome(&[Outcome::SmallDeposit, Outcome::NoOffer]) =>
+            {
+                Self::Regular
+            }
+            // Each further purchase could lose another chunk to this seller.
+            MarketError::Ended(EndReason::Cheated { .. } | EndReason::Silent { .. })
+            | MarketError::Shelf(_) => Self::Fatal(error.into()),
+            error => Error::from(error).into(),
+        }
+    }
+}
+
+impl From<StoreError> for TaskError {
+    fn from(error: StoreError) -> Self {
+        MarketError::from(error).into()
+    }
+}
+
+impl From<Error> for TaskError {
+    fn from(error: Error) -> Self {
+        if error.kind() == ErrorKind::NotProven { Self::Fatal(error) } else { Self::Passing(error) }
+    }
+}
+
+/// Limits the time of an exchange with the seller.
+async fn within<T>(
+    time: Duration,
+    work: impl Future<Output = Result<T, TaskError>>,
+) -> Result<T, TaskError> {
+    timeout(time, work).await.map_err(|_| MarketError::from(TermsRequestError::Late))?
+}
