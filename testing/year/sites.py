@@ -11,6 +11,7 @@ import time
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
+import bills
 from checks import compare
 from clock import DAY, Clock
 from network import CLOCK_TOLERANCE
@@ -116,7 +117,7 @@ class Year:
     def set_up(self) -> Secrets:
         """Leaves both sites running."""
         owner = self.farm.weft
-        self.farm.start(f"--set=ports.buyers={self.buyers_port}")
+        self.farm.start(f"--set=ports.buyers={self.buyers_port}", *bills.CURRENCY_FLAGS)
         device_token = owner.value("device", "new", "freezer")["token"]
         for message in (("-m", "closed", "-r"), ("-m", "knock")):
             self.farm.mqtt(
@@ -247,6 +248,7 @@ def run(program: Path, folder: Path) -> None:
             site.start()
         check("restart", 1)
         year.check_retained()
+        print(bills.run(year), flush=True)
     finally:
         for site in sites:
             site.service.kill()
