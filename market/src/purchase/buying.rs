@@ -7,6 +7,7 @@
 //! Invariants:
 //! - Each deposit follows from the [`DepositRule`].
 //! - A session starts at the position of the one before, and ends before each bought chunk.
+//! - During a live session, only bought chunks lie between the positions of the open channels.
 //! - Stored gaps are reported before the next session, and before a regular end.
 
 use core::{ops::Range, time::Duration};
@@ -251,9 +252,10 @@ impl PurchaseRun {
         if resumed.is_some() { Ok(Phase::Move(target)) } else { self.open_channel(facts, target) }
     }
 
-    /// The newest channel that can continue.
+    /// The channel that waits for a key, or else the newest one that can continue.
     fn usable<'a>(&self, records: &'a Records) -> Option<&'a ChannelRecord> {
-        records.channels.iter().rfind(|it| it.can_continue() && !self.used_up.contains(&it.id))
+        let usable = records.channels.iter().filter(|it| it.can_continue());
+        usable.filter(|it| !self.used_up.contains(&it.id)).max_by_key(|it| it.awaits_key())
     }
 
     /// The payment of this run that the seller has claimed and ended the channel with, without a
@@ -370,6 +372,8 @@ impl PurchaseRun {
             None => None,
         };
         if let Selection::Live { from } = &mut self.order.selection {
+            let first = target.as_ref().map_or(channel.counter.lacking(), |chunks| chunks.start);
+            align_others(records, channel.id, first)?;
             *from = None;
         }
         let start = Phase::Start(target.map(|chunks| chunks.end).filter(|end| *end < u64::MAX));
@@ -393,7 +397,11 @@ impl PurchaseRun {
         };
         report_gaps(facts)?;
         let mut counter = channel.counter.clone();
-        counter.next = records.bought.first_absent(counter.next);
+        // A buyer that takes a payment back returns to its chunk, and so must not be past any
+        // bought one.
+        if !channel.awaits_key() {
+            counter.next = records.bought.first_absent(counter.next);
+        }
         let next_bought = records.bought.first_present(counter.next);
         let spend_max = DepositRule::spend_max(self.order.limit, self.quoted());
         self.stop_before = next_bought.into_iter().chain(end).min();
@@ -454,13 +462,14 @@ impl PurchaseRun {
     fn sequel(&mut self, facts: &Facts, channel: &ChannelRecord) -> Decision<Sequel> {
         let lacking = channel.counter.lacking();
         Ok(match &self.reason {
-            _ if channel.released > channel.counter.paid => Sequel::End,
-            EndReason::Stopped => self.stop_before.map_or(Sequel::End, Sequel::SkipTo),
-            // The seller may have deleted the paid chunk.
+            // The seller may have deleted the paid chunk. A payment that was taken back then pays
+            // for a later chunk of the same channel.
             EndReason::Silent { .. } if self.may_give_up && facts.is_listed()? => {
-                let first = first_for_sale(facts, channel)?;
+                let first = first_for_sale(facts, lacking)?;
                 if first > lacking { self.skip_to(first) } else { Sequel::End }
             }
+            _ if channel.released > channel.counter.paid => Sequel::End,
+            EndReason::Stopped => self.stop_before.map_or(Sequel::End, Sequel::SkipTo),
             EndReason::ChainUsed | EndReason::DepositUsed => {
                 self.used_up.push(channel.id);
                 Sequel::Continue
@@ -503,17 +512,28 @@ fn replace(facts: &Facts, channel: BodyId) -> Decision<Phase> {
     Ok(if is_closed { Phase::Plan } else { Phase::Finish(End::Locked(channel)) })
 }
 
+/// Moves all channels but `used` to chunk `first`. The purchase can continue from any of them, once
+/// `used` has ended.
+fn align_others(records: &Records, used: BodyId, first: u64) -> Decision<()> {
+    let place = records.bought.first_absent(first);
+    for other in records.channels.iter().filter(|it| it.id != used && !it.awaits_key()) {
+        let next = other.counter.next;
+        if next > first || records.bought.first_absent(next) != place {
+            return Err(Step::Write(Change::Move { channel: other.id, first, is_live: false }));
+        }
+    }
+    Ok(())
+}
+
 fn report_gaps(facts: &Facts) -> Decision<()> {
     let gaps = &facts.records()?.gaps;
     if gaps.is_empty() { Ok(()) } else { Err(Step::Report(gaps.clone())) }
 }
 
-/// The first chunk that `channel` lacks and the seller has not deleted. An erased chunk among kept
-/// ones matters only if it is paid, because a session passes over the others.
-fn first_for_sale(facts: &Facts, channel: &ChannelRecord) -> Decision<u64> {
-    let from = channel.counter.lacking();
+/// The first chunk from `from` on that the seller has not deleted.
+fn first_for_sale(facts: &Facts, from: u64) -> Decision<u64> {
     let stock = facts.stock()?;
-    if !channel.awaits_key() || !stock.contains(&from) {
+    if !stock.contains(&from) {
         return Ok(stock.start.max(from));
     }
     let run = &facts.run(ALL_TIMES, from..stock.end)?.chunks;

@@ -144,7 +144,13 @@ impl BuyerRecords {
         if self.kept_position(offer)?.is_some() {
             return Ok(());
         }
-        let next = self.position(offer)?.map(|position| position.next.to_le_bytes().to_vec());
+        let mut awaited = Vec::new();
+        for channel in self.channels_of(offer)? {
+            awaited.extend(self.counter(&channel.id)?.unkeyed.iter().map(|paid| paid.sequence));
+        }
+        // A chunk without its key is bought again if its payment comes back.
+        let next = self.position(offer)?.map(|it| awaited.into_iter().fold(it.next, u64::min));
+        let next = next.map(|next| next.to_le_bytes().to_vec());
         let mut batch = WriteBatch::default();
         batch.put(Table::Single, &return_key(offer), next.unwrap_or_default());
         self.store().write(&batch)

@@ -17,7 +17,11 @@ pub(super) fn describe_ended_offer(records: &BuyerRecords, offer: BodyId, notes:
     for gap in missing.ranges() {
         report_gap(notes, gap, "the offer has ended before they were recorded as received");
     }
-    let next = position.next;
+    // A period moves the position, but the live purchase continues at its own place.
+    let next = match records.kept_position(&offer) {
+        Ok(Some(Some(kept))) => records.first_unbought(&offer, kept).unwrap_or(kept),
+        _ => position.next,
+    };
     notes.note_with(
         &format!(
             "the offer has ended or expired before chunk {next}; `weft balance` shows when the \
