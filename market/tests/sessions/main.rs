@@ -10,6 +10,7 @@
 //! - `limits`: limits, terms, samples, and refusals with their reasons.
 //! - `purchase_rules`: deposits, starts and periods, as properties.
 //! - `subscriptions`: one budget for many streams, in virtual time.
+//! - `purchases`: the purchase machine, over random histories of a business.
 //! - `access`: readers of private streams and their receipts, with a crash at each write.
 
 #![allow(
@@ -26,6 +27,7 @@ mod ledgers;
 mod limits;
 mod loss_checker;
 mod purchase_rules;
+mod purchases;
 mod random_steps;
 mod restored_copies;
 mod sellers;

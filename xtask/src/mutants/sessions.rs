@@ -4,6 +4,7 @@ use super::Mutant;
 use super::change::Change::{Body, If, Swap};
 
 const SESSIONS: &str = "--test sessions";
+const PURCHASES: &str = "--test sessions -- purchases::";
 const LIB: &str = "-p weft-market --lib";
 
 pub(super) const MUTANTS: &[Mutant] = &[
@@ -121,5 +122,85 @@ pub(super) const MUTANTS: &[Mutant] = &[
         function: "Counter::add",
         change: Swap("WINDOW_MAX", "0"),
         tests: SESSIONS,
+    },
+    Mutant {
+        name: "purchase-limit-per-channel",
+        invariant: "all channels together pay at most the limit",
+        package: "market",
+        function: "PurchaseRun::start_session",
+        change: Swap("spend_max.0.saturating_sub(before.0)", "spend_max.0"),
+        tests: PURCHASES,
+    },
+    Mutant {
+        name: "purchase-deposit-ignores-settled",
+        invariant: "payments and deposits stay within the limit",
+        package: "market",
+        function: "PurchaseRun::open_channel",
+        change: Swap("records.settled", "Amount::ZERO"),
+        tests: PURCHASES,
+    },
+    Mutant {
+        name: "purchase-passes-bought-chunk",
+        invariant: "a session ends before each bought chunk",
+        package: "market",
+        function: "PurchaseRun::start_session",
+        change: Swap("next_bought.into_iter().chain(end).min()", "end.or(next_bought.and(None))"),
+        tests: PURCHASES,
+    },
+    Mutant {
+        name: "purchase-gaps-unreported",
+        invariant: "each chunk that is given up is reported",
+        package: "market",
+        function: "report_gaps",
+        change: Swap("gaps.is_empty()", "true"),
+        tests: PURCHASES,
+    },
+    Mutant {
+        name: "purchase-channels-apart",
+        invariant: "a further channel continues at the position",
+        package: "market",
+        function: "align_others",
+        change: Swap("it.id != used", "it.id != used && false"),
+        tests: PURCHASES,
+    },
+    Mutant {
+        name: "purchase-loss-repeated",
+        invariant: "a run ends at its first lost payment",
+        package: "market",
+        function: "PurchaseRun::lost_payment",
+        change: Swap("gap.contains(&chunk)", "gap.contains(&chunk) && false"),
+        tests: PURCHASES,
+    },
+    Mutant {
+        name: "purchase-holds-nothing",
+        invariant: "a new offer sells no held chunk again",
+        package: "market",
+        function: "ChunkMark::matches",
+        change: Swap("quote.readings == self.readings", "quote.readings != self.readings"),
+        tests: PURCHASES,
+    },
+    Mutant {
+        name: "purchase-holds-new-numbers",
+        invariant: "other readings under a held number are bought",
+        package: "market",
+        function: "HeldSearch::keeps_number",
+        change: Swap("Ok(false)", "Ok(true)"),
+        tests: PURCHASES,
+    },
+    Mutant {
+        name: "purchase-claimed-chunk-bought-again",
+        invariant: "only an unclaimed payment is repeated",
+        package: "market",
+        function: "Settled::of",
+        change: Swap("claimed <= keyed", "claimed <= counter.paid"),
+        tests: PURCHASES,
+    },
+    Mutant {
+        name: "purchase-exports-repetition",
+        invariant: "a chunk that is kept twice is exported once",
+        package: "market",
+        function: "PeriodTally::admit",
+        change: Swap("self.seen.insert(batch)", "self.seen.insert(batch) || true"),
+        tests: PURCHASES,
     },
 ];

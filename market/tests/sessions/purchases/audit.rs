@@ -1,0 +1,219 @@
+//! Audit of a buyer, from its payments on the wire, its reports, and the ledger.
+//!
+//! A batch identifies the readings of a chunk, under any offer and number.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    ops::Range,
+};
+
+use weft_core::{digest::BodyId, market::objects::Listing};
+use weft_market::{
+    PaidChunk,
+    buyer::{Counter, Event, Exposure},
+    purchase::{Order, Selection},
+};
+
+use super::{READINGS_MAX, ledger::Ledger};
+
+#[derive(Default)]
+pub(super) struct Audit {
+    exposure: Exposure,
+    runs: Vec<Run>,
+    payments: Vec<Payment>,
+    /// Highest index that has left the buyer, by channel.
+    sent: BTreeMap<BodyId, u32>,
+    pub(super) delivered: BTreeSet<BodyId>,
+    /// Delivered batches that no stored counter shows as such.
+    unconfirmed: BTreeSet<BodyId>,
+    /// Batches that were unconfirmed at a crash.
+    repeatable: BTreeSet<BodyId>,
+    /// Offer and sequence of each chunk that was reported as missing.
+    reported: BTreeSet<(BodyId, u64)>,
+    /// The number of the last run that has decided to pay, by offer and sequence.
+    ordered: BTreeMap<(BodyId, u64), usize>,
+    /// The offers that a live run has paid for.
+    pub(super) followed: BTreeSet<BodyId>,
+    pub(super) log: Vec<String>,
+}
+
+#[derive(Clone, Copy)]
+struct Run {
+    offer: BodyId,
+    price: u64,
+    limit: u64,
+    is_live: bool,
+}
+
+#[derive(Debug)]
+struct Payment {
+    run: usize,
+    offer: BodyId,
+    channel: BodyId,
+    chunk: PaidChunk,
+    /// Whether the buyer had the readings before this payment.
+    was_delivered: bool,
+    /// Such a payment buys no chunk, but counts against the limit and the exposure.
+    is_taken_back: bool,
+}
+
+impl Payment {
+    /// Whether the seller has claimed the payment, or still can.
+    fn counts(&self, ledger: &Ledger) -> bool {
+        ledger.settled.get(&self.channel).is_none_or(|it| it.claimed >= self.chunk.index)
+    }
+}
+
+impl Audit {
+    pub(super) fn new(exposure: Exposure) -> Self {
+        Self { exposure, ..Self::default() }
+    }
+
+    pub(super) fn trace(&mut self, line: fmt::Arguments<'_>) {
+        self.log.push(line.to_string());
+    }
+
+    pub(super) fn begin_run(&mut self, listing: &Listing, order: &Order) {
+        self.trace(format_args!("{order:?} at a price of {}", listing.offer.price));
+        let limit = match order.selection {
+            Selection::Period { quoted, .. } => quoted.min(order.limit).0,
+            Selection::Live { .. } => order.limit.0,
+        };
+        let is_live = matches!(order.selection, Selection::Live { .. });
+        self.runs.push(Run { offer: listing.id, price: listing.offer.price.0, limit, is_live });
+    }
+
+    pub(super) fn record_crash(&mut self) {
+        self.repeatable.append(&mut self.unconfirmed);
+    }
+
+    pub(super) fn record_write(&mut self, channel: BodyId, counter: &Counter) {
+        for payment in self.payments.iter_mut().filter(|payment| payment.channel == channel) {
+            payment.is_taken_back = payment.chunk.index > counter.paid;
+        }
+        self.unconfirmed.retain(|batch| counter.unkeyed.iter().any(|paid| paid.batch == *batch));
+    }
+
+    pub(super) fn record_gaps(&mut self, offer: BodyId, gaps: &[Range<u64>]) {
+        self.reported.extend(gaps.iter().cloned().flatten().map(|chunk| (offer, chunk)));
+    }
+
+    pub(super) fn record_event(&mut self, event: &Event, ledger: &Ledger) {
+        let Run { offer, is_live, .. } = self.run();
+        if let Event::Readings { sequence, batch, .. } = event {
+            self.trace(format_args!("Readings of chunk {sequence}"));
+            let is_new = self.delivered.insert(*batch);
+            assert!(is_new || self.repeatable.remove(batch), "chunk {sequence} is delivered twice");
+            self.unconfirmed.insert(*batch);
+            return;
+        }
+        self.trace(format_args!("{event:?}"));
+        match *event {
+            Event::Gap { from, to } => self.reported.extend((from..to).map(|it| (offer, it))),
+            Event::Paid { sequence, .. } => {
+                self.ordered.insert((offer, sequence), self.runs.len());
+                if is_live {
+                    self.followed.insert(offer);
+                    let passed =
+                        (0..sequence).filter(|it| !self.ordered.contains_key(&(offer, *it)));
+                    self.check_accounted(passed, ledger);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn record_payment(&mut self, channel: BodyId, chunk: PaidChunk, ledger: &Ledger) {
+        if self.payments.iter().any(|known| known.channel == channel && known.chunk == chunk) {
+            return;
+        }
+        // The ticks of a payment that was taken back pay for this chunk instead.
+        let first = chunk.index - chunk.ticks;
+        self.payments.retain(|known| known.channel != channel || known.chunk.index <= first);
+        let offer = self.run().offer;
+        // A run also sends the payments that an earlier one has stored.
+        let run = self.ordered[&(offer, chunk.sequence)];
+        let limit = self.runs[run - 1].limit;
+        let was_delivered = self.delivered.contains(&chunk.batch);
+        self.payments.push(Payment {
+            run,
+            offer,
+            channel,
+            chunk,
+            was_delivered,
+            is_taken_back: false,
+        });
+        let before = self.cost(offer, ledger);
+        let sent = self.sent.entry(channel).or_default();
+        *sent = chunk.index.max(*sent);
+        let cost = self.cost(offer, ledger);
+        assert!(cost <= limit.max(before), "the payments of {cost} exceed the limit of {limit}");
+        self.check_exposure(ledger);
+    }
+
+    /// Live runs with one limit never lock more than the rest of that limit.
+    pub(super) fn check_deposits(&self, ledger: &Ledger) {
+        let Run { offer, limit, .. } = self.run();
+        if self.runs.iter().all(|run| run.offer != offer || (run.is_live && run.limit == limit)) {
+            let settled = ledger.settled.values().filter(|it| it.terms.offer == offer);
+            let deposits = ledger.channels_for(offer).map(|it| it.terms.deposit.0);
+            let total: u64 = settled.map(|it| it.paid().0).chain(deposits).sum();
+            assert!(total <= limit, "payments and deposits of {total} exceed the limit of {limit}");
+        }
+    }
+
+    /// Each of these chunks of the listed offer is delivered, or reported as missing.
+    pub(super) fn check_accounted(&self, chunks: impl Iterator<Item = u64>, ledger: &Ledger) {
+        let Some(listing) = ledger.listing(self.run().offer) else { return };
+        for chunk in chunks {
+            let is_delivered = self.delivered.contains(&ledger.stream[chunk as usize]);
+            let is_reported = self.reported.contains(&(listing.id, chunk));
+            assert!(is_delivered || is_reported, "chunk {chunk} is missing without a report");
+        }
+    }
+
+    /// A chunk is paid once. Only a payment that was reported as lost with its offer can have a
+    /// successor, because nothing else would deliver the chunk.
+    pub(super) fn check_payments(&self, ledger: &Ledger) {
+        let mut last: BTreeMap<BodyId, &Payment> = BTreeMap::new();
+        let is_reported = |it: &Payment| self.reported.contains(&(it.offer, it.chunk.sequence));
+        for payment in self.payments.iter().filter(|it| it.counts(ledger) && !it.is_taken_back) {
+            let batch = payment.chunk.batch;
+            if let Some(earlier) = last.insert(batch, payment) {
+                let was_lost = !payment.was_delivered && is_reported(earlier);
+                assert!(was_lost && earlier.offer != payment.offer, "paid twice: {payment:?}");
+            }
+            let is_delivered = self.delivered.contains(&batch);
+            assert!(is_delivered || is_reported(payment), "lost without a report: {payment:?}");
+        }
+    }
+
+    pub(super) fn is_paid(&self, batch: BodyId) -> bool {
+        self.payments.iter().any(|payment| payment.chunk.batch == batch)
+    }
+
+    /// The most that the seller has got or can get for `offer`.
+    fn cost(&self, offer: BodyId, ledger: &Ledger) -> u64 {
+        let settled = ledger.settled.values().filter(|it| it.terms.offer == offer);
+        let sent = |id| u64::from(self.sent.get(&id).copied().unwrap_or(0));
+        let open = ledger.channels_for(offer).map(|it| it.terms.price.0 * sent(it.id));
+        settled.map(|it| it.paid().0).chain(open).sum()
+    }
+
+    /// One run risks its exposure once, over all of its channels.
+    fn check_exposure(&self, ledger: &Ledger) {
+        let own = self.payments.iter().filter(|it| it.run == self.runs.len() && it.counts(ledger));
+        let unanswered = own.filter(|it| !self.delivered.contains(&it.chunk.batch));
+        let ticks: u64 = unanswered.map(|it| u64::from(it.chunk.ticks)).sum();
+        let allowed = match self.exposure {
+            Exposure::OneChunk => READINGS_MAX,
+            Exposure::AtMost(amount) => amount.0 / self.run().price,
+        };
+        assert!(ticks <= allowed, "one run has paid {ticks} ticks without keys");
+    }
+
+    fn run(&self) -> Run {
+        *self.runs.last().unwrap()
+    }
+}

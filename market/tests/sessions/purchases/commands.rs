@@ -1,0 +1,178 @@
+//! A user who runs one command after the other: live purchases, periods and refunds.
+
+use std::collections::BTreeSet;
+
+use weft_core::{market::objects::Listing, time::Time, units::Amount};
+use weft_market::{
+    buyer::EndReason,
+    purchase::{End, Goal, Order, PeriodCost, PeriodTally, Selection},
+};
+
+use super::{TURNS, history::History, run_seeds};
+
+/// Parts of the log that the default seeds must reach.
+const SITUATIONS: &[&str] = &[
+    "Held(ChunkSet([0..",
+    "Write(Skip",
+    "Report(",
+    "Gap {",
+    "AwaitClose(",
+    "Bought(SpendCap",
+    "Bought(Silent",
+    "Bought(Cheated",
+    "Exhausted",
+    "SmallDeposit",
+    "NoBatch",
+    "NoOffer",
+    "exported a whole period",
+];
+
+struct User {
+    history: History,
+    listing: Listing,
+    limit: Amount,
+    has_one_channel: bool,
+    buys_periods: bool,
+    /// The quote of the running purchase, if that is one of a period.
+    period: Option<PeriodCost>,
+    /// Whether the seller has been reachable since the start of the command.
+    was_answered: bool,
+    is_stopped: bool,
+    is_calm: bool,
+}
+
+#[test]
+fn each_reading_is_paid_once_and_delivered_or_reported_within_the_limit() {
+    run_seeds(100, SITUATIONS, |history| {
+        let mut user = User::new(history);
+        for _ in 0..TURNS {
+            user.history.disturb();
+            if user.history.dice.one_in(80) {
+                user.is_stopped = true;
+                user.history.client.stop(&mut user.history.sale);
+            }
+            user.take_turn();
+        }
+        user.catch_up();
+        user.history
+    });
+}
+
+impl User {
+    fn new(mut history: History) -> Self {
+        Self {
+            listing: history.sale.ledger.listed.clone().unwrap(),
+            limit: Amount(20 + history.dice.below(150)),
+            has_one_channel: history.dice.one_in(3),
+            buys_periods: !history.dice.one_in(3),
+            period: None,
+            was_answered: true,
+            is_stopped: false,
+            is_calm: false,
+            history,
+        }
+    }
+
+    /// Without further faults, a live purchase reaches the newest chunk.
+    fn catch_up(&mut self) {
+        self.history.calm();
+        self.is_calm = true;
+        self.limit.0 += 2_000;
+        let newest = *self.history.sale.ledger.stream.last().unwrap();
+        let has_arrived = (0..5 * TURNS).any(|_| {
+            self.take_turn();
+            self.history.client.audit.delivered.contains(&newest)
+        });
+        assert!(has_arrived, "the purchase makes no progress");
+        let History { sale, client, .. } = &self.history;
+        client.audit.check_accounted(0..sale.stock().end, &sale.ledger);
+        client.audit.check_payments(&sale.ledger);
+        if self.history.is_ordinary() {
+            let unpaid = sale.ledger.stream.iter().position(|it| !client.audit.is_paid(*it));
+            assert_eq!(unpaid, None, "a chunk is given up without need");
+        }
+    }
+
+    fn take_turn(&mut self) {
+        self.history.advance();
+        if self.history.client.is_idle() {
+            self.start_command();
+        }
+        self.was_answered &= self.history.sale.answers(&self.listing);
+        match self.history.client.take_turn(&mut self.history.sale) {
+            // Only a seller that answers can tell of its new numbers.
+            Some(End::Held(_)) if self.was_answered || !self.history.renumbers() => self.choose(),
+            Some(End::Quoted(cost)) => {
+                self.limit = self.limit.max(cost.limit());
+                self.buy(Selection::Period { chunks: cost.chunks.clone(), quoted: cost.limit() });
+                self.period = Some(cost);
+            }
+            Some(End::Bought(EndReason::Stopped)) if !self.is_stopped => self.export_period(),
+            Some(
+                End::Exhausted { .. }
+                | End::SmallDeposit { .. }
+                | End::Bought(EndReason::SpendCap { .. } | EndReason::ChainUsed),
+            ) => self.limit.0 += self.history.dice.below(2) * self.history.dice.below(80),
+            _ => {}
+        }
+    }
+
+    fn start_command(&mut self) {
+        let History { sale, client, .. } = &mut self.history;
+        let Some(listed) = sale.ledger.listed.clone() else { return };
+        let earlier = std::mem::replace(&mut self.listing, listed);
+        self.period = None;
+        self.was_answered = true;
+        self.is_stopped = false;
+        if earlier.id == self.listing.id {
+            client.start_hold(&self.listing);
+        } else {
+            client.report_missing(earlier.id);
+            client.start(&earlier, Goal::Refund { only: None });
+        }
+    }
+
+    fn choose(&mut self) {
+        let History { dice, sale, client, .. } = &mut self.history;
+        match dice.below(8) {
+            0 if !self.is_calm => client.start(&self.listing, Goal::Refund { only: None }),
+            1..4 if self.buys_periods && !self.is_calm => {
+                let since = (sale.ledger.batches.len() as u64).saturating_sub(dice.below(12));
+                let times = Time::from_millis(since)..Time::from_millis(since + 1 + dice.below(8));
+                client.start(&self.listing, Goal::Quote(times));
+            }
+            _ => {
+                let continues = client.audit.followed.contains(&self.listing.id) && !dice.one_in(4);
+                self.buy(Selection::Live { from: if continues { None } else { Some(0) } });
+            }
+        }
+    }
+
+    fn buy(&mut self, selection: Selection) {
+        let is_counted = matches!(selection, Selection::Live { .. }) && self.history.dice.one_in(4);
+        let order = Order {
+            selection,
+            limit: self.limit,
+            readings: is_counted.then_some(7),
+            has_one_channel: self.has_one_channel,
+        };
+        self.history.client.start(&self.listing, Goal::Buy(order));
+    }
+
+    fn export_period(&mut self) {
+        let Some(cost) = self.period.take() else { return };
+        let History { sale, client, .. } = &mut self.history;
+        client.audit.check_accounted(cost.chunks.iter().cloned().flatten(), &sale.ledger);
+        let mut tally = PeriodTally::new(cost.chunks, cost.readings);
+        let mut rows = BTreeSet::new();
+        for chunk in client.files.values().flatten() {
+            if tally.admit(chunk.sequence, chunk.batch, chunk.readings.len() as u64) {
+                let is_new = chunk.readings.iter().all(|reading| rows.insert(&reading.bytes));
+                assert!(is_new, "chunk {} is exported twice", chunk.sequence);
+            }
+        }
+        if cost.new_readings > 0 && tally.missing() == 0 {
+            client.audit.trace(format_args!("exported a whole period"));
+        }
+    }
+}
