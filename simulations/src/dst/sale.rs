@@ -200,11 +200,6 @@ impl RunningSale {
 }
 
 impl Trade {
-    /// Whether the running purchase ended by itself.
-    fn has_ended(&self) -> bool {
-        matches!(self.events.last(), Some(Event::Ended(_)))
-    }
-
     /// Whether the user knows why no data arrives: the purchase ended with a reason, or reported a
     /// reason for waiting after the last readings.
     fn reports_reason(&self) -> bool {

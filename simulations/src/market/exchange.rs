@@ -197,6 +197,11 @@ impl Exchange {
         }
     }
 
+    /// A posted body.
+    pub(super) fn sealed(&self, id: &BodyId) -> Option<&SealedBody> {
+        self.posts.get(id).map(|post| &post.sealed)
+    }
+
     /// Outcome of a body.
     pub fn outcome(&self, id: &BodyId) -> Option<Outcome> {
         self.world.finals().outcome(id)
@@ -271,6 +276,11 @@ impl<'a> View<'a> {
     pub(super) fn channel(&self, id: &BodyId) -> Option<Channel> {
         let channel = Archive::new(self.node.store()).channel(id);
         channel.filter(|channel| !channel.is_over(self.time()))
+    }
+
+    /// Final state of a closed channel.
+    pub(super) fn settlement(&self, id: &BodyId) -> Option<Settlement> {
+        Archive::new(self.node.store()).settlement(id)
     }
 
     /// Issuer and payload of a body that took effect.

@@ -51,7 +51,7 @@ impl Trade {
             self.lose_seller();
         }
         let world = &self.exchange.world;
-        if self.buyer_home.update(world) == HostState::Restarted && self.buyer.is_some() {
+        if self.buyer_home.update(world) == HostState::Restarted && self.purchase.is_some() {
             self.buyer_home.deaths += 1;
             self.lose_buyer();
         }
@@ -60,7 +60,7 @@ impl Trade {
             self.start_seller();
         }
         let Home { is_awake, is_wanted, .. } = self.buyer_home;
-        if is_awake && is_wanted && self.buyer.is_none() {
+        if is_awake && is_wanted && self.purchase.is_none() {
             self.start_buyer();
         }
     }

@@ -7,6 +7,8 @@
 //! connection breaks when the two nodes cannot reach each other. So the simulation covers all
 //! places where value could be created or lost.
 //!
+//! The purchase machine plans the sessions of the buyer, and its further channels.
+//!
 //! Invariant: after each step, the losses of both sides are within the limits (`checkers::losses`).
 //!
 //! Left out on purpose: lost and corrupt frames, which the tests of `weft-market` cover.
@@ -14,6 +16,7 @@
 mod exchange;
 mod home;
 mod pump;
+mod purchase;
 mod trade;
 
 pub use self::{exchange::Exchange, trade::Trade};

@@ -15,6 +15,7 @@ use weft_market::{
 
 use super::{
     Trade,
+    purchase::IN_MEMORY,
     trade::{BUYER, SELLER, Stored},
 };
 use crate::checkers::{Violation, losses};
@@ -61,6 +62,7 @@ impl Trade {
             self.sync_buyer();
             self.answer_buyer();
             self.deliver_to_buyer();
+            self.drive_purchase();
         }
     }
 
@@ -129,7 +131,7 @@ impl Trade {
                     Write::Opened(opened) => drop(self.opened.insert(opened.channel, opened)),
                     Write::Counter(one) => drop(self.counters.insert(one.channel, one)),
                     Write::Forget(channel) => {
-                        self.is_settled = true;
+                        self.is_settled |= channel == self.channel;
                         self.opened.remove(&channel);
                         self.counters.remove(&channel);
                     }
@@ -142,6 +144,8 @@ impl Trade {
     fn sync_buyer(&mut self) {
         let now = self.exchange.world.now();
         while let Some((_, (ticket, kept))) = self.buyer_writes.pop_front_if(|(at, _)| *at <= now) {
+            let released = self.buyer.as_ref().map_or(0, buyer::Buyer::released);
+            self.records.put_counter(&self.channel, &kept, released).expect(IN_MEMORY);
             self.kept = kept;
             self.tell_buyer(buyer::Input::Synced { ticket });
         }
@@ -257,6 +261,10 @@ impl Trade {
             {
                 self.opened_ticks.insert(*sequence, stored.listed.ticks);
             }
+            if let Some(purchase) = &mut self.purchase {
+                purchase.machine.handle_event(&event);
+            }
+            self.is_session_over |= matches!(event, Event::Ended(_));
             self.events.push(event);
         }
         if let Some(after) = out.redial {

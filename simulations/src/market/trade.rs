@@ -20,13 +20,14 @@ use weft_core::{
     units::Amount,
 };
 use weft_market::{
-    buyer::{self, Buyer, Event, PurchaseOptions},
+    buyer::{self, Buyer, Event},
     frame::{ToBuyer, ToSeller},
     seal::{StreamSecret, seal, ticks},
     seller::{self, Connection, LedgerRequest, ListedChunk, Seller},
+    store::{BuyerRecords, MemoryStore},
 };
 
-use super::{Exchange, home::Home};
+use super::{Exchange, home::Home, purchase::RunningPurchase};
 use crate::checkers::{Violation, losses::Stakes};
 
 /// A chunk as stored by the seller.
@@ -56,7 +57,16 @@ pub struct Trade {
     pub(super) seller_writes: VecDeque<(Time, seller::Writes)>,
     pub(super) asks: VecDeque<LedgerRequest>,
     pub(super) buyer_home: Home,
+    pub(super) purchase: Option<RunningPurchase>,
+    pub(super) records: BuyerRecords,
+    /// Spending limit of the buyer.
+    limit: Amount,
+    /// Whether the buyer opens further channels.
+    pub(super) renews: bool,
+    /// Lifetime of each channel.
+    pub(super) lasting: Span,
     pub(super) buyer: Option<Buyer>,
+    pub(super) is_session_over: bool,
     pub(super) channel: BodyId,
     pub(super) chain: PayChain,
     pub(super) kept: buyer::Counter,
@@ -77,6 +87,8 @@ pub struct Trade {
     pub(super) sent: u32,
     /// Ticks of the delivered chunks, by sequence number.
     pub(super) opened_ticks: BTreeMap<u64, u32>,
+    /// Ticks of the chunks that earlier channels have bought.
+    pub(super) opened_before: u32,
     /// Events reported to the buyer.
     pub events: Vec<Event>,
 }
@@ -88,7 +100,10 @@ pub(super) const SELLER: usize = 0;
 pub(super) const BUYER: usize = 1;
 
 /// Length of the pay chain, in ticks.
-const LENGTH: u32 = 2_000;
+pub(super) const LENGTH: u32 = 2_000;
+
+/// Last element of each pay chain of the buyer.
+pub(super) const SECRET: [u8; 32] = [8; 32];
 
 /// Price per tick, in base units.
 const PRICE: Amount = Amount(10);
@@ -105,13 +120,13 @@ impl Trade {
         let offer = exchange.post(SELLER, offer(&exchange));
         assert_eq!(exchange.wait_for(&offer)?, Outcome::Applied, "the offer");
         let listing = exchange.listing(&offer).expect("it was listed just now");
-        let chain = PayChain::new(Salt([7; 28]), [8; 32], LENGTH).expect("a valid chain length");
+        let chain = PayChain::new(Salt([7; 28]), SECRET, LENGTH).expect("a valid chain length");
         let expiry = exchange.time() + lasting;
         let channel = exchange.post(BUYER, open(&listing, &chain, deposit, expiry));
         assert_eq!(exchange.wait_for(&channel)?, Outcome::Applied, "the channel");
         let [seller_home, buyer_home] =
             [0, 1].map(|account| Home::new(exchange.home(account), &exchange.world));
-        Ok(Self {
+        let trade = Self {
             seller_home,
             buyer_home,
             exchange,
@@ -124,7 +139,13 @@ impl Trade {
             counters: BTreeMap::new(),
             seller_writes: VecDeque::new(),
             asks: VecDeque::new(),
+            purchase: None,
+            records: BuyerRecords::new(Arc::new(MemoryStore::default())),
+            limit: deposit,
+            renews: false,
+            lasting,
             buyer: None,
+            is_session_over: false,
             channel,
             chain,
             kept: buyer::Counter::starting_at(0),
@@ -140,11 +161,25 @@ impl Trade {
             blocked: None,
             sent: 0,
             opened_ticks: BTreeMap::new(),
+            opened_before: 0,
             events: Vec::new(),
-        })
+        };
+        trade.store_channel(&channel, 0);
+        Ok(trade)
     }
 
-    /// The channel.
+    /// Lets the buyer open further channels from its next start on, and spend `limit` in total.
+    pub const fn renew_within(&mut self, limit: Amount) {
+        self.limit = limit;
+        self.renews = true;
+    }
+
+    /// Whether the running purchase ended by itself.
+    pub fn has_ended(&self) -> bool {
+        self.purchase.as_ref().is_some_and(|purchase| purchase.has_ended)
+    }
+
+    /// The channel in use.
     pub const fn channel(&self) -> BodyId {
         self.channel
     }
@@ -186,19 +221,12 @@ impl Trade {
         self.seller = Some(Seller::new(settings, verify, opened, counters, listed));
     }
 
-    /// Starts the buyer with the contents of its disk, if its node knows the open channel. After a
-    /// failure of its node, it restarts by itself.
+    /// Starts the buyer with the contents of its disk. After a failure of its node, it restarts by
+    /// itself.
     pub fn start_buyer(&mut self) {
         self.buyer_home.is_wanted = true;
-        let Some(channel) = self.exchange.view(BUYER).channel(&self.channel) else { return };
-        let settings = buyer::Settings {
-            network: self.exchange.world.genesis().network(),
-            channel,
-            wanted: PurchaseOptions::new(self.listing.clone()),
-        };
-        let key = Arc::new(self.exchange.key(BUYER).clone());
-        self.buyer = Some(Buyer::new(settings, self.chain.clone(), key, self.kept.clone()));
-        self.redial = Some(self.exchange.world.now());
+        self.purchase = Some(RunningPurchase::new(self.limit));
+        self.drive_purchase();
     }
 
     /// Stops the seller, which loses unsynced data, until it is started again.
@@ -221,6 +249,11 @@ impl Trade {
     }
 
     pub(super) fn lose_buyer(&mut self) {
+        self.purchase = None;
+        self.drop_session();
+    }
+
+    pub(super) fn drop_session(&mut self) {
         self.buyer = None;
         self.buyer_writes.clear();
         self.looks.clear();
@@ -320,7 +353,7 @@ impl Trade {
             sent: self.sent,
             paid: self.paid(),
             written: self.written(),
-            opened: self.opened_ticks.values().sum(),
+            opened: self.opened_ticks.values().sum::<u32>() - self.opened_before,
             risk: prices.max().unwrap_or_default(),
         }
     }
@@ -346,7 +379,7 @@ fn offer(exchange: &Exchange) -> Payload {
     })
 }
 
-fn open(listing: &Listing, chain: &PayChain, deposit: Amount, expiry: Time) -> Payload {
+pub(super) fn open(listing: &Listing, chain: &PayChain, deposit: Amount, expiry: Time) -> Payload {
     Payload::ChannelOpen(ChannelOpen {
         offer: listing.id,
         payee: listing.seller,

@@ -157,6 +157,33 @@ fn expired_channel_is_refunded_and_rejects_claims() {
     assert_eq!(trade.written(), 0, "the state of a closed channel is deleted");
 }
 
+/// The first channel is used up, the second one is closed, and the third one meets the limit.
+#[test]
+fn purchase_continues_through_further_channels_up_to_its_limit() {
+    let mut trade = trade(10, 1, 1_000, secs(3_600));
+    let [seller, _] = balances(&trade);
+    trade.renew_within(Amount(3_000));
+    let mut channels = Vec::new();
+    for at in 0..16 {
+        trade.publish(25);
+        trade.run(Span::from_millis(50 * at)).unwrap();
+        trade.crash_buyer();
+        trade.start_buyer();
+        trade.run(secs(2)).unwrap();
+        channels.push(trade.channel());
+        if at == 6 {
+            assert_eq!(trade.close(trade.written()).unwrap(), Outcome::Applied);
+        }
+    }
+    channels.dedup();
+    assert_eq!(channels.len(), 3);
+    assert!(trade.has_ended());
+    assert_eq!(trade.delivered(), Vec::from_iter(0..12));
+    trade.claim_now();
+    trade.run(secs(3)).unwrap();
+    assert_eq!(balances(&trade)[0], seller + 3_000);
+}
+
 #[test]
 fn deposit_can_be_locked_only_once() {
     let mut trade = trade(6, 1, 900_000, secs(3_600));
