@@ -8,7 +8,11 @@ use std::{
     ops::Range,
 };
 
-use weft_core::{digest::BodyId, market::objects::Listing};
+use weft_core::{
+    digest::BodyId,
+    market::objects::{Channel, Listing},
+    time::Time,
+};
 use weft_market::{
     PaidChunk,
     buyer::{Counter, Event, Exposure},
@@ -49,6 +53,7 @@ struct Run {
 #[derive(Debug)]
 struct Payment {
     run: usize,
+    time: Time,
     offer: BodyId,
     channel: BodyId,
     chunk: PaidChunk,
@@ -137,6 +142,7 @@ impl Audit {
         let limit = self.runs[run - 1].limit;
         let was_delivered = self.delivered.contains(&chunk.batch);
         self.payments.push(Payment {
+            time: ledger.now,
             run,
             offer,
             channel,
@@ -193,11 +199,22 @@ impl Audit {
         self.payments.iter().any(|payment| payment.chunk.batch == batch)
     }
 
+    /// The payments since `start`, and the rests of all deposits.
+    pub(super) fn charged_since(&self, start: Time, ledger: &Ledger) -> u64 {
+        let recent = self.payments.iter().filter(|it| it.time >= start && it.counts(ledger));
+        let paid = recent.map(|it| self.runs[it.run - 1].price * u64::from(it.chunk.ticks));
+        let rests = ledger.open.values().map(|it| it.terms.deposit.0 - self.claimable(it));
+        paid.chain(rests).sum()
+    }
+
+    fn claimable(&self, channel: &Channel) -> u64 {
+        channel.terms.price.0 * u64::from(self.sent.get(&channel.id).copied().unwrap_or(0))
+    }
+
     /// The most that the seller has got or can get for `offer`.
     fn cost(&self, offer: BodyId, ledger: &Ledger) -> u64 {
         let settled = ledger.settled.values().filter(|it| it.terms.offer == offer);
-        let sent = |id| u64::from(self.sent.get(&id).copied().unwrap_or(0));
-        let open = ledger.channels_for(offer).map(|it| it.terms.price.0 * sent(it.id));
+        let open = ledger.channels_for(offer).map(|it| self.claimable(it));
         settled.map(|it| it.paid().0).chain(open).sum()
     }
 

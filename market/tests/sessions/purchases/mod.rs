@@ -12,6 +12,7 @@ mod commands;
 mod history;
 mod ledger;
 mod sale;
+mod subscriber;
 
 use std::{
     env,
