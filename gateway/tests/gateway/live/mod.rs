@@ -2,6 +2,7 @@
 
 mod index;
 mod readers;
+mod retained;
 mod union;
 
 use std::{fs, sync::Arc};
