@@ -82,7 +82,7 @@ impl StoredSales {
     /// Adds a sale, or replaces the one with the same name or pattern.
     pub(crate) fn store(&mut self, mut terms: SaleTerms) -> Result<(), Error> {
         let relist = std::mem::take(&mut terms.relist);
-        let is_relisted = |name: &str| relist.iter().any(|pattern| matches(pattern, name));
+        let is_relisted = |name: &str| relist.iter().any(|pattern| includes(pattern, name));
         if let Some(earlier) = self.sales.remove(&terms.stream) {
             terms.except.extend(earlier.terms.except.into_iter().filter(|it| !is_relisted(it)));
         }
@@ -111,13 +111,14 @@ impl StoredSales {
     pub(crate) fn end(&mut self, pattern: &str) -> EndedSales {
         let is_sold = |stream: &&String| matches(pattern, stream) && self.sale_of(stream).is_some();
         let streams = Vec::from_iter(self.offered.iter().filter(is_sold).cloned());
-        let sales = Vec::from_iter(self.sales.keys().filter(|it| matches(pattern, it)).cloned());
+        let sales = Vec::from_iter(self.sales.keys().filter(|it| includes(pattern, it)).cloned());
         self.sales.retain(|name, _| !sales.contains(name));
         if wildcard_filter(pattern).is_none() {
             self.ended.extend(streams.iter().cloned());
         } else {
             for StoredSale { terms, .. } in self.sales.values_mut() {
-                if streams.iter().any(|stream| terms.covers(stream)) {
+                let is_known = terms.except.iter().any(|it| includes(it, pattern));
+                if !is_known && may_overlap(&terms.stream, pattern) {
                     terms.except.push(pattern.to_owned());
                 }
             }
@@ -144,6 +145,24 @@ impl StoredSales {
         self.lapses.insert(0, lapse);
         self.lapses.truncate(LAPSES_MAX);
     }
+}
+
+/// Whether `pattern` certainly matches each stream of `other`, which is a name or a pattern.
+fn includes(pattern: &str, other: &str) -> bool {
+    // A `+` matches the characters `#` and `*`, but not the several levels that they stand for.
+    let may_be_deeper = pattern.contains('+') && other.contains(['#', '*']);
+    pattern == other || (matches(pattern, other) && !may_be_deeper)
+}
+
+/// Whether a stream of `sale`, also a later one, can match `pattern`. True in case of doubt.
+fn may_overlap(sale: &str, pattern: &str) -> bool {
+    if wildcard_filter(sale).is_none() {
+        return matches(pattern, sale);
+    }
+    let is_literal = |level: &&str| !level.contains(['#', '+', '*']);
+    let sold = sale.split('/').take_while(is_literal);
+    let ended = pattern.split('/').take_while(is_literal);
+    sold.zip(ended).all(|(sold, ended)| sold == ended)
 }
 
 #[cfg(test)]
@@ -188,6 +207,23 @@ mod tests {
                 stored = toml::from_str(&toml::to_string(&stored).unwrap()).unwrap();
                 stored.confirm();
                 assert_eq!(prices(&stored), expected, "{ended} of {subset:05b}");
+            }
+        }
+    }
+
+    #[test]
+    fn an_ended_pattern_takes_exactly_its_later_streams() {
+        let patterns = ["#", "van/#", "van/+", "van/*", "+/air", "*air", "hall/#"];
+        for sold in patterns {
+            for ended in patterns {
+                let mut stored = StoredSales::default();
+                stored.store(terms(sold, 1)).unwrap();
+                stored.end(ended);
+                for stream in ["hall/air", "van/air", "van/gps", "van/rear/air"] {
+                    let remains = matches(sold, stream) && !matches(ended, stream);
+                    let is_sold = stored.sale_of(stream).is_some();
+                    assert_eq!(is_sold, remains, "{stream} of {sold} without {ended}");
+                }
             }
         }
     }
