@@ -289,9 +289,11 @@ impl Task {
     async fn refund(&self) -> Result<(), TaskError> {
         let _permit = self.context.requests.acquire().await;
         match self.close_channels().await {
-            Err(TaskError::Regular) => self.settle_ended_offer().await,
-            result => result,
+            Err(TaskError::Regular) => self.settle_ended_offer().await?,
+            result => result?,
         }
+        // No further purchase of this offer may follow, which would report them.
+        self.report_stored_gaps().await
     }
 
     async fn close_channels(&self) -> Result<(), TaskError> {
@@ -309,10 +311,9 @@ impl Task {
         Ok(results.into_iter().try_for_each(|(_, closed)| closed)?)
     }
 
-    /// Records the closes with which a seller ends an offer, and reports the last gaps.
+    /// Records the closes with which a seller ends an offer, and the last gaps.
     async fn settle_ended_offer(&self) -> Result<(), TaskError> {
-        let stored = self.context.records.offers()?.into_iter().find(|it| it.id == self.offer);
-        let Some(listing) = stored else { return Ok(()) };
+        let Some(listing) = self.stored_listing()? else { return Ok(()) };
         // This only waits for the closes, and the survey shows the result.
         let _ = self.buyer(self.records.clone()).refund(self.offer, None).await;
         let survey = ChannelSurvey::take(&*self.context.ledger, &self.records, &listing).await;
@@ -320,8 +321,21 @@ impl Task {
         for channel in open.iter().filter(|open| !open.counter.unkeyed.is_empty()) {
             self.records.skip_to(&self.offer, &channel.channel.id, channel.counter.next)?;
         }
-        for gap in self.records.gaps(&self.offer)? {
-            let cause = "their offer has ended before they arrived";
+        Ok(())
+    }
+
+    fn stored_listing(&self) -> Result<Option<Listing>, TaskError> {
+        Ok(self.context.records.offers()?.into_iter().find(|it| it.id == self.offer))
+    }
+
+    async fn report_stored_gaps(&self) -> Result<(), TaskError> {
+        let gaps = self.records.gaps(&self.offer)?;
+        if gaps.is_empty() {
+            return Ok(());
+        }
+        let Some(listing) = self.stored_listing()? else { return Ok(()) };
+        for gap in gaps {
+            let cause = "their offer or channel has ended before they arrived";
             self.report_missing(&self.context.file(&listing), gap, cause).await?;
         }
         Ok(self.records.forget_gaps(&self.offer)?)
