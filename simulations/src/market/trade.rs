@@ -1,6 +1,7 @@
 //! A trade: one seller and one buyer on a ledger, with a connection and a disk for each side.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -58,7 +59,8 @@ pub struct Trade {
     pub(super) asks: VecDeque<LedgerRequest>,
     pub(super) buyer_home: Home,
     pub(super) purchase: Option<RunningPurchase>,
-    pub(super) records: BuyerRecords,
+    /// The wrapper keeps this public type unwind safe, as the store in memory is.
+    pub(super) records: AssertUnwindSafe<BuyerRecords>,
     /// Spending limit of the buyer.
     limit: Amount,
     /// Whether the buyer opens further channels.
@@ -140,7 +142,7 @@ impl Trade {
             seller_writes: VecDeque::new(),
             asks: VecDeque::new(),
             purchase: None,
-            records: BuyerRecords::new(Arc::new(MemoryStore::default())),
+            records: AssertUnwindSafe(BuyerRecords::new(Arc::new(MemoryStore::default()))),
             limit: deposit,
             renews: false,
             lasting,
