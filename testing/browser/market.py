@@ -58,7 +58,7 @@ def download(page: Page, button: str) -> Path:
     """Returns the file that a button saves."""
     with page.expect_download() as started:
         click(page, button)
-    return started.value.path()
+    return Path(started.value.path())
 
 
 def download_rows(page: Page) -> list[dict[str, str]]:
