@@ -15,6 +15,7 @@ from typing import Any
 
 import bundles
 import later
+import trades
 from program import Server, StepError, Weft, ask, poll
 
 VALIDATORS = range(4)
@@ -203,6 +204,7 @@ def check(old: Weft, new: Weft) -> None:
             weft.use(net.url(0))
         bundles.read_with_released(old, new)
         bundles.trade_with_released(old, new)
+        trades.continue_folders(old, new)
         replace_validator(net)
         refused = old.run("node", *net.args[3])
         if refused.code == 0 or "weft-store 12" not in refused.err:
