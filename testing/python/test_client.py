@@ -242,18 +242,20 @@ class ClientTest(unittest.TestCase):
 
     def test_subscribe(self) -> None:
         """Both clients continue one subscription, which logs its notes and returns its deposit."""
+        poll("offers", lambda: sum("telemetry/" in it.stream for it in self.client.offers()) == 3)
         [demo] = self.client.offers("telemetry/paid")
         terms: dict[str, Any] = {"seller": demo.seller, "max_price": demo.price, "limit": 1}
         terms["directory"] = "subscribed"
-        with self.assertRaisesRegex(weft.RefusedError, "`budget` to at least 1000"):
+        # The demo sells three streams, and each needs a deposit.
+        with self.assertRaisesRegex(weft.RefusedError, "`budget` to at least 3000"):
             next(self.client.subscribe("telemetry/#", budget=999, **terms))
         with self.assertLogs("weft_client") as notes:
-            first = list(self.client.subscribe("telemetry/#", budget=5_000, **terms))
+            first = list(self.client.subscribe("+/paid", budget=5_000, **terms))
         self.assertIn('following "telemetry/paid"', str(notes.output))
 
         async def resume() -> list[int]:
             client = weft.AsyncClient(self.net.url, key=FUNDED)
-            readings = client.subscribe("telemetry/#", budget=5_000, refund=True, **terms)
+            readings = client.subscribe("+/paid", budget=5_000, refund=True, **terms)
             return [one.chunk async for one in readings]
 
         self.assertEqual(asyncio.run(resume())[0], first[-1].chunk + 1)
