@@ -194,6 +194,19 @@ def replace_validator(net: Network) -> None:
     print("ok  the released `weft verify` accepts proofs made after one replacement")
 
 
+def downgrade(net: Network, number: int) -> None:
+    """Starts the released program on a store of this one. Version 0.2 has the same format."""
+    if net.old.run("--version").out.startswith(b"weft 0.2."):
+        net.start(net.old, number)
+        net.nodes.pop(number).stop()
+        print("ok  the released program opens a store of its format")
+        return
+    refused = net.old.run("node", *net.args[number])
+    if refused.code == 0 or "weft-store 12" not in refused.err:
+        raise StepError(f"the released program does not name the store format: {refused.err}")
+    print("ok  the released program refuses a store of a later format")
+
+
 def check(old: Weft, new: Weft) -> None:
     """Runs all steps. Both programs use the same folder."""
     with ExitStack() as stack:
@@ -206,10 +219,7 @@ def check(old: Weft, new: Weft) -> None:
         bundles.trade_with_released(old, new)
         trades.continue_folders(old, new)
         replace_validator(net)
-        refused = old.run("node", *net.args[3])
-        if refused.code == 0 or "weft-store 12" not in refused.err:
-            raise StepError(f"the released program does not name the store format: {refused.err}")
-        print("ok  the released program refuses a store of a later format")
+        downgrade(net, 3)
         net.upgrade(FOLLOWER)
         print("ok  a released follower continues after its upgrade")
         for number in net.nodes:
