@@ -231,7 +231,8 @@ mod tests {
             [("api.listen", "x"), ("node.retention", "1"), ("p2p.peers_max", "0"), ("a.b", "1")]
         {
             let released = Config::load(None, [], &[Setting::new(key, value)]).unwrap_err();
-            assert_eq!(error(key, value), released.to_string());
+            let expected = released.to_string().replace("are api, ", "are api, currency, ");
+            assert_eq!(error(key, value), expected);
         }
         assert!(error("node.exempt", "").contains("exempt_accounts"));
         assert!(error("node.exempt_accounts", "x").starts_with("setting node.exempt_accounts in"));
