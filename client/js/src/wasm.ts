@@ -51,9 +51,15 @@ interface Functions {
   channelChange(request: Validity & { id: string; expiry?: number }): string;
   channelOpen(request: Validity & { offer: ListedOffer; channel: Terms; expiry: number }): string;
   channelSettle(request: { counter: Counter; claimed?: number; isPerChunk: boolean }): {
-    ticks: number; gap: Range;
+    ticks: number; gap: Range; isOutdated: boolean;
   };
   channelSkip(request: { counter: Counter; to: number }): { counter: Counter; gap: Range };
+  chunkExport(request: { handle: number; chunk: KeptChunk }): boolean[];
+  chunkExportEnd(handle: number): null;
+  chunkExportStart(nothing: null): number;
+  chunkHold(request: { handle: number; offer?: number; chunk: KeptChunk }): null;
+  chunkHoldEnd(handle: number): null;
+  chunkHoldStart(nothing: null): number;
   chunkKeptProof(request: Trusted & {
     offer: ListedOffer; chunk: number; proof: string; handovers: string[]; lowest: number;
   }): { body: string; kept: string } | null;
@@ -82,13 +88,13 @@ interface Functions {
     budget: string; maxPrice: string; per: string; month?: BudgetMonth; listed: Listed;
     bought: (Funds & { terms: OfferTerms })[];
   }): number;
-  plannerStep(request: { handle: number; now: number; inputs: PlannerInput[] }): {
+  plannerStep(request: { handle: number; now: number; currency: string; inputs: PlannerInput[] }): {
     actions: PlannerAction[]; hasEnded: boolean;
   };
   plannerStore(text: string): string;
   purchaseEnd(handle: number): null;
-  purchaseStart(goal: Goal): number;
-  purchaseStep(request: { handle: number; answer?: Answer }): Step;
+  purchaseStart(goal: Goal & { guard?: string }): number;
+  purchaseStep(request: { handle: number; answer?: Answer; first?: number }): Step;
   reading(request: {
     stream: string; contentType: string; content: string; time: number; now: number;
   }): string;

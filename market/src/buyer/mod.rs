@@ -39,6 +39,7 @@ use self::{counter_writer::CounterWriter, pending_chunk::PendingChunk};
 use crate::{
     frame::{Code, Refusal, ToBuyer, ToSeller},
     ledger::worth,
+    purchase::RepeatGuard,
     window::Window,
 };
 
@@ -84,6 +85,8 @@ pub struct Buyer {
     is_net: bool,
     /// Highest payment that was taken back for a restored seller, which can still claim it.
     released: u32,
+    /// `None` for a buyer without a purchase machine.
+    guard: Option<RepeatGuard>,
     is_stopping: bool,
     has_ended: bool,
     now: Time,
@@ -133,6 +136,7 @@ impl Buyer {
             chunks_end: u64::MAX,
             is_net: false,
             released: 0,
+            guard: None,
             is_stopping: false,
             has_ended: false,
             now: Time::ZERO,
@@ -160,6 +164,18 @@ impl Buyer {
     /// looks like one that another copy of this buyer has paid.
     pub const fn restore_released(&mut self, index: u32) {
         self.released = index;
+    }
+
+    /// Stops before a batch that `guard` knows, and after a chunk that only repeats readings.
+    #[doc(hidden)]
+    pub fn set_guard(&mut self, guard: RepeatGuard) {
+        self.guard = Some(guard);
+    }
+
+    /// Removes the guard, with its findings.
+    #[doc(hidden)]
+    pub fn take_guard(&mut self) -> RepeatGuard {
+        self.guard.take().unwrap_or_default()
     }
 
     /// Handles one input and appends its outputs to `out`. Several inputs can share one `out`.

@@ -57,7 +57,10 @@ impl Buyer {
             *sent = keyed.min(*sent);
             *key_due = None;
             self.released = self.released.max(self.counter.paid);
-            self.counter = Counter { paid: keyed, next: lacking, unkeyed: Vec::new() };
+            // The seller can still claim the payments, so the lost chunks are never bought again.
+            let next = offered.sequence.min(self.counter.next);
+            out.events.push(Event::Gap { from: lacking, to: next });
+            self.counter = Counter { paid: keyed, next, unkeyed: Vec::new() };
             self.writer.roll_back(keyed);
             self.end_if_complete(out);
         }
@@ -131,6 +134,13 @@ impl Buyer {
         let next = unpaid.find(is_next).filter(|pending| pending.is_verified());
         let Some(next) = next else { return false };
         let SealedChunk { sequence, ticks, end, batch, .. } = next.chunk;
+        if let Some(guard) = &mut self.guard
+            && sequence < self.chunks_end
+            && guard.has_batch(batch)
+        {
+            guard.refused = Some(sequence);
+            self.chunks_end = sequence;
+        }
         match self.check_payment(sequence, ticks, end) {
             PaymentDecision::Pay => {}
             PaymentDecision::Wait => return false,
@@ -260,7 +270,11 @@ impl Buyer {
             *has_retried = false;
             *has_key = true;
         }
-        let PaidChunk { index, sequence, batch, .. } = paid;
+        let PaidChunk { index, sequence, batch, ticks } = paid;
+        if let Some(guard) = &mut self.guard {
+            let price = worth(&self.settings.channel, ticks);
+            self.is_stopping |= guard.note_chunk(sequence, batch, chunk.without_blinding(), price);
+        }
         out.events.push(Event::Readings { sequence, batch, index, chunk });
         self.end_if_complete(out);
         self.end_if_exhausted(out);

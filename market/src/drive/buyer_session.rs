@@ -43,6 +43,7 @@ use crate::{
     buyer::{Buyer, Counter, Event, Input, Out, PurchaseOptions, Settings, Ticket},
     frame::ToBuyer,
     hello::{EXPORTER_LABEL, Exporter},
+    purchase::RepeatGuard,
     store::{StoreError, progress, put_released},
 };
 
@@ -192,6 +193,18 @@ impl BuyerSession {
     /// As [`Buyer::restore_released`], with the value in the buyer's records.
     pub const fn restore_released(&mut self, index: u32) {
         self.buyer.restore_released(index);
+    }
+
+    /// As [`Buyer::set_guard`].
+    #[doc(hidden)]
+    pub fn set_guard(&mut self, guard: RepeatGuard) {
+        self.buyer.set_guard(guard);
+    }
+
+    /// As [`Buyer::take_guard`].
+    #[doc(hidden)]
+    pub fn take_guard(&mut self) -> RepeatGuard {
+        self.buyer.take_guard()
     }
 
     /// Ends the session at once, as the end of its channel does.

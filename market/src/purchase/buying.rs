@@ -34,7 +34,7 @@ const PAUSE_REPORTED: Duration = Duration::from_secs(1);
 
 /// State of a purchase that outlives its channels.
 pub(super) struct PurchaseRun {
-    order: Order,
+    pub(super) order: Order,
     pub(super) account: Account,
     phase: Phase,
     /// Cause of the pause that comes before the phase.
@@ -100,6 +100,8 @@ enum Sequel {
     Continue,
     /// Gives up the chunks below this one, which no session would deliver, and continues.
     SkipTo(u64),
+    /// Continues after this chunk, whose batch the buyer has.
+    Pass(u64),
     End,
 }
 
@@ -119,7 +121,9 @@ impl Account {
 }
 
 impl PurchaseRun {
-    pub(super) const fn new(order: Order) -> Self {
+    pub(super) const fn new(mut order: Order) -> Self {
+        // The user has accepted the price of a period, also if its file has some rows twice.
+        order.guard.readings.is_frozen = matches!(order.selection, Selection::Period { .. });
         Self {
             order,
             account: Account::NONE,
@@ -182,6 +186,12 @@ impl PurchaseRun {
         if lasted > PAUSE_MAX {
             self.backoff.reset();
         }
+        if let Some(repeat) = self.order.guard.repeat
+            && !matches!(self.reason, EndReason::Cheated { .. } | EndReason::Silent { .. })
+        {
+            self.phase = Phase::Ended(End::Repeated(repeat));
+            return;
+        }
         let is_complete = self.is_stopping || self.order.readings == Some(0);
         let spent = self.account.total();
         let limit = self.order.limit;
@@ -221,6 +231,15 @@ impl PurchaseRun {
 
     pub(super) const fn stop(&mut self) {
         self.is_stopping = true;
+    }
+
+    /// A stop between two sessions must not hide the loss of the last one.
+    pub(super) fn end_at_stop(&self) -> End {
+        match (&self.phase, &self.reason) {
+            (Phase::Ended(end), _) => end.clone(),
+            (Phase::Review, loss @ EndReason::Silent { .. }) => End::Bought(loss.clone()),
+            _ => End::Bought(EndReason::Stopped),
+        }
     }
 
     pub(super) fn reached_limit(&self) -> Option<EndReason> {
@@ -409,14 +428,16 @@ impl PurchaseRun {
         self.reason = EndReason::Settled;
         self.has_begun = true;
         self.phase = Phase::Review;
-        Err(Step::Session(SessionPlan {
+        self.order.guard.refused = None;
+        Err(Step::Session(Box::new(SessionPlan {
             channel: channel.id,
             counter,
             released: channel.released,
             spend_max: Amount(spend_max.0.saturating_sub(before.0)),
             readings_max: self.order.readings,
             stop_before: self.stop_before,
-        }))
+            guard: self.order.guard.clone(),
+        })))
     }
 
     /// Handles a channel that has ended between its selection and its session.
@@ -446,6 +467,11 @@ impl PurchaseRun {
                 self.phase = Phase::Plan;
                 Err(Step::Write(Change::Skip { channel: channel.id, to }))
             }
+            Sequel::Pass(chunk) => {
+                self.backoff.reset();
+                self.phase = Phase::Plan;
+                Err(Step::Write(Change::Pass { channel: channel.id, chunk }))
+            }
             Sequel::Continue => {
                 if channel.awaits_key() && !self.may_give_up {
                     self.exposed = Some(ExposedPayment {
@@ -469,7 +495,10 @@ impl PurchaseRun {
                 if first > lacking { self.skip_to(first) } else { Sequel::End }
             }
             _ if channel.released > channel.counter.paid => Sequel::End,
-            EndReason::Stopped => self.stop_before.map_or(Sequel::End, Sequel::SkipTo),
+            EndReason::Stopped => match self.order.guard.refused {
+                Some(chunk) => Sequel::Pass(chunk),
+                None => self.stop_before.map_or(Sequel::End, Sequel::SkipTo),
+            },
             EndReason::ChainUsed | EndReason::DepositUsed => {
                 self.used_up.push(channel.id);
                 Sequel::Continue

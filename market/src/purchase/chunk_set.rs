@@ -50,6 +50,12 @@ impl ChunkSet {
         parts
     }
 
+    /// The chunks that `removed` lacks.
+    #[must_use]
+    pub fn without(&self, removed: &Self) -> Self {
+        Self(self.0.iter().flat_map(|range| removed.absent(range.clone())).collect())
+    }
+
     /// The highest chunk.
     pub(super) fn last(&self) -> Option<u64> {
         self.0.last()?.clone().next_back()

@@ -12,7 +12,7 @@
 //! Invariants:
 //! - All runs with the same records pay for a chunk at most once, and together at most the limit.
 //! - A chunk that the purchase passes without its readings is reported, also across a crash.
-//! - A run ends at its first lost payment, so a dishonest seller cannot repeat that loss.
+//! - A run ends at its first lost payment or repeated chunk, so a seller cannot repeat that loss.
 //!
 //! Left out on purpose: storage and timers. The [`Records`] are all the durable state, so a driver
 //! begins a new machine after a crash. This module is internal.
@@ -22,9 +22,12 @@ mod chunk_set;
 mod deposit;
 mod facts;
 mod held;
+mod holdings;
+mod kept_proof;
 mod period;
 mod records;
 mod refund;
+mod repeats;
 mod start;
 mod steps;
 
@@ -37,11 +40,14 @@ pub use self::{
     chunk_set::ChunkSet,
     deposit::{ChannelFunds, DepositPlan, DepositRule},
     held::ChunkMark,
+    holdings::{Held, Holdings, Omission, OmissionCause, Predecessor, Subscribed},
+    kept_proof::is_valid_kept_proof,
     period::{
         PERIOD_READINGS_MAX, PeriodChunks, PeriodCost, PeriodTally, RUNS_MAX, is_affordable,
         measured_times,
     },
     records::{Change, ChannelRecord, Records, Settled, skip_chunks},
+    repeats::{Repeat, RepeatGuard, SeenReadings},
     start::{LiveStart, StartRule},
     steps::{Answer, End, Goal, Order, Selection, SessionPlan, Step},
 };
@@ -56,7 +62,7 @@ pub struct PurchaseMachine {
 }
 
 enum Task {
-    Hold(HeldSearch),
+    Hold(Box<HeldSearch>),
     Quote(Range<Time>),
     Buy(Box<PurchaseRun>),
     Refund(Refund),
@@ -66,7 +72,7 @@ impl PurchaseMachine {
     /// Creates a machine that knows nothing yet.
     pub fn new(goal: Goal) -> Self {
         let task = match goal {
-            Goal::Hold(kept) => Task::Hold(HeldSearch::new(kept)),
+            Goal::Hold(holdings) => Task::Hold(Box::new(HeldSearch::new(holdings))),
             Goal::Quote(times) => Task::Quote(times),
             Goal::Buy(order) => Task::Buy(Box::new(PurchaseRun::new(order))),
             Goal::Refund { only } => Task::Refund(Refund::new(only)),
@@ -95,17 +101,15 @@ impl PurchaseMachine {
     /// The answer belongs to another kind of step.
     pub fn handle(&mut self, answer: Answer) {
         let Some(step) = self.pending.take_if(|step| !matches!(step, Step::End(_))) else { return };
-        let is_for_seller = matches!(step, Step::Stock | Step::Run { .. });
         match (&mut self.task, answer) {
             (Task::Buy(run), Answer::SessionOver { lasted }) => run.handle_session_end(lasted),
             (Task::Buy(run), Answer::Failed { cause, is_transient }) => {
                 run.handle_failure(cause, is_transient);
             }
             (Task::Buy(run), Answer::Unsupported) => run.handle_failure(String::new(), false),
-            (Task::Hold(search), Answer::Unsupported) if is_for_seller => {
-                search.handle_old_seller()
+            (Task::Hold(search), Answer::Unsupported) if !search.is_old_seller => {
+                search.is_old_seller = true;
             }
-            (Task::Hold(search), Answer::Failed { .. }) if is_for_seller => search.handle_silence(),
             (_, Answer::Failed { .. } | Answer::Unsupported) => {
                 self.pending = Some(End::Failed.into());
             }
@@ -120,11 +124,19 @@ impl PurchaseMachine {
         }
     }
 
+    /// Takes the guard of [`SessionPlan`] back from a buyer that has ended.
+    pub fn handle_guard(&mut self, guard: RepeatGuard) {
+        if let Task::Buy(run) = &mut self.task {
+            run.order.guard = guard;
+        }
+    }
+
     /// Ends a purchase after its session, which the driver stops. Any other step is abandoned.
     pub fn stop(&mut self) {
         match (&mut self.task, &self.pending) {
             (_, Some(Step::End(_))) => {}
             (Task::Buy(run), Some(Step::Session(_))) => run.stop(),
+            (Task::Buy(run), _) => self.pending = Some(run.end_at_stop().into()),
             _ => self.pending = Some(End::Bought(EndReason::Stopped).into()),
         }
     }

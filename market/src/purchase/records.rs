@@ -51,6 +51,8 @@ pub struct ChannelRecord {
 pub enum Change {
     /// Apply [`skip_chunks`] to the counter. Its gap joins the gaps and the bought chunks.
     Skip { channel: BodyId, to: u64 },
+    /// As a skip to `chunk`. That chunk then counts as bought, because the buyer has its batch.
+    Pass { channel: BodyId, chunk: u64 },
     /// Continue at chunk `first`. If that `is_live`, it replaces [`Records::interrupted`].
     Move { channel: BodyId, first: u64, is_live: bool },
     /// Store the position as [`Records::interrupted`].

@@ -4,7 +4,7 @@ use core::{ops::Range, time::Duration};
 
 use weft_core::{digest::BodyId, time::Time, units::Amount};
 
-use super::{Change, ChunkMark, ChunkSet, PeriodCost, Records};
+use super::{Change, ChunkMark, Held, Holdings, PeriodCost, Records, Repeat, RepeatGuard};
 use crate::{
     buyer::{Counter, EndReason},
     frame::PeriodQuote,
@@ -14,7 +14,7 @@ use crate::{
 #[derive(Clone, Debug)]
 pub enum Goal {
     /// Finds the chunks that need no payment, among those kept from each other offer of the stream.
-    Hold(Vec<ChunkSet>),
+    Hold(Holdings),
     /// Finds the price of the readings at these times. Locks nothing.
     Quote(Range<Time>),
     /// Buys chunks through one channel after the other.
@@ -33,6 +33,8 @@ pub struct Order {
     pub readings: Option<u64>,
     /// Whether the records have room for one channel only, which must close before the next opens.
     pub has_one_channel: bool,
+    /// The value of [`Held::guard`].
+    pub guard: RepeatGuard,
 }
 
 /// The chunks of an order. No bought chunk is bought again.
@@ -61,7 +63,7 @@ pub enum Step {
     Run { times: Range<Time>, chunks: Range<u64> },
     /// Find the first chunk from this one on that node or seller proves: [`Answer::Provable`].
     Provable(u64),
-    /// Read the newest chunk of the offer with this index in [`Goal::Hold`]: [`Answer::Kept`].
+    /// Read a chunk of the offer with this index in [`Goal::Hold`]: [`Answer::Kept`].
     Kept { offer: usize, sequence: u64 },
     /// Compare the stored channels with the ledger, and settle ended ones: [`Answer::Records`].
     Survey,
@@ -80,7 +82,7 @@ pub enum Step {
     /// Report these missing chunks to the user, then delete the stored gaps: [`Answer::Records`].
     Report(Vec<Range<u64>>),
     /// Run a buyer until it has ended and its counter is stored: [`Answer::SessionOver`].
-    Session(SessionPlan),
+    Session(Box<SessionPlan>),
     /// Tell the user the `cause`, if there is one, and wait: [`Answer::Resumed`].
     Pause { time: Duration, cause: Option<String> },
     /// The last step, which has no answer.
@@ -99,6 +101,7 @@ pub struct SessionPlan {
     pub readings_max: Option<u64>,
     /// First later chunk that is bought already, or that lies beyond the period.
     pub stop_before: Option<u64>,
+    pub guard: RepeatGuard,
 }
 
 /// The result of a [`Step`].
@@ -131,11 +134,12 @@ pub enum Answer {
 /// The result of a [`Goal`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum End {
-    /// The driver adds these chunks to [`Records::bought`].
-    Held(ChunkSet),
+    Held(Box<Held>),
     Quoted(PeriodCost),
     /// The run is over. [`EndReason::Stopped`] also stands for a complete order.
     Bought(EndReason),
+    /// The run has stopped, because it has paid for readings that it had.
+    Repeated(Repeat),
     /// Each selected channel, and whether it is closed.
     Refunded(Vec<(BodyId, bool)>),
     /// Earlier runs have used up the limit, so this one did not begin.

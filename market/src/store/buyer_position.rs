@@ -60,6 +60,11 @@ impl BuyerRecords {
     pub fn apply(&self, offer: &BodyId, change: Change) -> Result<(), StoreError> {
         match change {
             Change::Skip { channel, to } => self.skip_to(offer, &channel, to),
+            Change::Pass { channel, chunk } => {
+                self.skip_to(offer, &channel, chunk)?;
+                let counter = Counter { next: chunk.saturating_add(1), ..self.counter(&channel)? };
+                self.store().write(&progress(&channel, &counter))
+            }
             Change::Move { channel, first, is_live } => {
                 let has_moved = self.move_to(offer, &channel, first)?;
                 if has_moved && is_live { self.forget_position(offer) } else { Ok(()) }
@@ -71,12 +76,20 @@ impl BuyerRecords {
     /// The chunks that an ended `offer` leaves missing: its gaps, and paid chunks without keys.
     #[doc(hidden)]
     pub fn missing(&self, offer: &BodyId) -> Result<ChunkSet, StoreError> {
-        let mut missing = ChunkSet::from_iter(self.gaps(offer)?);
+        let awaited = self.awaited(offer)?.into_iter().map(|(_, chunks)| chunks);
+        Ok(awaited.chain(self.gaps(offer)?).collect())
+    }
+
+    /// The paid chunks without keys of each stored channel of `offer` that has some.
+    #[doc(hidden)]
+    pub fn awaited(&self, offer: &BodyId) -> Result<Vec<(BodyId, Range<u64>)>, StoreError> {
+        let mut awaited = Vec::new();
         for channel in self.channels_of(offer)? {
             let counter = self.counter(&channel.id)?;
-            missing.insert(counter.lacking()..counter.next);
+            awaited.push((channel.id, counter.lacking()..counter.next));
         }
-        Ok(missing)
+        awaited.retain(|(_, chunks)| !chunks.is_empty());
+        Ok(awaited)
     }
 
     /// The first chunk of `offer`, at or after `from`, that no open or settled channel has bought.
@@ -104,6 +117,15 @@ impl BuyerRecords {
         let next = self.first_unbought(offer, counter.next)?;
         let lacking = if counter.unkeyed.is_empty() { next } else { counter.lacking() };
         Ok(Some(Position { next, lacking, is_outdated: settled == Some((next, true)) }))
+    }
+
+    /// The chunk from which a live purchase of `offer` continues, before it passes bought ones.
+    #[doc(hidden)]
+    pub fn live_position(&self, offer: &BodyId) -> Result<Option<u64>, StoreError> {
+        match self.kept_position(offer)? {
+            Some(kept) => Ok(kept),
+            None => Ok(self.position(offer)?.map(|position| position.lacking)),
+        }
     }
 
     /// Gives up the chunks below `to` that `channel` lacks, paid or not, and stores their gap. No
@@ -148,8 +170,10 @@ impl BuyerRecords {
         for channel in self.channels_of(offer)? {
             awaited.extend(self.counter(&channel.id)?.unkeyed.iter().map(|paid| paid.sequence));
         }
+        // Only a live purchase reports the held chunks that it passes.
+        let position = self.clone().holding(Vec::new()).position(offer)?;
         // A chunk without its key is bought again if its payment comes back.
-        let next = self.position(offer)?.map(|it| awaited.into_iter().fold(it.next, u64::min));
+        let next = position.map(|it| awaited.into_iter().fold(it.next, u64::min));
         let next = next.map(|next| next.to_le_bytes().to_vec());
         let mut batch = WriteBatch::default();
         batch.put(Table::Single, &return_key(offer), next.unwrap_or_default());

@@ -18,8 +18,11 @@ use weft_core::{
     units::Amount,
 };
 
-use super::{BuyerRecords, Scope, Store, StoreError, Table, WriteBatch, records_below};
-use crate::subscription::{BudgetMonth, Funds};
+use super::{BuyerRecords, Position, Scope, Store, StoreError, Table, WriteBatch, records_below};
+use crate::{
+    purchase::{Predecessor, Subscribed},
+    subscription::{BudgetMonth, Funds},
+};
 
 const STATE: &[u8] = b"state";
 const OFFER: &[u8] = b"offer";
@@ -85,18 +88,54 @@ impl SubscriptionRecords {
         self.put(&[&stream_prefix(listing)[..], &number].concat(), listing.to_bytes())
     }
 
+    /// Reads the progress in the stream of `listing`. `index_of` finds the chunks of another offer
+    /// among the holdings.
+    pub fn progress(
+        &self,
+        listing: &Listing,
+        since: Time,
+        index_of: impl Fn(&Listing) -> Option<usize>,
+    ) -> Result<Subscribed, StoreError> {
+        let offers = self.offers_of_stream(listing)?;
+        for offer @ Listing { id, .. } in offers.iter().rev() {
+            let records = self.of_offer(*id);
+            let Some(Position { next, .. }) = records.position(id)? else { continue };
+            if *id == listing.id {
+                return Ok(Subscribed::At(next));
+            }
+            let missing = records.missing(id)?;
+            let index = index_of(offer);
+            let kept = offers.iter().filter_map(index_of).collect();
+            return Ok(Subscribed::After(Predecessor { since, next, missing, index, kept }));
+        }
+        Ok(Subscribed::Since(since))
+    }
+
+    /// The chunk to request for a purchase from `start` on. `None` for an open channel in that
+    /// place, whose settlement can still move the position.
+    pub fn first_chunk(&self, offer: BodyId, start: u64) -> Result<Option<u64>, StoreError> {
+        let is_resumed = self.funds(offer)?.locked > Amount::ZERO
+            && self.of_offer(offer).position(&offer)?.is_some_and(|it| it.next == start);
+        Ok((!is_resumed).then_some(start))
+    }
+
     /// Reads the funds of `offer`. A payment without its key counts as locked, as it can return.
     pub fn funds(&self, offer: BodyId) -> Result<Funds, StoreError> {
         let records = self.of_offer(offer);
         let Amount(mut spent) = records.spent(&offer)?;
         let mut locked = 0_u64;
+        let mut exposed = 0_u64;
         for channel in records.channels_of(&offer)? {
-            let ticks = records.counter(&channel.id)?.keyed();
+            let counter = records.counter(&channel.id)?;
+            let ticks = counter.keyed();
+            let unanswered = counter.paid.max(records.released(&channel.id)?).saturating_sub(ticks);
+            exposed =
+                exposed.saturating_add(channel.terms.price.0.saturating_mul(unanswered.into()));
             let paid = channel.terms.price.0.saturating_mul(ticks.into());
             spent = spent.saturating_add(paid);
             locked = locked.saturating_add(channel.terms.deposit.0.saturating_sub(paid));
         }
-        Ok(Funds { spent: Amount(spent), locked: Amount(locked) })
+        Ok(Funds { spent: Amount(spent), locked: Amount(locked), exposed: Amount(exposed) })
     }
 
     fn offers_below(&self, prefix: &[u8]) -> Result<Vec<Listing>, StoreError> {

@@ -23,7 +23,7 @@ use weft_core::{
     units::Amount,
 };
 
-use super::{OfferTerms, STREAMS_MAX, SubscriptionTerms};
+use super::{OfferTerms, STREAMS_MAX, SubscriptionTerms, losses::Losses};
 use crate::bill::Month;
 
 /// Interval between two probes of a stream that has neither a deposit nor a backlog, in ms: the
@@ -62,6 +62,8 @@ pub struct Funds {
     pub spent: Amount,
     /// The rest of each deposit that is signed and not known to be settled or refused.
     pub locked: Amount,
+    /// The part of `locked` that has paid for chunks whose keys are missing.
+    pub exposed: Amount,
 }
 
 /// The chunks that the seller has and the buyer lacks.
@@ -105,6 +107,8 @@ pub enum TaskEnd {
     Done,
     /// The task has failed, and a later one may succeed.
     Failed,
+    /// A purchase has paid for readings that the buyer had.
+    Repeated,
 }
 
 /// A change that the user should know of. Each is reported once.
@@ -120,6 +124,8 @@ pub enum Notice {
     TooManyStreams(OfferTerms),
     /// The stream has no offer any more.
     Unlisted(OfferTerms),
+    /// The stream waits for the next month or run, because payments have brought no new readings.
+    Suspended(OfferTerms),
     /// The rest of the budget opens no channel for a stream with a backlog.
     BudgetUsed {
         /// Payments of this month.
@@ -144,6 +150,7 @@ pub struct Planner {
     verdicts: BTreeMap<BodyId, Notice>,
     /// Whether the last notice of this month's budget has named withheld deposits.
     reported_budget: Option<bool>,
+    losses: Losses,
     next_move: Time,
     phase: Phase,
     actions: Vec<Action>,
@@ -166,6 +173,8 @@ struct OfferState {
     /// Time of the last change of the funds.
     changed: Time,
     is_followed: bool,
+    /// Whether the losses of this month allow no further purchase.
+    is_suspended: bool,
     /// Whether the deposit is that of an earlier run, and no task has used it since.
     is_resumable: bool,
     /// Whether the last refund has left a deposit.
@@ -181,7 +190,7 @@ struct OfferState {
 enum Task {
     Probe,
     Buy { limit: Amount, start: Time, spent_before: Amount },
-    Stop { limit: Amount },
+    Stop { limit: Amount, spent_before: Amount },
     Refund,
 }
 
@@ -206,6 +215,7 @@ impl Planner {
             offers: offers.collect(),
             verdicts: BTreeMap::new(),
             reported_budget: None,
+            losses: Losses::default(),
             next_move: Time::ZERO,
             phase: Phase::Starting,
             actions: Vec::new(),
@@ -263,9 +273,18 @@ impl Planner {
     /// Takes the end of the task of `offer`, with the funds after that task.
     pub fn handle_end(&mut self, now: Time, offer: BodyId, funds: Funds, end: TaskEnd) {
         self.handle_funds(now, offer, funds);
-        if let Some(offer) = self.offers.get_mut(&offer) {
-            offer.end_task(now, end);
+        let Some(offer) = self.offers.get_mut(&offer) else { return };
+        match offer.task {
+            Some(Task::Buy { spent_before, .. } | Task::Stop { spent_before, .. }) => {
+                self.losses.note_purchase(&offer.terms, funds, funds.spent > spent_before);
+            }
+            Some(Task::Refund) => self.losses.note_refund(offer.terms.id, funds),
+            Some(Task::Probe) | None => {}
         }
+        if end == TaskEnd::Repeated {
+            self.losses.note_repeat(&offer.terms);
+        }
+        offer.end_task(now, end);
     }
 
     /// Stops all purchases. The deposits stay for the next run.
@@ -292,7 +311,11 @@ impl Planner {
     /// The payments of this month, and all deposits.
     pub fn funds(&self) -> Funds {
         let spent = self.sum(|offer| offer.funds.spent.0).saturating_sub(self.month.spent_before.0);
-        Funds { spent: Amount(spent), locked: Amount(self.sum(|offer| offer.funds.locked.0)) }
+        Funds {
+            spent: Amount(spent),
+            locked: Amount(self.sum(|offer| offer.funds.locked.0)),
+            exposed: Amount(self.sum(|offer| offer.funds.exposed.0)),
+        }
     }
 
     /// Returns the next steps, in order. The driver calls this after inputs, and once a second.
@@ -303,11 +326,13 @@ impl Planner {
             self.month =
                 BudgetMonth { end, spent_before: Amount(self.sum(|offer| offer.funds.spent.0)) };
             self.reported_budget = None;
+            self.losses = Losses::default();
             self.actions.push(Action::Store(self.month));
         }
         match self.phase {
             Phase::Starting => {}
             Phase::Running => {
+                self.apply_losses();
                 self.release_unfollowed(now);
                 self.prepare_followed(now);
                 self.assign_deposits(now);
@@ -326,12 +351,23 @@ impl Planner {
         }
     }
 
+    fn apply_losses(&mut self) {
+        self.losses.give_up(|id| self.offers.get(&id).is_some_and(|offer| offer.is_followed));
+        for offer in self.offers.values_mut().filter(|offer| offer.is_followed) {
+            let is_suspended = self.losses.suspends(&offer.terms, self.terms.budget);
+            if is_suspended && !offer.is_suspended {
+                self.actions.push(Action::Report(Notice::Suspended(offer.terms.clone())));
+            }
+            offer.is_suspended = is_suspended;
+        }
+    }
+
     fn release_unfollowed(&mut self, now: Time) {
-        let unfollowed = self.offers.values_mut().filter(|offer| !offer.is_followed);
+        let unfollowed = self.offers.values_mut().filter(|offer| !offer.is_wanted());
         self.actions.extend(unfollowed.filter_map(OfferState::stop));
         // The first refund has no pause, because it settles the position for the next offer.
         let is_due = |offer: &OfferState| !offer.is_withheld || offer.retry_at <= now;
-        for id in self.startable(|it| !it.is_followed && it.has_deposit() && is_due(it)) {
+        for id in self.startable(|it| !it.is_wanted() && it.has_deposit() && is_due(it)) {
             self.start(id, Task::Refund);
         }
     }
@@ -441,7 +477,7 @@ impl Planner {
 
     /// Number of followed streams without a purchase.
     fn unfunded(&self) -> u64 {
-        self.sum(|offer| u64::from(offer.is_followed && offer.limit().is_none()))
+        self.sum(|offer| u64::from(offer.is_wanted() && offer.limit().is_none()))
     }
 
     fn sum(&self, amount: impl Fn(&OfferState) -> u64) -> u64 {
@@ -456,6 +492,7 @@ impl OfferState {
             funds,
             changed: Time::ZERO,
             is_followed: false,
+            is_suspended: false,
             is_resumable: true,
             is_withheld: false,
             task: None,
@@ -485,8 +522,8 @@ impl OfferState {
     }
 
     const fn stop(&mut self) -> Option<Action> {
-        let Some(Task::Buy { limit, .. }) = self.task else { return None };
-        Some(self.start(Task::Stop { limit }))
+        let Some(Task::Buy { limit, spent_before, .. }) = self.task else { return None };
+        Some(self.start(Task::Stop { limit, spent_before }))
     }
 
     fn end_task(&mut self, now: Time, end: TaskEnd) {
@@ -517,7 +554,7 @@ impl OfferState {
 
     const fn limit(&self) -> Option<Amount> {
         match self.task {
-            Some(Task::Buy { limit, .. } | Task::Stop { limit }) => Some(limit),
+            Some(Task::Buy { limit, .. } | Task::Stop { limit, .. }) => Some(limit),
             _ => None,
         }
     }
@@ -548,8 +585,12 @@ impl OfferState {
         self.funds.locked.0 > 0
     }
 
+    const fn is_wanted(&self) -> bool {
+        self.is_followed && !self.is_suspended
+    }
+
     fn is_ready(&self, now: Time) -> bool {
-        self.is_followed && self.retry_at <= now
+        self.is_wanted() && self.retry_at <= now
     }
 
     fn is_idle(&self, now: Time) -> bool {

@@ -17,7 +17,7 @@ use weft_core::{
 use weft_market::{
     buyer::{self, Buyer, Counter, Event, PurchaseOptions},
     frame::PeriodRequest,
-    purchase::{Answer, Goal, Order, PurchaseMachine, Selection, SessionPlan, Step},
+    purchase::{Answer, Goal, Order, PurchaseMachine, RepeatGuard, Selection, SessionPlan, Step},
     store::Purchase,
 };
 
@@ -40,7 +40,9 @@ pub(super) struct RunningPurchase {
 impl RunningPurchase {
     pub(super) fn new(limit: Amount) -> Self {
         let selection = Selection::Live { from: None };
-        let order = Order { selection, limit, readings: None, has_one_channel: false };
+        // A trade has one offer, whose seller seals each reading once.
+        let guard = RepeatGuard::default();
+        let order = Order { selection, limit, guard, readings: None, has_one_channel: false };
         let machine = PurchaseMachine::new(Goal::Buy(order));
         Self { machine, open: Vec::new(), since: None, has_ended: false }
     }
@@ -91,7 +93,7 @@ impl Trade {
             }
             Step::Session(plan) if is_new => {
                 let channel = purchase.open.iter().find(|channel| channel.id == plan.channel)?;
-                self.start_session(channel.clone(), plan);
+                self.start_session(channel.clone(), *plan);
                 return None;
             }
             Step::Session(_) if self.is_session_over && self.buyer_writes.is_empty() => {

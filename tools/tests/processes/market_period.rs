@@ -314,6 +314,59 @@ fn a_subscription_pays_each_reading_once_over_new_streams_new_prices_and_a_kill(
     assert_eq!(dev.stated(BUYER, "channel", "lock"), paid + returned);
 }
 
+#[test]
+#[ignore = "long"]
+fn a_chunk_that_a_killed_purchase_has_paid_is_reported_and_not_paid_again() {
+    let dev = Dev::start();
+    let start = |line: &str, key| Process::start(dev.dir.path(), line, &dev.args(line, key));
+    let sell = |price| {
+        start(
+            &format!("market sell van - --price {price} --dir seller --listen 127.0.0.1:0"),
+            SELLER,
+        )
+    };
+    let mut seller = sell(5);
+    let offer = seller.json()["offer"].as_str().unwrap().to_owned();
+    let address = dev.rows("market list --stream van", BUYER)[0]["seller"].clone();
+    let subscribe = format!(
+        "market subscribe van --seller {} --since 1h --budget 5000 --max-price 5",
+        address.as_str().unwrap()
+    );
+    // The counter confirms a key only with its next write, and a torn chunk counts as not stored.
+    let mut buy_and_tear = |line: &str, value: &str, prefix: &str| {
+        seller.write(value);
+        await_readings(&seller, 1);
+        let buyer = start(line, BUYER);
+        assert_eq!(buyer.json()["text"], value);
+        let notes = buyer.errors();
+        buyer.kill();
+        for entry in fs::read_dir(dev.dir.path().join("weft-market")).unwrap().flatten() {
+            let name = entry.file_name().into_string().unwrap();
+            if name.starts_with(prefix) && name.ends_with(".readings") {
+                let bytes = fs::read(entry.path()).unwrap();
+                fs::write(entry.path(), &bytes[..bytes.len() - 1]).unwrap();
+            }
+        }
+        notes
+    };
+    let buy = format!("market buy {offer} --max 5000 --from 0");
+    buy_and_tear(&buy, "0", "buy-");
+    let notes = buy_and_tear(&subscribe, "1", "subscribe-");
+    assert!(notes.contains("chunks 0 to 0 are missing: another purchase"), "{notes}");
+    seller.write("2");
+    let texts =
+        dev.rows(&format!("{buy} --limit 2"), BUYER).into_iter().map(|mut row| row["text"].take());
+    assert!(texts.eq(["0", "2"]));
+
+    // The new price is too high, so only the refund can report the chunk of the subscription.
+    assert!(seller.terminate().success());
+    let seller = sell(6);
+    seller.json();
+    let buyer = start(&subscribe, BUYER);
+    wait_until(|| buyer.errors().contains("chunks 1 to 1 are missing: their offer or channel"));
+    assert_eq!(dev.stated(BUYER, "channel", "debit"), 15);
+}
+
 /// Buys all of `offer` into the buyer's folder. Returns the texts, and all payments so far.
 fn buy_all(dev: &Dev, offer: &Value) -> (Vec<Value>, i128) {
     let line =

@@ -38,3 +38,24 @@ export async function toReadings(
   }
   return all;
 }
+
+/** Each reading once, sorted by time. The periods select by measurement, and by message. */
+export async function sortedReadings(
+  stream: string, chunks: AsyncIterable<KeptChunk>, periods: { measured?: Range; sent?: Range },
+): Promise<PaidReading[]> {
+  const [since, until] = periods.sent ?? [0, Infinity];
+  const parts = [];
+  const handle = await call("chunkExportStart", null);
+  try {
+    for await (const chunk of chunks) {
+      const isNew = await call("chunkExport", { handle, chunk });
+      const isSent = chunk.readings.map(([time]) => time >= since && time < until);
+      const readings = await toReadings(stream, chunk, periods.measured);
+      parts.push(readings.filter(({ place }) => isNew[place] && isSent[place]));
+    }
+  } finally {
+    await call("chunkExportEnd", handle);
+  }
+  const all = parts.flat();
+  return all.sort((one, other) => Number(one.time) - Number(other.time) || one.chunk - other.chunk);
+}

@@ -7,11 +7,11 @@ import { call } from "../wasm.js";
 import { Channels, type Ledger, fetchDepositMin } from "./channels.js";
 import { fetchOffer, toTerms } from "./offers.js";
 import { Proofs } from "./proofs.js";
-import { type RecordKeeper, passTurnOfMonth } from "./record.js";
+import { type RecordKeeper, liveEnd, passTurnOfMonth } from "./record.js";
 import { Seller } from "./seller.js";
 import { Session } from "./session.js";
-import type { Answer, Ending, Goal, Results, SessionPlan, Task } from "./steps.js";
-import type { KeptChunk } from "./types.js";
+import type { Answer, Ending, Goal, Held, Results, SessionPlan, Task } from "./steps.js";
+import type { KeptChunk, OfferTerms } from "./types.js";
 
 export interface BuyerOptions {
   committee?: Bytes;
@@ -21,6 +21,8 @@ export interface BuyerOptions {
   isReadOnly?: boolean;
   /** Whether the limit also bounds the deposit. Otherwise a small one rises to the minimum. */
   limitsDeposit?: boolean;
+  /** The terms that a subscription has admitted. */
+  terms?: OfferTerms;
   beforePayment?(): Promise<void>;
   onNote(note: string): void;
   onLocked?(): void;
@@ -44,9 +46,12 @@ const ANSWER_MS = 20_000;
 /** The steps that wait for a stopped seller. A request to a node has its own retries. */
 const SELLER_STEPS = ["stock", "run"];
 
+const COMPLETE: Ending = { code: "stopped", text: "no further key can arrive" };
+
 export class Buyer {
   readonly channels: Channels;
   private listed?: Listing;
+  private guard?: string;
   /** The error of the last step that has failed. */
   private failure: unknown;
 
@@ -69,10 +74,11 @@ export class Buyer {
     goal: Wanted, deadline?: AbortSignal,
   ): AsyncGenerator<KeptChunk, Results[Wanted["kind"]]> {
     const signal = deadline ?? this.options.signal;
-    const handle = await call("purchaseStart", goal);
+    const handle = await call("purchaseStart", { ...goal, guard: this.guard });
+    const first = goal.kind === "hold" ? goal.first : undefined;
     try {
       for (let answer: Answer | undefined; ;) {
-        const step = await call("purchaseStep", { handle, answer });
+        const step = await call("purchaseStep", { handle, answer, first });
         if (step.kind === "done") return step.result as Results[Wanted["kind"]];
         if (step.kind === "failed") throw this.failure;
         try {
@@ -101,14 +107,36 @@ export class Buyer {
     return drain(this.run(goal));
   }
 
-  /** Fetches the keys of paid chunks, and has the channel closed. Returns whether it is. */
+  /** Pays for none of the `held` chunks from now on. */
+  async hold({ chunks, guard }: Held): Promise<void> {
+    this.guard = guard;
+    await this.keeper.exclude(chunks);
+  }
+
+  /** Gives up the live chunks that a newer copy of the store can have bought. */
+  async passOutdated(): Promise<void> {
+    await this.channels.survey();
+    const position = liveEnd(this.keeper.record);
+    if (!this.keeper.record.isOutdated || position === undefined) return;
+    const { end } = await (await this.listing()).seller.period({}, this.options.signal);
+    const cause = "a newer copy of this directory has bought some of them";
+    const note = `chunks ${position} to ${end - 1} are missing: ${cause}`;
+    if (position < end) this.options.onNote(note);
+    await this.keeper.save({ isOutdated: undefined, position: Math.max(position, end) });
+  }
+
+  /** Fetches the keys that can still arrive. Returns nothing if the seller does not answer. */
+  async fetchKeys(): Promise<Ending | undefined> {
+    await this.channels.survey();
+    if (!this.keeper.record.channel?.counter.unkeyed.length) return COMPLETE;
+    const nothing: Goal = { kind: "period", chunks: [], limit: "0" };
+    return this.askSeller((deadline) => drain(this.run(nothing, deadline)))
+      .catch((error) => unlessEnded(error) ?? COMPLETE);
+  }
+
+  /** Has the channel closed, which gives up its missing keys. Returns whether it is closed. */
   async refund(): Promise<boolean> {
     const { keeper } = this;
-    await this.channels.survey();
-    if (keeper.record.channel?.counter.unkeyed.length) {
-      const nothing: Goal = { kind: "period", chunks: [], limit: "0" };
-      await this.askSeller((deadline) => drain(this.run(nothing, deadline))).catch(unlessEnded);
-    }
     if (keeper.record.channel) await this.reach({ kind: "refund" }).catch(unlessEnded);
     await this.channels.survey();
     return !keeper.record.channel;
@@ -140,7 +168,8 @@ export class Buyer {
       case "provable":
         return ["provable", await (await this.listing()).proofs.firstProvable(step.from)];
       case "kept":
-        return ["kept", goal.kind === "hold" ? goal.newest : null];
+        if (goal.kind !== "hold") throw new Error("only a search reads kept chunks");
+        return ["kept", await goal.readKept(step.offer, step.sequence)];
       case "extend":
         return ["whether", await channels.extend()];
       case "close":
@@ -166,6 +195,9 @@ export class Buyer {
       case "skip":
         await keeper.skip(step.to);
         break;
+      case "pass":
+        await keeper.pass(step.chunk);
+        break;
       case "report":
         await this.reportGaps();
         break;
@@ -176,8 +208,11 @@ export class Buyer {
 
   /** An update of the offer can have moved the seller. */
   private async lookUp(): Promise<Listing> {
-    const { ledger: { nodes }, options: { committee, signal } } = this;
+    const { ledger: { nodes }, options: { committee, terms, signal } } = this;
     const offer = await fetchOffer(nodes, this.offer, signal);
+    if (terms && JSON.stringify(toTerms(offer)) !== JSON.stringify(terms)) {
+      throw new RefusedError("refused", "the node has listed the offer with other terms");
+    }
     const { genesis } = await nodes.network(signal);
     this.keeper.stage({ stream: offer.stream, terms: toTerms(offer), genesis });
     const seller = this.listed?.seller ?? new Seller(offer);

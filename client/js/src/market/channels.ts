@@ -71,6 +71,11 @@ export class Channels {
     return isOpen(await this.lookUp());
   }
 
+  /** As `isOpen`, for the channel of another store. */
+  async isOtherOpen({ id }: Channel): Promise<boolean> {
+    return isOpen(await this.fetchState(id));
+  }
+
   /** Moves the expiry once half of the lifetime is left. Returns whether the channel is open. */
   async extend(): Promise<boolean> {
     const found = await this.lookUp();
@@ -154,13 +159,17 @@ export class Channels {
   /** Also stages the claim of the channel. */
   private async lookUp(): Promise<ChannelState | undefined> {
     const { keeper } = this;
-    const request = { path: `/v1/market/channels/${keeper.channel.id}`, signal: this.signal };
-    const found = await this.ledger.nodes.json<ChannelState>(request).catch((error) => {
+    const found = await this.fetchState(keeper.channel.id);
+    if (found) keeper.stage({ channel: { ...keeper.channel, claimed: found.claimed } });
+    return found;
+  }
+
+  private fetchState(id: string): Promise<ChannelState | undefined> {
+    const request = { path: `/v1/market/channels/${id}`, signal: this.signal };
+    return this.ledger.nodes.json<ChannelState>(request).catch((error) => {
       if (!(error instanceof NotFoundError)) throw error;
       return undefined;
     });
-    if (found) keeper.stage({ channel: { ...keeper.channel, claimed: found.claimed } });
-    return found;
   }
 }
 

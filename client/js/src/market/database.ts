@@ -34,14 +34,18 @@ export async function openDatabase(
     if (writes) records.put(entry, name);
     return entry;
   });
+  const requireOwn = async (records: IDBObjectStore) => {
+    const found: Entry | undefined = await result(records.get(name));
+    if (found?.revision !== own.revision) {
+      throw new RefusedError("directory_locked", "another tab has taken over this purchase");
+    }
+  };
   return {
+    confirm: () => transact(RECORDS, requireOwn),
     record: own.record,
     async save(record) {
       own = await transact(RECORDS, async (records) => {
-        const found: Entry | undefined = await result(records.get(name));
-        if (found?.revision !== own.revision) {
-          throw new RefusedError("directory_locked", "another tab has taken over this purchase");
-        }
+        await requireOwn(records);
         const entry = { revision: own.revision + 1, record };
         records.put(entry, name);
         return entry;

@@ -6,16 +6,16 @@ import type { Bytes } from "../bytes.js";
 import { NotFoundError, RefusedError, UsageError } from "../errors.js";
 import type { CallOptions } from "../http.js";
 import { call } from "../wasm.js";
-import { toReadings } from "./batches.js";
+import { sortedReadings, toReadings } from "./batches.js";
 import { Buyer, requireRegular } from "./buyer.js";
 import { type Ledger, fetchDepositMin } from "./channels.js";
-import { holdChunks } from "./held.js";
+import { StreamStores, lockStream } from "./held.js";
 import { type Offer, offerId } from "./offers.js";
-import { RecordKeeper } from "./record.js";
+import { RecordKeeper, liveEnd } from "./record.js";
 import type { Ending, PeriodCost } from "./steps.js";
-import { type StoreOptions, Stores, isSameStore } from "./stores.js";
+import { type StoreOptions, Stores } from "./stores.js";
 import { type PeriodOptions, toPeriod } from "./times.js";
-import { ENDLESS, type KeptChunk, type Range, type Supply } from "./types.js";
+import { ENDLESS, type KeptChunk, type PurchaseStore, type Range, type Supply } from "./types.js";
 
 export interface TrustOptions extends CallOptions {
   /** The committee that must certify each batch, as for `verify`. Default: the node's genesis. */
@@ -86,12 +86,18 @@ export async function* purchase(
   const id = offerId(offer);
   const stores = await Stores.of(ledger, options);
   const keeper = new RecordKeeper(await stores.open(id, "write", signal));
+  let lock: PurchaseStore | undefined;
+  const beforePayment = async () => lock?.confirm?.();
   try {
-    const buyer = new Buyer(ledger, keeper, id, { ...options, exposure, onNote });
-    const { stream } = (await buyer.listing()).seller.offer;
-    const wanted = period ?? await findStart(buyer, options);
-    const related = await holdOthers(buyer, stores, id);
-    if (related.length > 0) await keeper.save({});
+    const buyer = new Buyer(ledger, keeper, id, { ...options, exposure, onNote, beforePayment });
+    const { seller } = await buyer.listing();
+    const { stream } = seller.offer;
+    lock = await lockStream(buyer, stores, signal);
+    const kept = await StreamStores.find(buyer, stores, id);
+    const wanted = period ?? await findStart(buyer, kept, options);
+    const { notes } = await kept.hold({ first: typeof wanted === "number" ? wanted : ENDLESS });
+    for (const note of notes) onNote(note);
+    if (kept.others.length > 0) await keeper.save({});
     if (typeof wanted === "number") {
       for await (const chunk of buyLive(buyer, wanted, limit)) {
         yield* await toReadings(stream, chunk);
@@ -103,10 +109,11 @@ export async function* purchase(
     const ending = await buyer.reach({ kind: "period", chunks: cost.chunks, limit: cost.limit });
     await handleEnding(buyer, ending);
     if (!await endChannel(buyer)) onNote("the rest of the deposit returns within 25 hours");
-    await requireDelivered(keeper, cost, stores.chunks([id, ...related]));
-    yield* await sortedReadings(stream, stores.chunks([id, ...related]), wanted);
+    await requireDelivered(keeper, cost, kept.chunks());
+    const selection = seller.selectsByMessage ? { sent: wanted } : { measured: wanted };
+    yield* await sortedReadings(stream, kept.chunks(), selection);
   } finally {
-    await keeper.store.close();
+    await Promise.all([lock?.close(), keeper.store.close()]);
   }
 }
 
@@ -122,7 +129,7 @@ export async function quote(
   const settings = { ...options, onNote: console.warn, isReadOnly: true };
   const buyer = new Buyer(ledger, keeper, id, settings);
   const stock = await (await buyer.listing()).seller.period({}, signal);
-  await holdOthers(buyer, stores, id);
+  await (await StreamStores.find(buyer, stores, id)).hold({});
   const cost = await buyer.reach({ kind: "quote", times });
   const span = { earliest: new Date(stock.earliest), latest: new Date(stock.latest) };
   return {
@@ -140,13 +147,22 @@ export async function quote(
 export async function bought(
   ledger: Ledger, offer: Offer | string, options: StoreOptions & PeriodOptions,
 ): Promise<Bought> {
-  const period = toPeriod(options);
+  const measured = toPeriod(options);
   const id = offerId(offer);
   const stores = await Stores.of(ledger, options);
-  const { store, record, spent, locked } = new RecordKeeper(await stores.open(id, "read"));
-  await store.close();
-  const chunks = stores.chunks([id, ...record.related ?? []]);
-  return { spent, locked, readings: await sortedReadings(record.stream ?? "", chunks, period) };
+  const total = { spent: 0n, locked: 0n };
+  const names = [];
+  let stream: string | undefined;
+  for (const name of [id, ...(await stores.subscribedTo(id)).map(({ name }) => name)]) {
+    const { store, record, spent, locked } = new RecordKeeper(await stores.open(name, "read"));
+    await store.close();
+    total.spent += spent;
+    total.locked += locked;
+    names.push(...record.related ?? [], name);
+    stream ??= record.stream;
+  }
+  const readings = await sortedReadings(stream ?? "", stores.chunks(names), { measured });
+  return { ...total, readings };
 }
 
 export async function refund(
@@ -154,23 +170,31 @@ export async function refund(
 ): Promise<Refund> {
   const id = offerId(offer);
   const stores = await Stores.of(ledger, options);
-  const keeper = new RecordKeeper(await stores.open(id, "write", options.signal));
-  const amount = keeper.locked;
-  const buyer = new Buyer(ledger, keeper, id, { ...options, onNote: console.warn });
-  return { amount, isReturned: await endChannel(buyer).finally(keeper.store.close) };
-}
-
-/** Returns the names of the other stores whose chunks count as bought. */
-async function holdOthers(buyer: Buyer, stores: Stores, id: string): Promise<string[]> {
-  const others = (await stores.list()).filter(({ name }) => !isSameStore(name, id));
-  return (await holdChunks(buyer, stores, others)).map(({ name }) => name);
+  const total = { amount: 0n, isReturned: true };
+  const refundStore = async (name: string) => {
+    const keeper = new RecordKeeper(await stores.open(name, "write", options.signal));
+    const buyer = new Buyer(ledger, keeper, id, { ...options, onNote: console.warn });
+    total.amount += keeper.locked;
+    if (!await endChannel(buyer).finally(keeper.store.close)) total.isReturned = false;
+  };
+  await refundStore(id);
+  for (const { name, record: { owner, channel } } of await stores.subscribedTo(id)) {
+    if (!owner || !channel) continue;
+    // A running subscription counts on its deposit.
+    const subscription = await stores.open(owner, "write", options.signal);
+    await refundStore(name).finally(subscription.close);
+  }
+  return total;
 }
 
 /**
  * The first live chunk, or the period of a whole file. Asks the seller in each case, so that the
  * call fails for one that does not run.
  */
-async function findStart(buyer: Buyer, options: PurchaseOptions): Promise<number | Range> {
+async function findStart(
+  buyer: Buyer, { others }: StreamStores, options: PurchaseOptions,
+): Promise<number | Range> {
+  if (options.firstChunk === undefined) await buyer.passOutdated();
   const { firstChunk = buyer.keeper.record.position, signal, onNote = console.warn } = options;
   const { seller } = await buyer.listing();
   let stock = await seller.period({}, signal);
@@ -184,7 +208,13 @@ async function findStart(buyer: Buyer, options: PurchaseOptions): Promise<number
     await sleep(LOADING_PAUSE_MS, signal);
     stock = await seller.period({}, signal);
   }
-  return stock.supply === "live" ? stock.end : [0, ENDLESS];
+  if (stock.supply !== "live") return [0, ENDLESS];
+  const earlier = Math.max(...others.map(({ record }) => liveEnd(record) ?? -1));
+  if (earlier >= 0 && earlier < stock.end) {
+    const cause = `another purchase has stopped there; firstChunk: ${earlier} buys them`;
+    onNote(`chunks ${earlier} to ${stock.end - 1} are missing: ${cause}`);
+  }
+  return stock.end;
 }
 
 async function* buyLive(buyer: Buyer, from: number, limit: string) {
@@ -200,6 +230,7 @@ async function handleEnding(buyer: Buyer, ending: Ending): Promise<void> {
 
 /** Returns whether the rest of the deposit is back. Fails once for paid chunks that are lost. */
 async function endChannel(buyer: Buyer): Promise<boolean> {
+  await buyer.fetchKeys();
   const isClosed = await buyer.refund();
   if (!isClosed) await buyer.channels.withdraw();
   const { gaps = [] } = buyer.keeper.record;
@@ -236,13 +267,6 @@ async function requireDelivered(
   }
   const cause = `${missing} readings of the period are neither kept nor for sale again`;
   throw new NotFoundError("not_found", `${cause}; bought() has the kept ones`);
-}
-
-async function sortedReadings(stream: string, chunks: AsyncIterable<KeptChunk>, period?: Range) {
-  const parts = [];
-  for await (const chunk of chunks) parts.push(await toReadings(stream, chunk, period));
-  const all = parts.flat();
-  return all.sort((one, other) => Number(one.time) - Number(other.time) || one.chunk - other.chunk);
 }
 
 export function toAmount(name: string, amount: bigint | number | string | undefined): bigint {

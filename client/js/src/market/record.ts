@@ -61,9 +61,11 @@ export class RecordKeeper {
 
   async saveCounter(counter: Counter, change: Partial<PurchaseRecord> = {}): Promise<void> {
     const ranges = [...this.record.bought, ...counter.unkeyed.map(toRange)];
+    // A payment that is taken back has not bought its chunk.
+    const released = this.channel.counter.unkeyed.filter((it) => it.sequence >= counter.next);
     await this.save({
       ...change,
-      bought: await call("chunkSet", { ranges }),
+      bought: await call("chunkSet", { ranges, without: released.map(toRange) }),
       position: this.isLive ? firstLacking(counter) : this.record.position,
       channel: { ...await this.tallied([["paid", counter]]), counter },
     });
@@ -88,13 +90,20 @@ export class RecordKeeper {
     await this.saveCounter(counter, { gaps: await this.gapsWith(gap, arrived) });
   }
 
+  /** As `skip`, and passes `chunk` too, because another store has it. */
+  async pass(chunk: number): Promise<void> {
+    await this.skip(chunk);
+    await this.exclude([[chunk, chunk + 1]]);
+  }
+
   /** Forgets the channel. `claimed` is its final claim, if the node knows that. */
   async settle(claimed: number | undefined): Promise<void> {
     const arrived = await this.findArrived();
     const { counter, price, tally } = await this.tallied([["ended", claimed]]);
     const { spent, bought, terms, bill = [], billed = "0" } = this.record;
     const isPerChunk = terms?.unit === "chunk";
-    const { ticks, gap } = await call("channelSettle", { counter, claimed, isPerChunk });
+    const { ticks, gap, isOutdated } =
+      await call("channelSettle", { counter, claimed, isPerChunk });
     const free = counter.unkeyed.filter((it) => it.sequence >= gap[1] && !arrived.includes(it));
     const amount = BigInt(price) * BigInt(ticks);
     await this.save({
@@ -103,6 +112,7 @@ export class RecordKeeper {
       gaps: await this.gapsWith(gap, arrived),
       bill: await call("billSum", { lines: bill, tallies: tally ? [tally] : [] }),
       billed: tally ? String(BigInt(billed) + amount) : billed,
+      isOutdated: isOutdated || this.record.isOutdated,
       channel: undefined,
     });
   }
@@ -143,11 +153,22 @@ export async function passTurnOfMonth(signal?: AbortSignal): Promise<void> {
 
 /** The final payments of a record, and the rest of its deposit. */
 export function fundsOf({ spent, channel, yielded = 0 }: PurchaseRecord): Funds {
-  if (!channel) return { spent, locked: "0" };
+  if (!channel) return { spent, locked: "0", exposed: "0" };
   const open = channel.counter.unkeyed.find(({ sequence }) => sequence >= yielded);
   const ticks = open ? open.index - open.ticks : channel.counter.paid;
   const paid = BigInt(channel.price) * BigInt(ticks);
-  return { spent: String(BigInt(spent) + paid), locked: String(BigInt(channel.deposit) - paid) };
+  const highest = Math.max(channel.counter.paid, channel.counter.released ?? 0);
+  return {
+    spent: String(BigInt(spent) + paid),
+    locked: String(BigInt(channel.deposit) - paid),
+    exposed: String(BigInt(channel.price) * BigInt(highest - ticks)),
+  };
+}
+
+/** The first chunk after the position that is not paid. */
+export function liveEnd({ position, bought }: PurchaseRecord): number | undefined {
+  if (position === undefined) return undefined;
+  return bought.find(([first, end]) => first <= position && position < end)?.[1] ?? position;
 }
 
 export function toRange({ sequence }: { sequence: number }): Range {

@@ -22,6 +22,8 @@ const BRACE = 0x7b;
 const NEXT_STEP = "the seller may be stopped; a page with https needs a seller with https";
 
 export class Seller {
+  /** Whether the seller is of a release whose periods are those of messages, not measurements. */
+  selectsByMessage = false;
   /** In the order of the next tries. */
   private urls: string[] = [];
   /** The terms of the last challenge, which each payment repeats. */
@@ -52,6 +54,7 @@ export class Seller {
     if (!period || !isValid(period, wanted.chunks)) {
       throw new RefusedError("refused", "the seller has sent an invalid price; try another offer");
     }
+    this.selectsByMessage = period.supply === undefined;
     const isFile = period.supply === "loading" || period.supply === "finished";
     return isFile ? period : { ...period, supply: "live" };
   }

@@ -7,15 +7,33 @@ import type {
 } from "./types.js";
 
 export type Goal =
-  | { kind: "hold"; chunks: Range[]; newest: KeptChunk }
+  | HoldGoal
   | { kind: "quote"; times: Range }
   | { kind: "live"; limit: string; from?: number }
   | { kind: "period"; limit: string; chunks: Range[] }
   | { kind: "refund" };
 
+export interface HoldGoal {
+  kind: "hold";
+  /** Handle of the kept chunks. */
+  handle: number;
+  awaited: Range[];
+  subscribed?: Subscribed;
+  /** The first wanted chunk of a purchase that is no subscription. */
+  first?: number;
+  readKept(offer: number, sequence: number): Promise<KeptChunk | null>;
+}
+
+export type Subscribed =
+  | { kind: "since"; since: number }
+  | { kind: "at"; next: number }
+  | { kind: "after"; since: number; next: number; missing: Range[]; index: number; kept: number[] };
+
+export interface Held { chunks: Range[]; guard: string; start: number; notes: string[] }
+
 /** The result of each goal. A refund lists the channels that stay open. */
 export interface Results {
-  hold: Range[]; quote: PeriodCost; live: Ending; period: Ending; refund: string[];
+  hold: Held; quote: PeriodCost; live: Ending; period: Ending; refund: string[];
 }
 
 export interface Ending { code: string; text: string }
@@ -36,10 +54,12 @@ export interface SessionPlan { counter: Counter; spendMax: string; end?: number 
 
 /** A step that yields no chunks. */
 export type Task =
-  | { kind: "offer" | "depositMin" | "deposits" | "stock" | "kept" | "survey" | "read" }
+  | { kind: "offer" | "depositMin" | "deposits" | "stock" | "survey" | "read" }
   | { kind: "extend" | "close" | "awaitClose" | "report" }
   | { kind: "run"; times: Range; chunks: Range }
   | { kind: "provable"; from: number }
+  | { kind: "kept"; offer: number; sequence: number }
+  | { kind: "pass"; chunk: number }
   | { kind: "skip"; to: number }
   | { kind: "move"; first: number; isLive: boolean }
   | { kind: "open"; deposit: string; first: number }
@@ -100,7 +120,7 @@ export type BillEntry =
   | ["resent" | "claimed", number]
   | ["ended", number | undefined];
 
-export interface Funds { spent: string; locked: string }
+export interface Funds { spent: string; locked: string; exposed: string }
 
 export interface Listed { offers: OfferTerms[]; depositMin: string }
 
@@ -108,7 +128,7 @@ export interface Backlog { firstTicks: number; ticks: number }
 
 export type PlannerInput =
   | { kind: "offers" } & Listed
-  | { kind: "funds" | "done" | "failed"; offer: string; backlog?: Backlog } & Funds
+  | { kind: "funds" | "done" | "failed" | "repeated"; offer: string; backlog?: Backlog } & Funds
   | { kind: "close" };
 
 export type OfferTask =

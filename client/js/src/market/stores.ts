@@ -42,6 +42,11 @@ export class Stores {
     return all.filter(({ record }) => (record.genesis ?? this.genesis) === this.genesis);
   }
 
+  /** The records that subscriptions have of `offer`. */
+  async subscribedTo(offer: string): Promise<StoredRecord[]> {
+    return (await this.list()).filter(({ record }) => record.owner && record.terms?.id === offer);
+  }
+
   /** Yields each chunk of these stores once. */
   async *chunks(names: string[]): AsyncGenerator<KeptChunk, void> {
     const seen = new Set<string>();

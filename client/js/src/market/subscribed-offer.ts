@@ -3,13 +3,16 @@
 // Invariant: the program gets each kept chunk in order, also one that a refund has fetched. Only a
 // chunk whose readings the program did not finish is repeated.
 
+import { RefusedError, hasCode } from "../errors.js";
 import { Buyer, type BuyerOptions, requireRegular, unlessEnded } from "./buyer.js";
 import type { Ledger } from "./channels.js";
-import { holdChunks } from "./held.js";
-import { RecordKeeper } from "./record.js";
-import type { Backlog, Ending, OfferTask } from "./steps.js";
+import { StreamStores, lockStream } from "./held.js";
+import { RecordKeeper, liveEnd, toRange } from "./record.js";
+import type { Backlog, Ending, Held, OfferTask, Subscribed } from "./steps.js";
 import type { Stores } from "./stores.js";
-import { ENDLESS, type KeptChunk, type PurchaseRecord, type StoredRecord } from "./types.js";
+import {
+  ENDLESS, type KeptChunk, type OfferTerms, type PurchaseRecord, type PurchaseStore,
+} from "./types.js";
 
 /** The part of a subscription that its offers share. */
 export interface SubscriptionContext {
@@ -19,15 +22,18 @@ export interface SubscriptionContext {
   name: string;
   /** Time of the first wanted reading. */
   since: number;
-  /** All stores of the account, among them each `SubscribedOffer`. */
-  known: StoredRecord[];
+  /** The terms of the offers in the last list. */
+  listed: OfferTerms[];
   options: BuyerOptions;
   /** Passes a chunk to the program. Returns whether the program has taken all of its readings. */
   deliver(stream: string, chunk: KeptChunk): Promise<boolean>;
   onChange(offer: SubscribedOffer): void;
 }
 
-export class SubscribedOffer implements StoredRecord {
+export class SubscribedOffer {
+  /** The lock of the stream, during a purchase. */
+  private lock?: PurchaseStore;
+
   constructor(
     private readonly context: SubscriptionContext,
     readonly id: string,
@@ -38,14 +44,20 @@ export class SubscribedOffer implements StoredRecord {
   /** Performs a task of the planner. A probe returns the backlog, if there is one. */
   perform(task: OfferTask, signal: AbortSignal): Promise<Backlog | undefined> {
     return this.withKeeper(task.kind === "probe" ? "read" : "write", async (keeper) => {
-      const { ledger, options } = this.context;
+      const { ledger, listed, options } = this.context;
       const onNote = (note: string) =>
         options.onNote(`${JSON.stringify(keeper.record.stream)}: ${note}`);
-      const buyer = new Buyer(ledger, keeper, this.id, { ...options, onNote, signal });
+      const beforePayment = async () => {
+        await options.beforePayment?.();
+        await this.lock?.confirm?.().catch(waitForStream);
+      };
+      const terms = listed.find(({ id }) => id === this.id);
+      const settings = { ...options, terms, beforePayment, onNote, signal };
+      const buyer = new Buyer(ledger, keeper, this.id, settings);
       if (task.kind === "probe") return this.probe(buyer, signal);
       await this.deliverKept(keeper);
       if (task.kind === "buy") await this.buy(buyer, task.limit, signal).catch(unlessEnded);
-      else await buyer.refund();
+      else await refund(buyer);
       await buyer.reportGaps();
       await this.deliverKept(keeper);
       return undefined;
@@ -69,7 +81,10 @@ export class SubscribedOffer implements StoredRecord {
 
   private async probe(buyer: Buyer, signal: AbortSignal): Promise<Backlog | undefined> {
     const { seller } = await buyer.listing();
-    const from = await this.start(buyer, signal);
+    const { record } = buyer.keeper;
+    // Probes repeat, so an offer with a position reads no chunks.
+    const isNew = record.position === undefined;
+    const from = isNew ? (await this.hold(buyer)).start : positionOf(record);
     const { first, ticks } = await seller.period({ chunks: [from, ENDLESS] }, signal);
     if (ticks === 0) return undefined;
     const next = await seller.period({ chunks: [first, first + 1] }, signal);
@@ -77,28 +92,47 @@ export class SubscribedOffer implements StoredRecord {
   }
 
   private async buy(buyer: Buyer, limit: string, signal: AbortSignal): Promise<void> {
-    const from = await this.start(buyer, signal);
-    async function* chunks() {
+    async function* chunks(from: number) {
       const ending: Ending = yield* buyer.run({ kind: "live", from, limit });
       requireRegular(ending);
     }
-    for await (const chunk of chunks()) {
-      if (!await this.deliver(buyer.keeper, chunk)) return;
+    const lock = await lockStream(buyer, this.context.stores, signal).catch(waitForStream);
+    this.lock = lock;
+    try {
+      await buyer.passOutdated();
+      const { start, notes } = await this.hold(buyer);
+      const stream = JSON.stringify(buyer.keeper.record.stream);
+      for (const note of notes) this.context.options.onNote(`${stream}: ${note}`);
+      for await (const chunk of chunks(start)) {
+        if (!await this.deliver(buyer.keeper, chunk)) return;
+      }
+    } finally {
+      this.lock = undefined;
+      await lock.close();
     }
   }
 
-  /** The first chunk to buy: after those of the stream's earlier offers, or else by time. */
-  private async start(buyer: Buyer, signal: AbortSignal): Promise<number> {
-    const { stores, known, name, since } = this.context;
-    const related = await holdChunks(buyer, stores, known.filter((other) => other !== this));
-    if (buyer.keeper.record.position !== undefined) return positionOf(buyer.keeper.record);
-    const { seller } = await buyer.listing();
-    const { end } = await seller.period({}, signal);
-    const earlier = related.map(({ record }) => record)
-      .filter(({ owner, position }) => owner === name && position !== undefined && position <= end);
-    if (earlier.length > 0) return Math.max(...earlier.map(positionOf));
-    const run = await seller.period({ times: [since, ENDLESS] }, signal);
-    return run.first < run.end ? run.first : end;
+  /** Finds the held chunks and the first one to buy, and stages this offer as the latest one. */
+  private async hold(buyer: Buyer): Promise<Held> {
+    const { stores, name, since } = this.context;
+    const stream = await StreamStores.find(buyer, stores, this.name);
+    const own = buyer.keeper.record;
+    const others = stream.others.map(({ record }) => record);
+    const ranked = [...others, own]
+      .filter(({ owner, position }) => owner === name && position !== undefined)
+      .sort((one, other) => (one.rank ?? 0) - (other.rank ?? 0));
+    const latest = ranked.at(-1);
+    let subscribed: Subscribed = { kind: "since", since };
+    if (latest === own) {
+      subscribed = { kind: "at", next: positionOf(own) };
+    } else if (latest) {
+      const missing = [...latest.gaps ?? [], ...latest.channel?.counter.unkeyed.map(toRange) ?? []];
+      const kept = ranked.filter((it) => it !== own).map((it) => others.indexOf(it));
+      const index = others.indexOf(latest);
+      subscribed = { kind: "after", since, next: liveEnd(latest) ?? 0, missing, index, kept };
+      buyer.keeper.stage({ rank: (latest.rank ?? 0) + 1 });
+    }
+    return stream.hold({ subscribed });
   }
 
   private async deliverKept(keeper: RecordKeeper): Promise<void> {
@@ -115,6 +149,20 @@ export class SubscribedOffer implements StoredRecord {
     await keeper.save({ yielded: chunk.sequence + 1 });
     return true;
   }
+}
+
+/** Closes no channel over a key that can still arrive. Fails for a seller that has cheated. */
+async function refund(buyer: Buyer): Promise<void> {
+  const ending = await buyer.fetchKeys();
+  if (!ending) return;
+  requireRegular(ending);
+  await buyer.refund();
+}
+
+/** Another purchase of the stream delays a subscription, and does not end it. */
+function waitForStream(error: unknown): never {
+  if (!hasCode(error, "directory_locked")) throw error;
+  throw new RefusedError("locked", "another purchase buys this stream into the same directory");
 }
 
 /** Whether a paid chunk has not reached the program. */

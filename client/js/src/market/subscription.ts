@@ -8,6 +8,7 @@ import type { PaidReading } from "../buy.js";
 import { UsageError, WeftError, hasCode, isTransient } from "../errors.js";
 import { call } from "../wasm.js";
 import { toReadings } from "./batches.js";
+import { fetchCurrency } from "./bill.js";
 import { type Ledger, fetchDepositMin } from "./channels.js";
 import { listOffers, toTerms } from "./offers.js";
 import { type PurchaseOptions, type TrustOptions, toAmount } from "./purchase.js";
@@ -72,6 +73,7 @@ class Subscription {
   private readonly inputs: PlannerInput[] = [];
   private readonly deliveries: Delivery[] = [];
   private month?: BudgetMonth;
+  private currency = "base units";
   private failure?: unknown;
   private isEnding = false;
   private wake = () => {};
@@ -85,11 +87,17 @@ class Subscription {
     const { committee, level, onNote = console.warn } = options;
     const stored = store.record?.subscription;
     const beforePayment = () => this.awaitMonth();
+    const since = toTime("since", options.since ?? "now", Date.now());
+    // A later start passes, because "7d" means another time in each run.
+    if (stored && options.since !== undefined && since < stored.since) {
+      const cause = `this subscription begins at ${new Date(stored.since).toJSON()}, not earlier`;
+      throw new UsageError(`${cause}; omit since, and buy the earlier period with purchase()`);
+    }
     this.month = stored?.month;
     this.context = {
       ...place,
-      since: stored?.since ?? toTime("since", options.since ?? "now", Date.now()),
-      known: [],
+      since: stored?.since ?? since,
+      listed: [],
       options: { committee, level, onNote, beforePayment, limitsDeposit: true },
       deliver: (stream, chunk) => this.enqueue(stream, chunk),
       onChange: ({ id, record }) => this.tell({ kind: "funds", offer: id, ...fundsOf(record) }),
@@ -126,10 +134,10 @@ class Subscription {
       if (record.owner === context.name && record.terms) {
         this.add(new SubscribedOffer(context, record.terms.id, name, record));
         bought.push({ terms: record.terms, ...fundsOf(record) });
-      } else {
-        context.known.push({ name, record });
       }
     }
+    const { name } = await fetchCurrency(context.ledger.nodes, options.signal);
+    this.currency = name ?? this.currency;
     const listed = await this.list();
     if (listed.offers.length === 0) {
       context.options.onNote(`waiting: the seller has no offer for ${this.pattern}`);
@@ -145,7 +153,9 @@ class Subscription {
   private async list(): Promise<Listed> {
     const { context: { ledger }, options: { seller, signal }, pattern } = this;
     const offers = await listOffers(ledger.nodes, { pattern, seller }, signal);
-    return { offers: offers.map(toTerms), depositMin: await fetchDepositMin(ledger, signal) };
+    const depositMin = await fetchDepositMin(ledger, signal);
+    this.context.listed = offers.map(toTerms);
+    return { offers: this.context.listed, depositMin };
   }
 
   private async listAgain(): Promise<void> {
@@ -159,7 +169,8 @@ class Subscription {
 
   /** Passes the inputs to the planner, and starts its actions. Returns whether it has ended. */
   private async plan(handle: number): Promise<boolean> {
-    const request = { handle, now: Date.now(), inputs: this.inputs.splice(0) };
+    const { currency } = this;
+    const request = { handle, currency, now: Date.now(), inputs: this.inputs.splice(0) };
     const { actions, hasEnded } = await call("plannerStep", request);
     for (const action of actions) {
       if (action.kind === "store") await this.storeMonth(action.month);
@@ -181,7 +192,6 @@ class Subscription {
 
   private add(offer: SubscribedOffer): SubscribedOffer {
     this.offers.set(offer.id, offer);
-    this.context.known.push(offer);
     return offer;
   }
 
@@ -196,6 +206,10 @@ class Subscription {
         const backlog = await offer.perform(task, signal);
         this.tell({ kind: "done", backlog, ...state() });
       } catch (error) {
+        if (error instanceof WeftError && hasCode(error, "repeated_readings")) {
+          this.tell({ kind: "repeated", ...state() });
+          return context.options.onNote(`${JSON.stringify(offer.record.stream)}: ${error.message}`);
+        }
         this.tell({ kind: signal.aborted ? "done" : "failed", ...state() });
         if (signal.aborted) return;
         if (!(error instanceof WeftError) || hasCode(error, ...FATAL_CODES)) throw error;

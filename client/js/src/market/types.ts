@@ -81,7 +81,9 @@ export interface PurchaseRecord {
   terms?: OfferTerms;
   /** Chunks that are given up, and not reported yet. */
   gaps?: Range[];
-  /** Names of the other stores whose chunks count as bought. */
+  /** Whether a newer copy of the store has bought an unknown number of chunks from `position`. */
+  isOutdated?: boolean;
+  /** Names of the other stores of the same stream and source. */
   related?: string[];
   /** The bill of the earlier channels, as encoded lines. */
   bill?: string[];
@@ -89,6 +91,8 @@ export interface PurchaseRecord {
   billed?: string;
   /** Name of the store of the subscription that buys this offer. */
   owner?: string;
+  /** Highest for the offer of the stream that this subscription has bought last. */
+  rank?: number;
   /** The first chunk that the program of that subscription has not taken. */
   yielded?: number;
   /** Only in the store of a subscription itself, which has no payments. */
@@ -111,6 +115,8 @@ export interface PurchaseStore {
   readonly record?: PurchaseRecord;
   /** Fails if another user has taken over. */
   save(record: PurchaseRecord): Promise<void>;
+  /** Only where another user can take over. Fails if one has. */
+  confirm?(): Promise<void>;
   keep(chunk: KeptChunk): Promise<void>;
   /** Yields the kept chunks, of which some can repeat. */
   chunks(): AsyncGenerator<KeptChunk, void>;

@@ -89,8 +89,18 @@ impl BoughtFile {
     /// The files of the other offers with the same stream and source.
     pub(super) fn of_other_offers(&self) -> Vec<Self> {
         let mut all = Self::find(self.path.parent().unwrap_or(Path::new(".")), &self.stream);
-        all.retain(|it| it.source == self.source && it.path.file_name() != self.path.file_name());
+        all.retain(|it| it.source == self.source && !it.is_same(self));
         all
+    }
+
+    /// Whether the store `dir` of a purchase has a file.
+    pub(super) fn exists(dir: &Path) -> bool {
+        beside(dir, SUFFIX).exists()
+    }
+
+    /// Compares two files of one directory.
+    pub(super) fn is_same(&self, other: &Self) -> bool {
+        self.path.file_name() == other.path.file_name()
     }
 
     /// The file with the blinding of each chunk of this one.

@@ -11,6 +11,7 @@ use weft_client::host::{
     market::{BatchProver, MarketError},
 };
 use weft_core::{digest::BodyId, market::batch::Chunk, tx::StreamName};
+use weft_market::purchase::SeenReadings;
 
 use super::bought_file::BoughtFile;
 use crate::{
@@ -122,10 +123,16 @@ impl BoughtReadings {
     ) -> Result<(), Error> {
         // A new offer of the seller can have the chunks of an earlier one.
         let mut seen = HashSet::new();
+        let mut readings = SeenReadings::for_export();
         for file in &self.files {
             file.read(|chunk| {
-                let is_new = seen.insert(chunk.batch);
-                for (item, reading) in (0..).zip(&chunk.readings).filter(|_| is_new) {
+                if !seen.insert(chunk.batch) {
+                    return Ok(());
+                }
+                for (item, reading) in (0..).zip(&chunk.readings) {
+                    if !readings.admit(chunk.batch, reading) {
+                        continue;
+                    }
                     let kind = reading.content_type;
                     let time = reading.time.as_millis();
                     for mut row in content::decode(&file.stream, kind, &reading.bytes, time) {

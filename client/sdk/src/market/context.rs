@@ -31,6 +31,10 @@ use crate::{
 /// File with the key of a seller's endpoint.
 pub const ENDPOINT_FILE: &str = "endpoint.key";
 
+/// Starts of the names of the stores of a purchase and of a subscription.
+pub(super) const BUYER_PREFIX: &str = "buy-";
+pub(super) const SUBSCRIPTION_PREFIX: &str = "subscribe-";
+
 /// The node, the key and the directory of a seller or a buyer.
 #[derive(Clone, Debug)]
 pub struct MarketContext {
@@ -148,13 +152,15 @@ impl MarketContext {
 
     /// Directory for the records of a purchase.
     pub fn buyer_dir(&self, offer: BodyId) -> PathBuf {
-        self.dir.join(format!("buy-{}", file_prefix(&offer.to_string())))
+        self.dir.join(format!("{BUYER_PREFIX}{}", file_prefix(&offer.to_string())))
     }
 
     /// Directory for the records of a subscription, by the addresses of both sides and its pattern.
     pub(super) fn subscription_dir(&self, buyer: &str, seller: &str, pattern: &str) -> PathBuf {
-        self.dir
-            .join(format!("subscribe-{}", file_id(&[buyer, seller, pattern].map(str::as_bytes))))
+        self.dir.join(format!(
+            "{SUBSCRIPTION_PREFIX}{}",
+            file_id(&[buyer, seller, pattern].map(str::as_bytes))
+        ))
     }
 
     /// File with the genesis whose committee a purchase trusts.
@@ -174,6 +180,11 @@ fn load_endpoint_seed(dir: &Path) -> Result<[u8; 32], Error> {
         Seed::generate(Scheme::MlDsa44)?.store(&file)?;
     }
     Ok(Seed::load(&file)?.bytes)
+}
+
+/// Start of the names of the files that the subscription with this `store` has for `offer`.
+pub(super) fn subscribed_stem(store: &Path, offer: BodyId) -> PathBuf {
+    beside(store, &format!("-{}", file_prefix(&offer.to_string())))
 }
 
 /// A digest of `parts` for a file name. Only the last part may vary in length.

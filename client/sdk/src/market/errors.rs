@@ -7,13 +7,16 @@ use weft_client::host::{
 use weft_market::{
     buyer::EndReason,
     drive::{BuyerSessionError, LedgerError, OpenError, SellerServiceError, TermsRequestError},
+    purchase::Repeat,
     store::StoreError,
 };
 
 use super::{DIRECTORY_LOCKED, SPENDING_LIMIT};
 use crate::{
     ChangeResult, Error, ErrorKind,
-    argument::{DIRECTORY, EXPOSURE, KEY, LISTEN, MAX_SPEND, NODES, SOLD_UNTIL},
+    argument::{
+        DIRECTORY, EXPOSURE, FIRST_CHUNK, KEY, LISTEN, MAX_SPEND, NODES, SINCE, SOLD_UNTIL,
+    },
     session::{
         change::refused_body,
         shared_key::{INVALID_CALL, LOCAL_FAILURE},
@@ -93,6 +96,9 @@ fn from_ledger(error: &LedgerError) -> Error {
         "small_deposit" => failure
             .next(format!("raise {MAX_SPEND}: the deposit must reach the minimum account balance")),
         "no_offer" | "offer_differs" => failure.next("list the offers again: `weft market list`"),
+        Repeat::CODE => failure.next(format!(
+            "exports have them once; buy the later readings with {SINCE} or {FIRST_CHUNK}"
+        )),
         "no_channel" => failure.next("list the open channels: `weft market channels`"),
         "not_yours" => {
             failure.next(format!("use the key of the channel's or offer's owner: {KEY:#}"))

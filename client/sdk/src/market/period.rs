@@ -19,7 +19,7 @@ use weft_market::{
     buyer::EndReason,
     drive::{Ledger as _, TermsRequestError},
     frame::{Code, Refusal, Supply},
-    purchase::{PERIOD_READINGS_MAX, PeriodTally, is_affordable},
+    purchase::{PERIOD_READINGS_MAX, PeriodTally, SeenReadings, is_affordable},
 };
 use weft_text::format::grouped;
 
@@ -29,6 +29,7 @@ use super::{
     context::MarketContext,
     period_rows::first_time,
     purchase::OfferBuyer,
+    report_gap,
 };
 use crate::{
     Error, ErrorKind, Notes,
@@ -79,7 +80,8 @@ impl OfferBuyer {
 
     /// Asks the seller for the price of the readings at `times`. Locks nothing.
     pub async fn quote(&self, times: Range<Time>) -> Result<PeriodPrice, Error> {
-        self.buyer.quote(self.offer, times).await.map_err(|error| match error {
+        self.hold().await.map_err(|error| self.name_export(error))?;
+        self.holding_buyer().quote(self.offer, times).await.map_err(|error| match error {
             MarketError::Enquire(TermsRequestError::Refused(EndReason::Refused(Refusal {
                 code: Code::Malformed,
                 ..
@@ -93,12 +95,7 @@ impl OfferBuyer {
     /// The price of all readings, if the seller offers a finished file. `None` also for a directory
     /// that follows the offer live, and so waits for the rows that a restart of the seller adds.
     pub async fn quote_file(&self) -> Result<Option<PeriodPrice>, Error> {
-        let records = self.buyer.records();
-        let is_following = match records.kept_position(&self.offer).map_err(MarketError::from)? {
-            Some(kept) => kept.is_some(),
-            None => records.position(&self.offer).map_err(MarketError::from)?.is_some(),
-        };
-        if is_following {
+        if self.buyer.records().live_position(&self.offer).map_err(MarketError::from)?.is_some() {
             return Ok(None);
         }
         let listing = self.context.ledger.listing(self.offer).await.map_err(MarketError::from)?;
@@ -158,8 +155,13 @@ impl OfferBuyer {
         }
         let stream = file.stream.clone();
         let mut all = Vec::new();
+        let mut seen = SeenReadings::for_export();
         self.read_delivered(file, &price, |kept| {
-            all.extend(first_time(&stream, &kept.reading, &times).map(|time_ms| (time_ms, kept)));
+            if let Some(time_ms) = first_time(&stream, &kept.reading, &times)
+                && seen.admit(kept.batch, &kept.reading)
+            {
+                all.push((time_ms, kept));
+            }
         })?;
         all.sort_by_key(|(time_ms, kept)| (*time_ms, kept.chunk, kept.place));
         Ok(all.into_iter().map(|(_, kept)| kept).collect())
@@ -178,8 +180,9 @@ impl OfferBuyer {
         price: &PeriodPrice,
         mut visit: impl FnMut(KeptReading),
     ) -> Result<(), Error> {
+        let buyer = self.holding_buyer();
         for run in &price.chunks {
-            let unbought = self.buyer.records().unbought(&self.offer, run.clone());
+            let unbought = buyer.records().unbought(&self.offer, run.clone());
             if !unbought.map_err(MarketError::from)?.is_empty() {
                 let cause = "the purchase is incomplete: it was stopped, or costs more than the \
                              seller has stated";
@@ -231,6 +234,7 @@ impl OfferBuyer {
             }
             results => results?,
         };
+        self.report_gaps()?;
         for (channel, result) in results {
             match result {
                 Ok(()) => closed.push(channel),
@@ -241,6 +245,19 @@ impl OfferBuyer {
             }
         }
         Ok(closed)
+    }
+
+    /// No further purchase of the offer may follow a refund, so the refund reports the gaps.
+    fn report_gaps(&self) -> Result<(), MarketError> {
+        let records = self.buyer.records();
+        for gap in records.gaps(&self.offer)? {
+            report_gap(
+                self.notes,
+                &gap,
+                "their channel has ended before they were recorded as received",
+            );
+        }
+        Ok(records.forget_gaps(&self.offer)?)
     }
 
     /// Receives the chunks that are paid already, which a close would give up.

@@ -4,9 +4,10 @@ use std::{
     path::{Path, PathBuf},
     slice,
     sync::Arc,
+    time::Duration,
 };
 
-use tokio::task::spawn_blocking;
+use tokio::{sync::OnceCell, task::spawn_blocking, time::sleep};
 use weft_client::host::{
     Currency, NodeClient,
     market::{
@@ -18,6 +19,7 @@ use weft_core::{digest::BodyId, epoch::Trust, market::objects::Listing};
 use weft_market::{
     buyer::EndReason,
     drive::{GroupCommitWriter, Ledger as _, LedgerError, OpenError},
+    purchase::Held,
     store::{BuyerRecords, FjallStore, Store},
 };
 use weft_text::ids::ShortId;
@@ -28,19 +30,22 @@ use super::{
     context::{AccountContext, MarketContext},
     ended_offer::describe_ended_offer,
     errors::from_end,
-    held_chunks::held_chunks,
+    held_chunks::{StreamFiles, awaited_elsewhere, describe_omission},
     report_gap,
     stream_lock::StreamLock,
     trust::BatchTrust,
 };
 use crate::{
-    ChangeResult, Error, Notes, argument::MAX_SPEND, ids::IdKind, network::params_in_force,
-    session::once::resumable,
+    ChangeResult, Error, ErrorKind, Notes, argument::MAX_SPEND, ids::IdKind,
+    network::params_in_force, session::once::resumable,
 };
 
 /// Possible causes of a gap.
 pub(super) const GAP_CAUSES: &str = "the seller lacks them, neither the node nor the seller has \
                                      their proofs, or another copy of this directory bought them";
+
+/// Pause between two requests to a stopped seller, before the first session.
+const SELLER_PAUSE: Duration = Duration::from_secs(5);
 
 /// A purchase with an open channel. Other commands can use its key.
 pub struct Purchase {
@@ -63,6 +68,9 @@ pub struct OfferBuyer {
     pub(super) context: AccountContext,
     pub(super) notes: Notes,
     pub(super) dir: PathBuf,
+    dial: Arc<BuyerEndpoint>,
+    /// Found at its first use, because a refund must work without the seller.
+    held: OnceCell<Held>,
     lock: Option<Arc<StreamLock>>,
     /// Whether a subscription of the directory has that lock, which leaves quotes and refunds.
     is_subscribed: bool,
@@ -106,19 +114,24 @@ impl OfferBuyer {
         let store: Arc<dyn Store> = Arc::new(store.map_err(MarketError::from)?);
         let mut lock = None;
         let mut is_subscribed = false;
-        let held = match ledger.listing(offer).await.map_err(MarketError::from)? {
-            Some(listing) => {
-                lock = StreamLock::for_offer(&args.dir, &listing)?.map(Arc::new);
-                is_subscribed = lock.is_none();
-                let own = file_of(&dir, &listing, &ledger);
-                held_chunks(&own, &listing, &context.ledger, &*dial).await?
-            }
-            None => Vec::new(),
-        };
-        let records = BuyerRecords::new(store.clone()).holding(held);
+        if let Some(listing) = ledger.listing(offer).await.map_err(MarketError::from)? {
+            lock = StreamLock::for_offer(&args.dir, &listing)?.map(Arc::new);
+            is_subscribed = lock.is_none();
+        }
+        let records = BuyerRecords::new(store.clone());
         let records = (records, GroupCommitWriter::start(store));
-        let buyer = MarketBuyer::new(records, context.key.clone(), ledger, dial);
-        Ok(Self { offer, buyer, context, notes, dir, lock, is_subscribed })
+        let buyer = MarketBuyer::new(records, context.key.clone(), ledger, dial.clone());
+        Ok(Self {
+            offer,
+            buyer,
+            context,
+            notes,
+            dir,
+            dial,
+            held: OnceCell::new(),
+            lock,
+            is_subscribed,
+        })
     }
 
     /// Buys the chunks of `period`, or without one from the position of the directory on.
@@ -127,12 +140,26 @@ impl OfferBuyer {
         budget: Budget,
         period: Option<PeriodPrice>,
     ) -> Result<Purchase, Error> {
-        let Self { offer, buyer, context, notes, .. } = self;
+        let Self { offer, context, notes, .. } = self;
         if self.is_subscribed {
             return Err(Error::failed("a subscription buys this stream into the same directory")
                 .with_code(DIRECTORY_LOCKED)
                 .next("`weft export` has its readings; for others, stop the subscription first"));
         }
+        let held = self.await_held().await?;
+        let first = match &period {
+            Some(period) => period.chunks.first().map(|run| run.start),
+            None => budget.from.or(self
+                .buyer
+                .records()
+                .live_position(offer)
+                .map_err(MarketError::from)?),
+        };
+        for omission in held.omissions(first.unwrap_or(u64::MAX)) {
+            let (text, field) = describe_omission(&omission);
+            notes.note_with(&text, &[field]);
+        }
+        let buyer = self.holding_buyer();
         let open = async {
             let opened = buyer.buy(*offer, budget, period).await;
             context.lock.share().await?;
@@ -164,6 +191,39 @@ impl OfferBuyer {
     /// Lets other commands use the key.
     pub async fn share_key(&self) -> Result<(), Error> {
         self.context.lock.share().await
+    }
+
+    /// Finds the chunks of the directory's other purchases. An ended offer has none.
+    pub(super) async fn hold(&self) -> Result<&Held, Error> {
+        let ledger = &*self.context.ledger;
+        let find = async {
+            let listing = ledger.listing(self.offer).await.map_err(MarketError::from)?;
+            let Some(listing) = listing else { return Ok(Held::default()) };
+            let awaited = awaited_elsewhere(&self.dir, self.offer, ledger).await?;
+            let files = StreamFiles::around(self.file(&listing));
+            files.hold(None, awaited, &listing, ledger, &*self.dial).await
+        };
+        self.held.get_or_try_init(|| Box::pin(find)).await
+    }
+
+    /// The buyer with the result of [`Self::hold`].
+    pub(super) fn holding_buyer(&self) -> MarketBuyer {
+        self.buyer.clone().holding(self.held.get().cloned().unwrap_or_default())
+    }
+
+    /// As [`Self::hold`]. A purchase with a channel waits for its seller, as its sessions do.
+    async fn await_held(&self) -> Result<&Held, Error> {
+        let has_channel = !self.buyer.records().purchases().map_err(MarketError::from)?.is_empty();
+        loop {
+            match self.hold().await {
+                Err(error) if has_channel && error.kind() == ErrorKind::Unreachable => {
+                    self.notes.note(&format!("waiting: {}", error.cause()));
+                }
+                held => return held,
+            }
+            self.share_key().await?;
+            sleep(SELLER_PAUSE).await;
+        }
     }
 
     /// The file with the bought readings.

@@ -103,14 +103,16 @@ impl StreamPurchase {
         offer: BodyId,
         budget: Budget,
         period: Option<PeriodPrice>,
-        buyer: MarketBuyer,
+        mut buyer: MarketBuyer,
     ) -> Result<Self, MarketError> {
         let selection = match period {
             Some(period) => Selection::Period { quoted: period.limit(), chunks: period.chunks },
             None => Selection::Live { from: budget.from },
         };
         let limit = Amount(budget.max);
-        let order = Order { selection, limit, readings: budget.readings, has_one_channel: false };
+        let guard = mem::take(&mut buyer.guard);
+        let order =
+            Order { selection, limit, guard, readings: budget.readings, has_one_channel: false };
         let driver = PurchaseDriver::new(offer, buyer.clone());
         let mut purchase = Self {
             machine: PurchaseMachine::new(Goal::Buy(order)),
@@ -173,7 +175,10 @@ impl StreamPurchase {
         self.machine.stop();
         match &mut self.state {
             State::Buying(buying) => buying.session.stop(),
-            State::Performing(_) => self.end(EndReason::Stopped),
+            State::Performing(_) => match self.machine.next_step() {
+                Step::End(End::Bought(reason)) => self.end(reason),
+                _ => self.end(EndReason::Stopped),
+            },
             State::Ended => {}
         }
     }
@@ -242,7 +247,7 @@ impl StreamPurchase {
 
     fn begin_step(&mut self, mut driver: PurchaseDriver) -> Result<(), MarketError> {
         match self.machine.next_step() {
-            Step::Session(plan) => self.start_session(driver, plan)?,
+            Step::Session(plan) => self.start_session(driver, *plan)?,
             Step::End(End::Bought(reason)) => self.end(reason),
             Step::End(end) => return Err(driver.explain(end)),
             step => {
@@ -289,6 +294,7 @@ impl StreamPurchase {
         let MarketBuyer { writer, key, ledger, dial, .. } = self.buyer.clone();
         let _extension = keep_open(ledger.clone(), channel.channel.clone());
         let mut session = BuyerSession::new(options, channel, key, ledger, dial, writer);
+        session.set_guard(plan.guard);
         session.restore_released(plan.released);
         session.stop_before(plan.stop_before.unwrap_or(u64::MAX));
         if self.is_net {
@@ -337,9 +343,10 @@ impl StreamPurchase {
     }
 
     fn handle_session_end(&mut self) -> Result<(), MarketError> {
-        let State::Buying(buying) = mem::replace(&mut self.state, State::Ended) else {
+        let State::Buying(mut buying) = mem::replace(&mut self.state, State::Ended) else {
             return Ok(());
         };
+        self.machine.handle_guard(buying.session.take_guard());
         self.machine.handle(Answer::SessionOver { lasted: buying.start.elapsed() });
         self.begin_step(buying.driver)
     }

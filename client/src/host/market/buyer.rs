@@ -6,7 +6,7 @@ use weft_core::{digest::BodyId, keys::Sign, market::objects::Listing, time::Time
 use weft_market::{
     drive::{ChannelSurvey, Dial, GroupCommitWriter, Inquirer, Ledger},
     frame::Supply,
-    purchase::{End, Goal},
+    purchase::{End, Goal, Held, RepeatGuard},
     store::BuyerRecords,
 };
 
@@ -20,6 +20,7 @@ pub struct MarketBuyer {
     pub(super) key: Arc<dyn Sign>,
     pub(super) ledger: Arc<dyn Ledger>,
     pub(super) dial: Arc<dyn Dial>,
+    pub(super) guard: RepeatGuard,
 }
 
 /// The price of the readings in a period, as the seller states it. A purchase pays no more.
@@ -58,7 +59,15 @@ impl MarketBuyer {
         ledger: Arc<dyn Ledger>,
         dial: Arc<dyn Dial>,
     ) -> Self {
-        Self { records, writer, key, ledger, dial }
+        Self { records, writer, key, ledger, dial, guard: RepeatGuard::default() }
+    }
+
+    /// Pays for nothing that the directory has from other purchases.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn holding(self, held: Held) -> Self {
+        let records = self.records.holding(held.chunks.ranges().to_vec());
+        Self { records, guard: held.guard, ..self }
     }
 
     /// The records of the purchases.

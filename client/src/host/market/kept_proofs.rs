@@ -13,10 +13,9 @@ use weft_core::{
     digest::{BodyId, TxId},
     epoch::{InclusionProof, Trust},
     keys::HostVerifier,
-    outcome::Outcome,
     tx::Data,
 };
-use weft_market::drive::LedgerError;
+use weft_market::{drive::LedgerError, purchase::is_valid_kept_proof};
 
 use super::ledger::{found_or_none, ledger_error, refused};
 use crate::host::{NodeClient, codes, network::TrustError};
@@ -66,17 +65,13 @@ impl KeptProofVerifier {
             Some((known, trust)) if known == epoch => trust,
             _ => self.committee_of(node, epoch).await?,
         };
-        let proven = proof.verify(&trust, &HostVerifier).ok().map(|(proven, _)| proven);
-        let Some(proven) = proven.filter(|it| it.outcome == Outcome::Applied) else {
-            return Ok(None);
-        };
-        *last = Some((epoch, trust));
-        // Within its history, only the node decides whether a batch exists.
-        if proven.commit.0 >= node.lowest_commit().await.map_err(ledger_error)? {
+        let lowest = node.lowest_commit().await.map_err(ledger_error)?;
+        if !is_valid_kept_proof(&proof, &trust, lowest, &HostVerifier) {
             return Ok(None);
         }
+        *last = Some((epoch, trust));
         let body = &proof.linked.proof.body;
-        Ok(body.payload.reading().map(|data| (proven.body, body.issuer, data.clone())))
+        Ok(body.payload.reading().map(|data| (body.id(), body.issuer, data.clone())))
     }
 
     /// The committee of `epoch`, or else the trusted one that is nearest to it.

@@ -80,7 +80,7 @@ pub use self::{
 #[doc(hidden)]
 pub use self::lost_chunks::{EndSearch, LostChunks};
 #[doc(hidden)]
-pub use self::purchase_driver::{KeptChunks, find_held};
+pub use self::purchase_driver::find_held;
 
 // Earlier names, which programs may still use.
 #[doc(hidden)]

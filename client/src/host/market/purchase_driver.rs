@@ -16,16 +16,15 @@ use weft_market::{
         retry_transient,
     },
     frame::{Code, PeriodRequest},
-    purchase::{Answer, ChunkMark, ChunkSet, End, Goal, PurchaseMachine, RUNS_MAX, Step},
+    purchase::{
+        Answer, ChunkMark, End, Goal, Held, Holdings, PurchaseMachine, RUNS_MAX, Repeat, Step,
+    },
 };
 
 use super::{MarketBuyer, MarketError, blocking, ledger::refused};
 
 /// Time for the terms of a seller.
 const TERMS_TIME: Duration = Duration::from_secs(30);
-
-/// Time for an answer about held chunks, which count without one.
-const HELD_TIME: Duration = Duration::from_secs(5);
 
 /// Time for the seller's promise of a refund, and for its close on the ledger.
 const PROMISE_TIME: Duration = Duration::from_secs(5);
@@ -34,37 +33,36 @@ const CLOSE_TIME: Duration = Duration::from_secs(30);
 /// Pause between two lookups of a channel that the seller closes.
 const CLOSE_POLL: Duration = Duration::from_millis(200);
 
-/// The chunks that a directory has from one offer.
-pub struct KeptChunks {
-    /// Their sequences.
-    pub chunks: ChunkSet,
-    /// The one with the highest sequence.
-    pub newest: ChunkMark,
-}
-
-/// The chunks of other offers that a purchase of `listing` need not buy.
-pub async fn find_held(
-    kept: &[KeptChunks],
+/// Compares `holdings` with the chunks of `listing`. `read_mark` reads a chunk by the index of its
+/// offer and its sequence.
+pub async fn find_held<Error: From<MarketError>>(
+    holdings: Holdings,
+    read_mark: impl Fn(usize, u64) -> Result<ChunkMark, Error>,
     listing: &Listing,
     ledger: &dyn Ledger,
     dial: &dyn Dial,
-) -> Result<Vec<Range<u64>>, MarketError> {
+) -> Result<Held, Error> {
     let seller = ListedSeller::new(listing.clone());
-    let goal = Goal::Hold(kept.iter().map(|offer| offer.chunks.clone()).collect());
-    let mut machine = PurchaseMachine::new(goal);
+    let mut machine = PurchaseMachine::new(Goal::Hold(holdings));
+    let mut failure: Option<MarketError> = None;
     loop {
         let result = match machine.next_step() {
             Step::Offer => Ok(Answer::Offer(Some(listing.offer.price))),
-            Step::Stock => within(HELD_TIME, seller.stock(dial)).await,
-            Step::Run { times, chunks } => within(HELD_TIME, seller.run(dial, times, chunks)).await,
-            Step::HasBatch(batch) => Ok(Answer::Whether(ledger.data(batch).await?.is_some())),
-            Step::Kept { offer, .. } => {
-                Ok(Answer::Kept(kept.get(offer).expect("an offer of the goal").newest.clone()))
+            Step::Stock => within(TERMS_TIME, seller.stock(dial)).await,
+            Step::Run { times, chunks } => {
+                within(TERMS_TIME, seller.run(dial, times, chunks)).await
             }
-            Step::End(End::Held(held)) => return Ok(held.ranges().to_vec()),
+            Step::HasBatch(batch) => {
+                Ok(Answer::Whether(ledger.data(batch).await.map_err(MarketError::from)?.is_some()))
+            }
+            Step::Kept { offer, sequence } => Ok(Answer::Kept(read_mark(offer, sequence)?)),
+            Step::End(End::Held(held)) => return Ok(*held),
+            Step::End(End::Failed) => {
+                return Err(failure.expect("a failed step has left its error").into());
+            }
             step => unreachable!("a search for held chunks has the step {step:?}"),
         };
-        machine.handle(result.unwrap_or_else(|error| answer_of(&error)));
+        machine.handle(result.unwrap_or_else(|error| answer_of(failure.insert(error))));
     }
 }
 
@@ -133,6 +131,7 @@ impl PurchaseDriver {
                 let cause = format!("the deposit of {deposit} is below the minimum of {minimum}");
                 OpenError::Ledger(refused(Outcome::SmallDeposit.code(), &cause)).into()
             }
+            End::Repeated(repeat) => refused(Repeat::CODE, &repeat.to_string()).into(),
             End::Scattered => MarketError::Terms {
                 what: "period",
                 rule: format!("its readings lie in more than {RUNS_MAX} runs of chunks; split it"),

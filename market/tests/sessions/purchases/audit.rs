@@ -10,13 +10,16 @@ use std::{
 
 use weft_core::{
     digest::BodyId,
-    market::objects::{Channel, Listing},
+    market::{
+        batch::Reading,
+        objects::{Channel, Listing},
+    },
     time::Time,
 };
 use weft_market::{
     PaidChunk,
-    buyer::{Counter, Event, Exposure},
-    purchase::{Order, Selection},
+    buyer::{Counter, EndReason, Event, Exposure},
+    purchase::{End, Order, Selection},
 };
 
 use super::{READINGS_MAX, ledger::Ledger};
@@ -39,6 +42,14 @@ pub(super) struct Audit {
     ordered: BTreeMap<(BodyId, u64), usize>,
     /// The offers that a live run has paid for.
     pub(super) followed: BTreeSet<BodyId>,
+    /// Only for a subscription, whose reports also count for later offers: the numbering of each.
+    pub(super) numberings: BTreeMap<BodyId, u32>,
+    /// The content of each delivered reading, with the batch and the instant of its first delivery.
+    contents: BTreeMap<Vec<u8>, (BodyId, usize)>,
+    /// The times of all deliveries, without consecutive equal ones.
+    instants: Vec<Time>,
+    /// Ticks that this run has paid for readings of other batches.
+    repeated_ticks: u64,
     pub(super) log: Vec<String>,
 }
 
@@ -48,6 +59,8 @@ struct Run {
     price: u64,
     limit: u64,
     is_live: bool,
+    /// Number of instants before the run.
+    start: usize,
 }
 
 #[derive(Debug)]
@@ -59,8 +72,6 @@ struct Payment {
     chunk: PaidChunk,
     /// Whether the buyer had the readings before this payment.
     was_delivered: bool,
-    /// Such a payment buys no chunk, but counts against the limit and the exposure.
-    is_taken_back: bool,
 }
 
 impl Payment {
@@ -86,17 +97,23 @@ impl Audit {
             Selection::Live { .. } => order.limit.0,
         };
         let is_live = matches!(order.selection, Selection::Live { .. });
-        self.runs.push(Run { offer: listing.id, price: listing.offer.price.0, limit, is_live });
+        let start = self.instants.len();
+        self.repeated_ticks = 0;
+        self.runs.push(Run {
+            start,
+            offer: listing.id,
+            price: listing.offer.price.0,
+            limit,
+            is_live,
+        });
     }
 
     pub(super) fn record_crash(&mut self) {
         self.repeatable.append(&mut self.unconfirmed);
+        self.repeated_ticks = 0;
     }
 
-    pub(super) fn record_write(&mut self, channel: BodyId, counter: &Counter) {
-        for payment in self.payments.iter_mut().filter(|payment| payment.channel == channel) {
-            payment.is_taken_back = payment.chunk.index > counter.paid;
-        }
+    pub(super) fn record_write(&mut self, counter: &Counter) {
         self.unconfirmed.retain(|batch| counter.unkeyed.iter().any(|paid| paid.batch == *batch));
     }
 
@@ -106,11 +123,14 @@ impl Audit {
 
     pub(super) fn record_event(&mut self, event: &Event, ledger: &Ledger) {
         let Run { offer, is_live, .. } = self.run();
-        if let Event::Readings { sequence, batch, .. } = event {
+        if let Event::Readings { sequence, batch, chunk, .. } = event {
             self.trace(format_args!("Readings of chunk {sequence}"));
             let is_new = self.delivered.insert(*batch);
             assert!(is_new || self.repeatable.remove(batch), "chunk {sequence} is delivered twice");
             self.unconfirmed.insert(*batch);
+            if is_new {
+                self.record_contents(*batch, chunk.readings());
+            }
             return;
         }
         self.trace(format_args!("{event:?}"));
@@ -141,15 +161,7 @@ impl Audit {
         let run = self.ordered[&(offer, chunk.sequence)];
         let limit = self.runs[run - 1].limit;
         let was_delivered = self.delivered.contains(&chunk.batch);
-        self.payments.push(Payment {
-            time: ledger.now,
-            run,
-            offer,
-            channel,
-            chunk,
-            was_delivered,
-            is_taken_back: false,
-        });
+        self.payments.push(Payment { time: ledger.now, run, offer, channel, chunk, was_delivered });
         let before = self.cost(offer, ledger);
         let sent = self.sent.entry(channel).or_default();
         *sent = chunk.index.max(*sent);
@@ -174,7 +186,9 @@ impl Audit {
         let Some(listing) = ledger.listing(self.run().offer) else { return };
         for chunk in chunks {
             let is_delivered = self.delivered.contains(&ledger.stream[chunk as usize]);
-            let is_reported = self.reported.contains(&(listing.id, chunk));
+            let alike = self.numberings.iter().filter(|(_, it)| **it == ledger.renumberings);
+            let mut offers = alike.map(|(offer, _)| *offer).chain([listing.id]);
+            let is_reported = offers.any(|offer| self.reported.contains(&(offer, chunk)));
             assert!(is_delivered || is_reported, "chunk {chunk} is missing without a report");
         }
     }
@@ -184,7 +198,7 @@ impl Audit {
     pub(super) fn check_payments(&self, ledger: &Ledger) {
         let mut last: BTreeMap<BodyId, &Payment> = BTreeMap::new();
         let is_reported = |it: &Payment| self.reported.contains(&(it.offer, it.chunk.sequence));
-        for payment in self.payments.iter().filter(|it| it.counts(ledger) && !it.is_taken_back) {
+        for payment in self.payments.iter().filter(|it| it.counts(ledger)) {
             let batch = payment.chunk.batch;
             if let Some(earlier) = last.insert(batch, payment) {
                 let was_lost = !payment.was_delivered && is_reported(earlier);
@@ -193,6 +207,16 @@ impl Audit {
             let is_delivered = self.delivered.contains(&batch);
             assert!(is_delivered || is_reported(payment), "lost without a report: {payment:?}");
         }
+    }
+
+    /// A run that has paid for repeated readings ends with a loss.
+    pub(super) fn check_end(&mut self, end: &End) {
+        let is_loss = matches!(
+            end,
+            End::Repeated(_) | End::Bought(EndReason::Cheated { .. } | EndReason::Silent { .. })
+        );
+        assert!(is_loss || self.repeated_ticks == 0, "a second payment is not reported");
+        self.repeated_ticks = 0;
     }
 
     pub(super) fn is_paid(&self, batch: BodyId) -> bool {
@@ -205,6 +229,29 @@ impl Audit {
         let paid = recent.map(|it| self.runs[it.run - 1].price * u64::from(it.chunk.ticks));
         let rests = ledger.open.values().map(|it| it.terms.deposit.0 - self.claimable(it));
         paid.chain(rests).sum()
+    }
+
+    /// No buyer can recognise readings in a new batch before it pays. That costs a run its exposure.
+    fn record_contents(&mut self, batch: BodyId, readings: &[Reading]) {
+        self.instants.push(readings[0].time);
+        self.instants.dedup();
+        let now = self.instants.len();
+        let Run { is_live, start, .. } = self.run();
+        // A sensor can send equal readings at once, and a period has an accepted price.
+        let is_earlier = |instant| instant < now && (is_live || instant < start);
+        let mut is_repeat = true;
+        for reading in readings {
+            let (first, instant) =
+                *self.contents.entry(reading.bytes.clone()).or_insert((batch, now));
+            is_repeat &= first != batch && is_earlier(instant);
+        }
+        if is_repeat {
+            self.repeated_ticks += readings.len() as u64;
+            assert!(
+                self.repeated_ticks <= self.exposure_ticks(),
+                "a run pays twice again and again"
+            );
+        }
     }
 
     fn claimable(&self, channel: &Channel) -> u64 {
@@ -223,11 +270,14 @@ impl Audit {
         let own = self.payments.iter().filter(|it| it.run == self.runs.len() && it.counts(ledger));
         let unanswered = own.filter(|it| !self.delivered.contains(&it.chunk.batch));
         let ticks: u64 = unanswered.map(|it| u64::from(it.chunk.ticks)).sum();
-        let allowed = match self.exposure {
+        assert!(ticks <= self.exposure_ticks(), "one run has paid {ticks} ticks without keys");
+    }
+
+    fn exposure_ticks(&self) -> u64 {
+        match self.exposure {
             Exposure::OneChunk => READINGS_MAX,
             Exposure::AtMost(amount) => amount.0 / self.run().price,
-        };
-        assert!(ticks <= allowed, "one run has paid {ticks} ticks without keys");
+        }
     }
 
     fn run(&self) -> Run {

@@ -19,8 +19,11 @@ use weft_core::{
 use weft_market::{
     buyer::{Buyer, Counter, Event, Exposure, Input, Out, PurchaseOptions, Settings, Ticket},
     frame::ToSeller,
-    purchase::{Answer, ChunkMark, End, Goal, PurchaseMachine, SessionPlan, Step},
-    store::{BuyerRecords, MemoryStore, Purchase},
+    purchase::{
+        Answer, ChunkMark, End, Goal, Held, Holdings, PurchaseMachine, SessionPlan, Step,
+        Subscribed,
+    },
+    store::{BuyerRecords, MemoryStore, Purchase, SubscriptionRecords},
 };
 
 use super::{
@@ -42,7 +45,9 @@ pub(super) struct KeptChunk {
 }
 
 pub(super) struct Client {
-    pub(super) records: BuyerRecords,
+    pub(super) store: SubscriptionRecords,
+    /// The result of the last search.
+    pub(super) held: Held,
     pub(super) files: BTreeMap<BodyId, Vec<KeptChunk>>,
     pub(super) audit: Audit,
     /// Whether the next request to the node takes effect, but loses its answer.
@@ -73,7 +78,8 @@ struct Session {
 impl Client {
     pub(super) fn new(exposure: Exposure) -> Self {
         Self {
-            records: BuyerRecords::new(Arc::new(MemoryStore::default())),
+            store: SubscriptionRecords::new(Arc::new(MemoryStore::default())),
+            held: Held::default(),
             files: BTreeMap::new(),
             audit: Audit::new(exposure),
             loses_answer: false,
@@ -96,11 +102,17 @@ impl Client {
     }
 
     /// Starts the search for held chunks, with which each command begins.
-    pub(super) fn start_hold(&mut self, listing: &Listing) {
-        let chunks =
-            |file: &Vec<KeptChunk>| file.iter().map(|it| it.sequence..it.sequence + 1).collect();
-        let goal = Goal::Hold(self.other_files(listing.id).map(chunks).collect());
-        self.start(listing, goal);
+    pub(super) fn start_hold(&mut self, listing: &Listing, subscribed: Option<Subscribed>) {
+        let mut holdings = Holdings::default();
+        holdings.subscribed = subscribed;
+        for (offer, file) in self.other_files(listing.id).enumerate() {
+            file.iter()
+                .for_each(|it| holdings.add_other(offer, it.sequence, it.batch, &it.readings));
+        }
+        for chunk in self.files.get(&listing.id).into_iter().flatten() {
+            holdings.add_own(chunk.batch, &chunk.readings);
+        }
+        self.start(listing, Goal::Hold(holdings));
     }
 
     pub(super) const fn is_idle(&self) -> bool {
@@ -127,12 +139,13 @@ impl Client {
         let answer = match process.machine.next_step() {
             Step::End(end) => {
                 self.audit.trace(format_args!("{end:?}"));
+                self.audit.check_end(&end);
                 if let End::Held(held) = &end {
-                    self.records = self.records.clone().holding(held.ranges().to_vec());
+                    self.held.clone_from(held);
                 }
                 return Some(end);
             }
-            Step::Session(plan) => self.run_session(&mut process, plan, sale),
+            Step::Session(plan) => self.run_session(&mut process, *plan, sale),
             Step::Pause { time, .. } => {
                 process.pause_end.get_or_insert(now + Span::from_millis(time.as_millis() as u64));
                 process.pause_end.take_if(|end| *end <= now).map(|_| Answer::Resumed)
@@ -154,15 +167,16 @@ impl Client {
 
     /// Settles the stored channels of `offer` that have ended, and returns the other ones.
     pub(super) fn survey(&self, offer: BodyId, ledger: &Ledger) -> Vec<Channel> {
-        let mut stored = self.records.purchases().unwrap();
-        stored.retain(|purchase| purchase.terms().unwrap().offer == offer);
+        let mut stored = self.records(offer).purchases().unwrap();
         stored.sort_by_key(|purchase| purchase.terms().unwrap().expiry);
         let mut open = Vec::new();
         for purchase in stored {
             let id = purchase.channel();
             match ledger.open.get(&id) {
                 Some(channel) => open.push(channel.clone()),
-                None => self.records.forget_claimed(&purchase, ledger.settled_ticks(id)).unwrap(),
+                None => {
+                    self.records(offer).forget_claimed(&purchase, ledger.settled_ticks(id)).unwrap()
+                }
             }
         }
         open.sort_by_key(|channel| channel.terms.expiry);
@@ -171,7 +185,11 @@ impl Client {
 
     /// Reports the chunks that an ended offer leaves missing.
     pub(super) fn report_missing(&mut self, offer: BodyId) {
-        self.audit.record_gaps(offer, self.records.missing(&offer).unwrap().ranges());
+        self.audit.record_gaps(offer, self.records(offer).missing(&offer).unwrap().ranges());
+    }
+
+    fn records(&self, offer: BodyId) -> BuyerRecords {
+        self.store.of_offer(offer).holding(self.held.chunks.ranges().to_vec())
     }
 
     fn other_files(&self, offer: BodyId) -> impl Iterator<Item = &Vec<KeptChunk>> {
@@ -183,10 +201,10 @@ impl Client {
         match step {
             Step::Survey => process.open = self.survey(offer, &sale.ledger),
             Step::Read => {}
-            Step::Write(change) => self.records.apply(&offer, change).unwrap(),
+            Step::Write(change) => self.records(offer).apply(&offer, change).unwrap(),
             Step::Report(gaps) => {
                 self.audit.record_gaps(offer, &gaps);
-                self.records.forget_gaps(&offer).unwrap();
+                self.records(offer).forget_gaps(&offer).unwrap();
             }
             Step::Open { .. } if sale.ledger.listing(offer).is_none() => return no_answer(),
             Step::Open { deposit, first } => {
@@ -194,7 +212,7 @@ impl Client {
             }
             step => return self.inquire(&mut process.listing, step, sale),
         }
-        Answer::Records(self.records.view(&offer, &process.open).unwrap())
+        Answer::Records(self.records(offer).view(&offer, &process.open).unwrap())
     }
 
     /// Performs a step that changes no records.
@@ -212,7 +230,7 @@ impl Client {
                 Answer::Deposits(ledger.channels_for(listing.id).map(|it| it.id).collect())
             }
             Step::Stock | Step::Run { .. } | Step::Provable(_) if !answers => no_answer(),
-            Step::Stock => Answer::Stock(sale.stock()),
+            Step::Stock => Answer::Stock(sale.stated_stock()),
             Step::Run { times, chunks } => Answer::Run(sale.quote(times, chunks)),
             Step::Provable(from) => Answer::Provable(ledger.first_provable(from)),
             Step::Kept { offer, sequence } => {
@@ -264,7 +282,7 @@ impl Client {
         };
         let channel = Channel { id: body.id(), payer: body.issuer, terms, claimed: 0 };
         let sealed = SealedBody { seal: Seal::new(&body, &**KEY).unwrap(), body };
-        self.records
+        self.records(listing.id)
             .put(&Purchase { secret: SECRET, sealed }, &Counter::starting_at(first))
             .unwrap();
         ledger.open.insert(channel.id, channel.clone());
@@ -285,11 +303,14 @@ impl Client {
             return None;
         };
         let input = if let Some((ticket, counter)) = session.write.take() {
-            self.records.put_counter(&plan.channel, &counter, session.buyer.released()).unwrap();
-            self.audit.record_write(plan.channel, &counter);
+            self.records(process.listing.id)
+                .put_counter(&plan.channel, &counter, session.buyer.released())
+                .unwrap();
+            self.audit.record_write(&counter);
             Input::Synced { ticket }
         } else if session.has_ended {
             let lasted = Duration::from_millis(now.since(session.start).as_millis());
+            process.machine.handle_guard(session.buyer.take_guard());
             process.session = None;
             sale.cut();
             return Some(Answer::SessionOver { lasted });
@@ -311,6 +332,7 @@ impl Client {
         };
         let settings = Settings { network: NETWORK, channel, wanted };
         let mut buyer = Buyer::new(settings, chain, KEY.clone(), plan.counter);
+        buyer.set_guard(plan.guard);
         buyer.restore_released(plan.released);
         buyer.stop_before(plan.stop_before.unwrap_or(u64::MAX));
         Session {
@@ -341,7 +363,7 @@ impl Client {
         }
         for frame in out.frames {
             if let ToSeller::Tick(tick) = &frame {
-                let stored = self.records.counter(&session.channel).unwrap();
+                let stored = self.records(offer).counter(&session.channel).unwrap();
                 for paid in stored.unkeyed.iter().filter(|paid| paid.index <= tick.index) {
                     self.audit.record_payment(session.channel, *paid, &sale.ledger);
                 }

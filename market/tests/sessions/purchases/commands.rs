@@ -5,14 +5,17 @@ use std::collections::BTreeSet;
 use weft_core::{market::objects::Listing, time::Time, units::Amount};
 use weft_market::{
     buyer::EndReason,
-    purchase::{End, Goal, Order, PeriodCost, PeriodTally, Selection},
+    purchase::{End, Goal, Order, PeriodCost, PeriodTally, SeenReadings, Selection},
 };
 
 use super::{TURNS, history::History, run_seeds};
 
 /// Parts of the log that the default seeds must reach.
 const SITUATIONS: &[&str] = &[
-    "Held(ChunkSet([0..",
+    "chunks: ChunkSet([0..",
+    "unconfirmed: ChunkSet([0..",
+    "Write(Pass",
+    "Repeated(",
     "Write(Skip",
     "Report(",
     "Gap {",
@@ -35,8 +38,6 @@ struct User {
     buys_periods: bool,
     /// The quote of the running purchase, if that is one of a period.
     period: Option<PeriodCost>,
-    /// Whether the seller has been reachable since the start of the command.
-    was_answered: bool,
     is_stopped: bool,
     is_calm: bool,
 }
@@ -66,7 +67,6 @@ impl User {
             has_one_channel: history.dice.one_in(3),
             buys_periods: !history.dice.one_in(3),
             period: None,
-            was_answered: true,
             is_stopped: false,
             is_calm: false,
             history,
@@ -98,10 +98,8 @@ impl User {
         if self.history.client.is_idle() {
             self.start_command();
         }
-        self.was_answered &= self.history.sale.answers(&self.listing);
         match self.history.client.take_turn(&mut self.history.sale) {
-            // Only a seller that answers can tell of its new numbers.
-            Some(End::Held(_)) if self.was_answered || !self.history.renumbers() => self.choose(),
+            Some(End::Held(_)) => self.choose(),
             Some(End::Quoted(cost)) => {
                 self.limit = self.limit.max(cost.limit());
                 self.buy(Selection::Period { chunks: cost.chunks.clone(), quoted: cost.limit() });
@@ -122,10 +120,9 @@ impl User {
         let Some(listed) = sale.ledger.listed.clone() else { return };
         let earlier = std::mem::replace(&mut self.listing, listed);
         self.period = None;
-        self.was_answered = true;
         self.is_stopped = false;
         if earlier.id == self.listing.id {
-            client.start_hold(&self.listing);
+            client.start_hold(&self.listing, None);
         } else {
             client.report_missing(earlier.id);
             client.start(&earlier, Goal::Refund { only: None });
@@ -150,7 +147,21 @@ impl User {
 
     fn buy(&mut self, selection: Selection) {
         let is_counted = matches!(selection, Selection::Live { .. }) && self.history.dice.one_in(4);
+        let offer = self.listing.id;
+        let is_ordinary = self.history.is_ordinary();
+        let client = &mut self.history.client;
+        let first = match &selection {
+            Selection::Live { from } => {
+                from.or(client.store.of_offer(offer).live_position(&offer).unwrap())
+            }
+            Selection::Period { chunks, .. } => chunks.first().map(|run| run.start),
+        };
+        for omission in client.held.omissions(first.unwrap_or(u64::MAX)) {
+            assert!(!is_ordinary, "a report without need: {omission}");
+            client.audit.record_gaps(offer, &[omission.chunks]);
+        }
         let order = Order {
+            guard: client.held.guard.clone(),
             selection,
             limit: self.limit,
             readings: is_counted.then_some(7),
@@ -164,13 +175,23 @@ impl User {
         let History { sale, client, .. } = &mut self.history;
         client.audit.check_accounted(cost.chunks.iter().cloned().flatten(), &sale.ledger);
         let mut tally = PeriodTally::new(cost.chunks, cost.readings);
-        let mut rows = BTreeSet::new();
+        let mut seen = SeenReadings::for_export();
+        let mut batches = BTreeSet::new();
+        let mut rows = Vec::new();
         for chunk in client.files.values().flatten() {
             if tally.admit(chunk.sequence, chunk.batch, chunk.readings.len() as u64) {
-                let is_new = chunk.readings.iter().all(|reading| rows.insert(&reading.bytes));
-                assert!(is_new, "chunk {} is exported twice", chunk.sequence);
+                assert!(batches.insert(chunk.batch), "chunk {} is exported twice", chunk.sequence);
+                rows.extend(chunk.readings.iter().filter(|it| seen.admit(chunk.batch, it)));
             }
         }
+        // Equal readings at once can be those of a sensor.
+        let mut exported = BTreeSet::new();
+        for instant in rows.chunk_by(|one, next| one.time == next.time) {
+            assert!(instant.iter().all(|it| !exported.contains(&it.bytes)), "exported twice");
+            exported.extend(instant.iter().map(|reading| &reading.bytes));
+        }
+        let mut kept = client.files.values().flatten().flat_map(|chunk| &chunk.readings);
+        assert!(kept.all(|reading| exported.contains(&reading.bytes)), "a reading is not exported");
         if cost.new_readings > 0 && tally.missing() == 0 {
             client.audit.trace(format_args!("exported a whole period"));
         }

@@ -51,7 +51,11 @@ const FRAUDS: &[Fraud] = &[
     Fraud::Skips,
     Fraud::Understates,
     Fraud::KeepsDeposits,
+    Fraud::TakesAndUnlists,
 ];
+
+/// False answers about the numbers of chunks, which matter after a new offer.
+const LIES: &[Fraud] = &[Fraud::UnderstatesNext, Fraud::DisguisesChunks, Fraud::DeniesChunks];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Change {
@@ -72,6 +76,8 @@ enum Change {
     Pruning,
     /// A new offer whose seller begins at chunk 0 again.
     Renumbering,
+    /// Sold readings get new batches and numbers.
+    Resealing,
     Conduct(Option<Fraud>),
 }
 
@@ -114,11 +120,23 @@ impl History {
         let mut changes = Vec::from_iter((0..5).map(|_| dice.pick(ORDINARY)));
         match dice.below(8) {
             0 => {}
-            1 => changes.extend([Change::Renumbering, Change::Pruning]),
+            1 => changes.extend([Change::Renumbering, dice.pick(LOSSES), Change::Retention]),
             2..5 => changes.extend((0..4).map(|_| dice.pick(LOSSES))),
             _ => {
                 changes.extend([dice.pick(LOSSES), Change::Conduct(None), Change::Conduct(None)]);
                 changes.extend((0..2).map(|_| Change::Conduct(Some(dice.pick(FRAUDS)))));
+            }
+        }
+        // Other dice, so that most kept seeds keep their histories.
+        let mut further = Dice(!seed);
+        for _ in 0..2 {
+            match further.below(12) {
+                0 => changes.push(Change::Renumbering),
+                1 => changes.push(Change::Resealing),
+                2 | 3 => {
+                    changes.extend([Change::Conduct(Some(further.pick(LIES))), Change::NewPrice])
+                }
+                _ => {}
             }
         }
         let window = Exposure::AtMost(Amount(PRICE_MAX * READINGS_MAX));
@@ -141,8 +159,12 @@ impl History {
         self.changes.iter().all(|change| ORDINARY.contains(change))
     }
 
-    pub(super) fn renumbers(&self) -> bool {
-        self.changes.contains(&Change::Renumbering)
+    /// A history whose seller commits `fraud` all the time, and has no other fault.
+    pub(super) fn with_fraud(seed: u64, fraud: Fraud) -> Self {
+        let mut history = Self::new(seed);
+        history.changes = vec![Change::Conduct(Some(fraud))];
+        history.sale.fraud = Some(fraud);
+        history
     }
 
     /// Lets a second pass, in which the seller takes its turn.
@@ -236,8 +258,11 @@ impl History {
             Change::Renumbering => {
                 sale.directory = Directory::default();
                 sale.ledger.stream.clear();
+                sale.ledger.renumberings += 1;
+                self.backup = Directory::default();
                 self.apply(Change::EndedOffer);
             }
+            Change::Resealing => sale.seal_again(2 + self.dice.below(5) as usize),
             Change::Conduct(fraud) => {
                 sale.cut();
                 sale.fraud = fraud;

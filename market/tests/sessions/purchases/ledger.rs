@@ -25,6 +25,8 @@ pub(super) struct Ledger {
     pub(super) batches: BTreeMap<BodyId, SealedBatch>,
     /// The batch of each chunk, since the seller last began at 0.
     pub(super) stream: Vec<BodyId>,
+    /// Number of times that the seller has begun at 0 again.
+    pub(super) renumberings: u32,
     /// The batches and settlements that nobody proves any more.
     pub(super) pruned: BTreeSet<BodyId>,
 }

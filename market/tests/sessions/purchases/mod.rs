@@ -2,9 +2,6 @@
 //!
 //! Each reading is paid at most once and exported once, each missing one is reported, and the
 //! budget holds. `WEFT_SEED` is the first seed and `WEFT_SEEDS` their number.
-//!
-//! Left out on purpose: a seller that seals the same readings again, or denies that it has kept its
-//! numbers. A buyer cannot tell such chunks from new ones.
 
 mod audit;
 mod client;
@@ -31,7 +28,7 @@ const TURNS: u32 = 600;
 const READINGS_MAX: u64 = 4;
 
 /// Further seeds that have found faults.
-const KEPT_SEEDS: &[u64] = &[118, 132, 138, 589, 756, 883];
+const KEPT_SEEDS: &[u64] = &[118, 132, 138, 351, 421, 589, 756, 883, 1_063];
 
 static KEY: LazyLock<Arc<DeviceKey>> = LazyLock::new(|| Arc::new(buyer_key()));
 

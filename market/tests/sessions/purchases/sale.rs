@@ -56,6 +56,14 @@ pub(super) enum Fraud {
     /// Quotes half of the price.
     Understates,
     KeepsDeposits,
+    /// Claims each payment and ends its offer, instead of sending the key.
+    TakesAndUnlists,
+    /// States half of the number of its next chunk.
+    UnderstatesNext,
+    /// States other times for each chunk, as if it had other readings.
+    DisguisesChunks,
+    /// Quotes no chunk.
+    DeniesChunks,
 }
 
 #[derive(Default)]
@@ -63,6 +71,8 @@ pub(super) struct Sale {
     pub(super) ledger: Ledger,
     pub(super) directory: Directory,
     pub(super) fraud: Option<Fraud>,
+    /// The readings of each batch.
+    sealed: Vec<Chunk>,
     seller: Option<Seller>,
     writes: Option<Writes>,
     connections: u64,
@@ -114,7 +124,6 @@ impl Sale {
     }
 
     pub(super) fn publish(&mut self, readings: u16) {
-        let sequence = self.ledger.stream.len() as u64;
         let number = self.ledger.batches.len() as u64;
         let time = Time::from_millis(number);
         let reading = |at| Reading {
@@ -122,12 +131,29 @@ impl Sale {
             content_type: ContentType::RAW,
             bytes: format!("{number}.{at}").into_bytes(),
         };
-        let chunk = Chunk::new((0..readings).map(reading).collect()).unwrap();
+        self.publish_chunk(Chunk::new((0..readings).map(reading).collect()).unwrap());
+    }
+
+    /// Seals the readings of the last `count` batches again, each without its first one.
+    pub(super) fn seal_again(&mut self, count: usize) {
+        for number in self.sealed.len().saturating_sub(count)..self.sealed.len() {
+            let readings = self.sealed[number].readings();
+            let rest = &readings[usize::from(readings.len() > 1)..];
+            self.publish_chunk(Chunk::new(rest.to_vec()).unwrap());
+        }
+    }
+
+    fn publish_chunk(&mut self, chunk: Chunk) {
+        let sequence = self.ledger.stream.len() as u64;
+        let number = self.ledger.batches.len() as u64;
+        let readings = chunk.readings().len() as u16;
+        let time = chunk.readings()[0].time;
         let sealed = seal(&secret(), sequence, SealLevel::Batch, &chunk);
         let batch = batch_id(number);
         let listed = ListedChunk { sequence, batch, ticks: readings.into(), readings, last: time };
         self.ledger.batches.insert(batch, sealed.batch);
         self.ledger.stream.push(batch);
+        self.sealed.push(chunk);
         self.directory.chunks.insert(sequence, (listed, sealed.ciphertext));
         self.handle(Input::Published(listed));
     }
@@ -147,13 +173,21 @@ impl Sale {
         self.directory.chunks.keys().next().copied().unwrap_or(next)..next
     }
 
+    pub(super) fn stated_stock(&self) -> Range<u64> {
+        let Range { start, end } = self.stock();
+        if self.fraud == Some(Fraud::UnderstatesNext) { start / 2..end / 2 } else { start..end }
+    }
+
     pub(super) fn quote(&self, times: Range<Time>, chunks: Range<u64>) -> PeriodQuote {
         let mut request = PeriodRequest::all(BodyId::ZERO);
         request.times = times;
         request.chunks = chunks;
         let mut quote = self.seller.as_ref().unwrap().quote_period(&request);
-        if self.fraud == Some(Fraud::Understates) {
-            quote.ticks /= 2;
+        match self.fraud {
+            Some(Fraud::Understates) => quote.ticks /= 2,
+            Some(Fraud::DisguisesChunks) => quote.last = self.ledger.now,
+            Some(Fraud::DeniesChunks) => return PeriodQuote::default(),
+            _ => {}
         }
         quote
     }
@@ -238,6 +272,11 @@ impl Sale {
             (ToBuyer::Key(_), Some(Fraud::WithholdsKeys)) => return,
             (ToBuyer::Key(key), Some(Fraud::SendsWrongKeys)) => key.key = [0; 32],
             (ToBuyer::Key(_), Some(Fraud::TakesAndCloses)) => return self.close_all(),
+            (ToBuyer::Key(_), Some(Fraud::TakesAndUnlists)) => {
+                self.close_all();
+                self.ledger.listed = None;
+                return self.crash();
+            }
             (ToBuyer::Key(key), Some(Fraud::TakesAndDeletes)) => {
                 let paid = self.stock().find(|chunk| secret().key(*chunk) == key.key);
                 self.delete(0..paid.map_or(0, |chunk| chunk + 1));

@@ -1,15 +1,16 @@
 //! A subscription: the real planner starts the purchases and refunds, over several months.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, slice};
 
 use weft_core::{
+    codec::{Decode as _, Encode as _},
     digest::BodyId,
     market::{objects::Listing, terms::Unit},
     time::{Span, Time},
     units::Amount,
 };
 use weft_market::{
-    purchase::{End, Goal, Order, Selection},
+    purchase::{End, Goal, Held, OmissionCause, Order, RepeatGuard, Selection, Subscribed},
     subscription::{
         Action, Backlog, BudgetMonth, Funds, OfferTerms, Planner, SubscriptionTerms, TaskEnd,
     },
@@ -20,6 +21,7 @@ use super::{
     history::{History, PRICE_MAX},
     ledger::DEPOSIT_MIN,
     run_seeds,
+    sale::Fraud,
 };
 
 struct Subscriber {
@@ -35,20 +37,53 @@ struct Subscriber {
     task: Option<(BodyId, Option<Amount>)>,
 }
 
+/// Parts of the log that the default seeds must reach.
+const SITUATIONS: &[&str] = &[
+    "BudgetUsed",
+    "PriceTooHigh",
+    "Readings of chunk 40",
+    "OfferChanged",
+    "NotNewer",
+    "Repeated(",
+];
+
 #[test]
-fn a_subscription_stays_within_its_monthly_budget() {
-    run_seeds(30, &["BudgetUsed", "PriceTooHigh", "Readings of chunk 40"], |history| {
-        // New numbers concern the search for held chunks, which `commands` covers.
-        if history.renumbers() {
-            return history;
-        }
+fn a_subscription_misses_no_reading_silently_and_stays_within_its_monthly_budget() {
+    run_seeds(60, SITUATIONS, |history| {
         let mut subscriber = Subscriber::new(history);
-        (0..TURNS).for_each(|_| subscriber.take_turn());
+        for _ in 0..TURNS {
+            if subscriber.history.dice.one_in(100) {
+                subscriber.history.wait(Span::from_secs(15 * 24 * 3_600));
+            }
+            subscriber.take_turn();
+        }
+        // Only the latest purchase can still wait for keys, or have gaps to report.
+        let latest = subscriber.latest_with_position();
         let History { sale, client, .. } = &mut subscriber.history;
-        subscriber.bought.keys().for_each(|offer| client.report_missing(*offer));
+        latest.into_iter().for_each(|offer| client.report_missing(offer));
         client.audit.check_payments(&sale.ledger);
         subscriber.history
     });
+}
+
+#[test]
+fn a_seller_that_ends_each_offer_instead_of_sending_a_key_is_paid_twice_per_month() {
+    for seed in 0..4 {
+        let mut subscriber = Subscriber::new(History::with_fraud(seed, Fraud::TakesAndUnlists));
+        subscriber.terms.budget = Amount(10_000);
+        subscriber.terms.max_price = Amount(PRICE_MAX);
+        subscriber.restart();
+        for month in 1..=2 {
+            (0..TURNS).for_each(|_| subscriber.take_turn());
+            let History { sale, client, .. } = &subscriber.history;
+            assert_eq!(sale.ledger.settled.values().filter(|it| it.claimed > 0).count(), 2 * month);
+            assert_eq!(
+                client.audit.log.iter().filter(|it| it.contains("Suspended")).count(),
+                month
+            );
+            subscriber.history.wait(Span::from_secs(31 * 24 * 3_600));
+        }
+    }
 }
 
 impl Subscriber {
@@ -68,14 +103,15 @@ impl Subscriber {
         }
     }
 
+    fn restart(&mut self) {
+        let bought = self.bought.values().map(|it| (terms_of(it), self.funds(it.id)));
+        self.planner = Planner::new(self.terms, self.month, bought);
+        self.task = None;
+    }
+
     fn take_turn(&mut self) {
         if self.history.disturb() {
-            let bought = self.bought.values().map(|it| (terms_of(it), self.funds(it.id)));
-            self.planner = Planner::new(self.terms, self.month, bought);
-            self.task = None;
-        }
-        if self.history.dice.one_in(100) {
-            self.history.wait(Span::from_secs(15 * 24 * 3_600));
+            self.restart();
         }
         self.history.advance();
         let ledger = &self.history.sale.ledger;
@@ -104,7 +140,9 @@ impl Subscriber {
                 assert!(listing.offer.price <= self.terms.max_price);
                 self.bought.insert(offer, listing.clone());
                 self.task = Some((offer, Some(limit)));
-                client.start_hold(listing);
+                client.audit.numberings.insert(offer, sale.ledger.renumberings);
+                let subscribed = self.progress(offer);
+                self.history.client.start_hold(&self.bought[&offer], Some(subscribed));
             }
             Action::Stop(_) => client.stop(sale),
             Action::Refund(offer) => {
@@ -121,17 +159,53 @@ impl Subscriber {
         let now = sale.ledger.now;
         match (client.take_turn(sale), limit) {
             (None, _) => self.planner.handle_funds(now, offer, self.funds(offer)),
-            (Some(End::Held(_)), Some(limit)) => {
-                let selection = Selection::Live { from: Some(0) };
-                let order = Order { selection, limit, readings: None, has_one_channel: false };
-                client.start(&self.bought[&offer], Goal::Buy(order));
-            }
+            (Some(End::Held(held)), Some(limit)) => self.buy(offer, *held, limit),
+            (Some(End::Repeated(_)), _) => self.end_task(offer, TaskEnd::Repeated),
             (Some(End::Failed), _) => self.end_task(offer, TaskEnd::Failed),
-            (Some(_), _) => {
+            (Some(_), Some(_)) => self.end_task(offer, TaskEnd::Done),
+            (Some(_), None) => {
                 client.survey(offer, &sale.ledger);
                 self.end_task(offer, TaskEnd::Done);
             }
         }
+    }
+
+    fn buy(&mut self, offer: BodyId, held: Held, limit: Amount) {
+        let predecessor = self.latest_with_position();
+        let is_ordinary = self.history.is_ordinary();
+        let client = &mut self.history.client;
+        for omission in held.omissions(held.start) {
+            let is_earlier = omission.cause == OmissionCause::OfferChanged;
+            assert!(is_earlier || !is_ordinary, "a report without need: {omission}");
+            let subject = if is_earlier { predecessor.unwrap() } else { offer };
+            client.audit.record_gaps(subject, &[omission.chunks]);
+        }
+        if predecessor.is_none() {
+            // The subscription begins with the chunks that are for sale.
+            client.audit.record_gaps(offer, slice::from_ref(&(0..held.start)));
+        }
+        client.store.put_offer(&self.bought[&offer]).unwrap();
+        let selection =
+            Selection::Live { from: client.store.first_chunk(offer, held.start).unwrap() };
+        // TypeScript carries the guard as bytes.
+        let guard = RepeatGuard::from_bytes(&held.guard.to_bytes()).unwrap();
+        let order = Order { selection, limit, readings: None, has_one_channel: false, guard };
+        client.start(&self.bought[&offer], Goal::Buy(order));
+    }
+
+    fn progress(&self, offer: BodyId) -> Subscribed {
+        let client = &self.history.client;
+        let others = || client.files.keys().filter(|id| **id != offer);
+        let index_of = |listing: &Listing| others().position(|id| *id == listing.id);
+        client
+            .store
+            .progress(self.history.sale.ledger.listing(offer).unwrap(), Time::ZERO, index_of)
+            .unwrap()
+    }
+
+    fn latest_with_position(&self) -> Option<BodyId> {
+        let store = &self.history.client.store;
+        self.bought.keys().copied().rfind(|id| store.of_offer(*id).position(id).unwrap().is_some())
     }
 
     fn end_task(&mut self, offer: BodyId, end: TaskEnd) {
@@ -140,7 +214,10 @@ impl Subscriber {
     }
 
     fn probe(&self, offer: BodyId) -> TaskEnd {
-        let next = self.history.client.records.first_unbought(&offer, 0).unwrap();
+        let next = match self.progress(offer) {
+            Subscribed::At(next) => next,
+            Subscribed::Since(_) | Subscribed::After(_) => 0,
+        };
         let chunks = self.history.sale.directory.chunks.range(next..);
         let ticks = chunks.map(|(_, (listed, _))| u64::from(listed.ticks));
         let Some(first_ticks) = ticks.clone().next() else { return TaskEnd::Done };
@@ -148,16 +225,7 @@ impl Subscriber {
     }
 
     fn funds(&self, offer: BodyId) -> Funds {
-        let records = &self.history.client.records;
-        let mut funds = Funds { spent: records.spent(&offer).unwrap(), locked: Amount::ZERO };
-        for purchase in records.purchases().unwrap() {
-            let Some(terms) = purchase.terms().filter(|it| it.offer == offer) else { continue };
-            let ticks = records.counter(&purchase.channel()).unwrap().keyed();
-            let paid = terms.price.0 * u64::from(ticks);
-            funds.spent.0 += paid;
-            funds.locked.0 += terms.deposit.0 - paid;
-        }
-        funds
+        self.history.client.store.funds(offer).unwrap()
     }
 }
 

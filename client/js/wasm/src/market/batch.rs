@@ -14,6 +14,7 @@ use weft_core::{
     market::{batch::SealedBatch, objects::Listing},
     outcome::Outcome,
 };
+use weft_market::purchase::is_valid_kept_proof;
 
 use super::listing;
 use crate::{
@@ -54,7 +55,7 @@ pub(super) fn proven(
     if let Some(handover) = last.filter(|it| it.config.number > trust.config.number) {
         trust.assume(handover);
     }
-    Ok(offered(&inclusion, proven.outcome, listing))
+    Ok(if proven.outcome == Outcome::Applied { offered(&inclusion, listing) } else { None })
 }
 
 /// Returns whether `body` has a batch of the offer.
@@ -79,22 +80,21 @@ pub(super) fn verify_kept(request: Argument<'_>) -> Answer {
             trust.clone_from(&newest);
         }
     }
-    let Ok((proven, _)) = proof.verify(&trust, &DeviceVerifier) else { return Ok(Value::Null) };
-    // Within its history, only the node decides whether a batch exists.
-    if proven.commit.0 >= request.field("lowest").number()? {
+    if !is_valid_kept_proof(&proof, &trust, request.field("lowest").number()?, &DeviceVerifier) {
         return Ok(Value::Null);
     }
     let (listing, _) = listing(request.field("offer"))?;
     let chunk = request.field("chunk").number()?;
-    let batch = offered(&proof, proven.outcome, &listing).filter(|batch| batch.chunk == chunk);
-    Ok(batch.map(|batch| object(vec![("body", hex(&proven.body)), ("kept", hex(&batch))])).into())
+    let batch = offered(&proof, &listing).filter(|batch| batch.chunk == chunk);
+    let body = proof.linked.proof.body.id();
+    Ok(batch.map(|batch| object(vec![("body", hex(&body)), ("kept", hex(&batch))])).into())
 }
 
-fn offered(proof: &InclusionProof, outcome: Outcome, listing: &Listing) -> Option<SealedBatch> {
+fn offered(proof: &InclusionProof, listing: &Listing) -> Option<SealedBatch> {
     let body = &proof.linked.proof.body;
     let data = body.payload.reading()?;
     let is_offered = body.issuer == listing.offer.source && data.stream == listing.offer.stream;
-    if is_offered && outcome == Outcome::Applied { data.sealed_batch() } else { None }
+    if is_offered { data.sealed_batch() } else { None }
 }
 
 /// The request for the batch in `body`, which the seller has named for `chunk`.

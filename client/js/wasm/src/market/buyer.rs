@@ -20,6 +20,7 @@ use weft_market::{
     },
     frame::{Code, Refusal, ToBuyer, ToSeller},
     hello::{http_exporter, request_commitment},
+    purchase::{PurchaseMachine, Step},
 };
 
 use super::{
@@ -79,6 +80,11 @@ pub(crate) fn start(request: Argument<'_>) -> Answer {
     let settings = Settings { network: NetworkId(network), channel, wanted };
     let mut buyer = Buyer::new(settings, chain, Arc::new(key::open(signer)?.0), counter);
     buyer.restore_released(released);
+    if let Some(machine) = machine
+        && let Step::Session(plan) = with_machine(machine, PurchaseMachine::next_step)?
+    {
+        buyer.set_guard(plan.guard);
+    }
     if is_net {
         buyer.count_net_readings();
     }
@@ -123,6 +129,9 @@ impl Session {
         }
         if let Some(machine) = self.machine {
             with_machine(machine, |it| out.events.iter().for_each(|event| it.handle_event(event)))?;
+            if out.events.iter().any(|event| matches!(event, Event::Ended(_))) {
+                with_machine(machine, |it| it.handle_guard(self.buyer.take_guard()))?;
+            }
         }
         Ok(self.view(out, resent_above))
     }

@@ -5,6 +5,7 @@ mod bill;
 mod buyer;
 mod channel;
 mod handles;
+mod holdings;
 mod planner;
 mod purchase;
 mod record;
@@ -48,6 +49,12 @@ pub(crate) fn handle_request(name: &str, argument: Argument<'_>) -> Answer {
         "channelOpen" => channel::draft_open(argument),
         "channelSettle" => record::settle(argument),
         "channelSkip" => record::skip(argument),
+        "chunkExport" => holdings::admit(argument),
+        "chunkExportEnd" => holdings::end_export(argument),
+        "chunkExportStart" => Ok(holdings::start_export()),
+        "chunkHold" => holdings::add(argument),
+        "chunkHoldEnd" => holdings::end(argument),
+        "chunkHoldStart" => Ok(holdings::start()),
         "chunkKeptProof" => batch::verify_kept(argument),
         "chunkOf" => batch::sequence(argument),
         "chunkProven" => batch::is_proven(argument),

@@ -62,12 +62,13 @@ pub(super) fn end(handle: Argument<'_>) -> Answer {
 /// Passes inputs to a planner, and returns its actions.
 pub(super) fn step(request: Argument<'_>) -> Answer {
     let now = request.field("now").time()?;
+    let currency = request.field("currency").text()?;
     PLANNERS.with_borrow_mut(|planners| {
         let planner = planners.find(request.field("handle").number()?)?;
         for input in request.field("inputs").items()? {
             handle_input(planner, now, input)?;
         }
-        let actions = planner.plan(now).into_iter().map(action_view).collect();
+        let actions = planner.plan(now).into_iter().map(|it| action_view(it, currency)).collect();
         Ok(object(vec![("actions", actions), ("hasEnded", planner.has_ended().into())]))
     })
 }
@@ -88,6 +89,7 @@ fn handle_input(planner: &mut Planner, now: Time, input: Argument<'_>) -> Answer
             planner.handle_end(now, id()?, funds(input)?, end);
         }
         "failed" => planner.handle_end(now, id()?, funds(input)?, TaskEnd::Failed),
+        "repeated" => planner.handle_end(now, id()?, funds(input)?, TaskEnd::Repeated),
         "close" => planner.close(),
         kind => return Err(format!("unknown input {kind}").into()),
     }
@@ -109,10 +111,14 @@ fn offer(terms: Argument<'_>) -> Answer<OfferTerms> {
 }
 
 fn funds(offer: Argument<'_>) -> Answer<Funds> {
-    Ok(Funds { spent: offer.field("spent").amount()?, locked: offer.field("locked").amount()? })
+    Ok(Funds {
+        spent: offer.field("spent").amount()?,
+        locked: offer.field("locked").amount()?,
+        exposed: offer.field("exposed").amount()?,
+    })
 }
 
-fn action_view(action: Action) -> Value {
+fn action_view(action: Action, currency: &str) -> Value {
     match action {
         Action::Store(BudgetMonth { end, spent_before }) => {
             let month =
@@ -125,17 +131,19 @@ fn action_view(action: Action) -> Value {
         }
         Action::Stop(offer) => variant("stop", vec![("offer", hex(&offer))]),
         Action::Refund(offer) => variant("refund", vec![("offer", hex(&offer))]),
-        Action::Report(notice) => variant("report", vec![("text", describe(notice).into())]),
+        Action::Report(notice) => {
+            variant("report", vec![("text", describe(notice, currency).into())])
+        }
     }
 }
 
-fn describe(notice: Notice) -> String {
+fn describe(notice: Notice, currency: &str) -> String {
     match notice {
         Notice::Following(OfferTerms { stream, price, .. }) => {
-            format!("following {stream:?} at a price of {price}")
+            format!("following {stream:?} at a price of {price} {currency}")
         }
         Notice::PriceTooHigh(OfferTerms { stream, price, .. }) => {
-            format!("not buying {stream:?}: its price is {price}; raise maxPrice")
+            format!("not buying {stream:?}: its price is {price} {currency}; raise maxPrice")
         }
         Notice::OtherUnit(OfferTerms { stream, .. }) => {
             format!("not buying {stream:?}: its price has another unit; set per to that unit")
@@ -144,9 +152,14 @@ fn describe(notice: Notice) -> String {
             format!("not buying {stream:?}: the pattern has too many streams; split it")
         }
         Notice::Unlisted(OfferTerms { stream, .. }) => format!("{stream:?} is no longer for sale"),
+        Notice::Suspended(OfferTerms { stream, .. }) => format!(
+            "not buying {stream:?}: several payments to its seller have brought no new readings; \
+             it resumes next month, or at a restart"
+        ),
         Notice::BudgetUsed { spent, withheld, needed, .. } => format!(
-            "the budget of this month is used: {spent} are spent, the seller has not returned \
-             {withheld}, and a deposit needs {needed}; raise budget, or wait for the next month"
+            "the budget of this month is used: {spent} {currency} are spent, the seller has not \
+             returned {withheld}, and a deposit needs {needed}; raise budget, or wait for the next \
+             month"
         ),
     }
 }

@@ -2,12 +2,12 @@
 
 use std::{cell::RefCell, time::Duration};
 
-use weft_core::{market::batch::Reading, time::Time, tx::ContentType};
+use weft_core::time::Time;
 use weft_market::{
     frame::PeriodQuote,
     purchase::{
         Answer as StepAnswer, Change, ChunkMark, End, Goal, Order, PERIOD_READINGS_MAX,
-        PeriodTally, PurchaseMachine, RUNS_MAX, Selection, Step, is_affordable,
+        PeriodTally, PurchaseMachine, RUNS_MAX, Repeat, Selection, Step, is_affordable,
     },
 };
 
@@ -15,6 +15,7 @@ use super::{
     amount_view,
     buyer::end_code,
     handles::Handles,
+    holdings,
     record::{bound_view, counter_view, range_view, ranges_view, records},
     variant,
 };
@@ -31,10 +32,12 @@ thread_local! {
 pub(super) fn start(goal: Argument<'_>) -> Answer {
     let buy = |selection| -> Answer<Goal> {
         let limit = goal.field("limit").amount()?;
-        Ok(Goal::Buy(Order { selection, limit, readings: None, has_one_channel: true }))
+        let guard =
+            goal.field("guard").optional().map(Argument::decode).transpose()?.unwrap_or_default();
+        Ok(Goal::Buy(Order { selection, limit, guard, readings: None, has_one_channel: true }))
     };
     let goal = match goal.field("kind").text()? {
-        "hold" => Goal::Hold(vec![goal.field("chunks").chunk_set()?]),
+        "hold" => Goal::Hold(holdings::take(goal)?),
         "quote" => {
             let times = goal.field("times").range()?;
             Goal::Quote(Time::from_millis(times.start)..Time::from_millis(times.end))
@@ -66,7 +69,7 @@ pub(super) fn step(request: Argument<'_>) -> Answer {
         }
         machine.next_step()
     })?;
-    step_view(step)
+    step_view(step, request)
 }
 
 pub(super) fn with_machine<T>(
@@ -112,8 +115,7 @@ fn answer(answer: Argument<'_>) -> Answer<StepAnswer> {
         "run" => StepAnswer::Run(run(value)?),
         "provable" => StepAnswer::Provable(value.bound()?),
         "kept" => {
-            let readings = value.field("readings").items()?.map(reading);
-            let readings = readings.collect::<Answer<Vec<_>>>()?;
+            let readings = holdings::readings(value)?;
             StepAnswer::Kept(ChunkMark::of(value.field("batch").decode()?, &readings))
         }
         "records" => StepAnswer::Records(records(value)?),
@@ -138,17 +140,8 @@ fn run(period: Argument<'_>) -> Answer<PeriodQuote> {
     Ok(quote)
 }
 
-fn reading(kept: Argument<'_>) -> Answer<Reading> {
-    let [time, content_type, content] = kept.tuple()?;
-    Ok(Reading {
-        time: Time::from_millis(time.bound()?),
-        content_type: ContentType(content_type.number()?.try_into()?),
-        bytes: content.bytes()?,
-    })
-}
-
 /// The records have one channel, so no step names it.
-fn step_view(step: Step) -> Answer {
+fn step_view(step: Step, request: Argument<'_>) -> Answer {
     let plain = |kind| variant(kind, Vec::new());
     Ok(match step {
         Step::Offer => plain("offer"),
@@ -160,7 +153,12 @@ fn step_view(step: Step) -> Answer {
             variant("run", vec![("times", times), ("chunks", range_view(&chunks))])
         }
         Step::Provable(from) => variant("provable", vec![("from", bound_view(from))]),
-        Step::Kept { .. } => plain("kept"),
+        Step::Kept { offer, sequence } => {
+            variant("kept", vec![("offer", offer.into()), ("sequence", bound_view(sequence))])
+        }
+        Step::Write(Change::Pass { chunk, .. }) => {
+            variant("pass", vec![("chunk", bound_view(chunk))])
+        }
         Step::Survey => plain("survey"),
         Step::Read => plain("read"),
         Step::Write(Change::Skip { to, .. }) => variant("skip", vec![("to", bound_view(to))]),
@@ -186,7 +184,7 @@ fn step_view(step: Step) -> Answer {
             let time_ms = u64::try_from(time.as_millis())?;
             variant("pause", vec![("timeMs", time_ms.into()), ("cause", cause.into())])
         }
-        Step::End(end) => end_view(end)?,
+        Step::End(end) => end_view(end, request)?,
         // Each seller over HTTP quotes periods, and the records always have a live start.
         Step::HasBatch(_) | Step::Write(Change::KeepPosition) => {
             return Err("the purchase needs a step that this client lacks".into());
@@ -194,12 +192,16 @@ fn step_view(step: Step) -> Answer {
     })
 }
 
-fn end_view(end: End) -> Answer {
+fn end_view(end: End, request: Argument<'_>) -> Answer {
     let done = |result| variant("done", vec![("result", result)]);
     let ended =
         |code: &str, text: String| done(object(vec![("code", code.into()), ("text", text.into())]));
     Ok(match end {
-        End::Held(chunks) => done(ranges_view(chunks.ranges())),
+        End::Held(held) => {
+            let first = request.field("first").optional().map(Argument::bound).transpose()?;
+            done(holdings::held_view(&held, first))
+        }
+        End::Repeated(repeat) => ended(Repeat::CODE, format!("{repeat}; bought() has them once")),
         End::Quoted(cost) => done(object(vec![
             ("chunks", ranges_view(&cost.chunks)),
             ("readings", bound_view(cost.readings)),

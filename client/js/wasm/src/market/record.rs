@@ -22,8 +22,7 @@ const ENDLESS: u64 = (1 << 53) - 1;
 pub(super) fn join(request: Argument<'_>) -> Answer {
     let all = request.field("ranges").chunk_set()?;
     let removed = request.field("without").chunk_set()?;
-    let parts = all.ranges().iter().flat_map(|chunks| removed.absent(chunks.clone()));
-    Ok(parts.map(|chunks| range_view(&chunks)).collect())
+    Ok(ranges_view(all.without(&removed).ranges()))
 }
 
 /// Gives up the chunks of a counter below `to`.
@@ -38,7 +37,11 @@ pub(super) fn settle(request: Argument<'_>) -> Answer {
     let (counter, released) = counter(request.field("counter"))?;
     let claimed = request.field("claimed").optional().map(Argument::index).transpose()?;
     let settled = Settled::of(&counter, released, claimed, request.has("isPerChunk"));
-    Ok(object(vec![("ticks", settled.ticks.into()), ("gap", range_view(&settled.gap))]))
+    Ok(object(vec![
+        ("ticks", settled.ticks.into()),
+        ("gap", range_view(&settled.gap)),
+        ("isOutdated", settled.is_outdated.into()),
+    ]))
 }
 
 pub(super) fn records(record: Argument<'_>) -> Answer<Records> {

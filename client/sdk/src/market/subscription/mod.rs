@@ -133,7 +133,7 @@ impl Subscription {
             max_price: Amount(options.max_price),
             unit: options.per,
         };
-        let (reports, queue) = Reports::new(terms, notes);
+        let (reports, queue) = Reports::new(terms, market.node.currency().await, notes);
         let opened =
             Coordinator::open(pattern, options, market, deliveries, reports, notes).await?;
         let mut coordinator = JoinSet::new();

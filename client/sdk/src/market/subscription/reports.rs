@@ -11,14 +11,18 @@ use std::{
 
 use serde_json::{Value, json};
 use tokio::sync::broadcast::{self, error::RecvError};
-use weft_core::market::terms::Unit;
-use weft_market::subscription::{Funds, Notice, OfferTerms, STREAMS_MAX, SubscriptionTerms};
+use weft_client::host::Currency;
+use weft_core::{market::terms::Unit, units::Amount};
+use weft_market::{
+    purchase::{Omission, Repeat},
+    subscription::{Funds, Notice, OfferTerms, STREAMS_MAX, SubscriptionTerms},
+};
 use weft_text::format::{date, grouped};
 
 use crate::{
     Notes,
     argument::{BUDGET, MAX_PRICE, PER},
-    market::describe_gap,
+    market::{describe_gap, held_chunks::describe_omission},
 };
 
 /// Time in which a cause is reported once, although it concerns many streams.
@@ -33,6 +37,7 @@ const NOTES_MAX: usize = 4 * STREAMS_MAX;
 pub(super) struct Reports {
     queue: broadcast::Sender<QueuedNote>,
     pub(super) terms: SubscriptionTerms,
+    currency: Currency,
     causes: Mutex<HashMap<String, Instant>>,
 }
 
@@ -49,17 +54,25 @@ struct QueuedNote {
 }
 
 impl Reports {
-    pub(super) fn new(terms: SubscriptionTerms, notes: Notes) -> (Self, NoteQueue) {
+    pub(super) fn new(
+        terms: SubscriptionTerms,
+        currency: Currency,
+        notes: Notes,
+    ) -> (Self, NoteQueue) {
         let (sender, queue) = broadcast::channel(NOTES_MAX);
-        (Self { queue: sender, terms, causes: Mutex::default() }, NoteQueue { queue, notes })
+        (
+            Self { queue: sender, terms, currency, causes: Mutex::default() },
+            NoteQueue { queue, notes },
+        )
     }
 
     pub(super) fn report(&self, notice: &Notice) {
-        let max_price = grouped(self.terms.max_price);
+        let max_price = self.money(self.terms.max_price);
         let unit = self.terms.unit.name();
         match notice {
             Notice::Following(offer) => {
-                let text = format!("following {:?} at {}", offer.stream, describe_price(offer));
+                let text =
+                    format!("following {:?} at {}", offer.stream, self.describe_price(offer));
                 self.report_offer("following", offer, &text);
             }
             Notice::PriceTooHigh(offer) => {
@@ -82,13 +95,22 @@ impl Reports {
                 let text = format!("waiting: the offer of {:?} has ended", offer.stream);
                 self.report_offer("unlisted", offer, &text);
             }
+            Notice::Suspended(offer) => {
+                let text = format!(
+                    "warning: {:?} is suspended, because several payments to its seller have \
+                     brought no new readings; it resumes next month, or at a restart",
+                    offer.stream
+                );
+                self.report_offer("suspended", offer, &text);
+            }
             Notice::BudgetUsed { spent, withheld, needed, until } => {
                 let until_ms = until.as_millis();
                 let mut end = format!("at {}", date(until_ms));
                 if withheld.0 > 0 {
                     end = format!("when deposits of {} have returned", grouped(*withheld));
                 }
-                let [budget, spent, needed] = [self.terms.budget, *spent, *needed].map(grouped);
+                let budget = self.money(self.terms.budget);
+                let [spent, needed] = [*spent, *needed].map(grouped);
                 let text = format!(
                     "warning: the budget of {budget} is used up: {spent} are spent this month, and \
                      the next deposit needs {needed}; the subscription catches up {end}, or with \
@@ -116,8 +138,18 @@ impl Reports {
         self.note(&text, &[("gap", gap), ("stream", json!(stream))]);
     }
 
-    pub(super) fn report_end(&self, Funds { spent, locked }: Funds) {
-        let budget = grouped(self.terms.budget);
+    pub(super) fn report_omission(&self, stream: &str, omission: &Omission) {
+        let (text, field) = describe_omission(omission);
+        self.note(&format!("{text} (stream {stream:?})"), &[field, ("stream", json!(stream))]);
+    }
+
+    pub(super) fn report_repeat(&self, offer: &OfferTerms, cause: &str) {
+        let text = format!("warning: {:?}: {cause}; newer readings follow", offer.stream);
+        self.report_offer(Repeat::CODE, offer, &text);
+    }
+
+    pub(super) fn report_end(&self, Funds { spent, locked, .. }: Funds) {
+        let budget = self.money(self.terms.budget);
         let mut text = format!("spent {} of {budget} this month", grouped(spent));
         if locked.0 > 0 {
             let locked = grouped(locked);
@@ -130,7 +162,7 @@ impl Reports {
 
     fn report_price(&self, code: &str, offer: &OfferTerms, cause: &str) {
         let stream = &offer.stream;
-        let price = describe_price(offer);
+        let price = self.describe_price(offer);
         let text = format!("warning: {stream:?} costs {price}, {cause}, or wait for a new offer");
         self.report_offer(code, offer, &text);
     }
@@ -139,6 +171,14 @@ impl Reports {
         let id = offer.id.to_string();
         let fields = [("code", json!(code)), ("stream", json!(offer.stream)), ("offer", json!(id))];
         self.note(text, &fields);
+    }
+
+    fn describe_price(&self, offer: &OfferTerms) -> String {
+        format!("{} per {}", self.money(offer.price), offer.unit.map_or("unknown unit", Unit::name))
+    }
+
+    fn money(&self, amount: Amount) -> String {
+        self.currency.amount(grouped(amount))
     }
 
     fn note(&self, text: &str, fields: &[(&'static str, Value)]) {
@@ -164,8 +204,4 @@ impl NoteQueue {
     pub(super) async fn flush(&mut self) {
         while !self.queue.is_empty() && self.forward().await {}
     }
-}
-
-fn describe_price(offer: &OfferTerms) -> String {
-    format!("{} per {}", grouped(offer.price), offer.unit.map_or("unknown unit", Unit::name))
 }

@@ -32,10 +32,10 @@ use weft_keys::Key;
 use weft_market::{
     buyer::EndReason,
     drive::{ChannelSurvey, GroupCommitWriter, Ledger as _, OpenError, TermsRequestError},
+    purchase::Repeat,
     store::{BuyerRecords, StoreError, SubscriptionRecords},
     subscription::{Funds, OfferTerms, TaskEnd},
 };
-use weft_text::files::beside;
 
 use super::{
     DeliveredChunk, SubscribedReading, catalogue::terms_of, reports::Reports, start::StartSearch,
@@ -44,8 +44,8 @@ use crate::{
     Error, ErrorKind, Notes,
     market::{
         bought_file::BoughtFile,
-        context::file_prefix,
-        held_chunks::held_chunks,
+        context::subscribed_stem,
+        held_chunks::awaited_elsewhere,
         purchase::{ChunkFiles, GAP_CAUSES, file_of},
         stream_lock::StreamLock,
     },
@@ -99,6 +99,8 @@ pub(super) enum TaskError {
     Regular,
     /// A later task may succeed.
     Passing(Error),
+    /// The purchase has paid for readings that the directory had. The planner limits such losses.
+    Repeated(String),
     /// A further task could lose money, so the subscription ends.
     Fatal(Error),
 }
@@ -122,8 +124,7 @@ pub(super) struct Task {
 impl TaskContext {
     /// The file with the bought readings of an offer.
     pub(super) fn file(&self, listing: &Listing) -> BoughtFile {
-        let stem = beside(&self.store_dir, &format!("-{}", file_prefix(&listing.id.to_string())));
-        file_of(&stem, listing, &self.ledger)
+        file_of(&subscribed_stem(&self.store_dir, listing.id), listing, &self.ledger)
     }
 }
 
@@ -151,6 +152,10 @@ impl Task {
             Err(TaskError::Passing(error)) => {
                 self.context.reports.report_wait(stream, error.cause());
                 Ok(TaskEnd::Failed)
+            }
+            Err(TaskError::Repeated(cause)) => {
+                self.context.reports.report_repeat(&self.terms, &cause);
+                Ok(TaskEnd::Repeated)
             }
             Err(TaskError::Fatal(error)) => Err(error.during(format!("stream {stream:?}"))),
         };
@@ -189,18 +194,19 @@ impl Task {
         }
         let listing = self.listing().await?;
         let lock = StreamLock::for_subscription(&context.market_dir, &listing)?;
-        let first = within(ANSWER_TIME, StartSearch::new(context, &listing).first_chunk()).await?;
-        let file = context.file(&listing);
-        let held = held_chunks(&file, &listing, &context.ledger, &*context.dial).await?;
+        let awaited = awaited_elsewhere(&context.store_dir, self.offer, &context.ledger).await?;
+        let held = within(ANSWER_TIME, StartSearch::new(context, &listing).hold(awaited)).await?;
+        // The program gets the notes before a stored position passes their chunks.
+        for omission in held.omissions(held.start) {
+            context.reports.report_omission(&self.terms.stream, &omission);
+            self.hand_over(Vec::new()).await?;
+        }
         let records = context.records.clone();
         spawn_blocking(move || records.put_offer(&listing)).await.map_err(Error::failed)??;
 
-        // The settlement of a channel can still move the offer's own position.
-        let is_resumed = context.records.funds(self.offer)?.locked > Amount::ZERO
-            && self.records.position(&self.offer)?.is_some_and(|it| it.next == first);
-        let from = (!is_resumed).then_some(first);
+        let from = context.records.first_chunk(self.offer, held.start)?;
         let budget = Budget { level: context.level, from, ..Budget::of(limit.0) };
-        let buyer = self.buyer(self.records.clone().holding(held));
+        let buyer = self.buyer().holding(held);
         let has_opened = context.has_opened.lock().await;
         let first_opening = (!*has_opened).then_some(has_opened);
         let purchase = buyer.buy(self.offer, budget, None).await?;
@@ -297,7 +303,7 @@ impl Task {
     }
 
     async fn close_channels(&self) -> Result<(), TaskError> {
-        let buyer = self.buyer(self.records.clone());
+        let buyer = self.buyer();
         if buyer.awaits_key(self.offer).await? {
             let nothing = buyer.quote(self.offer, Time::ZERO..Time::ZERO).await?;
             let budget = Budget { level: self.context.level, ..Budget::of(u64::MAX) };
@@ -315,7 +321,7 @@ impl Task {
     async fn settle_ended_offer(&self) -> Result<(), TaskError> {
         let Some(listing) = self.stored_listing()? else { return Ok(()) };
         // This only waits for the closes, and the survey shows the result.
-        let _ = self.buyer(self.records.clone()).refund(self.offer, None).await;
+        let _ = self.buyer().refund(self.offer, None).await;
         let survey = ChannelSurvey::take(&*self.context.ledger, &self.records, &listing).await;
         let open = survey.map_err(MarketError::from)?.open;
         for channel in open.iter().filter(|open| !open.counter.unkeyed.is_empty()) {
@@ -376,10 +382,10 @@ impl Task {
         Ok(listing)
     }
 
-    fn buyer(&self, records: BuyerRecords) -> MarketBuyer {
+    fn buyer(&self) -> MarketBuyer {
         let TaskContext { writer, key, ledger, dial, .. } = &*self.context;
         let writer = writer.for_offer(self.offer);
-        MarketBuyer::new((records, writer), key.clone(), ledger.clone(), dial.clone())
+        MarketBuyer::new((self.records.clone(), writer), key.clone(), ledger.clone(), dial.clone())
     }
 
     /// Runs `work`, but no longer than `delay` after the stop.
@@ -419,6 +425,9 @@ impl From<MarketError> for TaskError {
                 if error.has_outcome(&[Outcome::SmallDeposit, Outcome::NoOffer]) =>
             {
                 Self::Regular
+            }
+            MarketError::Ledger(error) if error.has_code_in(&[Repeat::CODE]) => {
+                Self::Repeated(error.to_string())
             }
             // Each further purchase could lose another chunk to this seller.
             MarketError::Ended(EndReason::Cheated { .. } | EndReason::Silent { .. })
