@@ -19,6 +19,8 @@ const FILE_BYTES_MAX = 4096;
 
 const storedKey = async () => (await library()).Key.from(localStorage.getItem(KEY_ITEM) ?? "");
 
+const fileName = (/** @type {{id: string}} */ { id }) => `weft-market-${id.slice(0, 8)}.key`;
+
 export const isKeySaved = async () => localStorage.getItem(SAVED_ITEM) === (await storedKey()).id;
 
 /** Asks the browser not to evict key and purchases. Only a page with https can ask. */
@@ -26,7 +28,7 @@ export const requestPersistence = () => void navigator.storage?.persist?.().catc
 
 export async function saveKey() {
   const key = await storedKey();
-  saveFile(`weft-market-${key.id.slice(0, 8)}.key`, new Blob([`${FIRST_LINE}\n${key.secret()}`]));
+  saveFile(fileName(key), new Blob([`${FIRST_LINE}\n${key.secret()}`]));
   localStorage.setItem(SAVED_ITEM, key.id);
 }
 
@@ -41,12 +43,19 @@ export async function restoreKey(client, file) {
   }
   const { Key, storedOffers } = await library();
   const key = await Key.from(text);
-  if (key.id !== (await storedKey()).id && !await isKeySaved()) {
+  if (key.id !== (await storedKey()).id) {
     const purchases = await storedOffers(await client.address());
-    if (purchases.length > 0 || await client.balance() > 0n) {
-      throw new Error("The present key has money or purchases. Press Save key first.");
-    }
+    if (purchases.length > 0 || await client.balance() > 0n) await requireBackup();
   }
   localStorage.setItem(KEY_ITEM, key.secret());
   localStorage.setItem(SAVED_ITEM, key.id);
+}
+
+/** A page cannot learn whether its download was cancelled, so only the visitor can tell. */
+async function requireBackup() {
+  const question = "The present key has money or purchases, and will be replaced. " +
+    `Do you have its file ${fileName(await storedKey())}?`;
+  if (!await isKeySaved() || !confirm(question)) {
+    throw new Error("The present key has money or purchases. Press Save key first.");
+  }
 }

@@ -45,6 +45,8 @@ class Purchase {
     onclick: () => this.save().catch((error) => replace(this.message, sentence(error))),
   }, "Download CSV");
   message = el("p", { class: "message", role: "status" });
+  /** The notes about missing chunks, which no later message replaces. */
+  gaps = el("div", { role: "alert" });
   totals = el("p", { class: "readout" });
   readings = el("div", { class: "stack" });
 
@@ -115,7 +117,7 @@ class Purchase {
       const readings = this.client.purchase(this.offer, {
         ...period, firstChunk: "next", signal,
         maxSpend: this.spent + BigInt(this.limit.valueAsNumber),
-        onNote: (note) => replace(this.message, sentence(note)),
+        onNote: (note) => this.note(note),
         onLocked: () => replace(this.message, "The deposit is locked. Waiting for readings …"),
         onPaid: (spent) => this.update({ spent }),
       });
@@ -164,6 +166,13 @@ class Purchase {
     await Promise.allSettled([this.load(), this.onChange()]);
     this.buyButton.disabled = this.stopButton.disabled = false;
     replace(this.message, text);
+  }
+
+  /** @param {string} note */
+  note(note) {
+    if (!/\bchunks \d+ to \d+/.test(note)) return void replace(this.message, sentence(note));
+    this.gaps.append(el("p", { class: "note" }, sentence(note)));
+    if (this.gaps.childElementCount > LISTED) this.gaps.firstElementChild?.remove();
   }
 
   /** @param {Reading} reading */
@@ -252,6 +261,6 @@ export async function purchasePanel(client, offer, isListed, onChange) {
       isListed && [...purchase.period.elements,
         el("label", {}, "Spend at most", purchase.limit), purchase.buyButton],
       purchase.stopButton, purchase.saveButton),
-    purchase.message, purchase.terms, purchase.totals, purchase.readings));
+    purchase.message, purchase.gaps, purchase.terms, purchase.totals, purchase.readings));
   return { element, end: () => purchase.running?.abort("left") };
 }

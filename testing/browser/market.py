@@ -190,6 +190,7 @@ def check_key(screen: Screen, main_key: Path) -> None:
     page.set_input_files("[type=file]", saved)
     expect_text(page, "Press Save key first")
     download(page, "Save key")
+    page.once("dialog", lambda question: question.accept())
     page.set_input_files("[type=file]", saved)
     expect(balance).to_have_text(before)
     screen.done("market-key")
