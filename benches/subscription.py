@@ -24,7 +24,7 @@ from urllib.request import Request, urlopen
 STREAMS_PER_DEVICE = 20
 PEAK_MAX_MIB = 150
 PATIENCE_S = 600
-PORTS = ("https", "mqtt", "mqtts", "peers", "readers", "coap")
+PORTS = ("https", "mqtt", "mqtts", "peers", "readers", "coap", "buyers")
 
 
 def free_port() -> int:
@@ -104,27 +104,28 @@ def measure(stack: ExitStack, streams: int, rounds: int) -> None:
     buyer = dairy.start("buyer", f"market subscribe # --seller farm {terms}")
     send(0)
     farm.wait("site", lambda _: len(farm.run("streams")) >= streams)
-    sell = f"market sell # --listen 127.0.0.1:{free_port()} --price"
-    seller = farm.start("seller", f"{sell} 2")
+    farm.run("market sell # --site --price 2")
     receive(streams)
     for value in range(1, rounds):
         if value == rounds // 2:
-            seller.terminate()
-            seller.wait()
-            farm.start("seller", f"{sell} 3")
+            farm.run("market sell # --site --price 3")
         send(value)
         receive((value + 1) * streams)
 
     status = Path(f"/proc/{buyer.pid}/status").read_text()
     peak_mib = int(status.split("VmHWM:")[1].split()[0]) // 1024
+    code_mib = int(status.split("RssFile:")[1].split()[0]) // 1024
     buyer.terminate()
     assert buyer.wait() == 0
     readings = [(row["stream"], row["text"]) for row in dairy.rows("buyer")]
     entries = dairy.run("statement --cause channel")
     paid = sum(int(entry["amount"]) for entry in entries if entry.get("kind") == "debit")
-    print(f"{streams} streams, {len(readings)} readings, paid {paid}, peak {peak_mib} MiB")
+    print(f"{streams} streams, {len(readings)} readings, paid {paid}")
+    print(f"peak {peak_mib} MiB, of which {code_mib} MiB are code")
     assert len(readings) == len(set(readings)) == streams * rounds
     assert paid == streams * (3 * rounds - rounds // 2)
+    for site in (farm, dairy):
+        assert sum(int(row["amount"]) for row in site.run("market bill")[0]["rows"]) == paid
     assert peak_mib <= PEAK_MAX_MIB
 
 

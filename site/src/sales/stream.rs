@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use tokio::{
-    sync::{Semaphore, watch},
+    sync::{Semaphore, SemaphorePermit, watch},
     time::{sleep, timeout},
 };
 use weft_client::host::market::SaleDetails;
@@ -28,6 +28,9 @@ const COLLISIONS_MAX: u32 = 4;
 /// Pause between two looks for connected buyers.
 const BUYERS_POLL: Duration = Duration::from_secs(1);
 
+/// A place among the changes in flight, if the stream has one.
+type Turn<'a> = Option<SemaphorePermit<'a>>;
+
 /// The parts that the tasks of all streams share.
 pub(super) struct StreamTasks<'a> {
     pub(super) site: &'a Site,
@@ -45,16 +48,22 @@ impl StreamTasks<'_> {
         let sales = &self.site.sales;
         let mut backoff = Backoff::new(RETRY_PAUSE_MIN, RETRY_PAUSE_MAX);
         let mut collisions = 0;
+        let mut next_turn = None;
         while !*self.is_closing.borrow() && sales.get().offered.contains(stream) {
             let sale = sales.get().sale_of(stream).cloned();
             let revision = sale.as_ref().map(|sale| sale.revision);
+            let turn = next_turn.take();
             let result = match sale {
-                None => self.end(stream).await,
+                None => {
+                    drop(turn);
+                    self.end(stream).await
+                }
                 Some(sale) if sale.is_suspended => {
+                    drop(turn);
                     self.await_change(stream, revision).await;
                     continue;
                 }
-                Some(sale) => self.sell(stream, &sale).await,
+                Some(sale) => self.sell(stream, &sale, turn).await.map(|next| next_turn = next),
             };
             let Err(error) = result else {
                 backoff.reset();
@@ -86,15 +95,32 @@ impl StreamTasks<'_> {
         }
     }
 
-    /// Serves the stream until its terms change.
-    async fn sell(&self, stream: &str, stored: &StoredSale) -> Result<(), Error> {
+    /// Waits until a running sale has to stop. New terms wait for their turn, because a fleet that
+    /// stopped at once would leave most of its offers listed and unserved for minutes.
+    async fn await_stop(&self, stream: &str, revision: u64) -> Turn<'_> {
+        self.await_change(stream, Some(revision)).await;
+        tokio::select! {
+            biased;
+            () = self.site.sales.wait_for(|stored| stored.sale_of(stream).is_none()) => None,
+            () = await_set(&self.is_closing) => None,
+            permit = self.changes.acquire() => permit.ok(),
+        }
+    }
+
+    /// Serves the stream until its terms change. Returns the turn of the next start.
+    async fn sell(
+        &self,
+        stream: &str,
+        stored: &StoredSale,
+        turn: Turn<'_>,
+    ) -> Result<Turn<'_>, Error> {
         let sales = &self.site.sales;
-        let sale = match Box::pin(self.start(stream, stored)).await {
+        let sale = match Box::pin(self.start(stream, stored, turn)).await {
             Ok(Some(sale)) => sale,
-            Ok(None) => return Ok(()),
+            Ok(None) => return Ok(None),
             Err(error) if error.code() == Some(SaleDetails::ENDED) => {
                 NOTES.note(&format!("note: {stream} is not for sale: {}", error.cause()));
-                return self.keep_ended(stream);
+                return self.keep_ended(stream).map(|()| None);
             }
             Err(error) => return Err(error),
         };
@@ -104,9 +130,13 @@ impl StreamTasks<'_> {
             progress.offer = Some(sale.offer().to_string());
             progress.unit = Some(sale.unit());
         });
+        let mut next_turn = None;
         let served = tokio::select! {
             biased;
-            () = self.await_change(stream, Some(stored.revision)) => Ok(()),
+            turn = self.await_stop(stream, stored.revision) => {
+                next_turn = turn;
+                Ok(())
+            }
             failed = self.follow_buyers(&sale) => failed,
             served = sale.serve(|_| Ok(())) => match served {
                 Ok(()) => self.keep_ended(stream),
@@ -116,15 +146,23 @@ impl StreamTasks<'_> {
         };
         let stopped = Box::pin(sale.stop()).await;
         sales.report(stream, |progress| *progress = StreamProgress::default());
-        served.and(stopped.map(drop))
+        served.and(stopped.map(|_| next_turn))
     }
 
     /// `None` if the terms have changed while other streams started.
-    async fn start(&self, stream: &str, stored: &StoredSale) -> Result<Option<Sale>, Error> {
-        let _permit = tokio::select! {
-            biased;
-            () = self.await_change(stream, Some(stored.revision)) => return Ok(None),
-            permit = self.changes.acquire() => permit,
+    async fn start(
+        &self,
+        stream: &str,
+        stored: &StoredSale,
+        turn: Turn<'_>,
+    ) -> Result<Option<Sale>, Error> {
+        let _turn = match turn {
+            Some(permit) => Some(permit),
+            None => tokio::select! {
+                biased;
+                () = self.await_change(stream, Some(stored.revision)) => return Ok(None),
+                permit = self.changes.acquire() => permit.ok(),
+            },
         };
         let mut options = stored.terms.apply(self.options.clone())?;
         options.streams = self.site.sales.get().offered.len();
