@@ -107,10 +107,9 @@ async fn serve(site: &Site) -> Result<(), Error> {
     let client = site.client.clone().with_notes(NOTES);
     let options = options(site, port).await?;
     // Payments must not lapse while their sales wait for the owner.
-    if sales.get().is_suspended()
-        && let Err(error) = client.claim(&options.directory).await
-    {
-        tracing::warn!(%error, "payments stay unclaimed until their sales are confirmed");
+    if sales.get().is_suspended() {
+        let claimed = client.claim(&options.directory).await;
+        claimed.map_err(|error| error.during("cannot claim the payments of suspended sales"))?;
     }
     let seller = client.seller(&options).await.map_err(|error| {
         error.next(format!(

@@ -320,7 +320,10 @@ impl SellerSite {
         let (records, _, stored) = open_records(store, stream.clone()).await?;
         let stored = stored.map(|offer| offer.body.id());
         for listing in self.ledger.own_listings(stream.as_str()).await? {
-            if stored == Some(listing.id) || listing.offer.endpoint == self.offers.endpoint {
+            let is_own =
+                stored == Some(listing.id) || listing.offer.endpoint == self.offers.endpoint;
+            // A restored store knows neither a later offer nor the key of its endpoint.
+            if is_own || self.has_place_of(&listing) {
                 end_own_offer(&self.ledger, &records, listing.id).await?;
             }
         }
@@ -335,8 +338,7 @@ impl SellerSite {
         stream: &StreamName,
     ) -> Result<Option<BodyId>, MarketError> {
         for listing in self.ledger.own_listings(stream.as_str()).await? {
-            // This socket has the place of the last run.
-            if listing.offer.addresses.iter().any(|address| self.addresses.contains(address)) {
+            if self.has_place_of(&listing) {
                 continue;
             }
             let socket = BuyerEndpoint::open().await?;
@@ -345,6 +347,11 @@ impl SellerSite {
             }
         }
         Ok(None)
+    }
+
+    /// Whether this socket has an address of the offer, so that no other seller can serve it there.
+    fn has_place_of(&self, listing: &Listing) -> bool {
+        listing.offer.addresses.iter().any(|address| self.addresses.contains(address))
     }
 }
 

@@ -61,6 +61,14 @@ impl Internal<'_> {
             ended => self.noted(ended?),
         };
         let left = self.client.search_offers(&search).await;
+        if let Ok(left @ [first, ..]) = left.as_deref() {
+            self.client.notes.note(&format!(
+                "warning: offers that the ledger still lists: {}; if they stay in `weft market \
+                 list`, end each by its id, as in `weft market end {}`",
+                left.len(),
+                first.listed.id
+            ));
+        }
         offers.retain(|one| {
             left.as_ref().is_ok_and(|left| left.iter().all(|it| it.listed.id != one.listed.id))
         });
