@@ -30,16 +30,20 @@ pub(crate) struct BoughtReadings {
 
 impl BoughtReadings {
     /// `None` unless `dir` has readings of `stream`. Any account can sell under a name, so a name
-    /// that means a public stream keeps that meaning.
+    /// that means a public stream keeps that meaning. The `owner` of a device sells under its own
+    /// account what the issuer of `query` has signed.
     pub(crate) async fn find(
         node: &NodeClient,
         dir: &Path,
         stream: &StreamName,
         query: &TimeQuery,
+        owner: Option<&str>,
     ) -> Result<Option<Self>, Error> {
         let mut files = BoughtFile::find(dir, stream.as_str());
         let named = query.issuer.as_deref();
-        files.retain(|file| named.is_none_or(|named| named == file.source));
+        let selling_owner = owner.filter(|owner| files.iter().any(|file| file.source == *owner));
+        let seller = selling_owner.or(named);
+        files.retain(|file| seller.is_none_or(|seller| seller == file.source));
         let issuer = files.first().map(|file| file.source.clone());
         let Some(issuer) = issuer.filter(|_| query.after.is_none() && named != Some(ALL_ISSUERS))
         else {
@@ -49,7 +53,7 @@ impl BoughtReadings {
         let newest = TimeQuery { last: Some(1), issuer: issuers, ..TimeQuery::default() };
         let others = match node.readings_by_time(stream.as_str(), &newest).await {
             Ok(page) if named.is_none() => page.issuers.into_iter().map(|it| it.issuer).collect(),
-            Ok(_) => Vec::from([issuer.clone()]),
+            Ok(_) => Vec::from_iter(named.map(str::to_owned)),
             // The files need no token.
             Err(error) if error.problem().is_some() => Vec::new(),
             Err(error) => return Err(error.into()),

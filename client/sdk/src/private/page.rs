@@ -52,6 +52,8 @@ pub struct PrivateAccess {
     pub requires_proofs: bool,
     /// The directory with bought readings.
     pub market: PathBuf,
+    /// The owner in a name of the form `OWNER/DEVICE/STREAM`.
+    pub owner: Option<String>,
 }
 
 /// The rows that a query selects, by time and then by arrival.
@@ -70,6 +72,7 @@ impl PrivateAccess {
             registry: default_registry(),
             requires_proofs: false,
             market: DIRECTORY_DEFAULT.into(),
+            owner: None,
         }
     }
 
@@ -104,7 +107,7 @@ impl PrivateAccess {
         if self.sealed {
             return Ok(None);
         }
-        BoughtReadings::find(node, &self.market, stream, query).await
+        BoughtReadings::find(node, &self.market, stream, query, self.owner.as_deref()).await
     }
 
     async fn bought_page(

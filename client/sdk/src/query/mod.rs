@@ -113,6 +113,7 @@ impl Query {
             share: args.share.clone(),
             sealed: args.sealed,
             market: args.market_directory.clone().unwrap_or_else(|| DIRECTORY_DEFAULT.into()),
+            owner: selector.issuer.as_ref().and_then(|issuer| issuer.owner.clone()),
             ..PrivateAccess::of_key(key)
         };
         Ok(Self {
