@@ -90,7 +90,8 @@ impl Internal<'_> {
         if self.client.key().is_some_and(|key| Location::of(key) == Location::Site) {
             return Err(Error::usage("the site keeps this key, and could not sign with a new one")
                 .next(
-                    "stop the site, run this with --key and its owner.key, and replace that file",
+                    "run this with --key and the site's owner.key; then stop the site, copy the \
+                     new key to owner.key and its .account file to owner.key.account, and start it",
                 ));
         }
         let node = &self.client.node;
