@@ -57,6 +57,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         "closed_channels": ended.channels.len(), "closed_paid_out": ended.paid_out.to_string(),
         "unclaimed": unclaimed.to_string(), "total": total.to_string(),
         "pruned_before": ended.pruned_before });
+    let total = client.node().currency().await.amount(total);
     output.show(&value, || {
         let count = sold.len();
         let closed = ended.channels.len();

@@ -25,10 +25,12 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     if sales.iter().any(|sale| sale.suspended) {
         output.note("note: end unwanted sales, then run `weft market sales --confirm`");
     }
+    let currency = client.node().currency().await;
     let mut list = List::new(["STREAM", "SALE", "PRICE", "OFFER", "STATE"], output);
     for sale in &sales {
         let pattern = &sale.terms.stream;
         let price = sale.terms.price.to_string();
+        let amount = currency.amount(&price);
         for sold in &sale.streams {
             let (state, detail) = match (&sold.offer, &sold.problem) {
                 _ if sale.suspended => ("suspended", String::new()),
@@ -41,7 +43,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
                 "price": price, "unit": sold.unit, "offer": sold.offer, "buyers": sold.buyers,
                 "problem": sold.problem });
             list.add(&value, || {
-                let price = sold.unit.iter().fold(price.clone(), |it, unit| it + " per " + unit);
+                let price = sold.unit.iter().fold(amount.clone(), |it, unit| it + " per " + unit);
                 let offer = sold.offer.as_ref().map(short).unwrap_or_default();
                 [sold.stream.clone(), pattern.clone(), price, offer, format!("{state}{detail}")]
             })?;
@@ -53,7 +55,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         for (stream, state) in others {
             let value =
                 json!({ "stream": stream, "sale": pattern, "state": state, "price": price });
-            let cells = [stream.as_str(), pattern, &price, "", state];
+            let cells = [stream.as_str(), pattern, &amount, "", state];
             list.add(&value, || cells.map(str::to_owned))?;
         }
     }

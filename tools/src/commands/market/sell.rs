@@ -299,6 +299,7 @@ async fn sell_at_site(terms: &SaleTerms, client: &Client, output: Output) -> Res
     let host = status.hosts.first().map_or("127.0.0.1", String::as_str);
     let url = format!("http://{host}:{}", status.ports.http);
     let price = terms.price;
+    let amount = client.node().currency().await.amount(price);
     let mut failures = Vec::new();
     for sold in &streams {
         let stream = &sold.stream;
@@ -311,8 +312,8 @@ async fn sell_at_site(terms: &SaleTerms, client: &Client, output: Output) -> Res
         let value = json!({ "event": "open", "offer": offer, "stream": stream,
             "price": price.to_string(), "unit": unit, "port": status.ports.buyers, "buy": buy });
         output.show(&value, || match streams.len() {
-            1 => format!("selling   {stream:?} for {price} per {unit}\nbuy it    {buy}"),
-            _ => format!("selling   {stream:?} for {price} per {unit}, offer {offer}"),
+            1 => format!("selling   {stream:?} for {amount} per {unit}\nbuy it    {buy}"),
+            _ => format!("selling   {stream:?} for {amount} per {unit}, offer {offer}"),
         })?;
     }
     if streams.is_empty() {
