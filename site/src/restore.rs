@@ -10,8 +10,12 @@ use std::{fs, io, path::Path, time::Duration};
 
 use tokio::time::sleep;
 use weft_client::host::machine_time;
+use weft_core::time::Time;
 use weft_registry::OperatorToken;
-use weft_sdk::{Error, market::context::ENDPOINT_FILE};
+use weft_sdk::{
+    Error,
+    market::{context::ENDPOINT_FILE, restores},
+};
 use weft_text::{files::canonical_path, format::date};
 
 use crate::{
@@ -80,6 +84,7 @@ fn end_access(folder: &Folder, time: u64) -> Result<Vec<String>, Error> {
     weft_gateway::hosted::end_tokens(&folder.gateway()).map_err(Error::failed)?;
     backup::record(folder, time)?;
     remove(&folder.market().join(ENDPOINT_FILE))?;
+    restores::record(&folder.market(), Time::from_millis(time))?;
     let has_sales = Sales::open(folder)?.update(|stored| {
         stored.suspend(time);
         Ok(!stored.sales.is_empty())

@@ -103,6 +103,13 @@ class Trade:
             raise StepError(f"the statement of {weft.folder.name} has {moved}, its bill {rows}")
         return billed
 
+    def require_folder(self) -> None:
+        """The buyer reads a stream by its full name, and can back up its subscription."""
+        table = self.buyer.run("export", f"farm/{STREAMS[-1]}").ok().out.decode()
+        if f"silo-{self.sent}" not in table:
+            raise StepError(f"the export lacks the last bought reading:\n{table}")
+        self.buyer.run("backup", "market", "market.backup").ok()
+
     def require_currency(self) -> None:
         """The carrier's node has the texts of the farm from its ticket."""
         offers = self.buyer.run("market", "list", "--pattern", PATTERN).ok().out.decode()
@@ -139,6 +146,7 @@ def run(year: Year) -> str:
         trade.subscription.stop()
     finally:
         trade.subscription.kill()
+    trade.require_folder()
     trade.require_statement(trade.seller, "sold", "carrier", "credit")
     total = trade.require_statement(trade.buyer, "bought", "farm", "debit")
     return f"both bills and both statements agree: {total} {CURRENCY} in {len(trade.expected)} rows"

@@ -8,6 +8,7 @@ from itertools import product
 from typing import TYPE_CHECKING
 
 from checks import (
+    check_bills,
     check_buyer,
     check_public_readings,
     check_reader,
@@ -132,6 +133,11 @@ def restore_seller(plant: Plant, random: Random) -> None:
     if plant.start_seller() != plant.record.offer:
         raise StepError("the restored seller has listed a second offer")
     plant.work(1)
+    # Only a returning buyer can tell the seller of the payments after the backup. The clock must
+    # not skip the days in which the buyers reconnect.
+    require(plant, lambda: check_buyer(plant) or check_web_buyer(plant) or check_bills(plant))
+    if "was restored" not in str(plant.weft.value("market", "bill", "--dir", "seller")["warnings"]):
+        raise StepError("the bill of the restored seller has no warning")
     chunks = [event["chunk"] for event in plant.seller.events("published")]
     if len(set(chunks)) != len(chunks):
         raise StepError(

@@ -30,6 +30,9 @@ pub use self::{
 };
 pub(crate) use self::{restore::install, write::Draft};
 
+/// The kind of the backup of a seller or buyer.
+pub const MARKET_KIND: &str = "market";
+
 const MANIFEST: &str = "weft-backup.json";
 const FILES: &str = "files";
 const FORMAT: u32 = 1;

@@ -13,11 +13,12 @@ use std::{
 use serde::Serialize;
 use tempfile::TempDir;
 use weft_client::host::machine_time;
+use weft_core::time::Time;
 use weft_gateway::GatewayFiles;
-use weft_sdk::Error;
+use weft_sdk::{Error, market::restores};
 
 use super::{
-    Place,
+    MARKET_KIND, Place,
     extract::{CheckedBackup, set_mode},
 };
 
@@ -86,7 +87,10 @@ pub fn restore(
         // Windows renames no folder with an open file, which also protects a running service.
         locks.clear();
     }
-    install(backup, &places, |_| Ok(()))?;
+    install(backup, &places, |draft| match backup.manifest.kind.as_str() {
+        MARKET_KIND => restores::record(draft, Time::from_millis(backup.manifest.time)),
+        _ => Ok(()),
+    })?;
     Ok(places)
 }
 

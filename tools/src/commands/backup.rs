@@ -8,7 +8,7 @@ use weft_gateway::GatewayFiles;
 use weft_keys::Location;
 use weft_site::{
     Folder, SiteClient,
-    archive::{Backup, Manifest},
+    archive::{Backup, MARKET_KIND, Manifest},
     backup::{self, WrittenBackup},
     finder,
 };
@@ -123,11 +123,12 @@ fn take_gateway(args: &FileArgs, output: Output) -> Result<Backup, Failure> {
 
 fn take_market(dir: &Path, output: Output) -> Result<Backup, Failure> {
     let mut names = dir.read_dir().into_iter().flatten().flatten().map(|entry| entry.file_name());
-    let is_record = |name: &str| name.starts_with("sell-") || name.starts_with("buy-");
+    let is_record =
+        |name: &str| ["sell-", "buy-", "subscribe-", "web-"].iter().any(|it| name.starts_with(it));
     if !names.any(|name| is_record(&name.to_string_lossy())) {
         return Err(Failure::usage(format!("{} has no sale or purchase", dir.display()))
             .next("pass the --dir of the seller or buyer"));
     }
     output.note("note: the backup lacks the key of the account; back that key up once");
-    Ok(Backup::take("market", &[dir.to_owned()])?)
+    Ok(Backup::take(MARKET_KIND, &[dir.to_owned()])?)
 }

@@ -54,11 +54,14 @@ async fn a_restored_seller_continues_above_its_batches_and_reports_the_gap() {
     shell("cp -R seller copy");
     let (seller, _) = sell(&nodes, port, 1, &["b", "c"]);
     assert_eq!(gaps(&seller), []);
+    let bill = ["market", "bill", "--json", "--dir", "seller", "--node", &nodes.url(0)];
+    assert!(!run(nodes.dir(), &bill).ok().contains("was restored"));
     assert!(seller.terminate().success());
 
     shell("rm -r seller && mv copy seller");
     let (seller, same) = sell(&nodes, port, 3, &["d"]);
     assert_eq!((gaps(&seller), &same), (vec![(1, 2)], &offer));
+    assert!(run(nodes.dir(), &bill).ok().contains("was restored"));
     let args = ["market", "buy", &offer, "--json", "--max", "1000", "--from", "0"];
     let desk = ["--key", "net/demo0.key", "--dir", "buyer", "--node", &nodes.url(0)];
     let buyer = Process::start(nodes.dir(), "buyer", &[&args[..], &desk].concat());

@@ -18,6 +18,7 @@ use weft_market::{
     store::{FjallStore, StoredBill},
 };
 
+use super::restores;
 use crate::{Error, argument::DIRECTORY};
 
 /// Levels of folders below a market directory that can have stores.
@@ -35,8 +36,8 @@ pub(crate) async fn read_bill(
     directory: &Path,
     month: Option<Month>,
 ) -> Result<Option<Bill>, Error> {
-    let directory = directory.to_owned();
-    let read = spawn_blocking(move || read_stores(&directory, DEPTH_MAX));
+    let path = directory.to_owned();
+    let read = spawn_blocking(move || read_stores(&path, DEPTH_MAX));
     let stores = read.await.map_err(Error::failed)??;
     if stores.is_empty() {
         return Ok(None);
@@ -44,6 +45,7 @@ pub(crate) async fn read_bill(
     let tips = node.tips().await?;
     let mut bill = Bill::default();
     bill.warnings.extend(describe_older_stores(&stores, month));
+    bill.warnings.extend(restores::describe_for_bill(directory, month));
 
     let mut lines = Vec::new();
     let mut lookups = Vec::new();

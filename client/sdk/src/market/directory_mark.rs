@@ -3,12 +3,16 @@
 //! Two files name the directory that last sold a stream: one in that directory, and one beside the
 //! key. The name has the inode and the change time of `endpoint.key`, which no copy keeps. A
 //! rollback of the whole disk keeps them, and looks like a restart.
+//!
+//! At a restored site, a second line in the directory names the backup after which the stream has
+//! continued. A later move then does not count as that restore again.
 
 use std::{
     fs, io,
     path::{Path, PathBuf},
 };
 
+use weft_core::time::Time;
 use weft_text::files::replace_private_file;
 
 use crate::Error;
@@ -41,10 +45,17 @@ impl DirectoryMark {
         }
     }
 
-    /// Notes that this directory knows all sales so far.
-    pub(super) fn store(&self) -> Result<(), Error> {
+    /// Whether the stream has been sold since the restore of the backup of that time.
+    pub(super) fn has_followed(&self, backup: Option<Time>) -> bool {
+        weft_durable::read_text(&self.in_directory)
+            .is_ok_and(|text| text.ends_with(&backup_line(backup)))
+    }
+
+    /// Notes that this directory knows all sales so far. `backup` is the last restored one.
+    pub(super) fn store(&self, backup: Option<Time>) -> Result<(), Error> {
         if self.is_own(&self.in_directory) != Some(true) {
-            replace_private_file(&self.in_directory, &self.identity)?;
+            let text = format!("{}{}", self.identity, backup_line(backup));
+            replace_private_file(&self.in_directory, &text)?;
         }
         if self.is_own(&self.beside_key) != Some(true) {
             // The folder of a key can be read-only.
@@ -55,8 +66,12 @@ impl DirectoryMark {
     }
 
     fn is_own(&self, mark: &Path) -> Option<bool> {
-        weft_durable::read_text(mark).ok().map(|text| text == self.identity)
+        weft_durable::read_text(mark).ok().map(|text| text.starts_with(&self.identity))
     }
+}
+
+fn backup_line(backup: Option<Time>) -> String {
+    backup.map(|time| format!("backup {}\n", time.as_millis())).unwrap_or_default()
 }
 
 #[cfg(unix)]
@@ -87,13 +102,32 @@ mod tests {
         let first = mark("first", "key/stream");
         let empty = mark("empty", "key/stream");
         assert!(!first.is_moved());
-        first.store().unwrap();
+        first.store(None).unwrap();
         assert!(!first.is_moved() && empty.is_moved());
-        empty.store().unwrap();
+        empty.store(None).unwrap();
         assert!(first.is_moved() && !empty.is_moved());
 
         let sample = include_str!("../../../../testing/compat/files/sell.seen");
         fs::write(path("copy.seen"), sample).unwrap();
         assert!(mark("copy", "other-machine/stream").is_moved());
+    }
+
+    #[test]
+    fn a_move_does_not_repeat_an_earlier_restore() {
+        let root = tempfile::tempdir().unwrap();
+        let path = |name: &str| root.path().join(name);
+        let mark = |anchor: &str| {
+            fs::write(path(anchor), "").unwrap();
+            DirectoryMark::new(&path(anchor), path("seen"), path("sold")).unwrap()
+        };
+        let backup = Some(Time::from_millis(15));
+        mark("lost").store(None).unwrap();
+        let restored = mark("restored");
+        assert!(restored.is_moved() && !restored.has_followed(backup));
+        restored.store(backup).unwrap();
+        assert!(!restored.is_moved());
+        let moved = mark("moved");
+        assert!(moved.is_moved() && moved.has_followed(backup));
+        assert!(!moved.has_followed(Some(Time::from_millis(5))));
     }
 }

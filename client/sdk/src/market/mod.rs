@@ -15,6 +15,7 @@ pub mod period;
 pub mod period_rows;
 mod private_source;
 pub mod purchase;
+pub mod restores;
 pub mod row_cursor;
 pub(crate) mod sale;
 mod sale_notes;

@@ -31,7 +31,7 @@ use super::{
     ended_offer::describe_ended_offer,
     errors::from_end,
     held_chunks::{StreamFiles, awaited_elsewhere, describe_omission},
-    report_gap,
+    report_gap, restores,
     stream_lock::StreamLock,
     trust::BatchTrust,
 };
@@ -93,6 +93,7 @@ impl OfferBuyer {
         let context = args.open(notes).await?;
         context.ledger.require_key().await.map_err(MarketError::from)?;
         let trust = trust.load(&context.node, &args.genesis_file(offer)).await?;
+        restores::warn_buyer(&args.dir, notes);
         Self::with_account(offer, args, context, trust, notes).await
     }
 

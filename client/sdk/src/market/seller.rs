@@ -28,6 +28,7 @@ use super::{
     offers,
     payments_file::PaymentsFile,
     private_source::PrivateSource,
+    restores,
     sale::Sale,
     sale_notes::{
         report_blinding, report_lost_at_site, report_lost_readings, report_start, report_warnings,
@@ -233,7 +234,7 @@ impl Seller {
         let genesis = ledger.poster().genesis().to_string();
         let mark = self.market.directory_mark(name, &genesis, &self.key.stem().await)?;
         details.is_moved = repeats_readings && mark.is_moved();
-        if details.is_moved {
+        if details.is_moved && !mark.has_followed(self.options.restored_from) {
             details.restored_from = self.options.restored_from;
             // The lost seller can have sold each reading of the backup.
             details.sold_until = details.sold_until.max(details.restored_from);
@@ -241,6 +242,9 @@ impl Seller {
         let store = shared.map_or(SaleStore::Directory(&dir), SaleStore::Shared);
         let stream = StreamSale::open_at(self.site.clone(), settings, details, store).await?;
         self.key.share().await?;
+        if stream.start().sealed_until.is_some() && !stream.start().gaps.is_empty() {
+            restores::record_other_copy(&self.market.dir)?;
+        }
         offers::report_replaced(node, before, *notes).await;
         if self.options.is_site {
             self.take_over(name, stream.start()).await?;
@@ -254,7 +258,7 @@ impl Seller {
             private = Some((source.continue_at(stream.start(), reader).await?, source));
         }
         if repeats_readings {
-            mark.store()?;
+            mark.store(self.options.restored_from)?;
         }
         report_blinding(&stream, *notes);
         stream.revenue().await?.iter().for_each(|one| payments.handle_paid(one.channel, one.paid));

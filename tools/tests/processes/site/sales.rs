@@ -129,4 +129,5 @@ fn a_restored_site_sells_after_a_confirmation_and_nothing_twice() {
     assert_ne!(endpoint(&site), lost_endpoint);
     assert_eq!(visitor.buy(&offer, "own", "4"), "1 2 3 4");
     assert!(visitor.buy(&offer, "new", "4").starts_with("1 "));
+    assert!(site.run("market bill --json").ok().contains("was restored"));
 }

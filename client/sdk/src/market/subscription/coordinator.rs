@@ -33,7 +33,7 @@ use crate::{
     Error, ErrorKind, Notes, addresses,
     argument::{BUDGET, SELLER, SINCE, parse_positional},
     devices::resolver,
-    market::{SPENDING_LIMIT, context::MarketContext, trust::BatchTrust},
+    market::{SPENDING_LIMIT, context::MarketContext, restores, trust::BatchTrust},
 };
 
 /// Interval of plans while no task ends.
@@ -86,6 +86,7 @@ impl Coordinator {
                 .next(format!("raise {BUDGET} to at least {}, or narrow the pattern", low.needed))
         })?;
 
+        restores::warn_buyer(&market.dir, notes);
         let account = market.open(notes).await?;
         account.ledger.require_key().await.map_err(MarketError::from)?;
         account.lock.share().await?;
