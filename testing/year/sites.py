@@ -182,10 +182,12 @@ class Year:
         """The carrier reads the sensor until the share ends, and stays a partner."""
         shared = f"farm/{STREAM}"
         is_shared = self.day() < SHARE_DAYS
+        # The carrier also buys these readings, and its own copies must not answer.
+        unbought = "--market-dir=nothing-bought"
         if is_shared:
-            self.require_readings(self.carrier.weft, shared)
+            self.require_readings(self.carrier.weft, shared, unbought)
         else:
-            read = self.carrier.weft.run("--json", "read", shared, "--since", "500d")
+            read = self.carrier.weft.run("--json", "read", shared, "--since", "500d", unbought)
             if b"freezer-" in read.out:
                 raise StepError(f"the carrier reads after the end of its share: {read.out!r}")
         for site in (self.farm, self.carrier):
