@@ -155,7 +155,9 @@ async fn await_start(site: &Site, revision: u64) -> Result<Vec<String>, Error> {
         }
         sleep(SELLER_POLL).await;
     }
-    Ok(vec!["note: some streams still start; `weft market sales` shows them".to_owned()])
+    let note = "note: some streams still start, and keep any earlier terms until then; `weft \
+                market sales` shows them";
+    Ok(vec![note.to_owned()])
 }
 
 fn result_of_start(site: &Site, revision: u64) -> Option<Result<Vec<String>, Error>> {

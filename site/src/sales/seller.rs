@@ -9,7 +9,7 @@ use tokio::{
     time::sleep,
 };
 use weft_core::{market::terms::REACH_MAX, time::Time};
-use weft_sdk::{Error, SellOptions, Seller, market::pattern_sale::PatternSource};
+use weft_sdk::{Error, ErrorKind, SellOptions, Seller, market::pattern_sale::PatternSource};
 
 use super::{
     Progress, await_set,
@@ -107,9 +107,16 @@ async fn serve(site: &Site) -> Result<(), Error> {
     let client = site.client.clone().with_notes(NOTES);
     let options = options(site, port).await?;
     // Payments must not lapse while their sales wait for the owner.
-    if sales.get().is_suspended() {
-        let claimed = client.claim(&options.directory).await;
-        claimed.map_err(|error| error.during("cannot claim the payments of suspended sales"))?;
+    if sales.get().is_suspended()
+        && let Err(error) = client.claim(&options.directory).await
+    {
+        if error.kind() == ErrorKind::Unreachable {
+            return Err(error);
+        }
+        // The owner needs a running seller to end or confirm the sales.
+        NOTES.note(&format!(
+            "warning: payments stay unclaimed until their sales are confirmed: {error}"
+        ));
     }
     let seller = client.seller(&options).await.map_err(|error| {
         error.next(format!(

@@ -129,5 +129,9 @@ mod tests {
         let moved = mark("moved");
         assert!(moved.is_moved() && moved.has_followed(backup));
         assert!(!moved.has_followed(Some(Time::from_millis(5))));
+
+        let sample = include_str!("../../../../testing/compat/files/sell-restored.seen");
+        fs::write(path("seen"), sample).unwrap();
+        assert!(moved.has_followed(Some(Time::from_millis(1_798_842_000_000))));
     }
 }

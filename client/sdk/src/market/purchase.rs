@@ -41,8 +41,9 @@ use crate::{
 };
 
 /// Possible causes of a gap.
-pub(super) const GAP_CAUSES: &str = "the seller lacks them, neither the node nor the seller has \
-                                     their proofs, or another copy of this directory bought them";
+pub(super) const GAP_CAUSES: &str = "the seller lacks them or has skipped these numbers after a \
+    restore, neither the node nor the seller has their proofs, or another copy of this directory \
+    bought them";
 
 /// Pause between two requests to a stopped seller, before the first session.
 const SELLER_PAUSE: Duration = Duration::from_secs(5);

@@ -21,12 +21,10 @@ pub fn record(directory: &Path, backup: Time) -> Result<(), Error> {
     store(directory, &(Month::of(backup.min(now))..=Month::of(backup.max(now))))
 }
 
-/// Records that the ledger shows sales of another copy, unless a recent restore explains them.
+/// Records that the ledger shows sales of another copy, at some time since the last restore.
 pub(super) fn record_other_copy(directory: &Path) -> Result<(), Error> {
-    if lacks_trades(directory, Some(Month::of(machine_time()))) {
-        return Ok(());
-    }
-    record(directory, Time::ZERO)
+    let last = spans(directory).map(|span| span.end().start()).max();
+    record(directory, last.unwrap_or(Time::ZERO))
 }
 
 /// The warning for a bill of `month`, or of all months.
@@ -62,9 +60,12 @@ fn store(directory: &Path, months: &RangeInclusive<Month>) -> Result<(), Error> 
 }
 
 fn lacks_trades(directory: &Path, month: Option<Month>) -> bool {
+    spans(directory).any(|span| month.is_none_or(|month| span.contains(&month)))
+}
+
+fn spans(directory: &Path) -> impl Iterator<Item = RangeInclusive<Month>> {
     let files = fs::read_dir(directory.join(FOLDER)).into_iter().flatten().flatten();
-    let mut spans = files.filter_map(|file| parse_span(file.file_name().to_str()?));
-    spans.any(|span| month.is_none_or(|month| span.contains(&month)))
+    files.filter_map(|file| parse_span(file.file_name().to_str()?))
 }
 
 fn parse_span(name: &str) -> Option<RangeInclusive<Month>> {

@@ -323,7 +323,7 @@ impl SellerSite {
             let is_own =
                 stored == Some(listing.id) || listing.offer.endpoint == self.offers.endpoint;
             // A restored store knows neither a later offer nor the key of its endpoint.
-            if is_own || self.has_place_of(&listing) {
+            if is_own || (self.has_place_of(&listing) && !is_served(&listing).await?) {
                 end_own_offer(&self.ledger, &records, listing.id).await?;
             }
         }
@@ -338,11 +338,7 @@ impl SellerSite {
         stream: &StreamName,
     ) -> Result<Option<BodyId>, MarketError> {
         for listing in self.ledger.own_listings(stream.as_str()).await? {
-            if self.has_place_of(&listing) {
-                continue;
-            }
-            let socket = BuyerEndpoint::open().await?;
-            if request_period(&*socket, &listing, PeriodRequest::all(listing.id)).await.is_ok() {
+            if !self.has_place_of(&listing) && is_served(&listing).await? {
                 return Ok(Some(listing.id));
             }
         }
@@ -361,6 +357,11 @@ impl Drop for StreamSale {
         self.keeper.abort();
         self.recorder.iter().for_each(JoinHandle::abort);
     }
+}
+
+async fn is_served(listing: &Listing) -> Result<bool, MarketError> {
+    let socket = BuyerEndpoint::open().await?;
+    Ok(request_period(&*socket, listing, PeriodRequest::all(listing.id)).await.is_ok())
 }
 
 /// The failure of a sale whose offer stays ended, with the `warnings` about its channels.
