@@ -11,6 +11,7 @@ mod answer;
 mod block;
 mod further;
 mod intervals;
+mod mark;
 mod memory;
 mod query;
 mod row;
@@ -19,8 +20,6 @@ mod summary;
 
 pub use weft_formats::series::{Selector, Tags, TagsError};
 
-#[doc(hidden)]
-pub use self::further::{FurtherError, FurtherSensor, FurtherSeries, FurtherSource};
 pub use self::{
     answer::{Interval, Series, SeriesPage, TimeSpan},
     block::{BLOCK_ROWS_MAX, Block, Visible},
@@ -30,6 +29,12 @@ pub use self::{
     row::{CELLS_MAX, Cell, Column, Row, RowId, TEXT_BYTES_MAX},
     source::{Blocks, FieldKey, SeriesError, SeriesGroup, Source, overflow_tags},
     summary::{Sample, Summary},
+};
+#[doc(hidden)]
+pub use self::{
+    block::merge_points,
+    further::{FurtherError, FurtherSensor, FurtherSeries, FurtherSource},
+    mark::marked_line,
 };
 
 #[cfg(test)]

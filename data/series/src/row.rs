@@ -8,6 +8,8 @@ use weft_formats::{
     table,
 };
 
+use crate::mark;
+
 /// Maximum number of values of a row. A reading with more values keeps its first fields.
 pub const CELLS_MAX: usize = 256;
 
@@ -91,9 +93,10 @@ impl Row {
         }
         others.truncate(CELLS_MAX - cells.len());
         cells.extend(others.into_iter().filter_map(|value| Cell::of(decoded, value, None)));
-        cells.sort_by(|one, other| one.column.cmp(&other.column));
         let labels = BTreeSet::from_iter(cells.iter().map(|cell| &cell.column.label));
         let is_partial = decoded.data.is_some() || labels.len() < decoded.values.len();
+        cells.extend(mark::cell_of(decoded));
+        cells.sort_by(|one, other| one.column.cmp(&other.column));
         let id = RowId { time: decoded.time, position, item: decoded.item, part: decoded.part };
         (series.tags, Self { id, committed, is_partial, cells })
     }
@@ -101,6 +104,12 @@ impl Row {
     /// The cells that belong to a series, each with its field.
     pub fn fields(&self) -> impl Iterator<Item = (&str, &Cell)> {
         self.cells.iter().filter_map(|cell| Some((cell.column.field.as_deref()?, cell)))
+    }
+
+    /// The label of each value of the reading.
+    #[doc(hidden)]
+    pub fn labels(&self) -> impl Iterator<Item = &String> {
+        self.cells.iter().filter(|cell| !cell.column.is_mark()).map(|cell| &cell.column.label)
     }
 
     /// The cell of the column with this label.

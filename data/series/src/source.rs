@@ -19,6 +19,9 @@ pub enum SeriesError {
          shorter range, or tags and fields"
     )]
     TooManyIntervals(String),
+    /// One millisecond of a series has too many points to merge.
+    #[error("a series has too many points at the time {0} ms; select a range without that time")]
+    TooManyPoints(u64),
 }
 
 /// The field of a series.
@@ -95,6 +98,12 @@ pub trait Source {
     /// The spans within `times` whose readings the owner of a stream has erased.
     fn erased(&self, _stream: &str, _times: &Range<u64>) -> Result<Vec<TimeSpan>, Self::Error> {
         Ok(Vec::new())
+    }
+
+    /// Fails if the query has taken too long. For work that reads nothing.
+    #[doc(hidden)]
+    fn check_time(&self) -> Result<(), Self::Error> {
+        Ok(())
     }
 
     /// As [`Self::blocks`], row by row.

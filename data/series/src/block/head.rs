@@ -5,10 +5,16 @@
 //! number of columns; for each: label, field, unit, count, and after a count above 0:
 //!     minimum, maximum, sum, first key and value, last key and value
 //! ```
+//!
+//! The column of the [merge mark](crate::mark) has a summary, that of its first cell, only if the
+//! block has nothing to merge.
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use super::wire::{Reader, put_difference, put_id, put_integer, put_text};
+use super::{
+    merge::has_versions,
+    wire::{Reader, put_difference, put_id, put_integer, put_text},
+};
 use crate::{Column, Row, RowId, Sample, Summary};
 
 /// Number of rows from which a head has summaries. Those of fewer rows would exceed the rows.
@@ -34,6 +40,12 @@ impl Head {
         }
         if rows.len() >= SUMMARISED_FROM {
             columns.extend(super::summarise(rows).into_iter().map(|(key, it)| (key, Some(it))));
+            if let Some((_, summary)) = columns.iter_mut().find(|(column, _)| column.is_mark())
+                && !has_versions(rows)
+            {
+                *summary =
+                    rows.iter().find_map(|row| Some(Summary::of(row.id, row.mark()?.value?)));
+            }
         }
         let positions = || rows.iter().map(|row| row.id.position);
         Self {
@@ -49,6 +61,10 @@ impl Head {
 
     pub(super) const fn has_summaries(&self) -> bool {
         self.rows >= SUMMARISED_FROM
+    }
+
+    pub(super) fn can_have_versions(&self) -> bool {
+        self.columns.iter().any(|(column, summary)| column.is_mark() && summary.is_none())
     }
 
     pub(super) fn write(&self, out: &mut Vec<u8>) {

@@ -5,11 +5,13 @@
 
 mod body;
 mod head;
+mod merge;
 mod wire;
 
 use std::{borrow::Cow, collections::BTreeMap, ops::Range, sync::Arc};
 
 use self::head::Head;
+pub use self::merge::merge_points;
 use crate::{Column, Row, RowId, SeriesError, Summary};
 
 /// Number of rows of a full block.
@@ -122,7 +124,7 @@ impl Block {
     pub fn summaries(&self) -> Vec<(Arc<Column>, Summary)> {
         match &self.content {
             Content::Packed(head, _) => {
-                let columns = head.columns.iter();
+                let columns = head.columns.iter().filter(|(column, _)| column.field.is_some());
                 columns.filter_map(|(column, it)| Some((column.clone(), (*it)?))).collect()
             }
             Content::Rows(rows) => summarise(rows),

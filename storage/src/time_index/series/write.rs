@@ -171,7 +171,7 @@ impl SeriesWriter {
         let was_truncated = group.is_truncated;
         let mut is_changed = false;
         for row in rows {
-            group.is_truncated |= row.is_partial && row.cells.len() == CELLS_MAX;
+            group.is_truncated |= row.is_partial && row.labels().count() == CELLS_MAX;
             for (name, cell) in row.fields() {
                 let has_numbers = cell.value.is_some();
                 if let Some(field) = group.fields.get_mut(name) {

@@ -145,7 +145,7 @@ impl CsvEncoder {
                     fields.extend(rows.into_iter().flat_map(BTreeMap::into_keys));
                 }
                 Some(Scanned::Cells(_, picked)) => {
-                    for label in picked.row.cells.iter().map(|cell| &cell.column.label) {
+                    for label in picked.row.labels() {
                         if !fields.contains(label) {
                             fields.insert(label.clone());
                         }
