@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use weft_series::{Cell, Row, SeriesGroup};
+use weft_series::{Cell, Row, SeriesGroup, Tags};
 
 use crate::{catalog::Schema, condition::Condition, formula::Value, syntax::Cast};
 
@@ -41,6 +41,12 @@ impl Kind {
 impl Variable {
     pub(crate) fn new(name: &str, cast: Cast, role: Role) -> Self {
         Self { name: name.to_owned(), cast, role }
+    }
+
+    /// The value of the variable as a tag.
+    pub(crate) fn read_tag(&self, tags: &Tags) -> Value {
+        let tag = tags.get(&self.name).or((self.role != Role::Selected).then_some(""));
+        tag.map_or(Value::Null, |tag| Value::Text(tag.into()))
     }
 
     /// `None` for a tag. A field hides a tag of the same name.
@@ -87,9 +93,7 @@ impl<'a> Binding<'a> {
                 fields.entry(name).or_default().push((number, kind));
             }
             open.push(present.is_some());
-            let tag = group.tags.get(name).or((variable.role != Role::Selected).then_some(""));
-            let tag = tag.filter(|_| kind.is_none());
-            values.push(tag.map_or(Value::Null, |tag| Value::Text(tag.into())));
+            values.push(if kind.is_none() { variable.read_tag(&group.tags) } else { Value::Null });
         }
         match condition.decide(&values, &|variable| open.get(variable) == Some(&true)) {
             Some(false) => None,

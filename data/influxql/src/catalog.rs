@@ -8,32 +8,13 @@ use std::{
 use weft_series::{FieldKey, SeriesGroup, Source};
 
 use crate::{
+    database::NamedStream,
     error::{Error, Result},
-    syntax::Pattern,
+    time,
 };
 
 /// Approximate size of a name in a tree or list, without its text, in bytes.
-const NAME_BYTES: usize = 64;
-
-/// The sorted names that match any pattern. Without a pattern, all streams match.
-pub(crate) fn stream_names(source: &impl Source, from: &[Pattern]) -> Result<Vec<String>> {
-    let mut names = BTreeSet::new();
-    let mut regexes = Vec::new();
-    for pattern in from {
-        match pattern {
-            Pattern::Name(name) => {
-                source.require_name(name).map_err(Error::of)?;
-                names.insert(name.clone());
-            }
-            Pattern::Regex(regex) => regexes.push(regex),
-        }
-    }
-    if from.is_empty() || !regexes.is_empty() {
-        let matches = |name: &String| from.is_empty() || regexes.iter().any(|it| it.is_match(name));
-        names.extend(source.streams("").map_err(Error::of)?.into_iter().filter(matches));
-    }
-    Ok(names.into_iter().collect())
-}
+pub(crate) const NAME_BYTES: usize = 64;
 
 /// The names of tags and fields.
 #[derive(Default)]
@@ -58,11 +39,20 @@ impl Schema {
             fields: fields.into_iter().map(|(name, it)| (name.clone(), it)).collect(),
         }
     }
+
+    pub(crate) fn extend(&mut self, other: Self) {
+        self.tags.extend(other.tags);
+        for (name, has_numbers) in other.fields {
+            *self.fields.entry(name).or_default() |= has_numbers;
+        }
+    }
 }
 
 /// A measurement.
 pub(crate) struct Stream<K> {
     pub(crate) name: String,
+    /// The name in the answer.
+    pub(crate) measurement: String,
     pub(crate) groups: Vec<SeriesGroup<K>>,
     pub(crate) schema: Schema,
 }
@@ -70,11 +60,38 @@ pub(crate) struct Stream<K> {
 impl<K> Stream<K> {
     pub(crate) fn load(
         source: &impl Source<Key = K>,
-        name: String,
+        NamedStream { measurement, stream: name }: NamedStream,
         times: &Range<u64>,
     ) -> Result<Self> {
         let groups = source.groups(&name, times).map_err(Error::of)?;
-        Ok(Self { name, schema: Schema::of(&groups), groups })
+        Ok(Self { name, measurement, schema: Schema::of(&groups), groups })
+    }
+
+    /// Describes the readings in `times` that the groups for which `is_read` holds can lack.
+    pub(crate) fn warnings(
+        &self,
+        source: &impl Source<Key = K>,
+        times: &Range<u64>,
+        is_read: impl Fn(&SeriesGroup<K>) -> bool,
+    ) -> Result<Vec<String>> {
+        let name = &self.name;
+        let mut warnings = Vec::from_iter(self.truncation(is_read));
+        for span in source.erased(name, times).map_err(Error::of)? {
+            let [since, until] =
+                [span.since, span.until].map(|it| time::timestamp(time::of_millis(it)));
+            warnings
+                .push(format!("the owner erased the readings of {name:?} from {since} to {until}"));
+        }
+        Ok(warnings)
+    }
+
+    /// The warning that readings have more fields than their series.
+    pub(crate) fn truncation(&self, is_read: impl Fn(&SeriesGroup<K>) -> bool) -> Option<String> {
+        let name = &self.name;
+        let mut truncated = self.groups.iter().filter(|group| group.is_truncated);
+        let is_truncated = truncated.any(|group| group.is_overflow() || is_read(group));
+        is_truncated
+            .then(|| format!("{name:?} has more fields than the index keeps; some are missing"))
     }
 
     /// Approximate size in memory, in bytes.

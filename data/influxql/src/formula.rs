@@ -66,6 +66,31 @@ impl Serialize for Value {
     }
 }
 
+/// A value as the key of a tree. Null precedes the numbers, and these precede the texts.
+#[derive(Clone)]
+pub(crate) struct OrderedValue(pub(crate) Value);
+
+impl Ord for OrderedValue {
+    fn cmp(&self, other: &Self) -> Ordering {
+        let kind = |value: &Value| (matches!(value, Value::Text(_)), !value.is_null());
+        self.0.compare(&other.0).unwrap_or_else(|| kind(&self.0).cmp(&kind(&other.0)))
+    }
+}
+
+impl PartialOrd for OrderedValue {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for OrderedValue {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for OrderedValue {}
+
 pub(crate) enum Formula {
     Constant(Value),
     Input(usize),

@@ -16,6 +16,7 @@
 mod binding;
 mod catalog;
 mod condition;
+mod database;
 mod error;
 mod formula;
 mod limits;
@@ -29,15 +30,25 @@ mod time;
 use weft_series::Source;
 
 use self::{
+    database::Database,
     error::Result,
     output::{Body, Output},
-    syntax::Statement,
-    time::Nanos,
+    syntax::{Show, Statement, Subject},
 };
 pub use self::{
     limits::REQUEST_BYTES_MAX,
     request::{Request, token},
 };
+
+/// The answer to a query of InfluxDB 2 or 3.
+#[doc(hidden)]
+pub const OTHER_LANGUAGE: &str =
+    "Flux, SQL and this path are not supported; select the language InfluxQL, which uses /query";
+
+/// The paths of such queries.
+#[doc(hidden)]
+pub const OTHER_LANGUAGE_PATHS: [&str; 3] =
+    ["/api/v2/query", "/api/v3/query_sql", "/api/v3/query_influxql"];
 
 /// The HTTP response to a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,32 +83,53 @@ pub fn answer(request: &Request, now: u64, source: &impl Source) -> Answer {
         Err(error) => return Answer::error(400, &format!("error parsing query: {error}")),
     };
     let now = time::of_millis(now);
+    let database = Database(&request.db);
+    run_each(&statements, |statement, output| match statement {
+        Statement::Select(select) => select::run(select, now, epoch, database, source, output),
+        Statement::Show(show) => show::run(show, now, database, source, output),
+        Statement::CreateDatabase => Ok(()),
+    })
+}
+
+/// Answers the statements with which a writer prepares its database. Refuses all others, because
+/// the token of a `device` reads nothing.
+#[doc(hidden)]
+pub fn answer_writer(request: &Request, device: &str) -> Answer {
+    let is_allowed = |statement: &Statement| {
+        matches!(
+            statement,
+            Statement::CreateDatabase | Statement::Show(Show { subject: Subject::Databases, .. })
+        )
+    };
+    match request.parse() {
+        Ok((statements, _)) if statements.iter().all(is_allowed) => {
+            run_each(&statements, |statement, output| match statement {
+                Statement::CreateDatabase => Ok(()),
+                _ => show::list_databases(&[format!("{device}/")], output),
+            })
+        }
+        _ => Answer::error(
+            401,
+            "a device token allows only SHOW DATABASES and CREATE DATABASE NAME; to read, get a \
+             token with `weft token new`, or at a gateway with `weft grant token --private`",
+        ),
+    }
+}
+
+fn run_each(
+    statements: &[Statement],
+    run: impl Fn(&Statement, &mut Output) -> Result<()>,
+) -> Answer {
     let mut body = Body::default();
     let mut has_failed = false;
-    for statement in &statements {
+    for statement in statements {
         let mut output = body.output();
-        let result = if has_failed {
-            Err("not executed".into())
-        } else {
-            run(statement, now, epoch, source, &mut output)
-        };
+        let result =
+            if has_failed { Err("not executed".into()) } else { run(statement, &mut output) };
         has_failed = result.is_err();
         body.push(result.map(|()| output));
     }
     Answer::new(200, body.finish())
-}
-
-fn run(
-    statement: &Statement,
-    now: Nanos,
-    epoch: Option<Nanos>,
-    source: &impl Source,
-    output: &mut Output,
-) -> Result<()> {
-    match statement {
-        Statement::Select(select) => select::run(select, now, epoch, source, output),
-        Statement::Show(show) => show::run(show, now, source, output),
-    }
 }
 
 #[cfg(test)]

@@ -14,6 +14,13 @@ pub(crate) const STATEMENTS_MAX: usize = 100;
 /// Maximum nesting of an expression.
 pub(crate) const DEPTH_MAX: usize = 64;
 
+/// Maximum nesting of subqueries.
+pub(crate) const NESTING_MAX: usize = 8;
+
+/// Maximum number of the subqueries of a statement, and of their runs. A subquery runs once for
+/// each range that the outer statement reads.
+const SUBQUERIES_MAX: usize = 64;
+
 /// Maximum number of regular expressions of a request.
 pub(crate) const REGEXES_MAX: usize = 32;
 
@@ -29,7 +36,8 @@ pub(crate) const SERIES_MAX: usize = 100_000;
 /// Maximum length of an answer, in bytes.
 pub(crate) const ANSWER_BYTES_MAX: usize = 64 << 20;
 
-/// Maximum size of the rows and intervals of one series, and of the names of a statement, in bytes.
+/// Maximum size of the rows and intervals of one series, in bytes. The names of a statement and the
+/// results of its subqueries together have the same limit.
 const MEMORY_BYTES_MAX: usize = 64 << 20;
 
 /// Counter of used memory.
@@ -65,6 +73,15 @@ pub(crate) fn check_width(count: usize, things: &str) -> Result<()> {
         return Ok(());
     }
     Err(format!("the statement has more than {COLUMNS_MAX} {things}; select fewer").into())
+}
+
+/// Counts a subquery, and fails beyond the limit.
+pub(crate) fn count_subquery(count: &mut usize) -> Result<()> {
+    *count += 1;
+    if *count <= SUBQUERIES_MAX {
+        return Ok(());
+    }
+    Err(format!("the statement runs more than {SUBQUERIES_MAX} subqueries; split it").into())
 }
 
 /// Returns the position of `item`, after adding it if it is new.

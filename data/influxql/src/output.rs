@@ -69,15 +69,11 @@ impl Output {
 
     pub(crate) fn warn(&mut self, text: String) {
         match self.messages.len() {
+            _ if self.messages.contains(&text) => {}
             ..MESSAGES_MAX => self.messages.push(text),
             MESSAGES_MAX => self.messages.push("further warnings are left out".to_owned()),
             _ => {}
         }
-    }
-
-    /// Warns that readings of a stream have more fields than its series.
-    pub(crate) fn warn_of_truncation(&mut self, stream: &str) {
-        self.warn(format!("{stream:?} has more fields than the index keeps; some are missing"));
     }
 }
 

@@ -15,7 +15,7 @@ use crate::{
 pub struct Request {
     /// The statements.
     pub q: String,
-    /// Name of the database, by which a server can select its source.
+    /// Name of the database. A device's name adds its measurements; a server can select its source.
     pub db: String,
     /// Unit of the times in the answer; empty for RFC 3339.
     pub epoch: String,

@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 
 use jiff::tz::TimeZone;
-use weft_series::{SeriesGroup, Source, Tags};
+use weft_series::{Source, Tags};
 
 use crate::{
     binding::{Binding, Variable},
-    catalog::{Schema, Stream, stream_names},
+    catalog::{Schema, Stream},
     condition::Condition,
+    database::{self, Database, NamedStream},
     error::{Error, Result},
     limits::Memory,
     output::{Head, Output},
@@ -19,41 +20,55 @@ use crate::{
 pub(crate) fn run(
     show: &Show,
     now: Nanos,
+    database: Database<'_>,
     source: &impl Source,
     output: &mut Output,
 ) -> Result<()> {
     let mut variables = Vec::new();
     let clock = Clock { now, zone: &TimeZone::UTC };
     let (condition, range) = Condition::split(show.condition.as_ref(), &clock, &mut variables)?;
-    let listing = Listing { show, source, variables, condition, range };
+    let database = database.or_stated(show.database.as_deref());
+    let listing = Listing { show, database, source, variables, condition, range };
     match &show.subject {
-        Subject::Databases => output.add_series(&head("databases", &["name"]), [["weft"]]),
+        Subject::Databases => list_databases(&source.streams("").map_err(Error::of)?, output),
         Subject::RetentionPolicies => {
             let columns = ["name", "duration", "shardGroupDuration", "replicaN", "default"];
             output.add_series(&head("", &columns), [("autogen", "0s", "168h0m0s", 1, true)])
         }
         Subject::Measurements => listing.measurements(output),
         Subject::Series => listing.series(output),
-        Subject::FieldKeys => listing.each_stream(|stream, groups| {
-            if groups.iter().any(|group| group.is_truncated) {
-                output.warn_of_truncation(stream);
+        Subject::Warnings => listing.each_stream(|stream| {
+            let warnings = stream.warnings(source, &range.millis(), |_| true)?;
+            let rows = warnings.into_iter().map(|text| [text]);
+            output.add_series(&head(&stream.measurement, &["warning"]), show.rows.of(rows))
+        }),
+        Subject::FieldKeys => listing.each_stream(|stream| {
+            if let Some(warning) = stream.truncation(|_| true) {
+                output.warn(warning);
             }
-            let fields = Schema::of(groups).fields.into_iter();
+            let fields = Schema::of(&stream.groups).fields.into_iter();
             let rows =
                 fields.map(|(name, is_float)| (name, if is_float { "float" } else { "string" }));
-            output.add_series(&head(stream, &["fieldKey", "fieldType"]), show.rows.of(rows))
+            output.add_series(
+                &head(&stream.measurement, &["fieldKey", "fieldType"]),
+                show.rows.of(rows),
+            )
         }),
-        Subject::TagKeys => listing.each_stream(|stream, groups| {
-            let rows = Schema::of(groups).tags.into_iter().map(|name| [name]);
-            output.add_series(&head(stream, &["tagKey"]), show.rows.of(rows))
+        Subject::TagKeys => listing.each_stream(|stream| {
+            let rows = Schema::of(&stream.groups).tags.into_iter().map(|name| [name]);
+            output.add_series(&head(&stream.measurement, &["tagKey"]), show.rows.of(rows))
         }),
-        Subject::TagValues { keys, is_negated } => listing.each_stream(|stream, groups| {
-            let tags = groups.iter().flat_map(|group| group.tags.iter());
+        Subject::TagValues { keys, is_negated } => listing.each_stream(|stream| {
+            let tags = stream.groups.iter().flat_map(|group| group.tags.iter());
             let is_listed = |name| keys.iter().any(|key| key.matches(name)) != *is_negated;
             let rows = BTreeSet::from_iter(tags.filter(|(name, _)| is_listed(*name)));
-            output.add_series(&head(stream, &["key", "value"]), show.rows.of(rows))
+            output.add_series(&head(&stream.measurement, &["key", "value"]), show.rows.of(rows))
         }),
     }
+}
+
+pub(crate) fn list_databases(streams: &[String], output: &mut Output) -> Result<()> {
+    output.add_series(&head("databases", &["name"]), database::names(streams).map(|name| [name]))
 }
 
 fn head<'a>(name: &'a str, columns: &'a [&'a str]) -> Head<'a> {
@@ -62,6 +77,7 @@ fn head<'a>(name: &'a str, columns: &'a [&'a str]) -> Head<'a> {
 
 struct Listing<'a, S> {
     show: &'a Show,
+    database: Database<'a>,
     source: &'a S,
     variables: Vec<Variable>,
     condition: Condition,
@@ -70,15 +86,14 @@ struct Listing<'a, S> {
 
 impl<S: Source> Listing<'_, S> {
     fn measurements(&self, output: &mut Output) -> Result<()> {
-        let Show { from, condition, rows, .. } = self.show;
-        let mut names = self.source.streams("").map_err(Error::of)?;
-        names.retain(|name| from.iter().all(|pattern| pattern.matches(name)));
+        let Show { condition, rows, .. } = self.show;
         let mut listed = Vec::new();
-        for name in names {
+        for named in self.matching()? {
             if listed.len() == rows.end() {
                 break;
             }
-            if condition.is_none() || !self.groups(&name)?.is_empty() {
+            let name = named.measurement.clone();
+            if condition.is_none() || !self.load(named)?.groups.is_empty() {
                 listed.push([name]);
             }
         }
@@ -88,8 +103,9 @@ impl<S: Source> Listing<'_, S> {
     fn series(&self, output: &mut Output) -> Result<()> {
         let mut memory = Memory::default();
         let mut keys = Vec::new();
-        self.each_stream(|stream, groups| {
-            for key in BTreeSet::from_iter(groups.iter().map(|it| series_key(stream, &it.tags))) {
+        self.each_stream(|stream| {
+            let all = stream.groups.iter().map(|it| series_key(&stream.measurement, &it.tags));
+            for key in BTreeSet::from_iter(all) {
                 memory.take(size_of_val(&key) + key.len())?;
                 keys.push([key]);
             }
@@ -98,33 +114,36 @@ impl<S: Source> Listing<'_, S> {
         output.add_series(&head("", &["key"]), self.show.rows.of(keys))
     }
 
-    fn each_stream(
-        &self,
-        mut list: impl FnMut(&str, &[SeriesGroup<S::Key>]) -> Result<()>,
-    ) -> Result<()> {
-        let names = stream_names(self.source, &self.show.from)?;
-        names.iter().try_for_each(|name| list(name, &self.groups(name)?))
+    /// The listed streams that match all patterns.
+    fn matching(&self) -> Result<Vec<NamedStream>> {
+        let streams = self.source.streams("").map_err(Error::of)?;
+        let matches = |name: &str| self.show.from.iter().all(|it| it.pattern.matches(name));
+        Ok(self.database.filter(&streams, matches))
     }
 
-    /// The groups that satisfy the condition, and have a row in the range.
-    fn groups(&self, name: &str) -> Result<Vec<SeriesGroup<S::Key>>> {
+    fn each_stream(&self, mut list: impl FnMut(&Stream<S::Key>) -> Result<()>) -> Result<()> {
+        let streams = match self.show.from.as_slice() {
+            [] => self.matching()?,
+            from => Vec::from_iter(self.database.find(self.source, from)?),
+        };
+        streams.into_iter().try_for_each(|named| list(&self.load(named)?))
+    }
+
+    /// Keeps the groups that can satisfy the condition, and have a row in the range. As in
+    /// InfluxDB, the values of fields are not read.
+    fn load(&self, named: NamedStream) -> Result<Stream<S::Key>> {
         let times = self.range.millis();
-        let Stream { groups, schema, .. } = Stream::load(self.source, name.to_owned(), &times)?;
-        let mut listed = Vec::new();
-        for group in groups {
-            match Binding::new(&self.variables, &self.condition, &schema, &group) {
-                None => continue,
-                Some(binding) if binding.has_filter() => {
-                    return Err(Error::unsupported("a condition on a field in SHOW"));
-                }
-                Some(_) => {}
+        let mut stream = Stream::load(self.source, named, &times)?;
+        for group in std::mem::take(&mut stream.groups) {
+            if Binding::new(&self.variables, &self.condition, &stream.schema, &group).is_none() {
+                continue;
             }
             let first_block = || self.source.blocks(&group.key, &times, false).next().transpose();
             if self.range == TimeRange::default() || first_block().map_err(Error::of)?.is_some() {
-                listed.push(group);
+                stream.groups.push(group);
             }
         }
-        Ok(listed)
+        Ok(stream)
     }
 }
 

@@ -49,6 +49,24 @@ fn statements_give_their_rows() {
             json!([[at - 6 * 24 - 2, 4], [at + 23, 0]]),
         ),
         ("SELECT sum(t) FROM air GROUP BY * SLIMIT 1 SOFFSET 1", json!([[0, -18]])),
+        (
+            "SHOW TAG VALUES WITH KEY = room WHERE t::field > 0 AND room = 'b'",
+            json!([["room", "b"]]),
+        ),
+        ("SHOW MEASUREMENTS WHERE t::field > 0", json!([["air"]])),
+        ("SELECT top(t, 2) FROM air", json!([[at, 3], [at + 2, 8]])),
+        ("SELECT top(t, room, 2) FROM air", json!([[at + 1, -18, "b"], [at + 2, 8, "a"]])),
+        ("SELECT bottom(t, 1), room FROM air", json!([[at + 1, -18, "b"]])),
+        ("SELECT DISTINCT t FROM air WHERE t < 2", json!([[0, 1], [0, -18]])),
+        ("SELECT mode(room), count(distinct(room)) FROM (SELECT * FROM air)", json!([[0, "a", 2]])),
+        (&format!("SELECT round(integral(t, 1h)) {hourly}"), json!([[at, 4], [at + 2, 7]])),
+        ("SELECT sum(max) FROM (SELECT max(t) FROM air GROUP BY room)", json!([[0, -10]])),
+        ("SELECT * FROM (SELECT sum(t) FROM air GROUP BY *) WHERE sum > 0", json!([[0, "a", 12]])),
+        (
+            "SELECT difference(sum(max)) FROM (SELECT max(t) FROM air) \
+             WHERE time >= '2026-10-25T02:00:00Z' GROUP BY time(1h)",
+            json!([[at + 2, 26]]),
+        ),
     ] {
         assert_eq!(ask(query)["results"][0]["series"][0]["values"], rows, "{query}");
     }
@@ -58,14 +76,85 @@ fn statements_give_their_rows() {
 fn errors_name_their_cause() {
     for (query, cause) in [
         ("DROP MEASUREMENT air", "DROP is not supported"),
-        ("SELECT top(t, 3) FROM air", "top() is not supported"),
-        ("SELECT t FROM (SELECT t FROM air)", "subquery is not supported"),
+        ("CREATE DATABASE a WITH DURATION 1d", "retention policy"),
+        ("SELECT sample(t, 3) FROM air", "sample() is not supported"),
+        ("SELECT top(t, 0) FROM air", "a whole number from 1"),
+        ("SELECT distinct(t), max(t) FROM air", "no other function"),
+        ("SELECT mean(room) FROM (SELECT * FROM air)", "has texts"),
+        (&"SELECT t FROM (".repeat(999), "8 levels of subqueries"),
+        (&format!("SELECT t FROM {}air", "(SELECT t FROM air), ".repeat(65)), "64 subqueries"),
+        (
+            &format!(
+                "{}SELECT t FROM air{}",
+                "SELECT max(t) AS t, difference(max(t)) FROM (".repeat(8),
+                ") WHERE time > now() - 1d GROUP BY time(1h)".repeat(8)
+            ),
+            "64 subqueries",
+        ),
         ("SELECT mean(t) FROM air GROUP BY time(1ms)", "64 MiB of memory"),
         (&format!("SELECT {}t FROM air", "(".repeat(9_999)), "64 levels"),
         (&format!("SELECT t{} FROM air", "+t".repeat(9_999)), "64 levels"),
     ] {
         assert!(ask(query).to_string().contains(cause), "{cause}");
     }
+}
+
+/// The series for a query of the lines of each stream.
+fn series_in(streams: &[(&str, &str)], db: &str, query: &str) -> Value {
+    let mut source = MemorySource::default();
+    for (stream, lines) in streams {
+        for decoded in weft_formats::decode(stream, ContentType::TEXT, lines.as_bytes(), 0) {
+            source.add(stream, &decoded, 0);
+        }
+    }
+    let request =
+        Request { q: query.into(), db: db.into(), epoch: "s".into(), ..Request::default() };
+    let answer: Value = serde_json::from_slice(&answer(&request, AUTUMN, &source).body).unwrap();
+    answer["results"][0]["series"].clone()
+}
+
+#[test]
+fn stored_points_with_a_mark_merge() {
+    let lines = include_str!("../../../testing/compat/files/merged-points.txt");
+    let series = series_in(&[("mains", lines)], "", "SELECT volts * amps FROM mains");
+    let rows = json!([[1_760_000_000, 460], [1_760_000_060, null], [1_760_000_060, null]]);
+    assert_eq!(series[0]["values"], rows);
+}
+
+#[test]
+fn database_of_a_device_adds_its_measurements() {
+    let streams = [
+        ("air", "air t=1"),
+        ("shop/air", "air t=2"),
+        ("hall/air", "air t=3"),
+        ("shop/hall/air", "air t=4"),
+        ("weft/air", "air t=5"),
+    ];
+    for (db, from, name, t) in [
+        ("weft", "air", "air", 1),
+        ("other", "air", "air", 1),
+        ("shop", "air", "air", 2),
+        ("shop", "/^air$/", "air", 2),
+        ("shop", r#""shop/air""#, "shop/air", 2),
+        ("shop", "/^shop.air/", "shop/air", 2),
+        ("shop", r#""hall/air""#, "hall/air", 3),
+        ("shop", "/^hall/", "hall/air", 3),
+        ("shop", "hall.autogen.air", "air", 3),
+        ("", "(SELECT t FROM hall..air)", "air", 3),
+    ] {
+        let wanted = json!([{ "name": name, "columns": ["time", "t"], "values": [[0, t]] }]);
+        assert_eq!(series_in(&streams, db, &format!("SELECT t FROM {from}")), wanted, "{from}");
+    }
+    let databases = series_in(&streams, "", "SHOW DATABASES");
+    assert_eq!(databases[0]["values"], json!([["weft"], ["hall"], ["shop"]]));
+}
+
+#[test]
+fn writer_only_prepares_its_database() {
+    let ask = |query: &str| answer_writer(&Request::from_forms(query, b""), "shop");
+    let prepared = ask("q=CREATE DATABASE home; SHOW DATABASES").body;
+    assert!(String::from_utf8(prepared).unwrap().contains(r#"[["weft"],["shop"]]"#));
+    assert_eq!(ask("q=SHOW DATABASES; SHOW MEASUREMENTS").status, 401);
 }
 
 #[test]

@@ -47,6 +47,11 @@ pub(crate) fn of_millis(millis: u64) -> Nanos {
     Nanos::from(millis) * MILLISECOND
 }
 
+/// The time of a row of a subquery, as that of a reading.
+pub(crate) fn to_millis(time: Nanos) -> u64 {
+    u64::try_from(time / MILLISECOND).unwrap_or_default()
+}
+
 /// The bounds that a statement states.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct TimeRange {
@@ -76,9 +81,16 @@ impl TimeRange {
             Comparison::GreaterOrEqual => (Some(bound), None),
             Comparison::NotEqual => return Err(Error::unsupported("time with !=")),
         };
-        self.start = self.start.max(start);
-        self.end = self.end.into_iter().chain(end).min();
+        *self = self.within(Self { start, end });
         Ok(())
+    }
+
+    /// The times that both ranges have.
+    pub(crate) fn within(self, other: Self) -> Self {
+        Self {
+            start: self.start.max(other.start),
+            end: self.end.into_iter().chain(other.end).min(),
+        }
     }
 }
 

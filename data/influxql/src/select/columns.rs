@@ -18,9 +18,9 @@ pub(super) fn expand(
     columns: &[Column],
     schema: &Schema,
     dimensions: &BTreeSet<String>,
+    memory: &mut Memory,
 ) -> Result<Vec<Column>> {
     let mut expanded = Vec::new();
-    let mut memory = Memory::default();
     for (expression, alias) in columns.iter().filter(|(expression, _)| !expression.is_time()) {
         match (expression, innermost_call(expression)) {
             (Expr::Wildcard(_) | Expr::Regex(_), _) => {
@@ -46,11 +46,23 @@ pub(super) fn expand(
                     }
                 }
             }
+            (Expr::Call(name, arguments), _) => {
+                expanded.push((expression.clone(), alias.clone()));
+                expanded.extend(ranked_tags(name, arguments).iter().map(|tag| (tag.clone(), None)));
+            }
             _ => expanded.push((expression.clone(), alias.clone())),
         }
         check_width(expanded.len(), "columns")?;
     }
     Ok(expanded)
+}
+
+/// The tags in a call such as `top(t, room, 3)`.
+pub(super) fn ranked_tags<'a>(name: &str, arguments: &'a [Expr]) -> &'a [Expr] {
+    match (Reducer::named(name), arguments) {
+        (Some(Reducer::Ranked(_)), [_, tags @ .., _]) => tags,
+        _ => &[],
+    }
 }
 
 /// Whether `*` or a regular expression stands for a tag or a field.

@@ -18,8 +18,10 @@ pub(super) fn apply(
     points: Vec<Point>,
     memory: &mut Memory,
 ) -> Result<Vec<Point>> {
-    let fill = match plan.select.fill {
-        Fill::Null if term.reducer == Reducer::Count => Fill::Number(0.0),
+    let fill = match plan.fill {
+        _ if term.reducer.has_many_results() => Fill::None,
+        _ if matches!(term.reducer, Reducer::Integral { .. } | Reducer::Each) => Fill::None,
+        Fill::Null if term.reducer.is_count() => Fill::Number(0.0),
         fill => fill,
     };
     let mut all: Vec<(Nanos, Option<Value>)> = Vec::new();
@@ -28,6 +30,10 @@ pub(super) fn apply(
         && fill != Fill::None
     {
         let mut window = windows.around(range.start.unwrap_or(*first));
+        // An interval of a subquery can begin before the range.
+        while let Some((time, value)) = points.next_if(|(time, _)| *time < window.start) {
+            all.push((time, Some(value)));
+        }
         while window.start < end {
             memory.take(size_of::<Point>())?;
             let value = points.next_if(|(start, _)| *start < window.end).map(|(_, value)| value);
@@ -36,12 +42,12 @@ pub(super) fn apply(
         }
     }
     all.extend(points.map(|(time, value)| (time, Some(value))));
-    if plan.select.is_descending {
+    if plan.is_descending {
         all.reverse();
     }
     match fill {
         Fill::Previous => repeat(&mut all),
-        Fill::Linear => interpolate(&mut all, term.reducer == Reducer::Count),
+        Fill::Linear => interpolate(&mut all, term.reducer.is_count()),
         Fill::Null | Fill::None | Fill::Number(_) => {}
     }
     let default = if let Fill::Number(number) = fill { Some(number) } else { None };

@@ -1,16 +1,21 @@
 //! `SELECT`: divides the groups of each stream into series, and computes one series at a time.
 //!
 //! ```text
-//! columns -> plan -> raw                                    -> output
-//!                 -> scan (reducer, windows) -> fill -> transform -> join -> output
+//! scope -> columns -> plan -> query -> raw                                -> output or outer query
+//!                                   -> scan -> fill -> transform -> join  -> output or outer query
 //! ```
 
 mod columns;
 mod fill;
+mod integral;
 mod plan;
+mod query;
+mod ranking;
 mod raw;
 mod reducer;
 mod scan;
+mod scope;
+mod tally;
 mod term;
 mod transform;
 mod windows;
@@ -19,18 +24,24 @@ use std::{collections::BTreeMap, iter};
 
 use jiff::tz::{Offset, TimeZone};
 use serde::{Serialize, Serializer, ser::SerializeSeq as _};
-use weft_series::{SeriesGroup, Source};
+use weft_series::{BLOCK_ROWS_MAX, Blocks, RowId, SeriesGroup, Source, Tags, merge_points};
 
-use self::plan::Plan;
+use self::{
+    plan::Plan,
+    query::{Context, Query, Usage},
+    reducer::Reducer,
+    scope::Scope,
+};
 use crate::{
     binding::Binding,
-    catalog::{Schema, Stream},
+    catalog::Schema,
+    database::Database,
     error::{Error, Result},
     formula::Value,
     limits::Memory,
-    output::{Head, Output},
+    output::Output,
     syntax::{Fill, Select},
-    time::{self, Nanos},
+    time::{self, Nanos, TimeRange},
 };
 
 /// A value of one term.
@@ -39,77 +50,72 @@ type Point = (Nanos, Value);
 /// The values of all columns at one time.
 type Line = (Nanos, Vec<Value>);
 
-/// The rows of the answer that belong to one series, before `LIMIT` and `OFFSET`.
+/// The rows of the answer that belong to one series.
 type Lines<'a> = Box<dyn Iterator<Item = Line> + 'a>;
 
-/// The groups of a stream that have the same values in the tags of `GROUP BY`.
+/// The values of the columns or of the variables in one reading.
+type Reading = (RowId, Vec<Value>);
+
+/// The parts of a measurement that have the same values in the tags of `GROUP BY`.
 struct Series<'a, S: Source> {
     source: &'a S,
     plan: &'a Plan<'a>,
-    schema: &'a Schema,
-    groups: Vec<&'a SeriesGroup<S::Key>>,
+    range: TimeRange,
+    readable: TimeRange,
+    parts: &'a [Part<'a, S::Key>],
+}
+
+/// Readings with the same tags.
+enum Part<'a, K> {
+    /// A group, with the schema of its stream.
+    Stored(&'a Schema, &'a SeriesGroup<K>),
+    Inner(&'a InnerSeries),
+}
+
+/// A series in the result of a subquery.
+struct InnerSeries {
+    measurement: String,
+    tags: Tags,
+    /// The range for which the subquery ran.
+    range: TimeRange,
+    /// With the variables of the outer statement.
+    readings: Vec<Reading>,
 }
 
 pub(crate) fn run<S: Source>(
     select: &Select,
     now: Nanos,
     epoch: Option<Nanos>,
+    database: Database<'_>,
     source: &S,
     output: &mut Output,
 ) -> Result<()> {
-    let (plan, streams) = Plan::new(select, now, source)?;
-    let columns = Vec::from_iter(plan.names.iter().map(String::as_str));
+    let mut context = Context {
+        source,
+        database,
+        output,
+        readable: TimeRange::default(),
+        usage: Usage::default(),
+    };
+    let query = Query::new(&Scope::new(select, now, None)?, &mut context)?;
+    context.readable = query.plan.readable();
     let format = TimeFormat { epoch, zone: &select.zone };
-    for stream in &streams {
-        warn(&plan, stream, source, output)?;
-        let mut count = 0;
-        for groups in divide(&plan, stream) {
-            if count == select.series.end() {
-                break;
-            }
-            let tags = groups.first().map(|group| plan.dimensions_of(&group.tags).collect());
-            let series = Series { source, plan: &plan, schema: &stream.schema, groups };
-            let mut lines = series.lines()?.peekable();
-            count += usize::from(lines.peek().is_some());
-            if count > select.series.offset {
-                let tags = tags.unwrap_or_default();
-                let head = Head { name: &stream.name, tags, columns: &columns };
-                output.add_series(&head, select.rows.of(lines).map(|it| JsonLine(&format, it)))?;
-            }
-        }
-    }
-    if select.is_descending {
+    query.run(TimeRange::default(), &mut context, &mut |context, head, lines| {
+        context.output.add_series(head, lines.map(|line| JsonLine(&format, line)))
+    })?;
+    if query.plan.is_descending {
         output.reverse();
     }
     Ok(())
 }
 
-/// The groups of each series, sorted by the tags of `GROUP BY`.
-fn divide<'a, K>(plan: &Plan<'_>, stream: &'a Stream<K>) -> Vec<Vec<&'a SeriesGroup<K>>> {
-    let values = |group: &'a SeriesGroup<K>| plan.dimensions_of(&group.tags);
-    let mut groups = Vec::from_iter(&stream.groups);
-    groups.sort_by(|one, other| values(one).cmp(values(other)));
-    groups.chunk_by(|one, other| values(one).eq(values(other))).map(<[_]>::to_vec).collect()
-}
-
-/// Reports the readings that the answer lacks.
-fn warn<S: Source>(
-    plan: &Plan<'_>,
-    stream: &Stream<S::Key>,
-    source: &S,
-    output: &mut Output,
-) -> Result<()> {
-    let Stream { name, groups, schema } = stream;
-    let mut truncated = groups.iter().filter(|group| group.is_truncated);
-    if truncated.any(|group| group.is_overflow() || plan.bind(schema, group).is_some()) {
-        output.warn_of_truncation(name);
+impl<'a, K> Part<'a, K> {
+    fn dimensions(&self, plan: &'a Plan<'a>) -> impl Iterator<Item = (&'a str, &'a str)> {
+        plan.dimensions_of(match *self {
+            Self::Stored(_, group) => &group.tags,
+            Self::Inner(series) => &series.tags,
+        })
     }
-    for span in source.erased(name, &plan.range.millis()).map_err(Error::of)? {
-        let [since, until] =
-            [span.since, span.until].map(|it| time::timestamp(time::of_millis(it)));
-        output.warn(format!("the owner erased the readings of {name:?} from {since} to {until}"));
-    }
-    Ok(())
 }
 
 impl<'a, S: Source> Series<'a, S> {
@@ -120,7 +126,7 @@ impl<'a, S: Source> Series<'a, S> {
             return self.raw_lines(&mut memory);
         }
         let mut points = BTreeMap::new();
-        for (range, terms) in plan.passes() {
+        for (range, terms) in plan.passes(self.range) {
             for ((number, term), found) in
                 terms.iter().zip(self.scan(range, &terms, &mut memory)?)
             {
@@ -135,11 +141,38 @@ impl<'a, S: Source> Series<'a, S> {
     }
 
     /// The groups in which a row can satisfy the condition.
-    fn bindings(&self) -> impl Iterator<Item = (&'a S::Key, Binding<'a>)> {
-        let plan = self.plan;
-        let schema = self.schema;
-        self.groups.iter().filter_map(move |&group| Some((&group.key, plan.bind(schema, group)?)))
+    fn bindings(&self) -> impl Iterator<Item = (&'a SeriesGroup<S::Key>, Binding<'a>)> {
+        self.parts.iter().filter_map(|part| match *part {
+            Part::Stored(schema, group) => Some((group, self.plan.bind(schema, group)?)),
+            Part::Inner(_) => None,
+        })
     }
+
+    fn blocks(
+        &self,
+        group: &SeriesGroup<S::Key>,
+        range: TimeRange,
+        descending: bool,
+    ) -> Blocks<'a, S::Error> {
+        let blocks =
+            self.source.blocks(&group.key, &range.within(self.readable).millis(), descending);
+        // Rows that have lost their tags can be of different series.
+        if group.is_overflow() { blocks } else { merge_points(blocks, descending) }
+    }
+
+    /// The results of the subqueries for `range`, in chunks, until the time of the query is over.
+    fn inner_readings(&self, range: TimeRange) -> impl Iterator<Item = Result<&'a [Reading]>> {
+        let series = self.parts.iter().filter_map(move |part| match *part {
+            Part::Inner(series) if series.range == range => Some(series),
+            _ => None,
+        });
+        let chunks = series.flat_map(|series| series.readings.chunks(BLOCK_ROWS_MAX));
+        chunks.map(|chunk| self.source.check_time().map(|()| chunk).map_err(Error::of))
+    }
+}
+
+fn reading_bytes((_, values): &Reading) -> usize {
+    size_of::<Reading>() + values.iter().map(|it| size_of_val(it) + it.heap_bytes()).sum::<usize>()
 }
 
 /// Joins the points of all terms by their time, and computes the columns.
@@ -148,15 +181,20 @@ fn join<'a>(
     terms: impl Iterator<Item = Vec<Point>>,
 ) -> impl Iterator<Item = Line> {
     let mut terms = Vec::from_iter(terms.map(|points| points.into_iter().peekable()));
-    let mut inputs = Vec::new();
-    let missing = if let Fill::Number(it) = plan.select.fill { Some(it) } else { None };
+    let mut inputs = vec![Value::Null; terms.len()];
+    let missing = if let Fill::Number(it) = plan.fill { Some(it) } else { None };
     iter::from_fn(move || {
         let times = terms.iter_mut().filter_map(|points| Some(points.peek()?.0));
-        let time = if plan.select.is_descending { times.max() } else { times.min() }?;
-        inputs.clear();
-        inputs.extend(terms.iter_mut().map(|points| {
-            points.next_if(|point| point.0 == time).map_or_else(|| missing.into(), |point| point.1)
-        }));
+        let time = if plan.is_descending { times.max() } else { times.min() }?;
+        for ((input, points), term) in inputs.iter_mut().zip(&mut terms).zip(&plan.terms) {
+            let is_integral = matches!(term.reducer, Reducer::Integral { .. });
+            match points.next_if(|point| point.0 == time) {
+                Some((_, value)) => *input = value,
+                // An integral is filled only in the rows that other terms have.
+                None if is_integral && plan.fill == Fill::Previous => {}
+                None => *input = missing.into(),
+            }
+        }
         Some((time, plan.evaluate(&inputs)))
     })
 }

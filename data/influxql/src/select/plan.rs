@@ -2,23 +2,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use weft_series::{SeriesGroup, Source, Tags};
+use weft_series::{SeriesGroup, Tags};
 
 use super::{
     columns,
     reducer::Reducer,
+    scope::Scope,
     term::{self, Term},
     windows::Windows,
 };
 use crate::{
     binding::{Binding, Kind, Variable},
-    catalog::{Schema, Stream, stream_names},
+    catalog::Schema,
     condition::Condition,
     error::{Error, Result},
     formula::{Formula, Value},
-    limits::{Memory, SERIES_MAX, check_width},
+    limits::{Memory, check_width},
     syntax::{Cast, Expr, Fill, Select},
-    time::{Clock, Nanos, TimeRange},
+    time::{Nanos, TimeRange},
 };
 
 /// Terms that read the same range, each with its number.
@@ -32,55 +33,78 @@ pub(super) struct Plan<'a> {
     pub(super) terms: Vec<Term>,
     /// Number of the variables that the columns use. They precede those of the condition.
     pub(super) selected: usize,
+    /// The bounds of the statement itself.
     pub(super) range: TimeRange,
+    pub(super) fill: Fill,
+    pub(super) is_descending: bool,
     pub(super) windows: Option<Windows>,
     /// One per column after `time`. The inputs are the terms, or else the variables.
     formulas: Vec<Formula>,
-    variables: Vec<Variable>,
-    condition: Condition,
-    /// The tags of `GROUP BY`.
+    pub(super) variables: Vec<Variable>,
+    pub(super) condition: Condition,
+    /// The tags of `GROUP BY`, with those of the outer statements.
     dimensions: BTreeSet<String>,
 }
 
 impl<'a> Plan<'a> {
-    /// Also returns the streams.
-    pub(super) fn new<S: Source>(
-        select: &'a Select,
-        now: Nanos,
-        source: &S,
-    ) -> Result<(Self, Vec<Stream<S::Key>>)> {
-        let clock = Clock { now, zone: &select.zone };
-        let (_, mut range) = Condition::split(select.condition.as_ref(), &clock, &mut Vec::new())?;
-        let windows = Windows::new(&select.group_by, &clock, range)?;
-        if windows.is_some() {
-            range.end.get_or_insert(now + 1);
-        }
-        let streams = load(select, source)?;
-        let schema = Schema::of(streams.iter().flat_map(|stream| &stream.groups));
-        let dimensions = dimensions(&select.group_by, &schema)?;
-        let columns = columns::expand(&select.columns, &schema, &dimensions)?;
+    /// `schema` has the names of all streams and subqueries that the statement reads.
+    pub(super) fn new(scope: &Scope<'a>, schema: &Schema, memory: &mut Memory) -> Result<Self> {
+        let Scope { select, ref clock, is_descending, .. } = *scope;
+        let windows = Windows::new(scope.intervals, clock, scope.range)?;
+        let mut dimensions = dimensions(&select.group_by, schema)?;
+        let columns = columns::expand(&select.columns, schema, &dimensions, memory)?;
+        dimensions.extend(scope.tags.iter().map(|tag| (*tag).to_owned()));
+        check_width(dimensions.len(), "tags in GROUP BY")?;
         let mut variables = Vec::new();
         let interval = windows.as_ref().map(Windows::length);
         let (formulas, terms) = term::compile(&columns, interval, &mut variables)?;
         let selected = variables.len();
-        let (condition, _) = Condition::split(select.condition.as_ref(), &clock, &mut variables)?;
+        let (condition, _) = Condition::split(select.condition.as_ref(), clock, &mut variables)?;
         let time = select.columns.iter().find(|(expression, _)| expression.is_time());
         let mut names = vec![time.and_then(|it| it.1.clone()).unwrap_or_else(|| "time".into())];
         names.extend(columns::names(&columns));
+        memory.take(names.iter().map(String::len).sum())?;
+        // As in InfluxDB, a subquery omits its empty intervals, also those of `count`.
+        let fill = match select.fill {
+            Fill::Null if scope.is_subquery => Fill::None,
+            fill => fill,
+        };
         let plan = Self {
             select,
             names,
             terms,
             selected,
-            range,
+            range: scope.stated,
+            fill,
+            is_descending,
             windows,
             formulas,
             variables,
             condition,
             dimensions,
         };
-        plan.check(&schema)?;
-        Ok((plan, streams))
+        plan.check(schema)?;
+        Ok(plan)
+    }
+
+    /// The names that an outer statement sees. `schema` is that of [`Self::new`].
+    pub(super) fn result_schema(&self, schema: &Schema) -> Result<Schema> {
+        let has_numbers = |formula: &Formula| {
+            let Formula::Input(input) = *formula else { return true };
+            let variable = match self.terms.get(input) {
+                Some(term) if term.reducer.is_count() => return true,
+                Some(term) => term.shown.unwrap_or(term.variable),
+                None => input,
+            };
+            self.variables.get(variable).is_none_or(|variable| {
+                let name = &variable.name;
+                let is_known = schema.fields.contains_key(name) || schema.tags.contains(name);
+                !is_known || variable.kind(schema) == Some(Kind::Number)
+            })
+        };
+        let names = self.names.iter().skip(1).cloned();
+        let fields = names.zip(self.formulas.iter().map(has_numbers)).collect();
+        Ok(Schema { tags: dimensions(&self.select.group_by, schema)?, fields })
     }
 
     fn check(&self, schema: &Schema) -> Result<()> {
@@ -91,12 +115,15 @@ impl<'a> Plan<'a> {
             return Err("each column needs a field; select one, or *".into());
         }
         if self.terms.is_empty() && !self.formulas.is_empty() {
-            if self.windows.is_some() {
+            if self.select.has_intervals() {
                 return Err("GROUP BY time() needs an aggregate, such as mean() or last()".into());
             }
             if matches!(self.select.fill, Fill::None | Fill::Linear) {
                 return Err("fill() needs an aggregate, such as mean() or last()".into());
             }
+        }
+        if self.select.has_intervals() && self.terms.iter().any(|it| it.reducer == Reducer::Each) {
+            return Err("with GROUP BY time(), write an aggregate: derivative(mean(..))".into());
         }
         for term in self.terms.iter().filter(|term| !term.takes_texts()) {
             let field = self.variables.get(term.variable).filter(|it| {
@@ -135,39 +162,36 @@ impl<'a> Plan<'a> {
             && calls.next().is_none()
     }
 
-    /// A transformation also reads the intervals before its first result.
-    pub(super) fn passes(&self) -> impl Iterator<Item = Pass<'_>> {
+    /// At least one pass, each with another range. A transformation also reads the intervals
+    /// before its first result.
+    pub(super) fn passes(&self, range: TimeRange) -> impl Iterator<Item = Pass<'_>> {
         let mut passes = BTreeMap::<Nanos, Vec<_>>::new();
-        let interval = self.windows.as_ref().map_or(0, Windows::length);
+        let bound = if self.is_descending { range.end } else { range.start };
+        let interval = bound.and(self.windows.as_ref()).map_or(0, Windows::length);
         for (number, term) in self.terms.iter().enumerate() {
             passes.entry(term.earlier_intervals() * interval).or_default().push((number, term));
         }
-        passes.into_iter().map(|(margin, terms)| {
-            let TimeRange { start, end } = self.range;
-            let range = if self.select.is_descending {
-                TimeRange { start, end: end.map(|end| end + margin) }
-            } else {
-                TimeRange { start: start.map(|start| start - margin), end }
-            };
-            (range, terms)
-        })
-    }
-}
-
-/// Loads the groups of all times, so the columns and their types do not depend on the range.
-fn load<S: Source>(select: &Select, source: &S) -> Result<Vec<Stream<S::Key>>> {
-    let mut memory = Memory::default();
-    let mut series = 0;
-    let load = |name| {
-        let stream = Stream::load(source, name, &TimeRange::default().millis())?;
-        memory.take(stream.memory_bytes())?;
-        series += stream.groups.len();
-        if series > SERIES_MAX {
-            return Err(format!("more than {SERIES_MAX} series; select fewer streams").into());
+        if passes.is_empty() {
+            passes.insert(0, Vec::new());
         }
-        Ok(stream)
-    };
-    stream_names(source, &select.from)?.into_iter().map(load).collect()
+        passes.into_iter().map(move |(margin, terms)| (self.widen(range, margin), terms))
+    }
+
+    /// The times that an outermost statement reads. As in InfluxDB, a transformation in a subquery
+    /// finds no earlier interval beyond them.
+    pub(super) fn readable(&self) -> TimeRange {
+        let intervals = self.terms.iter().map(Term::readable_intervals).max().unwrap_or(0);
+        self.widen(self.range, intervals * self.windows.as_ref().map_or(0, Windows::length))
+    }
+
+    /// Moves the bound at which the result begins.
+    fn widen(&self, TimeRange { start, end }: TimeRange, margin: Nanos) -> TimeRange {
+        if self.is_descending {
+            TimeRange { start, end: end.map(|end| end + margin) }
+        } else {
+            TimeRange { start: start.map(|start| start - margin), end }
+        }
+    }
 }
 
 fn dimensions(group_by: &[Expr], schema: &Schema) -> Result<BTreeSet<String>> {

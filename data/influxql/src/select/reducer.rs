@@ -1,4 +1,4 @@
-//! Reducer: a function that turns the values of an interval into one.
+//! Reducer: a function that turns the values of an interval into one, or selects some.
 //!
 //! Invariant: the summary of a block and its rows give the same state, up to rounding.
 
@@ -6,12 +6,16 @@ use std::cmp::Ordering;
 
 use weft_series::{RowId, Sample, Summary};
 
-use super::Point;
+use super::{
+    Point,
+    ranking::{self, Candidate, Ranking},
+    tally::Tally,
+};
 use crate::{
     error::Result,
     formula::Value,
     syntax::Expr,
-    time::{self, Nanos},
+    time::{self, Nanos, SECOND},
 };
 
 #[derive(Clone, Copy, PartialEq)]
@@ -27,6 +31,13 @@ pub(super) enum Reducer {
     Median,
     Stddev,
     Percentile(f64),
+    Integral {
+        unit: Nanos,
+    },
+    Distinct,
+    CountDistinct,
+    Mode,
+    Ranked(Ranking),
     /// Keeps each number, for a transformation of readings.
     Each,
 }
@@ -36,6 +47,27 @@ pub(super) enum State {
     Total { count: u64, sum: f64, min: f64, max: f64 },
     Selected { id: RowId, value: Value, shown: Option<Value> },
     Samples(Vec<Sample>),
+    Tally(Tally),
+    Candidates(Vec<Candidate>),
+}
+
+impl State {
+    pub(super) fn heap_bytes(&self) -> usize {
+        match self {
+            Self::Total { .. } => 0,
+            Self::Selected { value, shown, .. } => selected_bytes(value, shown.as_ref()),
+            Self::Samples(samples) => size_of_val(samples.as_slice()),
+            Self::Tally(tally) => tally.heap_bytes(),
+            Self::Candidates(candidates) => ranking::heap_bytes(candidates),
+        }
+    }
+
+    /// The kept numbers, in the order of time.
+    pub(super) fn into_samples(self) -> Vec<Sample> {
+        let Self::Samples(mut samples) = self else { return Vec::new() };
+        samples.sort_by_key(|sample| sample.id);
+        samples
+    }
 }
 
 impl Reducer {
@@ -52,6 +84,10 @@ impl Reducer {
             "median" => Self::Median,
             "stddev" => Self::Stddev,
             "percentile" => Self::Percentile(0.0),
+            "integral" => Self::Integral { unit: SECOND },
+            "distinct" => Self::Distinct,
+            "mode" => Self::Mode,
+            "top" | "bottom" => Self::Ranked(Ranking { is_top: name == "top", places: 1 }),
             _ => return None,
         })
     }
@@ -65,13 +101,35 @@ impl Reducer {
                 Ok(Self::Percentile(rank.ok_or(percentile)?))
             }
             (Self::Percentile(_), _) => Err(percentile.into()),
+            (Self::Ranked(ranking), [.., Expr::Integer(places @ 1..)]) => {
+                let places = usize::try_from(*places).unwrap_or(usize::MAX);
+                Ok(Self::Ranked(Ranking { places, ..ranking }))
+            }
+            (Self::Ranked(_), _) => {
+                Err(format!("{name}() takes a field, any tags, and a whole number from 1").into())
+            }
             (_, []) => Ok(self),
+            (Self::Integral { .. }, [Expr::Duration(unit @ 1..)]) => {
+                Ok(Self::Integral { unit: *unit })
+            }
+            (Self::Integral { .. }, _) => {
+                Err("integral() takes a field and a duration such as 1h".into())
+            }
             _ => Err(format!("{name}() takes one argument").into()),
         }
     }
 
     pub(super) const fn takes_texts(self) -> bool {
-        matches!(self, Self::Count | Self::First | Self::Last)
+        self.keeps_tally() || matches!(self, Self::Count | Self::First | Self::Last)
+    }
+
+    pub(super) const fn is_count(self) -> bool {
+        matches!(self, Self::Count | Self::CountDistinct)
+    }
+
+    /// Whether an interval can have several results.
+    pub(super) const fn has_many_results(self) -> bool {
+        matches!(self, Self::Distinct | Self::Ranked(_))
     }
 
     /// Whether the result is one of the readings.
@@ -81,15 +139,31 @@ impl Reducer {
 
     /// Whether the state can keep another value of the selected reading.
     pub(super) const fn keeps_row(self) -> bool {
-        matches!(self, Self::Min | Self::Max | Self::First | Self::Last)
+        matches!(self, Self::Min | Self::Max | Self::First | Self::Last | Self::Ranked(_))
+    }
+
+    /// Whether the summary of a block is not enough.
+    pub(super) const fn needs_rows(self) -> bool {
+        self.keeps_samples() || self.keeps_tally() || self.has_many_results()
     }
 
     /// Whether the state grows with each number.
-    pub(super) const fn keeps_samples(self) -> bool {
-        matches!(self, Self::Median | Self::Stddev | Self::Percentile(_) | Self::Each)
+    const fn keeps_samples(self) -> bool {
+        matches!(
+            self,
+            Self::Median | Self::Stddev | Self::Percentile(_) | Self::Integral { .. } | Self::Each
+        )
     }
 
+    const fn keeps_tally(self) -> bool {
+        matches!(self, Self::Distinct | Self::CountDistinct | Self::Mode)
+    }
+
+    /// For a reducer that is no ranking.
     pub(super) fn of_value(self, id: RowId, value: Value, shown: Option<Value>) -> State {
+        if self.keeps_tally() {
+            return State::Tally(Tally::of(id, value));
+        }
         if self.keeps_row() {
             return State::Selected { id, value, shown };
         }
@@ -100,7 +174,7 @@ impl Reducer {
         State::Total { count: 1, sum: value, min: value, max: value }
     }
 
-    /// For a reducer that keeps no samples. A summary lacks the times of its extremes.
+    /// For a reducer that needs no rows. A summary lacks the times of its extremes.
     pub(super) const fn of_summary(self, summary: &Summary) -> State {
         let Summary { count, sum, min, max, first, last } = *summary;
         let Sample { id, value } = match self {
@@ -114,8 +188,8 @@ impl Reducer {
     }
 
     /// Of two readings with the same time, the order of arrival decides within a group. Between
-    /// groups the greater value wins, as in InfluxDB.
-    pub(super) fn merge(self, state: &mut State, other: State, is_same_group: bool) {
+    /// groups the greater value wins, as in InfluxDB. Returns the number of bytes that become free.
+    pub(super) fn merge(self, state: &mut State, other: State, is_same_group: bool) -> usize {
         match (state, other) {
             (
                 State::Total { count, sum, min, max },
@@ -125,8 +199,16 @@ impl Reducer {
                 *sum += added;
                 *min = min.min(low);
                 *max = max.max(high);
+                0
             }
-            (State::Samples(samples), State::Samples(more)) => samples.extend(more),
+            (State::Samples(samples), State::Samples(more)) => {
+                samples.extend(more);
+                0
+            }
+            (State::Tally(tally), State::Tally(more)) => tally.merge(more),
+            (State::Candidates(known), State::Candidates(more)) => {
+                self.ranking().merge(known, more)
+            }
             (
                 State::Selected { id, value, shown },
                 State::Selected { id: at, value: new, shown: of },
@@ -141,11 +223,14 @@ impl Reducer {
                     _ if is_same_group => by_time.is_ge(),
                     _ => by_time.then(by_value).is_gt(),
                 };
-                if is_better {
-                    *id = at;
-                    *value = new;
-                    *shown = of;
+                if !is_better {
+                    return selected_bytes(&new, of.as_ref());
                 }
+                let freed = selected_bytes(value, shown.as_ref());
+                *id = at;
+                *value = new;
+                *shown = of;
+                freed
             }
             _ => unreachable!("a reducer has one kind of state"),
         }
@@ -168,14 +253,27 @@ impl Reducer {
                 add(RowId::default(), Value::Number(number));
             }
             State::Selected { id, value, shown } => add(id, shown.unwrap_or(value)),
-            State::Samples(mut samples) => {
-                samples.sort_by_key(|sample| sample.id);
+            State::Tally(tally) => match self {
+                Self::Mode => add(RowId::default(), tally.into_mode()),
+                Self::Distinct => tally.into_values().for_each(|it| add(RowId::default(), it)),
+                _ => add(RowId::default(), Value::Number(tally.len() as f64)),
+            },
+            State::Candidates(candidates) => {
+                self.ranking().finish(candidates).into_iter().for_each(|it| add(it.id, it.shown));
+            }
+            State::Samples(_) => {
+                let mut samples = state.into_samples();
                 if self != Self::Each {
                     samples = Vec::from_iter(self.statistic(&mut samples));
                 }
                 samples.into_iter().for_each(|it| add(it.id, Value::Number(it.value)));
             }
         }
+    }
+
+    fn ranking(self) -> Ranking {
+        let Self::Ranked(ranking) = self else { unreachable!("only a ranking has candidates") };
+        ranking
     }
 
     fn statistic(self, samples: &mut [Sample]) -> Option<Sample> {
@@ -196,4 +294,8 @@ impl Reducer {
         let high = samples.get(samples.len() / 2)?;
         Some(Sample { value: low.value.midpoint(high.value), ..*low })
     }
+}
+
+fn selected_bytes(value: &Value, shown: Option<&Value>) -> usize {
+    value.heap_bytes() + shown.map_or(0, Value::heap_bytes)
 }

@@ -8,13 +8,14 @@ use std::{
     ops::Range,
 };
 
-use weft_series::{Block, Row, Sample, Source};
+use weft_series::{Block, Row, Source};
 
 use super::{
-    Point, Series,
+    Point, Series, integral,
     plan::Plan,
     reducer::{Reducer, State},
     term::Term,
+    windows::Windows,
 };
 use crate::{
     binding::{Binding, Kind},
@@ -37,16 +38,15 @@ impl<S: Source> Series<'_, S> {
         terms: &[(usize, &Term)],
         memory: &mut Memory,
     ) -> Result<Vec<Vec<Point>>> {
-        let times = range.millis();
         let mut totals = Vec::from_iter(terms.iter().map(|_| States::new()));
-        for (key, binding) in self.bindings() {
-            let mut scan = GroupScan::new(self.plan, binding, terms, memory);
+        for (group, binding) in self.bindings() {
+            let mut scan = GroupScan::new(self.plan, range, binding, terms, memory);
             if scan.targets.is_empty() {
                 continue;
             }
             let wants_newest = scan.has_only(Reducer::Last);
             let can_end_early = wants_newest || scan.has_only(Reducer::First);
-            for block in self.source.blocks(key, &times, wants_newest) {
+            for block in self.blocks(group, range, wants_newest) {
                 scan.add_block(block.map_err(Error::of)?)?;
                 if can_end_early && scan.targets().all(|target| !target.states.is_empty()) {
                     break;
@@ -55,22 +55,63 @@ impl<S: Source> Series<'_, S> {
             for target in scan.targets.into_values().flatten() {
                 let Some(total) = totals.get_mut(target.place) else { continue };
                 for (start, state) in target.states {
-                    if !merge(target.term.reducer, total, start, state, false) {
-                        scan.memory.release(STATE_BYTES);
+                    scan.memory.release(merge(&target.term.reducer, total, start, state, false));
+                }
+            }
+        }
+        let mut window = CurrentWindow::new(self.plan, range);
+        for chunk in self.inner_readings(range) {
+            for (id, values) in chunk? {
+                let start = window.start(id.time);
+                for ((_, term), total) in terms.iter().zip(&mut totals) {
+                    let Some(value) = values.get(term.variable) else { continue };
+                    if value.number().is_some() || (term.takes_texts() && !value.is_null()) {
+                        let state = term.state_of(*id, value.clone(), values);
+                        memory.take(STATE_BYTES + state.heap_bytes())?;
+                        memory.release(merge(&term.reducer, total, start, state, false));
                     }
                 }
             }
         }
-        let has_own_time = self.plan.shows_selected_time();
-        let finish = |((_, term), states): (&(usize, &Term), States)| {
-            let has_start = !has_own_time && term.reducer != Reducer::Each;
-            let mut points = Vec::new();
-            for (start, state) in states {
-                term.reducer.finish(state, has_start.then_some(start), &mut points);
-            }
-            points
-        };
-        Ok(terms.iter().zip(totals).map(finish).collect())
+        Ok(terms.iter().zip(totals).map(|((_, term), it)| finish(self.plan, term, it)).collect())
+    }
+}
+
+fn finish(plan: &Plan<'_>, term: &Term, states: States) -> Vec<Point> {
+    if let Reducer::Integral { unit } = term.reducer {
+        let samples = states.into_values().flat_map(State::into_samples);
+        return integral::areas(samples, unit, plan.windows.as_ref());
+    }
+    let has_own_time =
+        plan.shows_selected_time() || matches!(term.reducer, Reducer::Each | Reducer::Ranked(_));
+    let mut points = Vec::new();
+    for (start, state) in states {
+        term.reducer.finish(state, (!has_own_time).then_some(start), &mut points);
+    }
+    points
+}
+
+/// The interval of the latest reading.
+struct CurrentWindow<'a> {
+    windows: Option<&'a Windows>,
+    times: Range<Nanos>,
+}
+
+impl<'a> CurrentWindow<'a> {
+    fn new(plan: &'a Plan<'_>, range: TimeRange) -> Self {
+        let start = range.start.unwrap_or(0);
+        Self { windows: plan.windows.as_ref(), times: start..start }
+    }
+
+    /// The start of the interval of a reading; without intervals, the start of the range.
+    fn start(&mut self, millis: u64) -> Nanos {
+        let time = time::of_millis(millis);
+        if let Some(windows) = self.windows
+            && !self.times.contains(&time)
+        {
+            self.times = windows.around(time);
+        }
+        self.times.start
     }
 }
 
@@ -85,29 +126,26 @@ struct Target<'a> {
 
 impl Target<'_> {
     fn add(&mut self, start: Nanos, state: State, memory: &mut Memory) -> Result<()> {
-        let (once, always) = match &state {
-            State::Total { .. } => (0, 0),
-            State::Selected { value, shown, .. } => {
-                (value.heap_bytes() + shown.as_ref().map_or(0, |it| it.heap_bytes()), 0)
-            }
-            State::Samples(_) => (0, size_of::<Sample>()),
-        };
-        let is_new = merge(self.term.reducer, &mut self.states, start, state, true);
-        memory.take(always + if is_new { STATE_BYTES + once } else { 0 })
+        memory.take(STATE_BYTES + state.heap_bytes())?;
+        memory.release(merge(&self.term.reducer, &mut self.states, start, state, true));
+        Ok(())
     }
 }
 
-/// Returns whether the interval is new.
-fn merge(of: Reducer, states: &mut States, start: Nanos, new: State, is_same_group: bool) -> bool {
+/// Returns the number of bytes that become free.
+fn merge(
+    of: &Reducer,
+    states: &mut States,
+    start: Nanos,
+    new: State,
+    is_same_group: bool,
+) -> usize {
     match states.entry(start) {
         Entry::Vacant(entry) => {
             entry.insert(new);
-            true
+            0
         }
-        Entry::Occupied(mut entry) => {
-            of.merge(entry.get_mut(), new, is_same_group);
-            false
-        }
+        Entry::Occupied(mut entry) => STATE_BYTES + of.merge(entry.get_mut(), new, is_same_group),
     }
 }
 
@@ -116,8 +154,7 @@ struct GroupScan<'a> {
     binding: Binding<'a>,
     /// By field.
     targets: BTreeMap<&'a str, Vec<Target<'a>>>,
-    /// The interval of the latest row.
-    window: Range<Nanos>,
+    window: CurrentWindow<'a>,
     needs_rows: bool,
     needs_binding: bool,
     memory: &'a mut Memory,
@@ -126,6 +163,7 @@ struct GroupScan<'a> {
 impl<'a> GroupScan<'a> {
     fn new(
         plan: &'a Plan<'a>,
+        range: TimeRange,
         binding: Binding<'a>,
         terms: &[(usize, &'a Term)],
         memory: &'a mut Memory,
@@ -139,16 +177,17 @@ impl<'a> GroupScan<'a> {
                 if term.variable != variable || (kind == Kind::Text && !term.takes_texts()) {
                     continue;
                 }
-                needs_binding |= term.shown.is_some();
+                needs_binding |= term.shown.is_some() || !term.tags.is_empty();
                 needs_rows |= kind == Kind::Text
-                    || term.reducer.keeps_samples()
+                    || term.reducer.needs_rows()
                     || (needs_time && matches!(term.reducer, Reducer::Min | Reducer::Max));
                 let target = Target { place, term, kind, states: States::new() };
                 targets.entry(field).or_default().push(target);
             }
         }
         needs_rows |= needs_binding;
-        Self { plan, binding, targets, window: 0..0, needs_rows, needs_binding, memory }
+        let window = CurrentWindow::new(plan, range);
+        Self { plan, binding, targets, window, needs_rows, needs_binding, memory }
     }
 
     fn targets(&self) -> impl Iterator<Item = &Target<'a>> {
@@ -160,19 +199,9 @@ impl<'a> GroupScan<'a> {
         self.plan.windows.is_none() && self.targets().all(|target| target.term.reducer == reducer)
     }
 
-    /// The start of the interval of a reading; without intervals, the start of the range.
-    fn start(&mut self, millis: u64) -> Nanos {
-        let Some(windows) = &self.plan.windows else { return self.plan.range.start.unwrap_or(0) };
-        let time = time::of_millis(millis);
-        if !self.window.contains(&time) {
-            self.window = windows.around(time);
-        }
-        self.window.start
-    }
-
     fn add_block(&mut self, block: Block) -> Result<()> {
-        let start = self.start(block.first().time);
-        if self.needs_rows || start != self.start(block.last().time) {
+        let start = self.window.start(block.first().time);
+        if self.needs_rows || start != self.window.start(block.last().time) {
             return block
                 .into_rows()
                 .map_err(Error::of)?
@@ -192,13 +221,12 @@ impl<'a> GroupScan<'a> {
         if self.needs_binding && !self.binding.load(row) {
             return Ok(());
         }
-        let start = self.start(row.id.time);
+        let start = self.window.start(row.id.time);
         for (field, cell) in row.fields() {
             for target in self.targets.get_mut(field).into_iter().flatten() {
                 let value = target.kind.read(cell);
                 if !value.is_null() {
-                    let shown = target.term.shown.and_then(|it| self.binding.values.get(it));
-                    let state = target.term.reducer.of_value(row.id, value, shown.cloned());
+                    let state = target.term.state_of(row.id, value, &self.binding.values);
                     target.add(start, state, self.memory)?;
                 }
             }

@@ -1,10 +1,17 @@
 //! Term: an aggregate of one field with its transformations, such as `derivative(mean(t), 1h)`.
 
-use super::{columns::Column, reducer::Reducer, transform::Transform};
+use weft_series::RowId;
+
+use super::{
+    columns::{Column, ranked_tags},
+    ranking::Candidate,
+    reducer::{Reducer, State},
+    transform::Transform,
+};
 use crate::{
     binding::{Role, Variable},
     error::{Error, Result},
-    formula::Formula,
+    formula::{Formula, OrderedValue, Value},
     limits::intern,
     syntax::Expr,
     time::Nanos,
@@ -19,6 +26,8 @@ pub(super) struct Term {
     pub(super) transforms: Vec<Transform>,
     /// For `room` in `SELECT max(t), room`: the variable to show of the selected reading.
     pub(super) shown: Option<usize>,
+    /// For `room` in `top(t, room, 3)`: the variables of which each value is selected once.
+    pub(super) tags: Vec<usize>,
 }
 
 /// An input of a column.
@@ -53,6 +62,11 @@ pub(super) fn compile(
     if calls.is_empty() {
         return Ok((formulas, Vec::new()));
     }
+    if calls.len() > 1 && calls.iter().any(|term| term.reducer.has_many_results()) {
+        return Err(
+            "distinct(), top() and bottom() allow no other function; split the statement".into()
+        );
+    }
     let term = |input: &Input| match (input, calls.as_slice()) {
         (Input::Term(term), _) => Ok(term.clone()),
         (Input::Variable(shown), [only])
@@ -61,8 +75,8 @@ pub(super) fn compile(
             Ok(Term { shown: Some(*shown), ..(*only).clone() })
         }
         _ => {
-            Err("a tag or field without a function can only accompany one first(), last(), min() \
-                  or max(); give it a function, or move the tag to GROUP BY"
+            Err("a tag or field without a function can only accompany one first(), last(), min(), \
+                  max(), top() or bottom(); give it a function, or move the tag to GROUP BY"
                 .into())
         }
     };
@@ -79,9 +93,23 @@ impl Term {
         let options = arguments.get(1..).unwrap_or_default();
         let first = || arguments.first().ok_or_else(|| format!("{name}() needs a field"));
         let mut of_field = |reducer| {
-            let variable = variable(first()?, &format!("{name}()"), variables)?;
-            Ok::<_, Error>(Self { variable, reducer, transforms: Vec::new(), shown: None })
+            let mut variable = |argument| variable(argument, &format!("{name}()"), variables);
+            let field = variable(first()?)?;
+            let tags = ranked_tags(name, arguments).iter().map(variable).collect::<Result<_>>()?;
+            Ok::<_, Error>(Self {
+                variable: field,
+                reducer,
+                transforms: Vec::new(),
+                shown: None,
+                tags,
+            })
         };
+        if let ("count", [Expr::Call(inner, arguments)]) = (name, arguments)
+            && inner == "distinct"
+        {
+            let distinct = Self::new(inner, arguments, interval, variables)?;
+            return Ok(Self { reducer: Reducer::CountDistinct, ..distinct });
+        }
         if let Some(reducer) = Reducer::named(name) {
             return of_field(reducer.with_options(name, options)?);
         }
@@ -90,26 +118,45 @@ impl Term {
             Expr::Call(name, arguments) => Self::new(name, arguments, interval, variables)?,
             _ => of_field(Reducer::Each)?,
         };
-        match (term.reducer, interval) {
-            (Reducer::Each, Some(_)) => {
-                Err(format!("with GROUP BY time(), write an aggregate: {name}(mean(..))").into())
-            }
-            (Reducer::Each, None) | (_, Some(_)) => {
-                term.transforms.push(transform);
-                Ok(term)
-            }
-            (_, None) => Err(format!("{name}() of an aggregate needs GROUP BY time()").into()),
+        if term.reducer != Reducer::Each && interval.is_none() {
+            return Err(format!("{name}() of an aggregate needs GROUP BY time()").into());
         }
+        term.transforms.push(transform);
+        Ok(term)
+    }
+
+    /// The state after one `value` of the field. `variables` are those of its reading.
+    pub(super) fn state_of(&self, id: RowId, value: Value, variables: &[Value]) -> State {
+        let read = |variable: usize| variables.get(variable).cloned().unwrap_or_default();
+        let shown = self.shown.map(read);
+        if !matches!(self.reducer, Reducer::Ranked(_)) {
+            return self.reducer.of_value(id, value, shown);
+        }
+        let number = value.number().unwrap_or_default();
+        let tags = self.tags.iter().map(|tag| OrderedValue(read(*tag))).collect();
+        State::Candidates(vec![Candidate { id, number, shown: shown.unwrap_or(value), tags }])
     }
 
     pub(super) fn takes_texts(&self) -> bool {
-        self.reducer.takes_texts() && (self.transforms.is_empty() || self.reducer == Reducer::Count)
+        self.reducer.takes_texts() && (self.transforms.is_empty() || self.reducer.is_count())
     }
 
     /// Number of the intervals to read before the range. InfluxDB 1.6 reads one for a moving
     /// average of any length.
     pub(super) fn earlier_intervals(&self) -> Nanos {
+        if self.reducer == Reducer::Each {
+            return 0;
+        }
         self.transforms.iter().map(|transform| Nanos::from(transform.earlier_points() > 0)).sum()
+    }
+
+    /// Number of the intervals before the range that a subquery may read.
+    pub(super) fn readable_intervals(&self) -> Nanos {
+        let intervals = |transform: &Transform| match *transform {
+            Transform::MovingAverage { points } => points as Nanos,
+            _ => 1,
+        };
+        self.transforms.iter().map(intervals).sum()
     }
 }
 

@@ -107,7 +107,10 @@ impl Scanner<'_> {
             return Ok((literal, 0));
         }
         if self.keyword("DISTINCT") {
-            return Err(Error::unsupported("the function distinct()"));
+            // The parentheses are optional.
+            return branch(vec![self.operand(depth)?], |field| {
+                Expr::Call("distinct".into(), field)
+            });
         }
         let mut name = self.name()?;
         if self.symbol("(") {

@@ -1,7 +1,7 @@
 //! Syntax: the tree of a statement, and its parser.
 //!
-//! Invariant: no tree is deeper than [`DEPTH_MAX`](crate::limits::DEPTH_MAX), so all other
-//! modules can recurse.
+//! Invariant: the [limits](crate::limits) bound the depth of expressions and of subqueries, so all
+//! other modules can recurse.
 
 mod expression;
 mod scanner;
@@ -21,25 +21,38 @@ pub(crate) type Parameters = serde_json::Map<String, serde_json::Value>;
 pub(crate) enum Statement {
     Select(Select),
     Show(Show),
+    /// Has nothing to do, because each name of a database is valid.
+    CreateDatabase,
 }
 
 pub(crate) struct Select {
     /// Each expression with its alias.
     pub(crate) columns: Vec<(Expr, Option<String>)>,
-    pub(crate) from: Vec<Pattern>,
+    pub(crate) from: Vec<Measurement>,
+    pub(crate) subqueries: Vec<Self>,
     pub(crate) condition: Option<Expr>,
     pub(crate) group_by: Vec<Expr>,
     pub(crate) fill: Fill,
-    pub(crate) is_descending: bool,
+    /// `None` without `ORDER BY`.
+    pub(crate) is_descending: Option<bool>,
     pub(crate) rows: Page,
     pub(crate) series: Page,
     pub(crate) zone: TimeZone,
 }
 
+impl Select {
+    /// Whether `GROUP BY` has `time()`.
+    pub(crate) fn has_intervals(&self) -> bool {
+        self.group_by.iter().any(|it| matches!(it, Expr::Call(name, _) if name == "time"))
+    }
+}
+
 pub(crate) struct Show {
     pub(crate) subject: Subject,
+    /// The name after `ON`.
+    pub(crate) database: Option<String>,
     /// Empty for all streams.
-    pub(crate) from: Vec<Pattern>,
+    pub(crate) from: Vec<Measurement>,
     pub(crate) condition: Option<Expr>,
     pub(crate) rows: Page,
 }
@@ -52,6 +65,13 @@ pub(crate) enum Subject {
     FieldKeys,
     TagKeys,
     TagValues { keys: Vec<Pattern>, is_negated: bool },
+    Warnings,
+}
+
+/// An item of `FROM` that selects streams.
+pub(crate) struct Measurement {
+    pub(crate) database: Option<String>,
+    pub(crate) pattern: Pattern,
 }
 
 /// Selects streams or tags by their name.

@@ -3,16 +3,17 @@
 use jiff::tz::TimeZone;
 
 use super::{
-    Expr, Fill, Page, Parameters, Pattern, Select, Show, Statement, Subject, scanner::Scanner,
+    Expr, Fill, Measurement, Page, Parameters, Pattern, Select, Show, Statement, Subject,
+    scanner::Scanner,
 };
 use crate::{
     error::{Error, Result},
-    limits::STATEMENTS_MAX,
+    limits::{NESTING_MAX, STATEMENTS_MAX},
 };
 
 /// First words of the other statements of InfluxQL.
-const OTHER_STATEMENTS: [&str; 9] =
-    ["ALTER", "CREATE", "DELETE", "DROP", "EXPLAIN", "GRANT", "KILL", "REVOKE", "SET"];
+const OTHER_STATEMENTS: [&str; 8] =
+    ["ALTER", "DELETE", "DROP", "EXPLAIN", "GRANT", "KILL", "REVOKE", "SET"];
 
 /// Parses at least one statement. Semicolons separate them.
 pub(crate) fn parse(text: &str, parameters: &Parameters) -> Result<Vec<Statement>> {
@@ -40,10 +41,13 @@ pub(crate) fn parse(text: &str, parameters: &Parameters) -> Result<Vec<Statement
 impl Scanner<'_> {
     fn statement(&mut self) -> Result<Statement> {
         if self.keyword("SELECT") {
-            return self.select().map(Statement::Select);
+            return self.select(0).map(Statement::Select);
         }
         if self.keyword("SHOW") {
             return self.show().map(Statement::Show);
+        }
+        if self.keyword("CREATE") {
+            return self.create();
         }
         Err(match OTHER_STATEMENTS.into_iter().find(|word| self.keyword(word)) {
             Some(word) => Error::unsupported(format_args!("the statement {word}")),
@@ -51,7 +55,19 @@ impl Scanner<'_> {
         })
     }
 
-    fn select(&mut self) -> Result<Select> {
+    fn create(&mut self) -> Result<Statement> {
+        if !self.keyword("DATABASE") {
+            return Err(Error::unsupported("CREATE of anything but a database"));
+        }
+        self.name()?;
+        if self.keyword("WITH") {
+            return Err(Error::unsupported("a retention policy in CREATE DATABASE"));
+        }
+        Ok(Statement::CreateDatabase)
+    }
+
+    /// `depth` counts the outer statements.
+    fn select(&mut self, depth: usize) -> Result<Select> {
         let columns = self.list(|scanner| {
             let expression = scanner.expression()?;
             Ok((expression, scanner.keyword("AS").then(|| scanner.name()).transpose()?))
@@ -60,9 +76,22 @@ impl Scanner<'_> {
             return Err(Error::unsupported("SELECT INTO"));
         }
         self.expect("FROM")?;
+        let mut from = Vec::new();
+        let mut subqueries = Vec::new();
+        loop {
+            if self.symbol("(") {
+                subqueries.push(self.subquery(depth + 1)?);
+            } else {
+                from.push(self.measurement()?);
+            }
+            if !self.symbol(",") {
+                break;
+            }
+        }
         Ok(Select {
             columns,
-            from: self.list(Self::measurement)?,
+            from,
+            subqueries,
             condition: self.condition()?,
             group_by: self.group_by()?,
             fill: self.fill()?,
@@ -73,21 +102,34 @@ impl Scanner<'_> {
         })
     }
 
-    /// Skips the database and the retention policy, as in `db.rp.name` and `db..name`.
-    fn measurement(&mut self) -> Result<Pattern> {
-        if self.is_at("(") {
-            return Err(Error::unsupported("a subquery"));
+    fn subquery(&mut self, depth: usize) -> Result<Select> {
+        if depth > NESTING_MAX {
+            return Err(format!("more than {NESTING_MAX} levels of subqueries; nest fewer").into());
         }
+        self.expect("SELECT")?;
+        let select = self.select(depth)?;
+        self.expect(")")?;
+        Ok(select)
+    }
+
+    /// Reads `name`, `rp.name`, `db.rp.name` or `db..name`, and skips the retention policy.
+    fn measurement(&mut self) -> Result<Measurement> {
+        let mut database = None;
+        let mut policy = None;
         loop {
             if self.is_at("/") {
-                return self.regex().map(Pattern::Regex);
+                return Ok(Measurement { database, pattern: Pattern::Regex(self.regex()?) });
             }
             let name = self.name()?;
             if self.is_at("/") || self.is_at("-") {
                 return Err(self.expected("double quotes around the whole name of the stream"));
             }
-            if !self.symbol("..") && !self.symbol(".") {
-                return Ok(Pattern::Name(name));
+            if self.symbol("..") {
+                database = Some(name);
+            } else if self.symbol(".") {
+                database = policy.replace(name);
+            } else {
+                return Ok(Measurement { database, pattern: Pattern::Name(name) });
             }
         }
     }
@@ -127,16 +169,16 @@ impl Scanner<'_> {
     }
 
     /// Returns whether the order is descending.
-    fn order(&mut self) -> Result<bool> {
+    fn order(&mut self) -> Result<Option<bool>> {
         if !self.keyword("ORDER") {
-            return Ok(false);
+            return Ok(None);
         }
         self.expect("BY")?;
         let is_direction = ["ASC", "DESC"].iter().any(|it| it.eq_ignore_ascii_case(self.word()));
         if !is_direction && !self.name()?.eq_ignore_ascii_case("time") {
             return Err(Error::unsupported("ORDER BY anything but time"));
         }
-        Ok(!self.keyword("ASC") && self.keyword("DESC"))
+        Ok(Some(!self.keyword("ASC") && self.keyword("DESC")))
     }
 
     /// The limit 0 is no limit.
@@ -171,10 +213,7 @@ impl Scanner<'_> {
         if self.keyword("CARDINALITY") || self.keyword("EXACT") {
             return Err(Error::unsupported("CARDINALITY"));
         }
-        // Grafana sends the empty name if its source has no database.
-        if self.keyword("ON") {
-            self.name()?;
-        }
+        let database = self.keyword("ON").then(|| self.name()).transpose()?;
         let mut from = Vec::new();
         if matches!(subject, Subject::Measurements) && self.keyword("WITH") {
             self.expect("MEASUREMENT")?;
@@ -189,7 +228,7 @@ impl Scanner<'_> {
             (*keys, *is_negated) = self.tag_keys()?;
         }
         let condition = self.condition()?;
-        Ok(Show { subject, from, condition, rows: self.page("LIMIT", "OFFSET")? })
+        Ok(Show { subject, database, from, condition, rows: self.page("LIMIT", "OFFSET")? })
     }
 
     fn subject(&mut self) -> Result<Subject> {
@@ -204,6 +243,7 @@ impl Scanner<'_> {
             "DATABASES" => Subject::Databases,
             "RETENTION POLICIES" => Subject::RetentionPolicies,
             "MEASUREMENTS" => Subject::Measurements,
+            "WARNINGS" => Subject::Warnings,
             "SERIES" => Subject::Series,
             "FIELD KEYS" => Subject::FieldKeys,
             "TAG KEYS" => Subject::TagKeys,
