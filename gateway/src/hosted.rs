@@ -47,6 +47,8 @@ pub struct Host {
     pub is_grant_ended: Option<Arc<GrantTest>>,
     /// Whether the node is a copy that can lack bodies of the gateway. Nothing is sent meanwhile.
     pub is_node_behind: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
+    /// Whether the points of a device without that setting merge.
+    pub merges_points: bool,
     /// Wraps the HTTP routes of the gateway.
     pub front: Option<Box<Front>>,
 }
@@ -197,9 +199,14 @@ pub fn end_tokens(data_dir: &Path) -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Whether a request has a query token, which only the gateway can check.
-pub fn has_query_token(request: &Request) -> bool {
+/// Extension of a request for `/query` that has the token of a device.
+#[derive(Clone, Copy)]
+pub(crate) struct WriterQuery;
+
+/// Whether a request has a query token, or is the query of a device. Only the gateway checks these.
+pub fn has_gateway_token(request: &Request) -> bool {
     let header = request.headers().get(AUTHORIZATION).and_then(|value| value.to_str().ok());
     let token = weft_influxql::token(header, request.uri().query().unwrap_or_default());
     token.as_deref().and_then(QueryToken::parse).is_some()
+        || request.extensions().get::<WriterQuery>().is_some()
 }

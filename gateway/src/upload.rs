@@ -67,6 +67,39 @@ pub(crate) enum Delivery {
     Packet(PacketDelivery),
     /// Key that the sender does not reuse within this period.
     Within([u8; 32], Duration),
+    /// Line of a point that the sender can write again.
+    Version(PointVersion),
+}
+
+/// One of the lines that a request has for a point.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct PointVersion {
+    /// Identifies series and time.
+    pub(crate) point: [u8; 32],
+    /// A hash of all these lines, and in the low bits the number of this line, from 1.
+    content: u64,
+}
+
+impl PointVersion {
+    /// Bound of the number of a line, which no request can reach.
+    pub(crate) const LINES_MAX: u64 = 1 << 24;
+
+    pub(crate) fn new(point: [u8; 32], lines: [u8; 32], number: u32) -> Self {
+        let hash = u64::from_le_bytes(lines.first_chunk().copied().unwrap_or_default());
+        Self { point, content: hash - hash % Self::LINES_MAX + u64::from(number) }
+    }
+
+    /// Whether the point has this line, given the content of its `last` delivery.
+    pub(crate) const fn is_repeat(self, last: u64) -> bool {
+        last / Self::LINES_MAX == self.content / Self::LINES_MAX && last >= self.content
+    }
+
+    /// The content to record after `last`. It is 0 if the line before was refused, or if another
+    /// request came between, so that a retry stores all lines.
+    pub(crate) fn content_after(self, last: Option<u64>) -> u64 {
+        let is_first = self.content % Self::LINES_MAX == 1;
+        if is_first || last == Some(self.content - 1) { self.content } else { 0 }
+    }
 }
 
 impl Delivery {

@@ -18,7 +18,7 @@ use axum::{
 use futures_util::StreamExt as _;
 use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
-use weft_gateway::hosted::has_query_token;
+use weft_gateway::hosted::has_gateway_token;
 use weft_registry::{OperatorToken, TokenHash};
 use weft_sdk::{Error, ErrorKind, site::LOGIN_PREFIX};
 use weft_tls::Accepted;
@@ -75,7 +75,7 @@ async fn handle(
             request.extensions_mut().insert(GatewayRoutes(front.gateway.clone()));
             front.api.clone()
         }
-        Part::Node if serves_node && !has_query_token(&request) => {
+        Part::Node if serves_node && !has_gateway_token(&request) => {
             if login.is_some() {
                 replace_token(&mut request, &site.node_token)?;
             }

@@ -162,6 +162,7 @@ impl Site {
             host.opens_private = true;
             host.retain = RetainMode::Flagged;
             host.counter = Some(self.counter.clone());
+            host.merges_points = true;
             let access = self.access.changes();
             host.is_node_behind = Some(Arc::new(move || access.borrow().is_behind));
         }

@@ -32,6 +32,8 @@ class InputSettings:
     """Whether MQTT retains only messages with RETAIN, or the newest reading of each stream."""
     keep_levels: bool | None = None
     """For a new device: whether the stream of a long topic keeps the levels of that topic."""
+    merge_points: bool | None = None
+    """Whether InfluxQL merges points with one series and time. By default only at a site."""
 
 
 @dataclass(frozen=True)

@@ -52,6 +52,10 @@ pub struct InputSettings {
     /// Whether the readings never wait for a bundle. Written only if set, for older programs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub immediate: Option<bool>,
+    /// Whether InfluxQL merges the points of the write API that have one series and time. By
+    /// default only at a site. Written only if set.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub merge_points: Option<bool>,
     /// Whether equal messages that state a time are one reading. Written only if set.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deduplicate: Option<bool>,
@@ -123,6 +127,7 @@ impl InputSettings {
             topics: if self.topics.is_empty() { old.topics } else { self.topics },
             ignore: if self.ignore.is_empty() { old.ignore } else { self.ignore },
             immediate: self.immediate.or(old.immediate).filter(|is_immediate| *is_immediate),
+            merge_points: self.merge_points.or(old.merge_points),
             deduplicate: self.deduplicate.or(old.deduplicate).filter(|is_set| *is_set),
             retain: self.retain.or(old.retain),
             keep_levels: self.keep_levels.or(old.keep_levels).filter(|is_set| *is_set),

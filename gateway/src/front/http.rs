@@ -21,6 +21,7 @@ mod handshake;
 mod influx;
 mod login;
 mod payments;
+mod point_versions;
 mod queries;
 mod readings;
 mod request_slots;
@@ -43,7 +44,7 @@ use axum::{
         HeaderMap, HeaderValue, StatusCode,
         header::{CONTENT_LENGTH, CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE},
     },
-    middleware::from_fn,
+    middleware::{from_fn, map_request_with_state},
     response::{IntoResponse, Response},
     routing::{get, post},
 };
@@ -105,6 +106,8 @@ pub(crate) struct Http {
     pub(crate) account: Arc<GatewayAccount>,
     pub(crate) payments: PaymentProofs,
     pub(crate) ingest: Arc<Ingest>,
+    /// Whether the points of a device without that setting merge.
+    pub(crate) merges_points: bool,
     pub(crate) control: Arc<Control>,
     pub(crate) operator: OperatorToken,
     pub(crate) management: Arc<Management>,
@@ -160,11 +163,9 @@ impl HttpHandler {
     }
 
     /// Lets the front of a site see each request first.
-    pub(crate) fn behind(self, front: Option<&Front>) -> Self {
-        match front {
-            Some(front) => Self(front(self.0)),
-            None => self,
-        }
+    pub(crate) fn behind(self, front: Option<&Front>, ingest: &Arc<Ingest>) -> Self {
+        let Some(front) = front else { return self };
+        Self(front(self.0).layer(map_request_with_state(ingest.clone(), queries::mark_writer)))
     }
 }
 

@@ -244,6 +244,7 @@ fn identify(
     let is_timed = time.is_some_and(|time| is_identity(time, now));
     let is_compared = input.is_some_and(|input| input.deduplicate == Some(true));
     match (upload.kind, upload.delivery) {
+        (_, version @ Delivery::Version(_)) => version,
         (UploadKind::Point { time: Some(_), equal_before, .. }, _) => {
             let key = delivery_key(&content);
             let number = equal_before.to_le_bytes();

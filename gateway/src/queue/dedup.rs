@@ -92,6 +92,9 @@ impl Deduplicator {
             Delivery::Within(key, span) => self.known(&key)?.filter(|known| {
                 u128::from(now.as_millis().saturating_sub(known.at_ms)) < span.as_millis()
             }),
+            Delivery::Version(version) => {
+                self.known(&version.point)?.filter(|last| version.is_repeat(last.content))
+            }
             Delivery::Packet(packet) if packet.is_resent => return self.find_packet(&packet, now),
             Delivery::Packet(packet) => self.find_unmarked(&packet)?,
         };
@@ -159,6 +162,10 @@ impl Deduplicator {
             Delivery::Untracked => return,
             Delivery::Once(key) | Delivery::Within(key, _) => (key, 0),
             Delivery::Keyed { key, content } => (key, content),
+            Delivery::Version(version) => {
+                let last = self.known(&version.point).ok().flatten();
+                (version.point, version.content_after(last.map(|last| last.content)))
+            }
             Delivery::Packet(packet) => (packet.slot, packet.content()),
         };
         self.remember(key, KnownDelivery { id, at_ms: now.as_millis(), content }, writes);

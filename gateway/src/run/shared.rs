@@ -189,6 +189,7 @@ impl Shared {
             account: self.account.clone(),
             payments: PaymentProofs::new(self.node.clone()),
             ingest: self.ingest.clone(),
+            merges_points: host.merges_points,
             control: self.control.clone(),
             logins: self.logins.clone(),
             management: self.management.clone(),
@@ -205,7 +206,8 @@ impl Shared {
             stop: stop.clone(),
         });
         let origins = [added.http.cors_origins.as_slice(), &config.devices.cors_origins].concat();
-        let http = Arc::new(http.allow_origins(&origins).behind(host.front.as_deref()));
+        let http =
+            Arc::new(http.allow_origins(&origins).behind(host.front.as_deref(), &self.ingest));
         let for_mqtt = ConnectionLimits::new(mqtt_slots, usize::MAX, DRAIN_TIME);
         let slots = ConnectionSlots::new(config.http.connections_max);
         let for_http = ConnectionLimits::new(slots, config.http.connections_per_client, DRAIN_TIME);

@@ -14,8 +14,9 @@ use crate::{
     wire::{DISCONNECT, accepted, dial, link, packet, puback, publish},
 };
 
-const INPUTS: &str =
-    "devices.a.time_field = 'ts'\ndevices.b = { time_field = 'ts', deduplicate = true }";
+const INPUTS: &str = "devices.a.time_field = 'ts'\n\
+     devices.b = { time_field = 'ts', deduplicate = true }\n\
+     devices.c.merge_points = true";
 
 /// One reading of this second in each format that can state a time.
 fn payloads() -> [String; 3] {
@@ -118,5 +119,33 @@ async fn a_resumed_session_repeats_a_timed_reading_without_dup() {
     device.write_all(&DISCONNECT).await.unwrap();
     device.read_to_end(&mut Vec::new()).await.unwrap();
     assert_eq!(send(&mut resume().await, 1, &timed).await, "5", "after DISCONNECT");
+    gateway.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_version_of_a_merging_point_is_stored_and_no_retry() {
+    let network = TestNetwork::new();
+    let token = network.device("c");
+    let mut count = 0;
+    let gateway = start(&network, &Clock::default()).await;
+    for (lines, added) in [
+        ("m,a=1,b=2 v=30 T", 1),
+        ("m,a=1,b=2 v=30 T", 0),
+        ("m,b=2,a=1 v=45 T", 1),
+        ("m,a=1,b=2 v=30 T", 1),
+        ("m v=1 T\nm w=2 T\nm v=1 T", 3),
+        ("m v=1 T\nother v=1 T\nm w=2 T\nm v=1 T", 1),
+        ("m w=3 T", 1),
+        ("m v=1 T\nm w=2 T\nm v=1 T", 3),
+        ("m v=1\nm w=2\nother v=1", 3),
+        ("m v=1\nm w=2\nother v=1", 3),
+    ] {
+        let lines = lines.replace('T', "1700000000");
+        assert_eq!(post(&gateway, "/write?precision=s", &token, &[], lines.clone()).await.0, 204);
+        count += added;
+        assert_eq!(accepted(&gateway).await, count.to_string(), "{lines}");
+    }
+    assert_eq!(post(&gateway, "/query", &token, &[], "q=CREATE DATABASE home").await.0, 200);
+    assert_eq!(post(&gateway, "/query", "wrong", &[], "q=SHOW DATABASES").await.0, 401);
     gateway.shutdown().await;
 }

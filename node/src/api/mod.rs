@@ -21,14 +21,15 @@ mod views;
 
 use axum::{
     Router,
-    http::{StatusCode, header::CONTENT_TYPE},
+    http::{StatusCode, Uri, header::CONTENT_TYPE},
     middleware::{from_fn_with_state, map_request},
+    response::{IntoResponse as _, Response},
     routing::get,
 };
 
 use self::{
     context::SharedApi,
-    http::problem::Problem,
+    http::{influx, problem::Problem},
     middleware::{access, cors, guard::guard},
     routes::{explorer, readings},
 };
@@ -52,8 +53,9 @@ pub(crate) fn router(api: SharedApi) -> Router {
     Router::new().fallback_service(router).layer(map_request(readings::encode_stream_name))
 }
 
-async fn unknown_path() -> Problem {
-    Problem::not_found("unknown path; GET /openapi.json lists the API, / is the explorer")
+async fn unknown_path(uri: Uri) -> Response {
+    let detail = "unknown path; GET /openapi.json lists the API, / is the explorer";
+    influx::misdirected(uri.path()).unwrap_or_else(|| Problem::not_found(detail).into_response())
 }
 
 async fn wrong_method() -> Problem {

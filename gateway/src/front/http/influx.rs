@@ -4,7 +4,8 @@
 //! so an invalid point does not keep the other points from being stored. Clients repeat a request
 //! after 503, and from version 2 on after 429, so a point with a time is stored once.
 //!
-//! Organisation, bucket and database have no effect.
+//! Organisation, bucket and database have no effect. The points of a device with `merge_points`
+//! get a mark, by which queries merge their [versions](super::point_versions).
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -30,6 +31,7 @@ use super::{
     encoding::read_unpacked,
     health_problem,
     login::{self, Authorization},
+    point_versions::PointVersions,
     problem, problem_text,
     request_slots::RequestSlots,
 };
@@ -37,11 +39,12 @@ use crate::{
     decode::{Declared, FormatError, PAYLOAD_BYTES_MAX},
     device::DeviceName,
     ingest::{Ingest, Pending, Submission},
-    upload::{Delivery, Refusal, Upload, UploadKind},
+    upload::{Delivery, PointVersion, Refusal, Upload, UploadKind},
 };
 
 /// Maximum length of a request, as sent and unpacked, in bytes. Telegraf splits a longer one.
 const REQUEST_BYTES_MAX: usize = 16 << 20;
+const _: () = assert!(REQUEST_BYTES_MAX as u64 <= PointVersion::LINES_MAX);
 
 /// Longest wait for a request slot. The request then gets 503.
 const BUSY_TIME: Duration = Duration::from_secs(5);
@@ -110,9 +113,10 @@ async fn write(
     let text = str::from_utf8(&body)
         .map_err(|error| invalid(format!("{error}; send line protocol in UTF-8")))?;
     let now = Some(http.clock.date(http.clock.now())).filter(|now| *now != Time::ZERO);
-    let now = now.unwrap_or(UNSET_CLOCK);
+    let merges = ingest.devices.input(&device).and_then(|input| input.merge_points);
+    let merges = merges.unwrap_or(http.merges_points);
     let is_bulk = text.lines().nth(BULK_LINES).is_some();
-    let request = WriteRequest { ingest, device, token, now, is_bulk, precision };
+    let request = WriteRequest { ingest, device, token, now, merges, is_bulk, precision };
     if api == Api::V3 && parameter(&query, "accept_partial").is_some_and(|it| it == "false") {
         request.check_all(text).await.map_err(refused)?;
     }
@@ -141,12 +145,25 @@ impl Api {
     }
 }
 
-/// Finds the device by its token. Only the token of a login needs the device name as user.
+/// Finds the device by its token.
 fn authenticate(
     ingest: &Ingest,
     headers: &HeaderMap,
     query: &str,
 ) -> Result<(DeviceName, String), Refusal> {
+    let (name, token) = credentials(ingest, headers, query);
+    Ok((ingest.authenticate(&name, token.as_bytes())?, token))
+}
+
+/// The device whose valid token a request has. Counts no refusal for the token of a reader.
+pub(super) fn find_writer(ingest: &Ingest, headers: &HeaderMap, query: &str) -> Option<DeviceName> {
+    let (name, token) = credentials(ingest, headers, query);
+    let token = ingest.devices.token_hash(&name, token.as_bytes());
+    name.parse().ok().filter(|name| ingest.devices.accepts(name, &token))
+}
+
+/// Returns the name and the token of a device. Only the token of a login needs the name as user.
+fn credentials(ingest: &Ingest, headers: &HeaderMap, query: &str) -> (String, String) {
     let pair = match (
         parameter(query, "p").or_else(|| parameter(query, "token")),
         login::authorization(headers),
@@ -158,8 +175,7 @@ fn authenticate(
     };
     let (user, token) = pair.rsplit_once(':').unwrap_or(("", &pair));
     let owner = ingest.devices.token_owner(token.as_bytes());
-    let name = owner.as_ref().map_or(user, DeviceName::as_str);
-    Ok((ingest.authenticate(name, token.as_bytes())?, token.to_owned()))
+    (owner.as_ref().map_or(user, DeviceName::as_str).to_owned(), token.to_owned())
 }
 
 fn parameter(query: &str, name: &str) -> Option<String> {
@@ -191,7 +207,9 @@ struct WriteRequest<'a> {
     ingest: &'a Ingest,
     device: DeviceName,
     token: String,
-    now: Time,
+    /// `None` while the clock is not set.
+    now: Option<Time>,
+    merges: bool,
     is_bulk: bool,
     precision: Option<Precision>,
 }
@@ -210,16 +228,37 @@ impl WriteRequest<'_> {
         Ok(())
     }
 
+    /// Notes the valid points of `text`, if they merge.
+    async fn versions(&self, text: &str) -> Option<PointVersions<'_>> {
+        let mut versions = self.merges.then(|| PointVersions::new(&self.device, self.now))?;
+        for (number, point) in (1..).zip(line_protocol::parse(text, self.precision)) {
+            if let Ok(point) = self.check(point) {
+                versions.add(&point);
+            }
+            if number % GROUP_POINTS == 0 {
+                yield_now().await;
+            }
+        }
+        Some(versions)
+    }
+
     /// Stores the valid points of `text` in their order.
     async fn store(&self, text: &str) -> Result<(), Refusal> {
         let mut group = Vec::new();
         let mut dropped = 0;
         let mut first_error = None;
         let mut lines = LineCounts::default();
+        let mut versions = self.versions(text).await;
         for (number, point) in (1..).zip(line_protocol::parse(text, self.precision)) {
             let point = self.check(point).map_err(|cause| self.refuse(cause));
-            match point.and_then(|(point, line)| self.decode(&point, &line, lines.add(point.line)))
-            {
+            let decoded = point.and_then(|mut point| match &mut versions {
+                Some(versions) => {
+                    let delivery = versions.identify(&mut point);
+                    self.decode(&point, delivery, 0)
+                }
+                None => self.decode(&point, Delivery::Untracked, lines.add(point.line)),
+            });
+            match decoded {
                 Ok(Some(submission)) => group.push(self.ingest.submit(submission).await?),
                 Ok(None) => {}
                 Err(Refusal::Format(error)) => {
@@ -248,39 +287,41 @@ impl WriteRequest<'_> {
         result
     }
 
-    /// Returns a valid point with its stored line, or the cause and the next step.
-    fn check<'a>(
-        &self,
-        point: Result<Point<'a>, LineError>,
-    ) -> Result<(Point<'a>, String), String> {
+    /// Returns a valid point, or the cause and the next step.
+    fn check<'a>(&self, point: Result<Point<'a>, LineError>) -> Result<Point<'a>, String> {
+        let now = self.now.unwrap_or(UNSET_CLOCK);
         let point = point.map_err(|error| error.to_string())?;
-        if let Some(Err(error)) = point.time().map(|time| check_time(time, self.now)) {
+        if let Some(Err(error)) = point.time().map(|time| check_time(time, now)) {
             let count = point.line.split_whitespace().next_back().and_then(|it| it.parse().ok());
-            return Err(match count.and_then(|it| TimeUnit::detect(it, self.now)) {
+            return Err(match count.and_then(|it| TimeUnit::detect(it, now)) {
                 Some(unit) => format!("the time looks like {unit} since 1970; set that precision"),
                 None => format!("{error}; correct the clock, or omit the time"),
             });
         }
-        let line = point.to_line();
+        let line = self.stored_line(&point);
         if line.len() > PAYLOAD_BYTES_MAX {
             return Err(FormatError::TooLong { actual: line.len() }.to_string());
         }
-        Ok((point, line))
+        Ok(point)
+    }
+
+    fn stored_line(&self, point: &Point<'_>) -> String {
+        if self.merges { weft_series::marked_line(point) } else { point.to_line() }
     }
 
     fn decode(
         &self,
         point: &Point<'_>,
-        line: &str,
+        delivery: Delivery,
         equal_before: u32,
     ) -> Result<Option<Submission>, Refusal> {
         self.ingest.decode(Upload {
             device: self.device.clone(),
             token: self.token.as_bytes(),
             topic: &point.measurement,
-            payload: line.as_bytes(),
+            payload: self.stored_line(point).as_bytes(),
             declared: Declared::Type(ContentType::TEXT),
-            delivery: Delivery::Untracked,
+            delivery,
             kind: UploadKind::Point { time: point.time(), equal_before, is_bulk: self.is_bulk },
         })
     }

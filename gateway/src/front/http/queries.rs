@@ -1,37 +1,55 @@
 //! Queries of private streams: `/query` of InfluxDB 1 and `/v1/series`, with a query token.
 //!
 //! Invariant: only a query token reads, or a [`HostedReader`]. The token of a device or of the
-//! operator opens nothing.
+//! operator opens no reading and no name of a stream.
 
 use std::{fmt::Display, sync::Arc};
 
 use axum::{
     Extension, Json, Router,
     body::Body,
-    extract::{Query, RawQuery, State, rejection::QueryRejection},
+    extract::{self, Query, RawQuery, State, rejection::QueryRejection},
     http::{
         HeaderMap, HeaderName, StatusCode,
         header::{ACCEPT, AUTHORIZATION, CACHE_CONTROL, CONTENT_TYPE},
     },
     response::{IntoResponse as _, Response},
-    routing::get,
+    routing::{any, get},
 };
 use weft_client::host::{SeriesParams, StreamFilter};
-use weft_influxql::{Answer, REQUEST_BYTES_MAX, Request};
+use weft_influxql::{Answer, OTHER_LANGUAGE, OTHER_LANGUAGE_PATHS, REQUEST_BYTES_MAX, Request};
 
-use super::{Http, problem_text, read_body};
+use super::{Http, influx::find_writer, problem_text, read_body};
 use crate::{
-    hosted::HostedReader,
+    hosted::{HostedReader, WriterQuery},
+    ingest::Ingest,
     private::{PrivateSeries, QueryError},
 };
 
 pub(super) fn routes(http: &Http) -> Router<Arc<Http>> {
     let chunks = http.management.chunks.clone();
     let devices = http.ingest.devices.clone();
-    Router::new()
+    let refuse =
+        any(async || problem_text(StatusCode::NOT_FOUND, "not_found", OTHER_LANGUAGE, None));
+    OTHER_LANGUAGE_PATHS
+        .into_iter()
+        .fold(Router::new(), |router, path| router.route(path, refuse.clone()))
         .route("/query", get(query).post(query))
         .route("/v1/series", get(series_page))
         .layer(Extension(Arc::new(PrivateSeries::new(chunks, devices, http.stop.clone()))))
+}
+
+/// Marks a query that has the token of a device, for the front of a site.
+pub(super) async fn mark_writer(
+    State(ingest): State<Arc<Ingest>>,
+    mut request: extract::Request,
+) -> extract::Request {
+    let query = request.uri().query().unwrap_or_default();
+    if request.uri().path() == "/query" && find_writer(&ingest, request.headers(), query).is_some()
+    {
+        request.extensions_mut().insert(WriterQuery);
+    }
+    request
 }
 
 async fn query(
@@ -44,13 +62,21 @@ async fn query(
     let refused =
         |error| influx_response(Answer::error(classify(&error).0.as_u16(), &error.to_string()));
     let query = query.unwrap_or_default();
+    if let Some(device) = find_writer(&http.ingest, &headers, &query) {
+        let request = read_request(&query, &headers, body).await?;
+        return Ok(influx_response(weft_influxql::answer_writer(&request, device.as_str())));
+    }
     let token = weft_influxql::token(header(&headers, &AUTHORIZATION), &query);
     let session = series.open(token).await.map_err(refused)?;
-    let body = read_body(&headers, body, REQUEST_BYTES_MAX, too_long).await?;
-    let request = Request::from_forms(&query, &body).with_accept(header(&headers, &ACCEPT));
+    let request = read_request(&query, &headers, body).await?;
     let now = http.clock.date(http.clock.now()).as_millis();
     let answer = series.read(session, move |source| weft_influxql::answer(&request, now, source));
     answer.await.map(influx_response).map_err(refused)
+}
+
+async fn read_request(query: &str, headers: &HeaderMap, body: Body) -> Result<Request, Response> {
+    let body = read_body(headers, body, REQUEST_BYTES_MAX, too_long).await?;
+    Ok(Request::from_forms(query, &body).with_accept(header(headers, &ACCEPT)))
 }
 
 async fn series_page(

@@ -157,6 +157,10 @@ impl Source for PrivateSource {
         StreamView::blocks(self.view(stream, times), &self.scanner, tags, descending)
     }
 
+    fn check_time(&self) -> Result<(), QueryError> {
+        self.scanner.check_time()
+    }
+
     fn erased(&self, name: &str, times: &Range<u64>) -> Result<Vec<TimeSpan>, QueryError> {
         let Some(readable) = self.readable(name)? else { return Ok(Vec::new()) };
         erased_spans(&self.scanner, &scope_of(&readable), times)

@@ -8,7 +8,7 @@ use axum::{
     },
     response::{IntoResponse as _, Response},
 };
-use weft_influxql::Answer;
+use weft_influxql::{Answer, OTHER_LANGUAGE, OTHER_LANGUAGE_PATHS};
 
 use super::problem::Problem;
 
@@ -33,4 +33,17 @@ pub(crate) fn response(answer: Answer) -> Response {
 
 pub(crate) fn refusal(problem: &Problem) -> Response {
     response(Answer::error(problem.http_status().as_u16(), &problem.to_string()))
+}
+
+/// The answer for a path of InfluxDB that a node lacks.
+pub(crate) fn misdirected(path: &str) -> Option<Response> {
+    let detail = match path {
+        "/write" | "/api/v2/write" | "/api/v3/write_lp" => {
+            "a node takes no points; write to the HTTP port of a gateway or a site, by default \
+             4880, with the token of a device"
+        }
+        _ if OTHER_LANGUAGE_PATHS.contains(&path) => OTHER_LANGUAGE,
+        _ => return None,
+    };
+    Some(([VERSION, ("x-influxdb-error", detail)], Problem::not_found(detail)).into_response())
 }

@@ -296,6 +296,11 @@ pub(super) struct InputArgs {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "true")]
     immediate: Option<bool>,
+    /// Let a point of the InfluxDB write API replace earlier values of its series and time in
+    /// InfluxQL queries. On by default at a site; --merge-points=false ends this
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
+    #[arg(default_missing_value = "true")]
+    merge_points: Option<bool>,
     /// Store equal messages once if they state a time, for a device that sends old readings again;
     /// --deduplicate=false ends this
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
@@ -350,6 +355,7 @@ impl InputArgs {
         settings.topics = self.topic;
         settings.ignore = self.ignore;
         settings.immediate = self.immediate;
+        settings.merge_points = self.merge_points;
         settings.deduplicate = self.deduplicate;
         settings.retain = self.retain;
         settings

@@ -164,6 +164,7 @@ fn share(site: &Site, lab: &str, owner: &str) {
     site.expect(&reader, &[3, 4]);
     site.expect(owner, &[0, 1, 3, 4]);
     assert!(site.query(owner, r#"SELECT t FROM "lab/air""#).1.contains("the owner erased"));
+    assert!(site.column(owner, "SHOW WARNINGS", 0).to_string().contains("the owner erased"));
     let erased = json!([{ "stream": "lab/air", "since": since * 1_000, "until": until * 1_000 }]);
     assert_eq!(json(&site.series(&reader, "stream=lab/air").1)["erased"], erased);
 

@@ -46,7 +46,7 @@ async fn ping() -> impl IntoResponse {
     params(
         ("q" = String, Query, description = "Statements, separated by semicolons"),
         ("db" = Option<String>, Query, description = "An address acts as `caller` of \
-            `/v1/readings`. Other names have no effect."),
+            `/v1/readings`. The name of a device adds its streams under their measurements."),
         ("epoch" = Option<String>, Query, description = "Unit of times. Default: RFC 3339."),
         ("params" = Option<String>, Query, description = "JSON object with each `$name`"),
     ),

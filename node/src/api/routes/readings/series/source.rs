@@ -132,6 +132,10 @@ impl Source for NodeSource<'_> {
         self.groups_for(stream, self.request)
     }
 
+    fn check_time(&self) -> ApiResult<()> {
+        self.blocks.check_time()
+    }
+
     fn blocks(&self, key: &GroupKey, times: &Range<u64>, descending: bool) -> Blocks<'_, Problem> {
         self.blocks.blocks(key, RowId::at(times.start)..RowId::at(times.end), descending)
     }

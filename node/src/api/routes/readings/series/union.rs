@@ -153,6 +153,10 @@ impl Source for UnionSource<'_> {
         }
     }
 
+    fn check_time(&self) -> ApiResult<()> {
+        self.public.check_time()
+    }
+
     fn erased(&self, stream: &str, times: &Range<u64>) -> ApiResult<Vec<TimeSpan>> {
         match self.private.as_ref().zip(self.sensor(stream)?) {
             Some((private, _)) => Ok(private.erased(stream, times)?),
