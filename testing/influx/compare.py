@@ -1,13 +1,15 @@
-"""Compares the answers of a node with those of InfluxDB. Arguments: PROGRAM [SEED]."""
+"""Compares the answers of Weft with those of InfluxDB. Arguments: PROGRAM [SEED [QUERIES]]."""
 
 from __future__ import annotations
 
+import json
 import math
 import os
 import subprocess
 import sys
 import tempfile
 from contextlib import ExitStack
+from dataclasses import dataclass
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -19,6 +21,19 @@ from influxdb.exceptions import InfluxDBClientError, InfluxDBServerError
 from program import Weft, free_port, poll
 
 QUERIES = 2000
+TCP_PORTS = ("http", "https", "mqtt", "mqtts")
+UDP_PORTS = ("coap", "peers", "readers")
+DASHBOARD = Path(__file__).parents[2] / "deploy/grafana/weft-series.json"
+
+
+@dataclass
+class Target:
+    """A server of Weft with the device `site`."""
+
+    name: str
+    reader: Any
+    # The name of the stream in the database of the reader.
+    measurement: str = generate.STREAM
 
 
 def connect(port: int | None, password: str, **headers: str) -> Any:
@@ -60,27 +75,64 @@ def start_influx(stack: ExitStack, folder: Path) -> Any:
     return client
 
 
-def start_weft(stack: ExitStack, weft: Weft) -> tuple[Any, Any]:
-    """Starts a node that requires tokens, and a gateway. Returns a writer and a reader."""
+def start_dev(stack: ExitStack, weft: Weft, *flags: str) -> tuple[Any, int | None, int | None]:
+    """Starts a node that requires tokens, and a gateway. Returns a writer and their ports."""
     options = f"--nodes 1 --quiet --api-port {free_port()} --set api.readers=tokens"
     dev = stack.enter_context(weft.serve("ready", "dev", *options.split()))
     node = dev.ready["nodes"][0]["api"]
     weft.use(node)
-    device = weft.value("device", "new", "site", "--batch", "--devices", "weft-dev/devices.toml")
-    reader = weft.value("token", "new", "grafana", "--read", "site/*")
-    writer = connect(urlsplit(dev.ready["gateway"]["http"]).port, device["token"])
-    return writer, connect(urlsplit(node).port, reader["token"])
+    weft.run("faucet", "--wait").ok()
+    options = "--batch --merge-points --devices weft-dev/devices.toml"
+    device = weft.value("device", "new", "site", *options.split(), *flags)
+    gateway = urlsplit(dev.ready["gateway"]["http"]).port
+    return connect(gateway, device["token"]), urlsplit(node).port, gateway
 
 
-def write(client: Any, measurement: str, lines: list[str]) -> bool:
-    """Writes points. Returns False while a gateway does not know its new device."""
+def fill_node(stack: ExitStack, weft: Weft, rounds: list[list[str]]) -> Target:
+    """A public stream."""
+    writer, node, _ = start_dev(stack, weft)
+    write_rounds(writer, rounds)
+    token = weft.value("token", "new", "grafana", "--read", "site/*")["token"]
+    return Target("public, at a node", connect(node, token))
+
+
+def fill_gateway(stack: ExitStack, weft: Weft, rounds: list[list[str]]) -> Target:
+    """A private stream."""
+    writer, _, gateway = start_dev(stack, weft, "--claim", "--private")
+    write_rounds(writer, rounds)
+    command = ["grant", "token", "--private", "site/*"]
+    poll("a query token", lambda: weft.run(*command).code == 0)
+    return Target("private, at a gateway", connect(gateway, weft.value(*command)["token"]))
+
+
+def fill_site(stack: ExitStack, weft: Weft, rounds: list[list[str]]) -> Target:
+    """A private stream with the default settings, one URL, and the device as database."""
+    port = free_port()
+    ports = [*enumerate(TCP_PORTS, port), *enumerate(UDP_PORTS, port + 100)]
+    flags = [f"--set=ports.{name}={number}" for number, name in ports]
+    stack.enter_context(weft.serve("ready", "up", "--name=acme", "--host=127.0.0.1", *flags))
+    writer = connect(port, weft.value("device", "new", "site")["token"])
+    write_rounds(writer, rounds[:2])
+    # The further versions wait in the queue at first.
+    weft.run("proof", generate.STREAM, "--out", "air.range").ok()
+    write_rounds(writer, rounds[2:])
+    reader = connect(port, weft.value("token", "new", "grafana", "--read", "site/*")["token"])
+    reader.switch_database("site")
+    return Target("private, at a site", reader, "air")
+
+
+def write_rounds(writer: Any, rounds: list[list[str]]) -> None:
+    """Prepares the database as a collector does, and writes to the measurement `air`."""
+    poll("the gateway", lambda: attempt(writer, "SHOW DATABASES"))
+    writer.create_database("site")
+    for lines in rounds:
+        write(writer, "air", lines)
+
+
+def write(client: Any, measurement: str, lines: list[str]) -> None:
+    """Writes points."""
     points = [measurement + line for line in lines]
-    try:
-        return bool(client.write_points(points, "ms", protocol="line", batch_size=100))
-    except InfluxDBClientError as error:
-        if error.code != 401:
-            raise
-        return False
+    client.write_points(points, "ms", protocol="line", batch_size=100)
 
 
 def is_equal(one: Any, other: Any) -> bool:
@@ -96,43 +148,78 @@ def is_equal(one: Any, other: Any) -> bool:
     return bool(one == other)
 
 
-def compare(weft: Any, influx: Any, queries: list[generate.Query], random: Random) -> int:
+def expect(influx: Any, query: generate.Query, options: dict[str, Any]) -> list[Any]:
+    """The series that InfluxDB has for a query."""
+    wanted: list[Any] = influx.query(query.reference, **options).raw.get("series", [])
+    if query.has_pieces:
+        joined: dict[str, Any] = {}
+        for piece in wanted:
+            series = joined.setdefault(str(piece.get("tags")), {**piece, "values": []})
+            series["values"] += piece["values"]
+        wanted = [joined[tags] for tags in sorted(joined)]
+    step = -1 if query.is_reversed else 1
+    for series in wanted:
+        series["values"] = series["values"][: query.rows][::step]
+    return wanted[::step]
+
+
+def compare(target: Target, influx: Any, queries: list[generate.Query], random: Random) -> int:
     """Prints each difference, and returns their number."""
     differences = with_rows = 0
     for query in queries:
         options = {"epoch": random.choice(["ms", None]), "method": random.choice(["GET", "POST"])}
-        found = weft.query(query.text, **options).raw.get("series", [])
-        wanted = influx.query(query.reference, **options).raw.get("series", [])
-        for series in wanted:
-            series["values"] = series["values"][: query.rows]
+        text = query.text.replace(generate.STREAM, target.measurement)
+        found = target.reader.query(text, **options).raw.get("series", [])
+        reference = json.dumps(expect(influx, query, options))
+        wanted = json.loads(reference.replace(generate.STREAM, target.measurement))
         with_rows += bool(wanted)
         if not is_equal(found, wanted):
             differences += 1
-            print(f"{query.text}\n  Weft     {str(found)[:400]}\n  InfluxDB {str(wanted)[:400]}")
-    print(f"{len(queries)} queries, {with_rows} with rows, {differences} differences")
+            print(f"{text}\n  Weft     {str(found)[:400]}\n  InfluxDB {str(wanted)[:400]}")
+    counts = f"{len(queries)} queries, {with_rows} with rows, {differences} differences"
+    print(f"{target.name}: {counts}", flush=True)
     return differences
+
+
+def await_last_point(target: Target) -> None:
+    """The points of a device arrive in their order."""
+    statement = f'SELECT t FROM "{target.measurement}" WHERE time = {generate.LAST_MS}ms'
+    poll("the last point", lambda: attempt(target.reader, statement))
+
+
+def run_dashboard(target: Target) -> None:
+    """Raises an error if Weft refuses a statement of its own dashboard."""
+    dashboard = json.loads(DASHBOARD.read_text())
+    parts = [part for part in dashboard["templating"]["list"] if part["type"] == "query"]
+    parts += [part for panel in dashboard["panels"] for part in panel["targets"]]
+    text = ";".join(part["query"] for part in parts)
+    text = text.replace("${stream:raw}", target.measurement).replace("${field:raw}", "t")
+    target.reader.query(text.replace("$timeFilter", "time > 0ms").replace("$__interval", "1h"))
 
 
 def main() -> int:
     """Returns the exit code."""
     random = Random(int(sys.argv[2]) if sys.argv[2:] else 1)
+    count = int(sys.argv[3]) if sys.argv[3:] else QUERIES
+    lines = generate.points(random)
+    rounds = [lines, *generate.versions(random, lines), [f",room=a t=0 {generate.LAST_MS}"]]
+    queries = [generate.Query(text, text) for text in generate.EDITOR]
+    queries += [generate.query(random) for _ in range(count)]
+    differences = 0
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="weft-influx-")))
         influx = start_influx(stack, folder)
-        writer, reader = start_weft(stack, Weft(Path(sys.argv[1]), folder))
-        lines = generate.points(random)
-        write(influx, generate.STREAM, lines)
-        poll("the gateway", lambda: write(writer, "air", lines))
-
-        def is_complete() -> bool:
-            result = attempt(reader, f'SELECT count(t) FROM "{generate.STREAM}"')
-            return bool(result) and next(result.get_points())["count"] == len(lines)
-
-        poll("all points", is_complete)
-        print(f"{reader.ping()} and InfluxDB {influx.ping()}: {len(lines)} points")
-        queries = [generate.Query(text, text) for text in generate.EDITOR]
-        queries += [generate.query(random) for _ in range(QUERIES)]
-        return 1 if compare(reader, influx, queries, random) else 0
+        for written in rounds:
+            write(influx, generate.STREAM, written)
+        print(f"InfluxDB {influx.ping()}: {len(lines) + 1} points in {sum(map(len, rounds))} lines")
+        for fill in (fill_node, fill_gateway, fill_site):
+            with ExitStack() as servers:
+                weft = Weft(Path(sys.argv[1]), Path(tempfile.mkdtemp(dir=folder)))
+                target = fill(servers, weft, rounds)
+                await_last_point(target)
+                run_dashboard(target)
+                differences += compare(target, influx, queries, random)
+    return 1 if differences else 0
 
 
 if __name__ == "__main__":

@@ -1,9 +1,9 @@
 #!/bin/sh
 # Writes the same points to Weft and to InfluxDB 1, and compares the answers to 2,000 generated
-# queries. The Python client of InfluxDB writes and reads on both sides.
+# queries at a node, a gateway and a site. The Python client of InfluxDB writes and reads on all.
 #
-#     sh testing/influx/run.sh              uses target/release/weft
-#     WEFT=FILE sh testing/influx/run.sh 7  with another build, and another seed
+#     sh testing/influx/run.sh                  uses target/release/weft
+#     WEFT=FILE sh testing/influx/run.sh 7 100  with another build, another seed, and 100 queries
 #
 # Needs influxd, of the Debian package influxdb. All servers listen on 127.0.0.1.
 set -eu
