@@ -8,6 +8,7 @@
 //! tls/             the site's authority and certificate    devices/      registry, gateway's key
 //! guest.key        the account of all links                sales.toml    streams for sale
 //! last-backup      time of the last backup                 market/       records of the seller
+//! alarms.json      alarm rules, their receivers and reports
 //! ```
 
 use std::{
@@ -212,6 +213,10 @@ impl Folder {
     /// The directory of the site's seller.
     pub(crate) fn market(&self) -> PathBuf {
         self.0.join("market")
+    }
+
+    pub(crate) fn alarms(&self) -> PathBuf {
+        self.0.join("alarms.json")
     }
 
     pub(crate) fn last_backup(&self) -> PathBuf {

@@ -16,6 +16,7 @@
 #![allow(missing_docs, reason = "the items are no released interface")]
 
 mod access;
+pub mod alarms;
 mod api;
 pub mod archive;
 pub mod backup;

@@ -16,6 +16,7 @@ use weft_text::{files::canonical_path, format::date};
 
 use crate::{
     access::{Access, AccessStore, Suspension},
+    alarms::AlarmStore,
     archive::{CheckedBackup, Existing, RestoredPlace, install},
     backup,
     folder::{Folder, cannot_use},
@@ -65,6 +66,13 @@ pub fn restore(
     install(backup, std::slice::from_ref(&place), |draft| {
         let draft = Folder::at(draft)?;
         notes = end_access(&draft, backup.manifest.time)?;
+        if AlarmStore::open(&draft).is_ok_and(|alarms| alarms.has_rules()) {
+            notes.push(
+                "note: the alarm rules of the backup apply at once, also those that you have \
+                 removed since; check their receivers in `weft alarm list`"
+                    .to_owned(),
+            );
+        }
         owner.iter().try_for_each(|owner| draft.give_to(owner))
     })?;
     Ok(RestoredSite { place, notes })

@@ -27,6 +27,7 @@ use weft_sdk::{
 
 use crate::{
     access::AccessStore,
+    alarms::{self, AlarmStore},
     api,
     counter::Counter,
     folder::{Folder, cannot_use, read_optional, write_secret},
@@ -40,7 +41,7 @@ use crate::{
 
 /// Age of the newest commit from which the ledger stands still, in ms. At rest, a network commits
 /// three times in 8 s.
-const STALLED_MS: u64 = 15_000;
+pub(crate) const STALLED_MS: u64 = 15_000;
 
 /// Pause between two looks at a network that starts.
 const START_POLL: Duration = Duration::from_millis(50);
@@ -68,6 +69,7 @@ pub enum Role {
 pub struct Site {
     pub(crate) plan: SitePlan,
     pub(crate) access: AccessStore,
+    pub(crate) alarms: Arc<AlarmStore>,
     /// The client of the owner's account, with full access to the node.
     pub(crate) client: Client,
     pub(crate) owner: String,
@@ -125,6 +127,7 @@ impl Site {
         }
         let site = Self {
             access: AccessStore::open(&plan.folder)?,
+            alarms: AlarmStore::open(&plan.folder)?,
             counter: Arc::new(Counter::new(client.clone(), gateway.clone(), &plan.gateway_key)),
             owner: address_of(Some(&plan.owner_key))?.text(plan.kind),
             gateway,
@@ -223,6 +226,11 @@ impl Site {
             && (!is_promised
                 || self.client.balance().await.is_ok_and(|balance| balance > 0)
                 || node.account(&self.owner).await.is_ok_and(|account| account.registered))
+    }
+
+    /// Applies the alarm rules, until the future is dropped. Needs no progress of the ledger.
+    pub async fn raise_alarms(&self) -> std::convert::Infallible {
+        Box::pin(alarms::run(self)).await
     }
 
     pub async fn status(&self) -> Result<SiteStatus, Error> {

@@ -17,6 +17,9 @@ const BACKUP_AGE_MAX_MS: u64 = 7 * 86_400_000;
 const FREE_PERCENT_MIN: u64 = 15;
 const FREE_BYTES_MIN: u64 = 1 << 30;
 
+/// Waiting messages from which the queue counts as filling: a tenth of its default limit.
+const FILLING_MESSAGES: usize = 100_000;
+
 /// Time after a start in which the partners connect, in ms.
 const CONNECT_TIME_MS: u64 = 30_000;
 
@@ -28,6 +31,19 @@ pub fn of_stopped(folder: &Folder) -> Result<Vec<String>, Error> {
     require_files(folder)?;
     let warnings = [disk(folder), old_backup(folder), pruning(folder, &settings)];
     Ok(warnings.into_iter().flatten().collect())
+}
+
+/// The warning about a queue that refuses readings, or fills up.
+pub(crate) fn of_queue(site: &Site) -> Option<String> {
+    let queue = &site.parts().ok()?.queue;
+    let waiting = queue.waiting();
+    let filling = (waiting >= FILLING_MESSAGES).then(|| {
+        format!(
+            "{waiting} readings wait for the ledger, and a full queue refuses further ones; check \
+             the log of the site"
+        )
+    });
+    queue.problem().or(filling)
 }
 
 /// The warnings after a restore. They explain a standstill, so they precede all others.

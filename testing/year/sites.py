@@ -123,6 +123,7 @@ class Year:
             self.farm.mqtt(
                 "mosquitto_pub", "freezer", device_token, "-t", "door", "-q", "1", *message
             )
+        owner.run("alarm", "add", "odd", STREAM, "--is-not=freezer-0000", "--silence=1d").ok()
         self.carrier.start("--join", owner.value("invite", "carrier")["code"])
         owner.run("share", "freezer", "--with", "carrier", "--until", f"{SHARE_DAYS}d").ok()
         owner.run("market", "sell", "+/temp", "--price", str(PRICE), "--site").ok()
@@ -162,6 +163,7 @@ class Year:
             raise StepError(f"readings are not proved: {rows}")
         self.check_share()
         self.check_sale()
+        poll("only the alarm of the state", lambda: self.open_alarms() == ["state"], PATIENCE)
         headers = {"Authorization": f"Bearer {secrets.reader_token}"}
         answer = ask(self.farm.url, "GET", f"/v1/series?stream={STREAM}", headers)
         if answer.status != (200 if self.day() < TOKEN_DAYS else 401):
@@ -177,6 +179,10 @@ class Year:
         text = self.farm.mqtt("mosquitto_sub", "flows", token, "-t", "weft/freezer/#", "-C", "1")
         if text != "closed\n":
             raise StepError(f"the retained message is {text!r}")
+
+    def open_alarms(self) -> list[str]:
+        """Returns the causes of the open alarms of the farm's rule."""
+        return [alarm["cause"] for alarm in self.farm.call("GET", "/site/v1/alarms")[0]["open"]]
 
     def check_share(self) -> None:
         """The carrier reads the sensor until the share ends, and stays a partner."""

@@ -10,11 +10,11 @@ use weft_sdk::{advertise, devices::names::nearby_registry, files::contexts, site
 use crate::{
     args::{environment, once::Once},
     commands::{
-        address, agree, backup, balance, bench, clock, command, committee, completions, config,
-        context, count, dev, device, doctor, export, faucet, firmware, forward, gateway, get,
-        grant, history, init, invite, key, label, login, market, network, node, org, peer, post,
-        proof, read, recovery, restore, rotate, send, share, sql, statement, status, streams, tail,
-        token, trace, up, verify, watch,
+        address, agree, alarm, backup, balance, bench, clock, command, committee, completions,
+        config, context, count, dev, device, doctor, export, faucet, firmware, forward, gateway,
+        get, grant, history, init, invite, key, label, login, market, network, node, org, peer,
+        post, proof, read, recovery, restore, rotate, send, share, sql, statement, status, streams,
+        tail, token, trace, up, verify, watch,
     },
     failure::Failure,
     help,
@@ -112,6 +112,8 @@ pub(crate) enum Command {
     Tail(tail::Args),
     /// Report values beyond a limit and silent sensors, in the terminal or to a webhook
     Watch(watch::Args),
+    /// Let your site report limits, states and silent sensors by e-mail, chat or webhook
+    Alarm(alarm::Args),
     /// Show a transaction
     Get(get::Args),
     /// Show the address of an account
@@ -240,8 +242,13 @@ fn warn_about_unknown_variables(output: Output) {
     for (name, _) in environment() {
         // The configuration validates names with `__`.
         let is_setting = name.starts_with("WEFT_") && !name.contains("__");
-        let without_flag =
-            [WEBHOOK_SECRET, TARGET_PASSWORD, contexts::VARIABLE, advertise::VARIABLE];
+        let without_flag = [
+            WEBHOOK_SECRET,
+            alarm::SMTP_PASSWORD,
+            TARGET_PASSWORD,
+            contexts::VARIABLE,
+            advertise::VARIABLE,
+        ];
         if is_setting && !without_flag.contains(&name.as_str()) && !reads(&command, &name) {
             output.note(&format!(
                 "warning: unknown environment variable {name} is ignored; settings have two \

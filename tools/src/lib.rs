@@ -141,6 +141,7 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         Command::Forward(args) => forward::run(args, output).await,
         Command::Sql(args) => sql::run(args, output),
         Command::Tail(args) => tail::run(args, output).await,
+        Command::Alarm(args) => commands::alarm::run(args, output).await,
         Command::Watch(args) => watch::run(args, output).await,
         Command::Get(args) => get::run(args, output).await,
         Command::Address(args) => address::run(&args, output).await,

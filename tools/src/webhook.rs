@@ -4,14 +4,14 @@
 
 use std::{env, path::Path, time::Duration};
 
-use jiff::Timestamp;
-use serde_json::{Value, json};
+use serde_json::Value;
 use weft_client::host::{
     Authorities,
-    webhook::{WebhookEndpoint, WebhookRetry, WebhookSecret},
+    webhook::{WebhookRetry, WebhookSecret},
 };
 use weft_core::time::Backoff;
 use weft_text::files::load_file;
+use weft_watch::webhook::{Content, Format, Target};
 
 use crate::{
     failure::{Exit, Failure},
@@ -41,7 +41,7 @@ pub(crate) struct Message {
 }
 
 pub(crate) struct Webhook {
-    endpoint: WebhookEndpoint,
+    target: Target,
     output: Output,
 }
 
@@ -52,36 +52,53 @@ impl Webhook {
         authorities: Authorities,
         output: Output,
     ) -> Result<Self, Failure> {
-        let invalid = |cause| Failure::usage(format!("{WEBHOOK_SECRET} is invalid: {cause}"));
-        let parse = |text: &str| text.parse::<WebhookSecret>().map_err(|error| error.to_string());
-        let secret = match (secret_file, env::var_os(WEBHOOK_SECRET)) {
-            (Some(file), _) => Some(load_file(file, "a webhook secret", parse)?),
-            (None, Some(text)) => Some(parse(&text.to_string_lossy()).map_err(invalid)?),
-            (None, None) => {
-                output.note(&format!("note: webhooks are not signed; set {WEBHOOK_SECRET}"));
-                None
-            }
-        };
-        let endpoint = WebhookEndpoint::new(url, authorities, secret).map_err(|error| {
+        let secret = read_secret(secret_file, output)?;
+        let secret = secret.map(|text| text.parse()).transpose().map_err(Failure::usage)?;
+        Self::new(url, Format::Standard, authorities, secret, output)
+    }
+
+    pub(crate) fn new(
+        url: &str,
+        format: Format,
+        authorities: Authorities,
+        secret: Option<WebhookSecret>,
+        output: Output,
+    ) -> Result<Self, Failure> {
+        let target = Target::new(url, format, authorities, secret).map_err(|error| {
             Failure::usage(format!("invalid URL of --post: {error}"))
                 .next("write one that begins with https:// or http://")
         })?;
-        Ok(Self { endpoint, output })
+        Ok(Self { target, output })
     }
 
     /// Posts a message until the receiver accepts it. Fails if the receiver answers 410 Gone.
     pub(crate) async fn deliver(&self, message: Message) -> Result<(), Failure> {
         let Message { id, name, kind, time_ms, data } = message;
-        let time = i64::try_from(time_ms).map_err(Failure::failed)?;
-        let time = Timestamp::from_millisecond(time).map_err(Failure::failed)?.to_string();
-        let body = json!({ "type": kind, "timestamp": time, "data": data }).to_string();
-        let to = self.endpoint.origin();
+        let body = self.target.body(&Content { kind, time_ms, data });
+        let to = self.target.endpoint.origin();
         let note = |cause: &str, pause: Duration| {
             self.output.note(&format!("note: {name} to {to}: {cause}; retry in {pause:?}"));
         };
-        self.endpoint.deliver(&id, &body, RETRY, note).await.map_err(|_| {
+        self.target.endpoint.deliver(&id, &body, RETRY, note).await.map_err(|_| {
             Failure::new(Exit::Refused, format!("{to} answered 410: it wants no more webhooks"))
                 .next(format!("correct --post; the next start sends {name} again"))
         })
     }
+}
+
+/// Returns the text of the valid secret in `file` or in the environment.
+pub(crate) fn read_secret(file: Option<&Path>, output: Output) -> Result<Option<String>, Failure> {
+    let invalid = |cause| Failure::usage(format!("{WEBHOOK_SECRET} is invalid: {cause}"));
+    let check = |text: &str| match text.parse::<WebhookSecret>() {
+        Ok(_) => Ok(text.trim().to_owned()),
+        Err(error) => Err(error.to_string()),
+    };
+    Ok(match (file, env::var_os(WEBHOOK_SECRET)) {
+        (Some(file), _) => Some(load_file(file, "a webhook secret", check)?),
+        (None, Some(text)) => Some(check(&text.to_string_lossy()).map_err(invalid)?),
+        (None, None) => {
+            output.note(&format!("note: webhooks are not signed; set {WEBHOOK_SECRET}"));
+            None
+        }
+    })
 }

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a redirect is returned, never followed, so signed content reaches one server only.
 
-use std::{str::FromStr, time::Duration};
+use std::{cmp::Reverse, str::FromStr, time::Duration};
 
 use aws_lc_rs::hmac;
 use data_encoding::BASE64;
@@ -12,6 +12,7 @@ use reqwest::{
 };
 use tokio::time::{Instant, sleep};
 use weft_core::time::Backoff;
+use weft_formats::foreign;
 
 use super::{Authorities, ClientError, machine_time, transport::Transport};
 
@@ -20,6 +21,12 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Bytes of a response that are read, so that the connection can be used again.
 const ANSWER_BYTES_MAX: usize = 64 * 1024;
+
+/// Characters of a refusal that its cause quotes.
+const QUOTE_CHARS_MAX: usize = 200;
+
+/// Length from which a word of a URL can be a secret, in bytes.
+const SECRET_WORD_BYTES_MIN: usize = 4;
 
 /// Longest pause that a receiver can request.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(60);
@@ -37,6 +44,17 @@ pub struct WebhookEndpoint {
     url: Url,
     http: Transport,
     secret: Option<WebhookSecret>,
+    /// The words that a quoted answer must not show; `None` if answers are not quoted.
+    masked: Option<Vec<String>>,
+}
+
+/// For the program `weft`: a request that the receiver has not accepted.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct FailedAttempt {
+    pub cause: String,
+    /// The pause that the receiver has requested, or zero.
+    pub pause: Duration,
 }
 
 /// Response of a receiver.
@@ -104,7 +122,31 @@ impl WebhookEndpoint {
         if !matches!(url.scheme(), "http" | "https") {
             return Err(WebhookError(format!("unsupported scheme {:?}", url.scheme())));
         }
-        Ok(Self { http: Transport::new(&url, authorities).map_err(failed)?, url, secret })
+        let http = Transport::new(&url, authorities).map_err(failed)?;
+        Ok(Self { http, url, secret, masked: None })
+    }
+
+    /// For the program `weft`: adds the start of the receiver's answer to the cause of a failure.
+    /// Error pages repeat the URL, so its words are masked.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_quoted_answers(self) -> Self {
+        let url = &self.url;
+        let parts = [Some(url.username()), url.password(), Some(url.path()), url.query()];
+        let is_separator = |character: char| !character.is_ascii_alphanumeric();
+        let words = parts.into_iter().flatten().flat_map(|part| part.split(is_separator));
+        let words = words.filter(|word| word.len() >= SECRET_WORD_BYTES_MIN);
+        let mut words = Vec::from_iter(words.map(str::to_owned));
+        words.sort_by_key(|word| Reverse(word.len()));
+        Self { masked: Some(words), ..self }
+    }
+
+    /// For the program `weft`: removes the last segment from the path, and returns that segment.
+    #[doc(hidden)]
+    pub fn pop_segment(&mut self) -> Option<String> {
+        let last = self.url.path_segments()?.rfind(|segment| !segment.is_empty())?.to_owned();
+        self.url.path_segments_mut().ok()?.pop_if_empty().pop().push("");
+        Some(last)
     }
 
     /// Presents a client certificate. `pem` contains the certificate, its chain and its key.
@@ -127,18 +169,17 @@ impl WebhookEndpoint {
     ) -> Result<(), DeliveryError> {
         let began = Instant::now();
         loop {
-            let (cause, requested) = match self.post(id, json).await {
-                Ok(answer) if (200..300).contains(&answer.status) => return Ok(()),
-                Ok(answer) if (retry.is_refusal)(answer.status) => {
-                    return Err(DeliveryError::Refused(answer.status));
-                }
-                Ok(answer) => (format!("HTTP {}", answer.status), answer.retry_after),
-                Err(error) => (error.0, None),
+            let response = self.exchange(id, json).await;
+            let status = response.as_ref().ok().map(|(answer, _)| answer.status);
+            let Err(FailedAttempt { cause, pause: requested }) = self.outcome(response) else {
+                return Ok(());
             };
+            if let Some(status) = status.filter(|status| (retry.is_refusal)(*status)) {
+                return Err(DeliveryError::Refused(status));
+            }
             if began.elapsed() > retry.patience {
                 return Err(DeliveryError::Unavailable(cause));
             }
-            let requested = requested.unwrap_or_default().min(RETRY_AFTER_MAX);
             let pause = retry.backoff.next_pause().max(requested);
             on_retry(&cause, pause);
             sleep(pause).await;
@@ -147,6 +188,46 @@ impl WebhookEndpoint {
 
     /// Posts `json` once. `id` is equal for all attempts of a message, and contains no dot.
     pub async fn post(&self, id: &str, json: &str) -> Result<WebhookAnswer, WebhookError> {
+        Ok(self.exchange(id, json).await?.0)
+    }
+
+    /// For the program `weft`: one attempt of [`Self::deliver`].
+    #[doc(hidden)]
+    pub async fn attempt(&self, id: &str, json: &str) -> Result<(), FailedAttempt> {
+        self.outcome(self.exchange(id, json).await)
+    }
+
+    fn outcome(
+        &self,
+        response: Result<(WebhookAnswer, Vec<u8>), WebhookError>,
+    ) -> Result<(), FailedAttempt> {
+        let (answer, body) =
+            response.map_err(|error| FailedAttempt { cause: error.0, pause: Duration::ZERO })?;
+        if (200..300).contains(&answer.status) {
+            return Ok(());
+        }
+        let cause = match self.quote(&body) {
+            Some(quote) => format!("HTTP {}: {quote}", answer.status),
+            None => format!("HTTP {}", answer.status),
+        };
+        let pause = answer.retry_after.unwrap_or_default().min(RETRY_AFTER_MAX);
+        Err(FailedAttempt { cause, pause })
+    }
+
+    fn quote(&self, body: &[u8]) -> Option<String> {
+        let masked = self.masked.as_ref()?;
+        let text = Vec::from_iter(String::from_utf8_lossy(body).split_whitespace()).join(" ");
+        let text = masked.iter().fold(text, |text, word| text.replace(word, "…"));
+        let start = String::from_iter(text.chars().take(QUOTE_CHARS_MAX));
+        (!start.is_empty()).then(|| foreign::line(&start).into_owned())
+    }
+
+    /// Returns the response with the start of its body.
+    async fn exchange(
+        &self,
+        id: &str,
+        json: &str,
+    ) -> Result<(WebhookAnswer, Vec<u8>), WebhookError> {
         let client = self.http.client(&self.url).map_err(failed)?;
         let now = machine_time().as_millis() / 1_000;
         let request = client.request(Method::POST, self.url.clone()).timeout(ANSWER_TIMEOUT);
@@ -161,14 +242,14 @@ impl WebhookEndpoint {
         let mut response = request.send().await.map_err(failed)?;
         let retry_after = response.headers().get(RETRY_AFTER).and_then(|it| it.to_str().ok());
         let retry_after = retry_after.and_then(|text| text.trim().parse().ok());
-        let mut length = 0;
-        while length < ANSWER_BYTES_MAX
+        let mut body = Vec::new();
+        while body.len() < ANSWER_BYTES_MAX
             && let Ok(Some(chunk)) = response.chunk().await
         {
-            length += chunk.len();
+            body.extend_from_slice(&chunk);
         }
         let status = response.status().as_u16();
-        Ok(WebhookAnswer { status, retry_after: retry_after.map(Duration::from_secs) })
+        Ok((WebhookAnswer { status, retry_after: retry_after.map(Duration::from_secs) }, body))
     }
 }
 

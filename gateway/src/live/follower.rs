@@ -77,6 +77,11 @@ impl LiveFollower {
         self.position
     }
 
+    /// Whether messages have arrived that [`Self::next`] has not passed yet.
+    pub fn has_backlog(&self) -> bool {
+        !self.ready.is_empty() || self.is_behind || !self.arrivals.is_empty()
+    }
+
     /// Waits for the next reading. Cancel safe. After an error, a further call misses nothing.
     pub async fn next(&mut self) -> Result<Arc<LiveReading>, LiveError> {
         loop {

@@ -2,6 +2,7 @@
 //!
 //! Invariant: [`table`] is the only source of routes, and states for each one who may call it.
 
+mod alarms;
 mod backups;
 mod bill;
 mod devices;
@@ -88,6 +89,10 @@ fn table() -> Vec<Route> {
         Route::new(Method::POST, "/readings/search", Owner, readings::search),
         Route::new(Method::GET, "/readings/feed", Owner, readings::feed),
         Route::new(Method::POST, "/flush", Owner, readings::flush),
+        Route::new(Method::POST, "/alarms", Owner, alarms::add),
+        Route::new(Method::GET, "/alarms", Owner, alarms::list),
+        Route::new(Method::DELETE, "/alarms/{name}", Owner, alarms::remove),
+        Route::new(Method::POST, "/alarms/{name}/tests", Owner, alarms::test),
         Route::new(Method::POST, "/login-codes", Owner, logins::issue_code),
         Route::new(Method::POST, "/logins", CodeHolder, logins::log_in),
         Route::new(Method::GET, "/logins", Owner, logins::list),

@@ -133,7 +133,7 @@ fn line(follower: &LiveFollower, readings: Vec<SiteReading>) -> String {
     serde_json::to_string(&line).expect("a decoded reading is valid JSON") + "\n"
 }
 
-fn parse_filter(text: &str) -> Result<StreamFilter, Error> {
+pub(crate) fn parse_filter(text: &str) -> Result<StreamFilter, Error> {
     text.parse().map_err(|error| Error::usage(format!("invalid stream {text:?}: {error}")))
 }
 

@@ -12,11 +12,8 @@ use weft_text::format::date;
 use super::Answer;
 use crate::{
     site::{Site, stalled_since},
-    warnings::{of_restore, of_running},
+    warnings::{of_queue, of_restore, of_running},
 };
-
-/// Waiting messages from which the queue counts as filling: a tenth of its default limit.
-const FILLING_MESSAGES: usize = 100_000;
 
 pub(super) async fn show(State(site): State<Arc<Site>>) -> Answer<SiteStatus> {
     Ok(Json(of(&site).await?))
@@ -27,7 +24,7 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
     let stalled_since = stalled_since(site.node_client()).await;
     let waiting = parts.queue.waiting();
 
-    let mut warnings = Vec::from_iter(parts.queue.problem());
+    let mut warnings = Vec::from_iter(of_queue(site));
     warnings.extend(of_restore(site));
     warnings.extend(stalled_since.map(|since| {
         format!(
@@ -36,13 +33,8 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
             date(since)
         )
     }));
-    if waiting >= FILLING_MESSAGES {
-        warnings.push(format!(
-            "{waiting} readings wait for the ledger, and a full queue refuses further ones; check \
-             the log of the site"
-        ));
-    }
     warnings.extend(site.sales.warnings());
+    warnings.extend(site.alarms.warnings());
     warnings.extend(of_running(site).await?);
     warnings.extend(site.counter.warning());
     for (name, partner) in site.access.get().partners.iter().filter(|(_, it)| !it.is_paid) {

@@ -3,6 +3,7 @@
 pub(crate) mod market;
 pub(crate) mod once;
 pub(crate) mod query;
+pub(crate) mod rules;
 pub(crate) mod series;
 pub(crate) mod summary;
 

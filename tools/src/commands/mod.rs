@@ -2,6 +2,7 @@
 
 pub(crate) mod address;
 pub(crate) mod agree;
+pub(crate) mod alarm;
 pub(crate) mod backup;
 pub(crate) mod balance;
 pub(crate) mod bench;

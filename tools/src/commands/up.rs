@@ -128,6 +128,7 @@ async fn serve(
     let mut selling = pin!(site.sell());
     let ended = tokio::select! {
         asked = asked => asked,
+        never = site.raise_alarms() => match never {},
         failed = announced => failed,
         never = site.maintain() => match never {},
         () = &mut selling => unreachable!("the seller runs until its stop"),

@@ -79,6 +79,15 @@ pub(crate) struct Args {
     /// With --site: measure a query over a month of a private and of a public sensor instead
     #[arg(long, requires = "site", conflicts_with_all = ["sensors", "rate", "seconds"])]
     month: bool,
+    /// With --site: number of alarm rules, which are spread over the sensors and raise no alarm
+    #[arg(
+        long,
+        value_name = "N",
+        default_value_t = 0,
+        requires = "site",
+        conflicts_with = "month"
+    )]
+    alarms: u32,
     /// Program that runs the nodes and the gateway, such as an earlier release [default: the weft
     /// beside this program]
     #[arg(long, value_name = "FILE")]

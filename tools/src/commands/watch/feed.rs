@@ -20,12 +20,9 @@ use weft_sdk::{
     Client, Decoded, ErrorKind, FollowCursor, FollowEvent, FollowOptions, Follower, ReadOptions,
     SeriesSelector, Share,
 };
+use weft_watch::{Input, LedgerTime, Rules, SERIES_MAX, Sample, selectors_per_field};
 
-use super::{
-    alarms::{Input, LedgerTime, Rules, SERIES_MAX, Sample},
-    report::Sensor,
-    state::{Definition, Place, Position, State},
-};
+use super::state::{Definition, Place, Position, State};
 use crate::{failure::Failure, output::Output, time::now_ms};
 
 /// Inputs that wait for the watcher.
@@ -115,7 +112,7 @@ impl Feed {
         let mut options = FollowOptions::after(position.cursor);
         options.issuer.clone_from(&self.definition.issuer);
         options.share.clone_from(&self.share);
-        options.series = self.selector(self.definition.fields.clone());
+        options.series = self.selector();
         let site_after = resumed.as_ref().and(self.site_position.clone());
         let stream = &self.definition.stream;
         let (follower, site) =
@@ -125,6 +122,14 @@ impl Feed {
             let newest = self.newest().await?;
             let count = BTreeSet::from_iter(newest.iter().map(|sample| &sample.sensor)).len();
             self.output.note(&format!("watching {subject}; sensors so far: {count}"));
+            for field in &self.definition.fields {
+                if !newest.is_empty() && !newest.iter().any(|sample| sample.has_field(field)) {
+                    self.output.note(&format!(
+                        "warning: no reading has the field {field} yet; `weft streams --series` \
+                         lists the fields"
+                    ));
+                }
+            }
             self.send(Input::Start(ledger_time(now), newest), &position).await?;
             *is_pruned = false;
         } else if self.cause.is_none() {
@@ -144,8 +149,8 @@ impl Feed {
                 site_position = Some(after);
                 let readings = site.next().await?.into_iter();
                 let series = &options.series;
-                let sample = |stream, decoded| live_sample(stream, &decoded, series, &rules);
-                samples = readings.filter_map(|it| sample(it.stream, it.decoded)).collect();
+                let live = readings.map(|it| live_sample(&it.stream, &it.decoded, series, &rules));
+                samples = live.flatten().collect();
             }
         };
         let ended = tokio::select! {
@@ -171,7 +176,7 @@ impl Feed {
                     position.cursor = reading.cursor;
                     let at = LedgerTime { commit, time: committed };
                     let rules = &self.definition.rules;
-                    if let Some(sample) = sample(reading.stream, &reading.decoded, selector, rules)
+                    if let Some(sample) = sample(&reading.stream, &reading.decoded, selector, rules)
                     {
                         self.send(Input::Reading(at, sample), &position).await?;
                     }
@@ -203,16 +208,12 @@ impl Feed {
     /// The newest reading of each sensor, for each named field. Has one sensor more than the alarms
     /// take, if there are more.
     async fn newest(&self) -> Result<Vec<Sample>, Failure> {
-        let mut selections = Vec::from_iter(self.definition.fields.chunks(1).map(<[_]>::to_vec));
-        if selections.is_empty() {
-            selections.push(Vec::new());
-        }
         let mut samples = Vec::new();
-        for fields in selections {
+        for series in selectors_per_field(&self.selector()) {
             let mut options = ReadOptions::last(1);
             options.issuer.clone_from(&self.definition.issuer);
             options.share.clone_from(&self.share);
-            options.series = self.selector(fields);
+            options.series = series;
             options.per_series = true;
             match self.read_samples(&options).await {
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
@@ -227,7 +228,8 @@ impl Feed {
         let series = &options.series;
         if let Some(readings) = self.client.internal().read_live(stream, options).await? {
             let readings = readings.into_iter();
-            let live = readings.filter_map(|it| live_sample(it.stream, &it.decoded, series, rules));
+            let live =
+                readings.filter_map(|it| live_sample(&it.stream, &it.decoded, series, rules));
             return Ok(live.take(SERIES_MAX + 1).collect());
         }
         let mut readings = self.client.read(stream, options).await?;
@@ -235,13 +237,13 @@ impl Feed {
         while samples.len() <= SERIES_MAX
             && let Some(reading) = readings.next().await?
         {
-            samples.extend(sample(reading.stream, &reading.decoded, series, rules));
+            samples.extend(sample(&reading.stream, &reading.decoded, series, rules));
         }
         Ok(samples)
     }
 
-    fn selector(&self, fields: Vec<String>) -> SeriesSelector {
-        SeriesSelector::new(self.definition.tags.clone(), fields)
+    fn selector(&self) -> SeriesSelector {
+        SeriesSelector::new(self.definition.tags.clone(), self.definition.fields.clone())
     }
 
     async fn send(&mut self, input: Input, position: &Position) -> Result<(), Failure> {
@@ -261,35 +263,25 @@ impl Feed {
     }
 }
 
-/// `None` if a limit needs a number and the reading has none, so that a sensor which sends only
-/// errors becomes silent.
 fn sample(
-    stream: String,
+    stream: &str,
     decoded: &Decoded,
     selector: &SeriesSelector,
     rules: &Rules,
 ) -> Option<Sample> {
-    let series = decoded.series();
-    let fields = series.fields.into_iter().filter(|field| selector.matches_field(&field.name));
-    let values = Vec::from_iter(fields.filter_map(|field| Some((field.name, field.value.value?))));
-    if values.is_empty() && rules.limits().next().is_some() {
-        return None;
-    }
-    let sensor = Sensor { stream, tags: series.tags };
-    Some(Sample { sensor, time: decoded.time, values, arrived: None })
+    Sample::new(stream, decoded.time, &decoded.series(), selector, rules)
 }
 
-/// The sample of a reading from a site, which sends all series of a stream.
+/// The sample of a reading that comes from a site.
 fn live_sample(
-    stream: String,
+    stream: &str,
     decoded: &Decoded,
     selector: &SeriesSelector,
     rules: &Rules,
 ) -> Option<Sample> {
-    if !selector.matches(decoded) {
-        return None;
-    }
-    Some(Sample { arrived: Some(now_ms()), ..sample(stream, decoded, selector, rules)? })
+    let mut sample = sample(stream, decoded, selector, rules)?;
+    sample.arrived = Some(now_ms());
+    Some(sample)
 }
 
 const fn ledger_time(mark: CommitMark) -> LedgerTime {

@@ -5,17 +5,14 @@
 use std::{collections::VecDeque, fs::TryLockError, path::PathBuf};
 
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
-use serde_json::{Value, json};
+use serde_json::json;
 use siphasher::sip::SipHasher24;
 use weft_job::{CommitMark, CursorFile};
 use weft_sdk::{FollowCursor, Tags};
 use weft_text::format::hex;
+use weft_watch::{Alarms, Finding, Input, Report, Rules, webhook::Content};
 
-use super::{
-    alarms::{Alarms, Input, Rules},
-    report::{Report, Sensor},
-};
-use crate::failure::Failure;
+use crate::{failure::Failure, output::Output};
 
 /// Version of the file.
 const VERSION: u32 = 1;
@@ -75,8 +72,7 @@ pub(super) struct Store(Option<CursorFile>);
 impl Definition {
     /// Names the selected series.
     pub(super) fn subject(&self) -> String {
-        let sensor = Sensor { stream: self.stream.clone(), tags: self.tags.clone() }.name();
-        if self.fields.is_empty() { sensor } else { format!("{sensor} {}", self.fields.join(",")) }
+        weft_watch::subject(&self.stream, &self.tags, &self.fields)
     }
 
     /// A name that differs between definitions, so that one folder serves many watches.
@@ -104,8 +100,13 @@ impl State {
     }
 
     /// Passes an input to the alarms, and appends their reports to the outbox.
-    pub(super) fn handle(&mut self, input: &Input) {
+    pub(super) fn handle(&mut self, input: &Input, output: Output) {
         for report in self.alarms.handle(input, &self.definition.rules) {
+            // Only a note, because earlier programs could not read such a report from the file.
+            if let Finding::Skipped { .. } = report.finding {
+                output.note(&format!("warning: {}", report.message(&self.definition.subject())));
+                continue;
+            }
             self.outbox.push_back((self.reported, report));
             self.reported += 1;
         }
@@ -115,17 +116,8 @@ impl State {
         format!("watch_{}_{number}", self.id)
     }
 
-    /// The line of `--json`, which is also the `data` of a webhook.
-    pub(super) fn to_json(&self, number: u64, report: &Report) -> Value {
-        #[derive(Serialize)]
-        struct Shown<'a> {
-            id: String,
-            #[serde(flatten)]
-            report: &'a Report,
-            message: String,
-        }
-        let message = report.message(&self.definition.subject());
-        json!(Shown { id: self.report_id(number), report, message })
+    pub(super) fn content(&self, number: u64, report: &Report) -> Content {
+        report.content(&self.report_id(number), None, &self.definition.subject())
     }
 }
 
@@ -180,6 +172,8 @@ fn parse_cursor<'a, D: Deserializer<'a>>(deserializer: D) -> Result<FollowCursor
 
 #[cfg(test)]
 mod tests {
+    use serde_json::Value;
+
     use super::*;
 
     #[test]

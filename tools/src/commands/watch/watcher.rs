@@ -10,9 +10,9 @@ use tokio::{
     sync::mpsc::Receiver,
     time::{Instant, MissedTickBehavior, interval},
 };
+use weft_watch::{Input, webhook::Content};
 
 use super::{
-    alarms::Input,
     feed::Feed,
     state::{Place, State, Store},
 };
@@ -97,7 +97,7 @@ impl Watcher {
                     self.is_changed = true;
                 }
                 Some((input, place)) = inputs.recv(), if has_room => {
-                    self.state.handle(&input);
+                    self.state.handle(&input, self.output);
                     match place {
                         Place::Ledger(position) => self.state.position = Some(position),
                         Place::Site(position) => self.state.site_position = Some(position),
@@ -111,18 +111,19 @@ impl Watcher {
     fn next_message(&self) -> Option<Message> {
         let state = &self.state;
         let (number, report) = state.outbox.front().filter(|(one, _)| *one < state.printed)?;
+        let Content { kind, time_ms, data } = state.content(*number, report);
         Some(Message {
             id: state.report_id(*number),
             name: format!("report {number}"),
-            kind: report.event.webhook_type(),
-            time_ms: report.time,
-            data: state.to_json(*number, report),
+            kind,
+            time_ms,
+            data,
         })
     }
 
     fn handle_tick(&mut self, has_room: bool) -> Result<(), Failure> {
         if has_room {
-            self.state.handle(&Input::Wait(ms(TICK)));
+            self.state.handle(&Input::Wait(ms(TICK)), self.output);
         } else if self.state.definition.has_webhook && !self.has_warned {
             self.output.note(&format!(
                 "warning: {OUTBOX_MAX} reports wait for the webhook; further readings wait too"
@@ -143,7 +144,7 @@ impl Watcher {
         let state = &self.state;
         let subject = self.state.definition.subject();
         for (number, report) in state.outbox.iter().filter(|(one, _)| *one >= state.printed) {
-            self.output.show(&state.to_json(*number, report), || report.line(&subject))?;
+            self.output.show(&state.content(*number, report).data, || report.line(&subject))?;
         }
         self.state.printed = self.state.reported;
         if !self.state.definition.has_webhook {

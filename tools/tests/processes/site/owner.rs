@@ -117,8 +117,10 @@ fn a_partner_becomes_a_validator_and_an_end_needs_no_ledger() {
     assert_eq!(get(&acme, series, token).0, 200);
     acme.run("share freezer --end").ok();
     assert_eq!(get(&acme, series, token).0, 403);
+    assert_eq!(acme.value("alarm add frost freezer/temp --below 2 --for 2s")["open_count"], 0);
     acme.publish(&freezer, "1.5");
     assert_eq!(watch.json()["event"], "recovery");
+    acme.await_output("alarm list", "ALARM");
 
     carrier.up("");
     acme.await_output("status", "up to date");

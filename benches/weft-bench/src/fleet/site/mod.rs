@@ -22,7 +22,7 @@ use super::{
     report::{mib, to_acknowledgement},
 };
 use crate::{
-    gateway::{DeviceLog, Load, Protocol, extend, name},
+    gateway::{DeviceLog, Load, Protocol, extend, name, stream},
     stats::{hundredths, latency_table, split, tenths},
     usage::{Usage, cores},
 };
@@ -56,6 +56,7 @@ pub(super) async fn measure(
     let warmup = load.publish_all(&mut connections).await?;
     site.prove_all(load.patience).await?;
     audit::find_all(&site, &[&warmup], load.patience).await?;
+    add_alarm_rules(&site, args).await?;
 
     let private_before = private_bytes(&site.private_store(), &dir.join("private"))?;
     let store_before = StoreCopy::take(&site.node_store(), dir.join("before"))?;
@@ -81,10 +82,25 @@ pub(super) async fn measure(
     let further = json!({
         "settings": args.set, "add_device_ms": tenths(add_ms), "lasting_bytes": lasting,
         "publish_to_ack": to_ack.value(), "publish_to_subscriber": to_subscriber.value(),
-        "subscriber_to_ack_p99": hundredths(ratio),
+        "subscriber_to_ack_p99": hundredths(ratio), "alarm_rules": args.alarms,
     });
     extend(&mut value, further);
     Ok(value)
+}
+
+/// Each rule has a limit and a silence, and must match the readings of its sensor.
+async fn add_alarm_rules(site: &SiteProcess, args: &Args) -> Result<(), Failure> {
+    for number in 0..args.alarms {
+        let request = json!({ "rule": {
+            "name": format!("rule-{number}"), "stream": stream(number % args.sensors),
+            "when": { "below": -1_000, "silence_ms": 3_600_000 },
+        } });
+        let added = site.call("POST", &["alarms"], Some(&request)).await?;
+        if added.get("problems") != Some(&json!([])) {
+            return Err(site.failure(&format!("an alarm rule has a problem: {added}")));
+        }
+    }
+    Ok(())
 }
 
 impl Sample {

@@ -3,8 +3,17 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
+use weft_core::tx::ContentType;
+use weft_formats::{
+    NamedValue,
+    series::{Selector, Tags},
+};
 
 use super::*;
+use crate::{
+    report::Sensor,
+    sensors::{NAME_BYTES_MAX, SERIES_MAX},
+};
 
 /// Ledger time of the start, in seconds. The ledger has one commit per second.
 const START: u64 = 1_000_000;
@@ -12,6 +21,8 @@ const START: u64 = 1_000_000;
 const RULES: Rules = Rules {
     above: Some(-15.0),
     below: Some(-30.0),
+    is: Vec::new(),
+    is_not: Vec::new(),
     silence_ms: Some(600_000),
     raise_after_ms: 0,
     recover_after_ms: 300_000,
@@ -25,7 +36,29 @@ fn at(second: i64) -> LedgerTime {
 
 fn sample(room: &str, second: i64, value: f64) -> Sample {
     let sensor = Sensor { stream: "air".into(), tags: [("room", room)].into_iter().collect() };
-    Sample { sensor, time: at(second).time, values: vec![("t".into(), value)], arrived: None }
+    let values = vec![("t".into(), NamedValue { value: Some(value), ..NamedValue::default() })];
+    let time = at(second).time;
+    Sample { sensor, time, values, named: Vec::new(), is_usable: true, arrived: None }
+}
+
+/// Watches `fields` in payloads that arrive 400 s apart. Returns each event with the first part of
+/// its message.
+fn watch(rules: &Rules, fields: &[&str], payloads: &[&str]) -> Vec<String> {
+    let selector = Selector::new(Tags::default(), fields.iter().map(|it| (*it).into()).collect());
+    let inputs = (0..).zip(payloads).map(|(index, payload)| {
+        let now = at(index * 400);
+        let decoded = weft_formats::decode("a/t", ContentType::TEXT, payload.as_bytes(), now.time);
+        match Sample::new("a/t", now.time, &decoded[0].series(), &selector, rules) {
+            sample if index == 0 => Input::Start(now, Vec::from_iter(sample)),
+            Some(sample) => Input::Reading(now, sample),
+            None => Input::Progress(now),
+        }
+    });
+    let text = |report: &Report| {
+        let message = report.message("all").replace(" since", ";").replace(" a reading w", ";");
+        format!("{:?} {}", report.event, message.split(';').next().unwrap())
+    };
+    run(rules, &Vec::from_iter(inputs)).iter().map(text).collect()
 }
 
 fn reading(second: i64, value: f64) -> Input {
@@ -153,6 +186,50 @@ fn series_beyond_the_limits_are_excluded_with_one_notice() {
     assert_eq!(told(&RULES, &inputs), ["1 Notice Overflow", "3 Alarm Above 7"]);
     let long = Input::Reading(at(1), sample(&"x".repeat(NAME_BYTES_MAX), 1, 0.0));
     assert_eq!(told(&RULES, &[start(), long]), ["1 Notice Overflow"]);
+}
+
+#[test]
+fn a_named_field_that_vanishes_or_is_null_is_silent() {
+    let rules = Rules { silence_ms: Some(600_000), ..Rules::default() };
+    let both = r#"{"t":1,"u":2}"#;
+    let one = r#"{"u":2}"#;
+    let null = r#"{"t":null,"u":2}"#;
+    let expected = ["Notice a/t t: skipped", "Alarm a/t t: silent", "Recovery a/t t: sends again"];
+    for fields in [&["t"][..], &["t", "u"]] {
+        assert_eq!(watch(&rules, fields, &[both, one, one, one, both]), expected[1..]);
+        assert_eq!(watch(&rules, fields, &[both, null, null, null, both]), expected);
+    }
+    assert_eq!(watch(&rules, &["t", "u"], &[null, null, null, both]), expected);
+    assert_eq!(watch(&rules, &[], &[both, null, null, null]), [""; 0]);
+}
+
+#[test]
+fn fields_that_stop_together_give_one_alarm_and_can_return_apart() {
+    let rules = Rules { silence_ms: Some(600_000), ..Rules::default() };
+    let other = r#"{"x":0}"#;
+    let payloads = [r#"{"t":1,"u":2}"#, other, other, r#"{"t":1}"#, r#"{"u":2}"#];
+    let reports = watch(&rules, &["t", "u"], &payloads);
+    assert_eq!(reports, ["Alarm a/t: silent", "Recovery a/t: sends again"]);
+}
+
+#[test]
+fn a_state_matches_in_each_spelling() {
+    let at_once = Rules { recover_after_ms: 0, ..Rules::default() };
+    let bad = Rules { is: vec!["on".into(), "true".into()], ..at_once.clone() };
+    let good = Rules { is_not: vec!["Off".into()], ..at_once };
+    for rules in [bad, good] {
+        for wet in [r#"{"t":"ON"}"#, r#"{"t":true}"#, "True", "on\n", "1.0"] {
+            let reports = watch(&rules, &["t"], &["OFF", wet, wet, "OFF"]);
+            assert!(reports[0].starts_with("Alarm a/t: t is"), "{wet}: {reports:?}");
+            assert_eq!(reports[1..], [r#"Recovery a/t: t is now "OFF""#], "{wet}");
+        }
+    }
+}
+
+#[test]
+fn a_limit_names_a_sensor_without_numbers_once() {
+    let rules = Rules { above: Some(0.0), ..Rules::default() };
+    assert_eq!(watch(&rules, &[], &["0", "ON", "0", "ON"]), ["Notice a/t: skipped"]);
 }
 
 fn rules() -> impl Strategy<Value = Rules> {

@@ -1,18 +1,18 @@
-//! Trigger: the alarm of one limit in one series, which changes after a minimum duration.
+//! Trigger: the alarm of one limit or state in one series, which changes after a minimum duration.
 //!
 //! A value holds until the next reading. So a change is confirmed by the time of a later reading,
 //! which serves a backlog, or by the clock, which serves a sensor that sends only changes.
 
 use serde::{Deserialize, Serialize};
 
-use super::Rules;
+use crate::rules::Rules;
 
 /// Observed time after a notice of a late value in which the series gives no further one.
 const LATE_PAUSE_MS: u64 = 3_600_000;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(super) struct Trigger {
-    is_raised: bool,
+pub(crate) struct Trigger {
+    pub(crate) is_raised: bool,
     /// Rank of the newest reading.
     newest: u64,
     pending: Option<Pending>,
@@ -21,18 +21,25 @@ pub(super) struct Trigger {
 }
 
 /// A value of the series.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub(super) struct Point {
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Point {
     /// The time that the reading states.
-    pub(super) time: u64,
+    pub(crate) time: u64,
     /// The time by which readings are ordered.
-    pub(super) rank: u64,
-    pub(super) value: f64,
-    pub(super) is_beyond: bool,
+    pub(crate) rank: u64,
+    pub(crate) value: PointValue,
+    pub(crate) is_beyond: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub(crate) enum PointValue {
+    Number(f64),
+    State(String),
 }
 
 /// A change that has not lasted long enough yet.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Pending {
     first: Point,
     /// In observed time.
@@ -40,12 +47,13 @@ struct Pending {
 }
 
 impl Trigger {
-    pub(super) const fn is_late(&self, point: Point) -> bool {
-        point.rank < self.newest
+    /// A newest reading above `rank_max` is from before the clock was set back, and does not count.
+    pub(crate) const fn is_late(&self, point: &Point, rank_max: u64) -> bool {
+        point.rank < self.newest && self.newest <= rank_max
     }
 
     /// Whether a late value needs a notice, because no alarm shows that the limit was passed.
-    pub(super) fn handle_late(&mut self, point: Point, now: u64) -> bool {
+    pub(crate) fn handle_late(&mut self, point: &Point, now: u64) -> bool {
         let is_paused = self.noticed.is_some_and(|at| now.saturating_sub(at) < LATE_PAUSE_MS);
         let is_news = point.is_beyond && !self.is_raised && self.pending.is_none() && !is_paused;
         if is_news {
@@ -55,7 +63,7 @@ impl Trigger {
     }
 
     /// Takes the newest value. Returns the first value of each change that it confirms.
-    pub(super) fn handle_newest(&mut self, point: Point, now: u64, rules: &Rules) -> Vec<Point> {
+    pub(crate) fn handle_newest(&mut self, point: Point, now: u64, rules: &Rules) -> Vec<Point> {
         self.newest = point.rank;
         let mut changes = Vec::from_iter(self.confirm_at(point.rank, rules));
         if point.is_beyond == self.is_raised {
@@ -63,25 +71,25 @@ impl Trigger {
         } else if self.pending.is_none() {
             let deadline = now.saturating_add(self.delay(rules));
             self.pending = Some(Pending { first: point, deadline });
-            changes.extend(self.confirm_at(point.rank, rules));
+            changes.extend(self.confirm_at(self.newest, rules));
         }
         changes
     }
 
     /// The observed time after which the pending change holds.
-    pub(super) fn deadline(&self) -> Option<u64> {
-        self.pending.map(|pending| pending.deadline)
+    pub(crate) fn deadline(&self) -> Option<u64> {
+        self.pending.as_ref().map(|pending| pending.deadline)
     }
 
     /// Applies the pending change, and returns its first value.
-    pub(super) fn confirm(&mut self) -> Option<Point> {
+    pub(crate) fn confirm(&mut self) -> Option<Point> {
         let first = self.pending.take()?.first;
         self.is_raised = first.is_beyond;
         Some(first)
     }
 
     fn confirm_at(&mut self, rank: u64, rules: &Rules) -> Option<Point> {
-        let lasted = rank.saturating_sub(self.pending?.first.rank);
+        let lasted = rank.saturating_sub(self.pending.as_ref()?.first.rank);
         if lasted >= self.delay(rules) { self.confirm() } else { None }
     }
 

@@ -1,0 +1,77 @@
+//! Sample: the part of a reading that one set of rules examines.
+
+use weft_formats::{
+    NamedValue,
+    series::{Selector, SeriesValues, Tags},
+};
+
+use crate::{report::Sensor, rules::Rules};
+
+#[derive(Clone, Debug)]
+pub struct Sample {
+    pub sensor: Sensor,
+    pub time: u64,
+    /// The selected values that the rules can use, by field.
+    pub(crate) values: Vec<(String, NamedValue)>,
+    /// The fields of the reading that the user has named.
+    pub(crate) named: Vec<NamedField>,
+    /// Whether the reading shows that the sensor works. Errors in place of values do not.
+    pub(crate) is_usable: bool,
+    /// The time of this machine, for a reading that did not come through the ledger.
+    pub arrived: Option<u64>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct NamedField {
+    /// As the user wrote it. The full name can lose its unit together with the value.
+    pub(crate) name: String,
+    pub(crate) is_usable: bool,
+}
+
+impl Sample {
+    /// `None` if `selector` selects no series of the reading.
+    pub fn new(
+        stream: &str,
+        time: u64,
+        series: &SeriesValues<'_>,
+        selector: &Selector,
+        rules: &Rules,
+    ) -> Option<Self> {
+        if !selector.matches_tags(&series.tags) {
+            return None;
+        }
+        let has_names = !selector.fields.is_empty();
+        let selected = series.fields.iter().filter(|field| selector.matches_field(&field.name));
+        let usable = selected.clone().filter(|field| rules.accepts(field.value));
+        let values = Vec::from_iter(usable.map(|field| (field.name.clone(), field.value.clone())));
+        let mut named = Vec::new();
+        for name in &selector.fields {
+            let single = Selector::new(Tags::default(), vec![name.clone()]);
+            if selected.clone().any(|field| single.matches_field(&field.name)) {
+                let is_usable = values.iter().any(|(field, _)| single.matches_field(field));
+                named.push(NamedField { name: name.clone(), is_usable });
+            }
+        }
+        if has_names && named.is_empty() {
+            return None;
+        }
+        let needs_value = has_names || rules.checks() > 0;
+        let is_usable = !needs_value || !values.is_empty();
+        let sensor = Sensor { stream: stream.to_owned(), tags: series.tags.clone() };
+        Some(Self { sensor, time, values, named, is_usable, arrived: None })
+    }
+
+    /// Whether the reading has the field that the user has named `name`.
+    pub fn has_field(&self, name: &str) -> bool {
+        self.named.iter().any(|field| field.name == name)
+    }
+}
+
+/// One selector per named field, because the newest reading of a sensor can lack some of them.
+pub fn selectors_per_field(selector: &Selector) -> Vec<Selector> {
+    if selector.fields.is_empty() {
+        return vec![selector.clone()];
+    }
+    let single = |field: &String| Selector::new(selector.tags.clone(), vec![field.clone()]);
+    selector.fields.iter().map(single).collect()
+}

@@ -1,0 +1,208 @@
+//! Feeds of the alarms: one for all private readings, and one for all public ones.
+//!
+//! Invariants: private readings need no ledger. Only the site's gateway supplies public readings,
+//! so no other account can raise or end an alarm.
+
+use std::{collections::BTreeMap, convert::Infallible, sync::Arc, time::Duration};
+
+use tokio::{
+    task::spawn_blocking,
+    time::{Instant, sleep},
+};
+use weft_client::host::{FeedEvent, LedgerCursor, codes};
+use weft_gateway::live::{LiveFollower, LiveQuery};
+use weft_registry::{DeviceFiles, DeviceRecord};
+use weft_sdk::{Decoded, Error, ErrorKind, ReadOptions, SeriesSelector, query::is_sealed};
+use weft_watch::{Event, Finding, Report, SERIES_MAX, Sample, Sensor, selectors_per_field};
+
+use super::{
+    definition::Definition,
+    now,
+    state::{LedgerPosition, Positions},
+};
+use crate::site::Site;
+
+/// Private messages gather for up to this time, or up to about this number. Each look at them costs
+/// a read of the erasures, and the gateway announces at most 512.
+const GATHER_TIME: Duration = Duration::from_millis(500);
+const GATHERED_MESSAGES: u32 = 128;
+
+/// The newest reading of each sensor for one field. Has at most one sensor more than a rule takes.
+struct Newest<'a> {
+    definition: &'a Definition,
+    selector: SeriesSelector,
+    samples: BTreeMap<Sensor, Sample>,
+}
+
+/// The positions after all present readings.
+pub(super) async fn end_positions(site: &Site) -> Result<Positions, Error> {
+    Ok(Positions { private: follow(site, None).await?.position(), public: ledger_end(site).await? })
+}
+
+pub(super) async fn follow_private(site: &Site) -> Result<Infallible, Error> {
+    let after = site.alarms.state().positions.private;
+    let mut follower = follow(site, Some(after)).await?;
+    site.alarms.state().positions.private = follower.position();
+    let mut began = Instant::now();
+    let mut count = 0_u32;
+    loop {
+        let message = follower.next().await.map_err(Error::failed)?;
+        {
+            let mut state = site.alarms.state();
+            state.handle_message(message.stream.as_str(), Some(now()), || message.decode());
+            state.positions.private = follower.position();
+        }
+        count = count.saturating_add(1);
+        if !follower.has_backlog() {
+            let pause = (began.elapsed() / count).saturating_mul(GATHERED_MESSAGES);
+            began = Instant::now();
+            count = 0;
+            sleep(pause.min(GATHER_TIME)).await;
+        }
+    }
+}
+
+pub(super) async fn follow_public(site: &Site) -> Result<Infallible, Error> {
+    let Err(error) = relay_public(site).await;
+    if error.code() == Some(codes::PRUNED) {
+        let end = ledger_end(site).await?;
+        let mut state = site.alarms.state();
+        let finding = Finding::Gap { since: state.health.last_commit };
+        state.report_to_all(Report { event: Event::Notice, time: now(), finding });
+        state.positions.public = end;
+    }
+    Err(error)
+}
+
+/// The devices that are not removed, and whose streams the rule can match.
+pub(super) async fn devices(site: &Site, rule: &Definition) -> Result<Vec<DeviceRecord>, Error> {
+    let registry = site.plan.registry.clone();
+    let files = spawn_blocking(move || DeviceFiles::load(&registry)).await;
+    let mut devices = files.map_err(Error::failed)??.page(None, usize::MAX).devices;
+    let filter = rule.filter()?;
+    let covering = filter.covering();
+    let prefix = covering.prefix();
+    devices.retain(|device| {
+        let start = format!("{}/", device.name);
+        !device.removed && (start.starts_with(prefix) || prefix.starts_with(&start))
+    });
+    Ok(devices)
+}
+
+/// The newest reading of each series of a rule.
+pub(super) async fn newest(
+    site: &Site,
+    definition: &Definition,
+    devices: &[DeviceRecord],
+) -> Result<Vec<Sample>, Error> {
+    let mut samples = Vec::new();
+    for selector in selectors_per_field(&definition.selector()) {
+        let mut newest = Newest { definition, selector, samples: BTreeMap::new() };
+        newest.add_private(site).await?;
+        if devices.iter().any(|device| !device.private || device.was_public) {
+            match Box::pin(newest.add_public(site)).await {
+                Err(error) if error.kind() == ErrorKind::NotFound => {}
+                result => result?,
+            }
+        }
+        samples.extend(newest.samples.into_values());
+    }
+    samples.retain(|sample| {
+        let name = sample.sensor.stream.split('/').next();
+        devices.iter().any(|device| Some(device.name.as_str()) == name)
+    });
+    Ok(samples)
+}
+
+impl Newest<'_> {
+    async fn add_private(&mut self, site: &Site) -> Result<(), Error> {
+        let live = &site.parts()?.live;
+        let filter = self.definition.filter()?;
+        let mut streams = vec![self.definition.stream.clone()];
+        if filter.has_wildcard() {
+            streams = live.streams(filter.covering().prefix()).await.map_err(Error::failed)?;
+            streams.retain(|stream| filter.matches(stream));
+        }
+        for stream in streams {
+            let selector = self.selector.clone();
+            let query =
+                LiveQuery { last: Some(1), per_series: true, selector, ..LiveQuery::default() };
+            for row in live.read(&stream, query).await.map_err(Error::failed)?.rows {
+                self.add(&stream, &row.decoded, Some(now()));
+            }
+        }
+        Ok(())
+    }
+
+    async fn add_public(&mut self, site: &Site) -> Result<(), Error> {
+        let mut options = ReadOptions::last(1);
+        options.issuer = Some(site.gateway.clone());
+        options.series = self.selector.clone();
+        options.per_series = true;
+        // Leaves the batches of private streams closed.
+        options.sealed = true;
+        let mut readings = site.client.read(&self.definition.stream, &options).await?;
+        while let Some(reading) = readings.next().await? {
+            if !is_sealed(&reading.decoded) {
+                self.add(&reading.stream, &reading.decoded, None);
+            }
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, stream: &str, decoded: &Decoded, arrived: Option<u64>) {
+        let when = &self.definition.when;
+        let sample = Sample::new(stream, decoded.time, &decoded.series(), &self.selector, when);
+        let Some(mut sample) = sample else { return };
+        sample.arrived = arrived;
+        let is_wanted = match self.samples.get(&sample.sensor) {
+            Some(other) => other.time < sample.time,
+            None => self.samples.len() <= SERIES_MAX,
+        };
+        if is_wanted {
+            self.samples.insert(sample.sensor.clone(), sample);
+        }
+    }
+}
+
+async fn relay_public(site: &Site) -> Result<Infallible, Error> {
+    // A committee recovery can end the ledger before the stored position.
+    let end = ledger_end(site).await?;
+    let mut position = site.alarms.state().positions.public.min(end);
+    let first = LedgerCursor { commit: position.commit, number: position.number, row: 0 };
+    let gateway = Some(site.gateway.clone());
+    let mut feed = site.node_client().final_feed(None, gateway, first.feed_position()).await?;
+    loop {
+        let event = feed.next_or_progress().await?;
+        let mut state = site.alarms.state();
+        let next = match event {
+            Some(FeedEvent::Cut(error)) => return Err(error.into()),
+            Some(FeedEvent::Readings(readings)) => {
+                let LedgerCursor { commit, number, .. } = LedgerCursor::first_of(&readings);
+                let next = LedgerPosition { commit, number: number.saturating_add(1) };
+                if next > position && !readings.decoded.iter().any(is_sealed) {
+                    state.handle_message(&readings.stream, None, || readings.decoded);
+                }
+                next
+            }
+            None => after_commit(feed.complete_commit()),
+        };
+        if next > position {
+            position = next;
+            state.positions.public = next;
+            state.health.handle_commit(now());
+        }
+    }
+}
+
+async fn follow(site: &Site, after: Option<u64>) -> Result<LiveFollower, Error> {
+    site.parts()?.live.follow(after, Arc::new(|_| true)).await.map_err(Error::failed)
+}
+
+async fn ledger_end(site: &Site) -> Result<LedgerPosition, Error> {
+    Ok(after_commit(site.node_client().status().await?.finality.committed))
+}
+
+const fn after_commit(commit: u64) -> LedgerPosition {
+    LedgerPosition { commit: commit.saturating_add(1), number: 0 }
+}

@@ -1,0 +1,73 @@
+//! Health of a site: the alarms about its ledger and its queue, which go to each receiver.
+
+use serde::{Deserialize, Serialize};
+use weft_watch::{Event, Finding, Report};
+
+use crate::site::STALLED_MS;
+
+/// Length of a standstill that is an alarm. The restart of a validator takes less.
+const STANDSTILL_ALARM_MS: u64 = 300_000;
+
+/// Time without a problem after which the queue has recovered. A full queue flaps.
+const QUEUE_RECOVERY_MS: u64 = 300_000;
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Health {
+    /// The time of this machine at the last commit.
+    pub(super) last_commit: u64,
+    /// Observed time since the last commit.
+    waited_ms: u64,
+    has_standstill: bool,
+    queue: Option<QueueAlarm>,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct QueueAlarm {
+    cause: String,
+    /// Observed time since the queue last had a problem.
+    healthy_ms: u64,
+}
+
+impl Health {
+    pub(super) const fn new(now: u64) -> Self {
+        Self { last_commit: now, waited_ms: 0, has_standstill: false, queue: None }
+    }
+
+    pub(super) const fn handle_commit(&mut self, now: u64) {
+        self.last_commit = now;
+        self.waited_ms = 0;
+    }
+
+    pub(super) const fn is_stalled(&self) -> bool {
+        self.waited_ms > STALLED_MS
+    }
+
+    pub(super) fn check_ledger(&mut self, passed_ms: u64) -> Option<Report> {
+        self.waited_ms += passed_ms;
+        let has_standstill = self.waited_ms > STANDSTILL_ALARM_MS;
+        if self.has_standstill == has_standstill {
+            return None;
+        }
+        self.has_standstill = has_standstill;
+        let time = self.last_commit;
+        Some(Report { event: Event::of(has_standstill), time, finding: Finding::Standstill })
+    }
+
+    pub(super) fn check_queue(
+        &mut self,
+        now: u64,
+        passed_ms: u64,
+        problem: Option<String>,
+    ) -> Option<Report> {
+        let report = |event, cause| Report { event, time: now, finding: Finding::Queue { cause } };
+        if let Some(cause) = problem {
+            let earlier = self.queue.replace(QueueAlarm { cause: cause.clone(), healthy_ms: 0 });
+            return earlier.is_none().then(|| report(Event::Alarm, cause));
+        }
+        self.queue.as_mut()?.healthy_ms += passed_ms;
+        let ended = self.queue.take_if(|alarm| alarm.healthy_ms > QUEUE_RECOVERY_MS)?;
+        Some(report(Event::Recovery, ended.cause))
+    }
+}

@@ -1,0 +1,120 @@
+//! Alarms of a site: stored rules on the engine of `weft watch`, and the operations of their owner.
+//!
+//! ```text
+//! gateway: private readings -> index -> monitor of each rule -> outboxes -> file -> receivers
+//! node: public readings -------^        tick -^     health -----^
+//! ```
+
+mod definition;
+mod feed;
+mod health;
+mod index;
+mod mail;
+mod outbox;
+mod receiver;
+mod state;
+mod store;
+mod tasks;
+#[cfg(test)]
+mod tests;
+
+use std::slice;
+
+use futures_util::future::join_all;
+use weft_client::host::{machine_time, webhook::FailedAttempt};
+use weft_registry::DeviceRecord;
+use weft_sdk::{Error, ErrorKind};
+use weft_watch::{Event, Finding, Report};
+
+use self::outbox::Entry;
+pub use self::{
+    definition::{Definition, ListedReceiver, ListedRule, NewRule},
+    mail::Mailbox,
+    receiver::Receiver,
+};
+pub(crate) use self::{store::AlarmStore, tasks::run};
+use crate::site::{Role, Site};
+
+pub(crate) async fn add(site: &Site, new: NewRule) -> Result<ListedRule, Error> {
+    if let Role::Demo = site.plan.role {
+        return Err(Error::usage("`weft dev` stores no alarm rules")
+            .next("use `weft watch`, or start a site with `weft up`"));
+    }
+    new.check()?;
+    let definition = new.rule.clone();
+    let devices = feed::devices(site, &definition).await?;
+    if devices.is_empty() {
+        let cause = format!("{} belongs to no device of this site", definition.stream);
+        return Err(Error::new(ErrorKind::NotFound, cause).next(
+            "`weft device list` shows the names; `weft watch` also covers the streams of others",
+        ));
+    }
+    // The rule first, so that each reading is among the newest ones or comes from a feed.
+    let ends = feed::end_positions(site).await?;
+    let name = definition.name.clone();
+    site.alarms.change(name, move |state| state.admit(new, ends, now()).map(Some)).await?;
+    start(site, &definition, &devices).await;
+    show(site, &definition.name)
+}
+
+pub(crate) fn list(site: &Site) -> Vec<ListedRule> {
+    let state = site.alarms.state();
+    state.rules().iter().map(|rule| state.listed(rule)).collect()
+}
+
+/// Sends one notice to each receiver, ahead of its outbox and without a retry.
+pub(crate) async fn test(site: &Site, name: &str) -> Result<ListedRule, Error> {
+    let subject = show(site, name)?.rule.subject();
+    let receivers = site.alarms.state().rule(name)?.receivers.clone();
+    let report = Report { event: Event::Notice, time: now(), finding: Finding::Test };
+    let entry = site.alarms.state().outboxes.new_entry(Some(name), &subject, report);
+    let entries = slice::from_ref(&entry);
+    let attempts = Vec::from_iter(receivers.iter().map(|it| attempt(site, it, entries)));
+    let results = join_all(attempts).await;
+    let mut listed = show(site, name)?;
+    for (receiver, result) in listed.receivers.iter_mut().zip(results) {
+        receiver.problem = result.err().map(|failed| failed.cause);
+    }
+    Ok(listed)
+}
+
+/// Removes a rule with its waiting reports, and returns its last state.
+pub(crate) async fn remove(site: &Site, name: String) -> Result<ListedRule, Error> {
+    let listed = show(site, &name)?;
+    site.alarms.change(name, |_| Ok(None)).await?;
+    Ok(listed)
+}
+
+fn show(site: &Site, name: &str) -> Result<ListedRule, Error> {
+    let state = site.alarms.state();
+    Ok(state.listed(state.rule(name)?))
+}
+
+/// Lets a new rule find the sensors that are silent or beyond their limit already.
+async fn start(site: &Site, definition: &Definition, devices: &[DeviceRecord]) {
+    match feed::newest(site, definition, devices).await {
+        Ok(newest) => site.alarms.state().start(definition, &newest),
+        Err(error) => {
+            tracing::warn!(rule = definition.name, %error, "cannot read the newest readings");
+        }
+    }
+}
+
+/// Sends one message, and records the outcome.
+async fn attempt(site: &Site, receiver: &Receiver, entries: &[Entry]) -> Result<(), FailedAttempt> {
+    let result = receiver.send(site.name(), entries).await;
+    let problem = result.as_ref().err().map(|failed| failed.cause.as_str());
+    if site.alarms.state().outboxes.handle_attempt(receiver, entries, problem) {
+        let receiver = receiver.name();
+        match problem {
+            // The cause stays out of the log, because a receiver can quote the reading.
+            Some(_) => tracing::warn!(receiver, "alarms do not arrive; see `weft alarm list`"),
+            None => tracing::info!(receiver, "alarms arrive again"),
+        }
+    }
+    result
+}
+
+fn now() -> u64 {
+    machine_time().as_millis()
+}

@@ -1,0 +1,133 @@
+//! Tasks of the alarms: the feeds, the clock, and one delivery per receiver with waiting reports.
+//!
+//! Invariant: the log gets no reading.
+
+use std::{collections::BTreeSet, convert::Infallible, time::Duration};
+
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
+use weft_core::time::Backoff;
+use weft_sdk::Error;
+
+use super::{attempt, feed, now, receiver::Receiver};
+use crate::{site::Site, warnings};
+
+/// Interval at which deadlines pass, and new reports are stored and released.
+const TICK: Duration = Duration::from_secs(1);
+
+/// Interval at which a state without news is stored: 10 s, and 5 minutes more per 1,000 rules, so
+/// that the written bytes do not grow with the rules. A restart examines the later readings again.
+const SAVE_INTERVAL: Duration = Duration::from_secs(10);
+const SAVE_INTERVAL_PER_RULE: Duration = Duration::from_millis(300);
+
+/// Pauses after the failures of a feed, and of a delivery.
+const FEED_PAUSE: Duration = Duration::from_secs(2);
+const DELIVERY_BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(300));
+
+/// Interval at which a rule without its earlier readings tries again to get them.
+const START_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Runs until the future is dropped.
+pub(crate) async fn run(site: &Site) -> Infallible {
+    let mut has_rules = site.alarms.has_rules.subscribe();
+    loop {
+        // The site keeps the sender, so neither wait fails.
+        let _ = has_rules.wait_for(|has_rules| *has_rules).await;
+        // The clock passes the time of a stop before the first reading arrives.
+        site.alarms.state().handle_tick(now(), None);
+        tokio::select! {
+            _ = has_rules.wait_for(|has_rules| !has_rules) => {}
+            never = repeat("private", || feed::follow_private(site)) => match never {},
+            never = repeat("public", || feed::follow_public(site)) => match never {},
+            never = start_rules(site) => match never {},
+            never = keep_time(site) => match never {},
+        }
+    }
+}
+
+async fn repeat<F>(readings: &str, follow: impl Fn() -> F) -> Infallible
+where
+    F: Future<Output = Result<Infallible, Error>>,
+{
+    let mut logged = String::new();
+    loop {
+        let Err(error) = follow().await;
+        if logged != error.cause() {
+            tracing::warn!(readings, %error, "alarm rules get no readings; retrying");
+            error.cause().clone_into(&mut logged);
+        }
+        sleep(FEED_PAUSE).await;
+    }
+}
+
+/// Completes the rules whose request a kill or an error has cut short.
+async fn start_rules(site: &Site) -> Infallible {
+    loop {
+        let unstarted = site.alarms.state().unstarted();
+        for definition in unstarted {
+            match feed::devices(site, &definition).await {
+                Ok(devices) => super::start(site, &definition, &devices).await,
+                Err(error) => tracing::warn!(%error, "alarm rules cannot read the devices"),
+            }
+        }
+        sleep(START_INTERVAL).await;
+    }
+}
+
+async fn keep_time(site: &Site) -> Infallible {
+    let mut timer = interval(TICK);
+    timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut deliveries = FuturesUnordered::new();
+    let mut busy = BTreeSet::new();
+    let mut saved_at = Instant::now();
+    let mut has_delivered = false;
+    let mut is_stored = true;
+    loop {
+        tokio::select! {
+            _ = timer.tick() => {}
+            Some(receiver) = deliveries.next() => {
+                busy.remove(&receiver);
+                has_delivered = true;
+                continue;
+            }
+        }
+        let queue_problem = warnings::of_queue(site);
+        site.alarms.state().handle_tick(now(), queue_problem);
+        if has_delivered || is_save_due(site, saved_at) {
+            let saved = site.alarms.save().await;
+            if is_stored && let Err(error) = &saved {
+                tracing::warn!(%error, "alarms are not stored, so a restart can repeat reports");
+            }
+            is_stored = saved.is_ok();
+            has_delivered = false;
+            saved_at = Instant::now();
+        }
+        for receiver in site.alarms.state().outboxes.waiting() {
+            if busy.insert(receiver.clone()) {
+                deliveries.push(deliver(site, receiver.clone()));
+            }
+        }
+    }
+}
+
+fn is_save_due(site: &Site, saved_at: Instant) -> bool {
+    let state = site.alarms.state();
+    let rules = u32::try_from(state.rules().len()).unwrap_or(u32::MAX);
+    state.outboxes.released < state.outboxes.reported
+        || saved_at.elapsed() >= SAVE_INTERVAL + SAVE_INTERVAL_PER_RULE * rules
+}
+
+/// Returns the receiver once it has all released reports.
+async fn deliver(site: &Site, receiver: Receiver) -> Receiver {
+    let mut backoff = DELIVERY_BACKOFF;
+    loop {
+        let entries = site.alarms.state().outboxes.next_message(&receiver);
+        if entries.is_empty() {
+            return receiver;
+        }
+        match attempt(site, &receiver, &entries).await {
+            Ok(()) => backoff.reset(),
+            Err(failed) => sleep(backoff.next_pause().max(failed.pause)).await,
+        }
+    }
+}

@@ -1,0 +1,191 @@
+//! Tests of the rules of a site in virtual time, and of their file.
+
+use serde_json::{Value, json};
+use weft_client::host::content::decode;
+use weft_sdk::ContentType;
+
+use super::{
+    outbox::ENTRIES_MAX,
+    state::{Positions, State},
+    *,
+};
+use crate::Folder;
+
+const START: u64 = 1_800_000_000_000;
+const HOUR: u64 = 3_600_000;
+
+/// A site whose streams are private, except those below `public/`.
+struct VirtualSite {
+    state: State,
+    now: u64,
+    has_commits: bool,
+    queue_problem: Option<String>,
+}
+
+fn hook(name: &str) -> Receiver {
+    Receiver::Slack { url: format!("http://127.0.0.1:9/{name}") }
+}
+
+fn mail(to: &str, server: &str) -> Value {
+    json!({ "kind": "email", "to": to, "server": server, "user": "u", "password": "SECRET" })
+}
+
+fn new_rule(name: &str, stream: &str, when: &Value) -> NewRule {
+    let rule = json!({ "name": name, "stream": stream, "when": when });
+    serde_json::from_value(json!({ "rule": rule, "receivers": [hook("a"), hook("b")] })).unwrap()
+}
+
+impl VirtualSite {
+    fn new(when: &Value) -> Self {
+        let state = State::new(START);
+        let mut site = Self { state, now: START, has_commits: true, queue_problem: None };
+        site.add(new_rule("m", "#", when));
+        site
+    }
+
+    fn add(&mut self, new: NewRule) {
+        let name = new.rule.name.clone();
+        let rule = self.state.admit(new, Positions::default(), self.now).unwrap();
+        self.state.exchange(&name, Some(rule));
+    }
+
+    fn send(&mut self, stream: &str, payload: &str) {
+        let arrived = (!stream.starts_with("public/")).then_some(self.now);
+        let decoded = || decode(stream, ContentType::TEXT, payload.as_bytes(), self.now);
+        self.state.handle_message(stream, arrived, decoded);
+    }
+
+    fn pass(&mut self, seconds: u64) {
+        for _ in 0..seconds {
+            self.now += 1_000;
+            if self.has_commits {
+                self.state.health.handle_commit(self.now);
+            }
+            self.state.handle_tick(self.now, self.queue_problem.clone());
+        }
+    }
+
+    /// Delivers all reports for a receiver. Returns the values of `members` for each one.
+    fn receive(&mut self, receiver: &str, members: &[&str]) -> Vec<String> {
+        let outboxes = &mut self.state.outboxes;
+        outboxes.released = outboxes.reported;
+        let mut texts = Vec::new();
+        while let entries @ [entry] = outboxes.next_message(&hook(receiver)).as_slice() {
+            let data = entry.content().data;
+            let values = members.iter().filter_map(|member| data.get(member)).map(Value::to_string);
+            texts.push(Vec::from_iter(values).join(" ").replace('"', ""));
+            outboxes.handle_attempt(&hook(receiver), entries, None);
+        }
+        texts
+    }
+
+    fn reports(&mut self) -> Vec<String> {
+        self.receive("a", &["event", "kind", "stream"])
+    }
+}
+
+#[test]
+fn a_standstill_is_one_alarm_and_stops_only_the_silence_of_public_sensors() {
+    let when = json!({ "above": 0, "raise_after_ms": 60_000, "silence_ms": 120_000 });
+    let mut site = VirtualSite::new(&when);
+    site.send("public/t", "-1");
+    site.has_commits = false;
+    site.send("freezer/t", "5");
+    site.pass(3_600);
+    let expected = ["alarm limit freezer/t", "alarm silence freezer/t", "alarm standstill"];
+    assert_eq!(site.reports(), expected);
+    site.has_commits = true;
+    site.pass(100);
+    assert_eq!(site.reports(), ["recovery standstill"]);
+    site.pass(10);
+    assert_eq!(site.reports(), ["alarm silence public/t"]);
+}
+
+#[test]
+fn a_stop_or_a_step_of_the_clock_is_no_silence_and_hides_no_value() {
+    for later in [START + HOUR, START - HOUR] {
+        let mut site = VirtualSite::new(&json!({ "is": ["open"], "silence_ms": 60_000 }));
+        site.send("door/state", "closed");
+        site.state = serde_json::from_value(json!(site.state)).unwrap();
+        site.now = later;
+        site.pass(50);
+        site.send("door/state", "open");
+        site.pass(60);
+        assert_eq!(site.reports(), ["alarm state door/state"]);
+        site.pass(1);
+        assert_eq!(site.reports(), ["alarm silence door/state"]);
+    }
+}
+
+#[test]
+fn a_queue_that_flaps_is_one_alarm() {
+    let mut site = VirtualSite::new(&json!({ "above": 0 }));
+    for minute in 0..10 {
+        site.queue_problem = (minute % 2 == 0).then(|| "full".to_owned());
+        site.pass(60);
+    }
+    assert_eq!(site.reports(), ["alarm queue"]);
+    site.pass(300);
+    assert_eq!(site.reports(), ["recovery queue"]);
+}
+
+#[test]
+fn a_receiver_that_is_down_delays_no_other_and_learns_of_dropped_reports() {
+    let mut site = VirtualSite::new(&json!({ "above": 0 }));
+    for sensor in 0..ENTRIES_MAX + 5 {
+        site.send(&format!("hall/{sensor}"), "1");
+        assert!(site.state.outboxes.next_message(&hook("a")).is_empty(), "not stored yet");
+        assert_eq!(site.reports(), [format!("alarm limit hall/{sensor}")]);
+    }
+    let late = site.receive("b", &["kind", "count", "stream"]);
+    assert_eq!(late.len(), ENTRIES_MAX);
+    assert_eq!(late[..2], ["dropped 6", "limit hall/6"]);
+}
+
+#[test]
+fn a_reading_reaches_exactly_the_present_rules_of_its_stream() {
+    let when = json!({ "above": 0 });
+    let mut site = VirtualSite::new(&when);
+    site.send("hall/t", "1");
+    for (name, stream) in [("a", "hall/+"), ("b", "hall/t/#"), ("c", "hall/tt"), ("z", "*/t")] {
+        site.add(new_rule(name, stream, &when));
+    }
+    site.state.exchange("m", None);
+    site.send("hall/t", "1");
+    assert_eq!(site.receive("a", &["rule"]), ["a", "b", "z"]);
+    site.state.handle_message("yard/h", None, || panic!("no rule needs this reading"));
+}
+
+#[test]
+fn no_name_or_refusal_of_a_receiver_has_its_secret() {
+    for (receiver, is_valid) in [
+        (json!({ "kind": "ntfy", "url": "http://u:SECRET@127.0.0.1/SECRET?a=@SECRET" }), true),
+        (json!({ "kind": "slack", "url": "127.0.0.1/SECRET" }), false),
+        (json!({ "kind": "webhook", "url": "http://127.0.0.1", "secret": "SECRET" }), false),
+        (mail("a@example.org", "smtps://[::1]:2465"), true),
+        (mail("a@example.org", "smtp://u:SECRET@127.0.0.1"), false),
+        (mail("a@example.org", "smtp://127.0.0.1:99999"), false),
+        (mail("a@example.org", "smtp+plain://127.0.0.1"), false),
+        (mail("a@example.org>\r\nDATA", "smtp://127.0.0.1"), false),
+    ] {
+        let parsed: Receiver = serde_json::from_value(receiver.clone()).unwrap();
+        let refusal = parsed.open().err();
+        assert_eq!(refusal.is_none(), is_valid, "{receiver}: {refusal:?}");
+        assert!(!refusal.unwrap_or_else(|| parsed.name()).contains("SECRET"), "{receiver}");
+    }
+}
+
+#[tokio::test]
+async fn the_sample_opens_whole_and_a_failed_write_changes_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    let folder = Folder::at(dir.path()).unwrap();
+    let sample = std::fs::read_to_string("../testing/compat/files/alarms.json").unwrap();
+    std::fs::write(folder.alarms(), &sample).unwrap();
+    let store = AlarmStore::open(&folder).unwrap();
+    assert!(store.state().rule("thaw").is_ok());
+
+    std::fs::remove_file(folder.alarms()).unwrap();
+    std::fs::create_dir(folder.alarms()).unwrap();
+    store.change("thaw".to_owned(), |_| Ok(None)).await.unwrap_err();
+    assert_eq!(json!(*store.state()), serde_json::from_str::<Value>(&sample).unwrap());
+}

@@ -1,0 +1,72 @@
+//! Arguments that say when readings raise an alarm.
+
+use clap::ArgGroup;
+use weft_client::host::time_text;
+use weft_watch::Rules;
+
+use crate::failure::Failure;
+
+#[derive(Debug, clap::Args)]
+#[command(
+    group = ArgGroup::new("rule").required(true).multiple(true)
+        .args(["above", "below", "is", "is_not", "silence"]),
+    group = ArgGroup::new("limit").multiple(true).args(["above", "below", "is", "is_not"]),
+)]
+pub(crate) struct RuleArgs {
+    /// Report a value above this limit
+    #[arg(long, value_name = "NUMBER", allow_negative_numbers = true, value_parser = parse_limit)]
+    above: Option<f64>,
+    /// Report a value below this limit
+    #[arg(long, value_name = "NUMBER", allow_negative_numbers = true, value_parser = parse_limit)]
+    below: Option<f64>,
+    /// Report this state, such as ON, open or true, in any case; repeat it for several states
+    #[arg(long, value_name = "STATE", allow_negative_numbers = true)]
+    is: Vec<String>,
+    /// Report each state except this one; repeat it for several good states
+    #[arg(long, value_name = "STATE", allow_negative_numbers = true, conflicts_with = "is")]
+    is_not: Vec<String>,
+    /// Report a sensor, or a named field, without a reading for this long, such as 90s, 30m or 2d
+    #[arg(long, value_name = "SPAN", value_parser = parse_silence)]
+    silence: Option<u64>,
+    /// Report a value only after it has stayed beyond its limit for this long
+    #[arg(long = "for", value_name = "SPAN", default_value = "0s", value_parser = parse_span)]
+    #[arg(requires = "limit")]
+    raise_after: u64,
+    /// Report the recovery only after the value has stayed within its limit for this long
+    #[arg(long, value_name = "SPAN", default_value = "5m", value_parser = parse_span)]
+    #[arg(requires = "limit")]
+    recover_after: u64,
+}
+
+impl RuleArgs {
+    pub(crate) fn rules(&self) -> Result<Rules, Failure> {
+        let rules = Rules {
+            above: self.above,
+            below: self.below,
+            is: self.is.clone(),
+            is_not: self.is_not.clone(),
+            silence_ms: self.silence,
+            raise_after_ms: self.raise_after,
+            recover_after_ms: self.recover_after,
+        };
+        let Err(cause) = rules.check() else { return Ok(rules) };
+        Err(Failure::usage(cause).next(match rules.swapped_limits() {
+            Some((above, below)) => format!("write --below {above} --above {below}"),
+            None => "correct --is or --is-not".to_owned(),
+        }))
+    }
+}
+
+fn parse_limit(text: &str) -> Result<f64, &'static str> {
+    let limit = text.parse().ok().filter(|limit: &f64| limit.is_finite());
+    limit.ok_or("write a number without a unit, such as 8 or -15.5")
+}
+
+fn parse_span(text: &str) -> Result<u64, &'static str> {
+    let span = time_text::parse_span(text).ok_or("write a span with a unit, such as 90s or 30m")?;
+    Ok(span.as_millis())
+}
+
+fn parse_silence(text: &str) -> Result<u64, &'static str> {
+    Some(parse_span(text)?).filter(|ms| *ms >= 1_000).ok_or("write a span of at least 1s")
+}

@@ -1,0 +1,116 @@
+//! The alarm rules of a site reach a mail server, also across a kill and a restore.
+
+use std::{
+    io::{self, BufRead as _, BufReader, Write as _},
+    net::{TcpListener, TcpStream},
+    sync::{Arc, Mutex},
+    thread,
+};
+
+use super::*;
+
+/// An SMTP server on this machine, which refuses e-mail until it is opened.
+#[derive(Default)]
+struct MailServer {
+    is_open: bool,
+    /// Headers and bodies, without the soft line breaks of quoted-printable.
+    accepted: String,
+}
+
+fn serve(mut stream: &TcpStream, server: &Mutex<MailServer>) -> io::Result<()> {
+    let mut lines = BufReader::new(stream).lines().map_while(Result::ok);
+    stream.write_all(b"220 ready\r\n")?;
+    while let Some(line) = lines.next() {
+        if line == "DATA" {
+            if !server.lock().unwrap().is_open {
+                return stream.write_all(b"451 try later\r\n");
+            }
+            stream.write_all(b"354 go on\r\n")?;
+            let mail = Vec::from_iter(lines.by_ref().take_while(|line| line != ".")).join("\n");
+            server.lock().unwrap().accepted += &mail.replace("=\n", "");
+        }
+        stream.write_all(b"250 ok\r\n")?;
+    }
+    Ok(())
+}
+
+/// Answers each request with an error page that repeats the path.
+fn refuse(mut stream: &TcpStream) -> io::Result<()> {
+    let mut reader = BufReader::new(stream);
+    let mut page = String::new();
+    reader.read_line(&mut page)?;
+    write!(stream, "HTTP/1.1 404 X\r\nContent-Length: {}\r\n\r\n{page}", page.len())?;
+    io::copy(&mut reader, &mut io::sink()).map(drop)
+}
+
+/// Returns the address of a new server.
+fn listen(handle: impl Fn(&TcpStream) -> io::Result<()> + Send + 'static) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    // A killed site ends its connection with an error.
+    thread::spawn(move || listener.incoming().flatten().for_each(|stream| drop(handle(&stream))));
+    address
+}
+
+#[track_caller]
+fn await_mail(server: &Mutex<MailServer>, part: &str) {
+    let start = Instant::now();
+    loop {
+        let accepted = server.lock().unwrap().accepted.clone();
+        if accepted.contains(part) {
+            return;
+        }
+        assert!(start.elapsed() < DEADLINE, "no e-mail has {part}: {accepted}");
+        sleep(Duration::from_millis(100));
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn an_alarm_arrives_by_e_mail_across_a_kill_and_a_restore() {
+    let server = Arc::new(Mutex::new(MailServer::default()));
+    let shared = server.clone();
+    let smtp = listen(move |stream| serve(stream, &shared));
+    let mail = format!("--email anna@example.org --smtp smtp+plain://{smtp}");
+    let mut site = TestSite::start("--name acme --set gateway.queue.proof_interval=1h");
+    let freezer = site.add_sensor("freezer");
+    let yard = site.add_sensor("yard --public");
+    site.publish(&freezer, "-3.5");
+    site.publish(&yard, "-1.5");
+    site.await_output("read yard/temp", "-1.5");
+
+    let add = format!("alarm add thaw +/temp --above -15 --recover-after 0s {mail}");
+    assert_eq!(site.value(&add)["open_count"], 2);
+    site.run(&add).fails(4, &["--replace"]);
+    site.run("alarm add other fridge/temp --above 8").fails(5, &["no device"]);
+    site.run("alarm test thaw").fails(1, &["451", "try later"]);
+
+    // Two reports wait in the outbox, and two readings are only acknowledged.
+    let chat = format!("--slack http://{}/T0PSECRET", listen(refuse));
+    site.run(&format!("alarm add typo freezer/tmep --is ON {chat}")).ok();
+    let list = site.await_output("alarm list", "HTTP 404: POST /");
+    assert!(list.contains("no reading matches"), "{list}");
+    let shown = [list, site.run("doctor").out, site.process.as_ref().unwrap().errors()].concat();
+    assert!(shown.contains("alarms do not arrive") && !shown.contains("T0PSECRET"), "{shown}");
+    site.publish(&yard, "-21");
+    site.publish(&freezer, "-20");
+    site.kill();
+    server.lock().unwrap().is_open = true;
+    site.up("");
+    for part in ["[acme] ALARM thaw", "-3.5 is above", "-1.5 is above", "-20 is no", "-21 is no"] {
+        await_mail(&server, part);
+    }
+    assert_eq!(server.lock().unwrap().accepted.matches("-3.5 is above").count(), 1);
+
+    site.run("alarm remove typo").ok();
+    site.run("alarm remove typo").fails(5, &["no alarm rule"]);
+    assert!(!std::fs::read_to_string(site.folder().join("alarms.json")).unwrap().contains("T0P"));
+    site.run("backup site site.backup").ok();
+    site.kill();
+    site.run("restore site.backup --replace").ok();
+    site.up("");
+    site.publish(&freezer, "7.25");
+    await_mail(&server, "7.25 is above");
+    site.run("alarm test thaw").ok();
+    await_mail(&server, "this is a test");
+}
