@@ -2,8 +2,11 @@
 //!
 //! Each database has all streams. In the database `shop`, the stream `shop/air` is also the
 //! measurement `air`, under which the device `shop` has written it.
+//!
+//! Invariant: a name or a pattern that matches a stream means the same in each database, because
+//! existing data sources name any database.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use weft_series::{Source, TEXT_BYTES_MAX};
 
@@ -23,6 +26,26 @@ pub(crate) struct NamedStream {
     pub(crate) stream: String,
 }
 
+/// The meaning of a `FROM` clause.
+#[derive(Default)]
+pub(crate) struct Selection {
+    pub(crate) streams: BTreeSet<NamedStream>,
+    /// The streams of the device whose measurement matches, whether they are selected or not.
+    candidates: BTreeSet<String>,
+}
+
+impl Selection {
+    /// The warning that the full name of a stream hides a measurement of the device.
+    pub(crate) fn warning(&self) -> Option<String> {
+        let selected = BTreeSet::from_iter(self.streams.iter().map(|named| &named.stream));
+        let hidden = self.candidates.iter().find(|stream| !selected.contains(stream))?;
+        Some(format!(
+            "{hidden:?} is left out, because FROM matches the full name of another stream; \
+             write full names to select it"
+        ))
+    }
+}
+
 #[derive(Clone, Copy)]
 pub(crate) struct Database<'a>(pub(crate) &'a str);
 
@@ -33,49 +56,42 @@ impl<'a> Database<'a> {
     }
 
     /// The streams that match any item of `from`.
-    pub(crate) fn find(
-        self,
-        source: &impl Source,
-        from: &'a [Measurement],
-    ) -> Result<BTreeSet<NamedStream>> {
+    pub(crate) fn find(self, source: &impl Source, from: &'a [Measurement]) -> Result<Selection> {
         let has_regex = from.iter().any(|it| matches!(it.pattern, Pattern::Regex(_)));
         let streams = if has_regex { source.streams("").map_err(Error::of)? } else { Vec::new() };
-        let mut found = BTreeSet::new();
+        let mut selection = Selection::default();
         for Measurement { database, pattern } in from {
             let database = self.or_stated(database.as_deref());
             if let Pattern::Name(name) = pattern {
-                let stream = database.resolve(source, name)?;
-                found.insert(NamedStream { measurement: name.clone(), stream });
+                let stream = database.resolve(source, name, &mut selection.candidates)?;
+                selection.streams.insert(NamedStream { measurement: name.clone(), stream });
             } else {
-                found.extend(database.filter(&streams, |name| pattern.matches(name)));
+                let matches = |name: &str| pattern.matches(name);
+                let own = database.measurements(&streams, matches);
+                selection.candidates.extend(own.into_iter().map(|named| named.stream));
+                selection.streams.extend(database.filter(&streams, matches));
             }
         }
-        Ok(found)
+        Ok(selection)
     }
 
-    /// The `streams` whose name matches, each once and sorted. The full names of the device's
-    /// streams count only if none of its measurements matches.
+    /// The `streams` whose full name matches, or else the matching measurements of the device.
     pub(crate) fn filter(
         self,
         streams: &[String],
         matches: impl Fn(&str) -> bool,
     ) -> Vec<NamedStream> {
-        let own = streams.iter().filter_map(|stream| Some((self.shorten(stream)?, stream)));
-        let mut found = BTreeMap::from_iter(own.filter(|(name, _)| matches(name)));
-        let has_own = !found.is_empty();
-        for stream in streams.iter().filter(|stream| matches(stream)) {
-            if has_own && self.shorten(stream).is_some() {
-                continue;
-            }
-            if prefers_full_name(stream) || !found.contains_key(stream.as_str()) {
-                found.insert(stream, stream);
-            }
-        }
-        let named = |(name, stream): (&str, &String)| NamedStream {
-            measurement: name.to_owned(),
-            stream: stream.clone(),
+        let named = |name: &String| NamedStream { measurement: name.clone(), stream: name.clone() };
+        let found = Vec::from_iter(streams.iter().filter(|stream| matches(stream)).map(named));
+        if found.is_empty() { self.measurements(streams, matches) } else { found }
+    }
+
+    fn measurements(self, streams: &[String], matches: impl Fn(&str) -> bool) -> Vec<NamedStream> {
+        let named = |stream: &String| {
+            let name = self.shorten(stream).filter(|name| matches(name))?;
+            Some(NamedStream { measurement: name.to_owned(), stream: stream.clone() })
         };
-        found.into_iter().map(named).collect()
+        streams.iter().filter_map(named).collect()
     }
 
     fn device(self) -> Option<&'a str> {
@@ -86,16 +102,24 @@ impl<'a> Database<'a> {
         stream.strip_prefix(self.device()?)?.strip_prefix('/')
     }
 
-    fn resolve(self, source: &impl Source, name: &str) -> Result<String> {
+    /// Returns the stream that `name` means. Adds that of the device to `candidates`, if it exists.
+    fn resolve(
+        self,
+        source: &impl Source,
+        name: &str,
+        candidates: &mut BTreeSet<String>,
+    ) -> Result<String> {
         let require = |name: &str| source.require_name(name).map(|()| name.to_owned());
         let Some(device) = self.device() else { return require(name).map_err(Error::of) };
         let own = format!("{device}/{name}");
-        if exists(source, &own)? && !(prefers_full_name(name) && exists(source, name)?) {
-            return require(&own).map_err(Error::of);
+        if exists(source, &own)? {
+            let stream = if exists(source, name)? { require(name) } else { require(&own) };
+            candidates.insert(own);
+            return stream.map_err(Error::of);
         }
         match require(name) {
             // With a token for the device, a measurement without points is empty and not closed.
-            Err(error) if !prefers_full_name(name) && !exists(source, name)? => {
+            Err(error) if !name.contains('/') && !exists(source, name)? => {
                 require(&own).map_err(|_| Error::of(error))
             }
             result => result.map_err(Error::of),
@@ -107,12 +131,6 @@ impl<'a> Database<'a> {
 pub(crate) fn names(streams: &[String]) -> impl Iterator<Item = &str> {
     let devices = streams.iter().filter_map(|it| Database(it.split_once('/')?.0).device());
     [DEFAULT].into_iter().chain(BTreeSet::from_iter(devices))
-}
-
-/// Decides between a stream and a measurement of the same name. Anybody can post to `air` and to
-/// `db/shop/air`, and neither may hide the stream `shop/air`.
-fn prefers_full_name(name: &str) -> bool {
-    name.contains('/')
 }
 
 /// An ambiguous stream exists, and a closed one does not.

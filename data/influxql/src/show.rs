@@ -124,7 +124,7 @@ impl<S: Source> Listing<'_, S> {
     fn each_stream(&self, mut list: impl FnMut(&Stream<S::Key>) -> Result<()>) -> Result<()> {
         let streams = match self.show.from.as_slice() {
             [] => self.matching()?,
-            from => Vec::from_iter(self.database.find(self.source, from)?),
+            from => Vec::from_iter(self.database.find(self.source, from)?.streams),
         };
         streams.into_iter().try_for_each(|named| list(&self.load(named)?))
     }

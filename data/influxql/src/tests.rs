@@ -81,6 +81,8 @@ fn errors_name_their_cause() {
         ("SELECT top(t, 0) FROM air", "a whole number from 1"),
         ("SELECT distinct(t), max(t) FROM air", "no other function"),
         ("SELECT mean(room) FROM (SELECT * FROM air)", "has texts"),
+        ("SELECT difference(sum) FROM (SELECT sum(t) FROM air GROUP BY *)", "one value per time"),
+        ("SELECT integral(t) FROM (SELECT t FROM air), (SELECT t FROM air)", "one value per time"),
         (&"SELECT t FROM (".repeat(999), "8 levels of subqueries"),
         (&format!("SELECT t FROM {}air", "(SELECT t FROM air), ".repeat(65)), "64 subqueries"),
         (
@@ -99,8 +101,8 @@ fn errors_name_their_cause() {
     }
 }
 
-/// The series for a query of the lines of each stream.
-fn series_in(streams: &[(&str, &str)], db: &str, query: &str) -> Value {
+/// The result of a query of the lines of each stream.
+fn result_in(streams: &[(&str, &str)], db: &str, query: &str) -> Value {
     let mut source = MemorySource::default();
     for (stream, lines) in streams {
         for decoded in weft_formats::decode(stream, ContentType::TEXT, lines.as_bytes(), 0) {
@@ -110,7 +112,11 @@ fn series_in(streams: &[(&str, &str)], db: &str, query: &str) -> Value {
     let request =
         Request { q: query.into(), db: db.into(), epoch: "s".into(), ..Request::default() };
     let answer: Value = serde_json::from_slice(&answer(&request, AUTUMN, &source).body).unwrap();
-    answer["results"][0]["series"].clone()
+    answer["results"][0].clone()
+}
+
+fn series_in(streams: &[(&str, &str)], db: &str, query: &str) -> Value {
+    result_in(streams, db, query)["series"].clone()
 }
 
 #[test]
@@ -124,15 +130,12 @@ fn stored_points_with_a_mark_merge() {
 #[test]
 fn database_of_a_device_adds_its_measurements() {
     let streams = [
-        ("air", "air t=1"),
         ("shop/air", "air t=2"),
         ("hall/air", "air t=3"),
         ("shop/hall/air", "air t=4"),
         ("weft/air", "air t=5"),
     ];
     for (db, from, name, t) in [
-        ("weft", "air", "air", 1),
-        ("other", "air", "air", 1),
         ("shop", "air", "air", 2),
         ("shop", "/^air$/", "air", 2),
         ("shop", r#""shop/air""#, "shop/air", 2),
@@ -147,6 +150,26 @@ fn database_of_a_device_adds_its_measurements() {
     }
     let databases = series_in(&streams, "", "SHOW DATABASES");
     assert_eq!(databases[0]["values"], json!([["weft"], ["hall"], ["shop"]]));
+}
+
+#[test]
+fn database_changes_no_series_that_full_names_give() {
+    let all = [("air", "m t=1"), ("shop/air", "m t=2"), ("shop/shop/air", "m t=3")];
+    let statements = ["SELECT t FROM", "SHOW SERIES FROM", "SHOW MEASUREMENTS WITH MEASUREMENT =~"];
+    for streams in (1..=all.len()).flat_map(|count| all.windows(count)) {
+        let mut queries = vec!["SHOW MEASUREMENTS".to_owned(), "SHOW FIELD KEYS".to_owned()];
+        for from in ["air", r#""shop/air""#, "/air/", "/^air/", "/^shop/"] {
+            queries.extend(statements.map(|statement| format!("{statement} {from}")));
+        }
+        for query in queries {
+            let wanted = series_in(streams, "weft", &query);
+            assert!(wanted.is_null() || series_in(streams, "shop", &query) == wanted, "{query}");
+        }
+    }
+    for (from, is_hidden) in [("air", true), ("/^air/", true), ("/air/", false)] {
+        let result = result_in(&all, "shop", &format!("SELECT t FROM {from}"));
+        assert_eq!(result["messages"].to_string().contains("left out"), is_hidden, "{from}");
+    }
 }
 
 #[test]

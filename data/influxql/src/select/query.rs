@@ -177,8 +177,12 @@ impl<'a, S: Source> Query<'a, S> {
 impl<S: Source> Context<'_, S> {
     /// Loads the groups of all times, so the columns and their types do not depend on the range.
     fn load(&mut self, from: &[Measurement]) -> Result<Vec<Stream<S::Key>>> {
+        let selection = self.database.find(self.source, from)?;
+        if let Some(warning) = selection.warning() {
+            self.output.warn(warning);
+        }
         let mut streams = Vec::new();
-        for named in self.database.find(self.source, from)? {
+        for named in selection.streams {
             let stream = Stream::load(self.source, named, &TimeRange::default().millis())?;
             self.usage.memory.take(stream.memory_bytes())?;
             self.usage.series += stream.groups.len();

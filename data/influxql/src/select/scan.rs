@@ -4,7 +4,7 @@
 //! the whole range, the scan of a group ends with the first block that has all fields.
 
 use std::{
-    collections::{BTreeMap, btree_map::Entry},
+    collections::{BTreeMap, BTreeSet, btree_map::Entry},
     ops::Range,
 };
 
@@ -59,6 +59,11 @@ impl<S: Source> Series<'_, S> {
                 }
             }
         }
+        for (_, term) in terms {
+            if matches!(term.reducer, Reducer::Each | Reducer::Integral { .. }) {
+                self.require_distinct_times(range, term)?;
+            }
+        }
         let mut window = CurrentWindow::new(self.plan, range);
         for chunk in self.inner_readings(range) {
             for (id, values) in chunk? {
@@ -74,6 +79,26 @@ impl<S: Source> Series<'_, S> {
             }
         }
         Ok(terms.iter().zip(totals).map(|((_, term), it)| finish(self.plan, term, it)).collect())
+    }
+
+    /// Rows of subqueries with one time have no order, on which the result of `term` would depend.
+    fn require_distinct_times(&self, range: TimeRange, term: &Term) -> Result<()> {
+        let mut times = BTreeSet::new();
+        for chunk in self.inner_readings(range) {
+            for (id, values) in chunk? {
+                let has_value = values.get(term.variable).is_some_and(|value| !value.is_null());
+                if has_value && !times.insert(id.time) {
+                    let time = time::timestamp(time::of_millis(id.time));
+                    let cause = format!(
+                        "an integral or a transformation needs one value per time, and the \
+                         subquery has several at {time}; add its tags to the outer GROUP BY, or \
+                         aggregate the values first"
+                    );
+                    return Err(cause.into());
+                }
+            }
+        }
+        Ok(())
     }
 }
 
