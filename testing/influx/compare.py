@@ -10,12 +10,15 @@ import sys
 import tempfile
 from contextlib import ExitStack
 from dataclasses import dataclass
+from itertools import groupby
 from pathlib import Path
 from random import Random
 from typing import Any
 from urllib.parse import urlsplit
+from uuid import uuid4
 
 import generate
+import nested
 from influxdb import InfluxDBClient
 from influxdb.exceptions import InfluxDBClientError, InfluxDBServerError
 from program import Weft, free_port, poll
@@ -34,6 +37,16 @@ class Target:
     reader: Any
     # The name of the stream in the database of the reader.
     measurement: str = generate.STREAM
+
+
+@dataclass
+class Case:
+    """A request, and the series that InfluxDB has for it."""
+
+    query: generate.Query
+    options: dict[str, Any]
+    # None if Weft must refuse the query.
+    wanted: list[Any] | None
 
 
 def connect(port: int | None, password: str, **headers: str) -> Any:
@@ -72,6 +85,7 @@ def start_influx(stack: ExitStack, folder: Path) -> Any:
     client = connect(port, "", Accept="application/json")
     poll("InfluxDB", lambda: attempt(client, "SHOW DATABASES") is not None)
     client.create_database("weft")
+    client.create_database("steps")
     return client
 
 
@@ -148,9 +162,56 @@ def is_equal(one: Any, other: Any) -> bool:
     return bool(one == other)
 
 
-def expect(influx: Any, query: generate.Query, options: dict[str, Any]) -> list[Any]:
-    """The series that InfluxDB has for a query."""
-    wanted: list[Any] = influx.query(query.reference, **options).raw.get("series", [])
+def run_step(influx: Any, step: generate.Step) -> list[dict[str, Any]]:
+    """Returns the rows of a subquery as points."""
+    points = []
+    for series in influx.query(step.text, epoch="ms").raw.get("series", []):
+        for time, value, *further in series["values"]:
+            fields = {step.field: value, **dict(zip(series["columns"][2:], further))}
+            if step.is_doubled:
+                if value in (None, 3):
+                    continue
+                fields = {step.field: value * 2}
+            numbers = {name: float(it) for name, it in fields.items() if it is not None}
+            numbers[generate.ROW_MARK] = 1.0
+            points.append({"time": time, "tags": series.get("tags", {}), "fields": numbers})
+    return points
+
+
+def run_in_steps(influx: Any, query: generate.Query) -> list[Any] | None:
+    """Stores the rows of the subqueries in a new measurement, and runs the reference on that."""
+    name = uuid4().hex
+    for number, step in enumerate(query.steps or []):
+        points = [{**point, "measurement": name} for point in run_step(influx, step)]
+        influx.write_points(points, "ms", "steps", tags={"part": str(number)})
+
+    def select(statement: str) -> list[Any]:
+        text = statement.replace(generate.STREAM, name)
+        return list(influx.query(text, database="steps", epoch="ms").raw.get("series", []))
+
+    for series in select(query.sequence) if query.sequence else []:
+        if len({row[0] for row in series["values"]}) < len(series["values"]):
+            return None
+    found = select(query.reference)
+    for series in found:
+        if series["columns"][-1] == generate.ROW_MARK:
+            for row in [series["columns"], *series["values"]]:
+                row.pop()
+        series["name"] = generate.STREAM
+        series["values"] = [[time or query.start_ms, *rest] for time, *rest in series["values"]]
+    return found
+
+
+def expect(influx: Any, query: generate.Query, random: Random) -> Case:
+    """Asks InfluxDB."""
+    options = {"epoch": random.choice(["ms", None]), "method": random.choice(["GET", "POST"])}
+    if query.steps:
+        options["epoch"] = "ms"
+        wanted = run_in_steps(influx, query)
+    else:
+        wanted = influx.query(query.reference, **options).raw.get("series", [])
+    if wanted is None:
+        return Case(query, options, None)
     if query.has_pieces:
         joined: dict[str, Any] = {}
         for piece in wanted:
@@ -160,23 +221,47 @@ def expect(influx: Any, query: generate.Query, options: dict[str, Any]) -> list[
     step = -1 if query.is_reversed else 1
     for series in wanted:
         series["values"] = series["values"][: query.rows][::step]
-    return wanted[::step]
+    return Case(query, options, normalise(wanted[::step], query))
 
 
-def compare(target: Target, influx: Any, queries: list[generate.Query], random: Random) -> int:
+def normalise(found: list[Any], query: generate.Query) -> list[Any]:
+    """Sorts the neighbouring rows of each time, if the query leaves their order open."""
+
+    def key(row: list[Any]) -> list[str]:
+        return [f"{it:.6f}" if isinstance(it, (int, float)) else str(it) for it in row]
+
+    if query.has_equal_times:
+        for series in found:
+            runs = groupby(series["values"], lambda row: row[0])
+            series["values"] = [row for _, run in runs for row in sorted(run, key=key)]
+    return found
+
+
+def ask(target: Target, text: str, case: Case) -> list[Any] | None:
+    """Returns the series of Weft, or None if it refuses rows with the same time."""
+    try:
+        result = target.reader.query(text, **case.options)
+    except InfluxDBClientError as error:
+        if "one value per time" not in str(error):
+            raise
+        return None
+    return normalise(result.raw.get("series", []), case.query)
+
+
+def compare(target: Target, cases: list[Case]) -> int:
     """Prints each difference, and returns their number."""
     differences = with_rows = 0
-    for query in queries:
-        options = {"epoch": random.choice(["ms", None]), "method": random.choice(["GET", "POST"])}
-        text = query.text.replace(generate.STREAM, target.measurement)
-        found = target.reader.query(text, **options).raw.get("series", [])
-        reference = json.dumps(expect(influx, query, options))
-        wanted = json.loads(reference.replace(generate.STREAM, target.measurement))
+    for case in cases:
+        text = case.query.text.replace(generate.STREAM, target.measurement)
+        found = ask(target, text, case)
+        # A statement that does not name the measurement gets the full name.
+        name = target.measurement if generate.STREAM in case.query.text else generate.STREAM
+        wanted = json.loads(json.dumps(case.wanted).replace(generate.STREAM, name))
         with_rows += bool(wanted)
         if not is_equal(found, wanted):
             differences += 1
             print(f"{text}\n  Weft     {str(found)[:400]}\n  InfluxDB {str(wanted)[:400]}")
-    counts = f"{len(queries)} queries, {with_rows} with rows, {differences} differences"
+    counts = f"{len(cases)} queries, {with_rows} with rows, {differences} differences"
     print(f"{target.name}: {counts}", flush=True)
     return differences
 
@@ -204,7 +289,8 @@ def main() -> int:
     lines = generate.points(random)
     rounds = [lines, *generate.versions(random, lines), [f",room=a t=0 {generate.LAST_MS}"]]
     queries = [generate.Query(text, text) for text in generate.EDITOR]
-    queries += [generate.query(random) for _ in range(count)]
+    queries += [generate.query(random) for _ in range(count - count // 3)]
+    queries += [nested.query(random) for _ in range(count // 3)]
     differences = 0
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="weft-influx-")))
@@ -212,13 +298,17 @@ def main() -> int:
         for written in rounds:
             write(influx, generate.STREAM, written)
         print(f"InfluxDB {influx.ping()}: {len(lines) + 1} points in {sum(map(len, rounds))} lines")
+        cases = [expect(influx, query, random) for query in queries]
+        in_steps = sum(bool(query.steps) for query in queries)
+        refused = sum(case.wanted is None for case in cases)
+        print(f"InfluxDB ran {in_steps} queries in steps, of which Weft must refuse {refused}")
         for fill in (fill_node, fill_gateway, fill_site):
             with ExitStack() as servers:
                 weft = Weft(Path(sys.argv[1]), Path(tempfile.mkdtemp(dir=folder)))
                 target = fill(servers, weft, rounds)
                 await_last_point(target)
                 run_dashboard(target)
-                differences += compare(target, influx, queries, random)
+                differences += compare(target, cases)
     return 1 if differences else 0
 
 

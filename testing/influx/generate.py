@@ -12,6 +12,8 @@ HOUR_MS = 3_600_000
 CHANGE_MS = 1_761_440_400_000  # 2025-10-26T01:00:00Z
 LAST_MS = CHANGE_MS + 41 * HOUR_MS
 STREAM = "site/air"
+# A field by which InfluxDB stores a row without values.
+ROW_MARK = "is_row"
 
 AGGREGATES = ["mean", "min", "max", "sum", "count", "first", "last", "spread", "median", "stddev"]
 TRANSFORMATIONS = [
@@ -40,6 +42,35 @@ EDITOR = [
 
 
 @dataclass
+class Span:
+    """A range of times in ms, with both bounds."""
+
+    start: int
+    end: int
+
+    @staticmethod
+    def random(random: Random, step_ms: int = 1) -> Span:
+        """A range that begins at a multiple of `step_ms`."""
+        start = CHANGE_MS - random.randrange(0, 45 * HOUR_MS, step_ms)
+        return Span(start, start + random.randrange(60 * HOUR_MS))
+
+    def __str__(self) -> str:
+        """The condition."""
+        return f"time >= {self.start}ms and time <= {self.end}ms"
+
+
+@dataclass
+class Step:
+    """A statement whose rows InfluxDB stores."""
+
+    text: str
+    # The name under which the column v is stored.
+    field: str
+    # Whether `SELECT v * 2 AS v .. WHERE v != 3` applies first.
+    is_doubled: bool
+
+
+@dataclass
 class Query:
     """A statement, and the one by which InfluxDB gives its result."""
 
@@ -51,6 +82,14 @@ class Query:
     is_reversed: bool = False
     # Whether InfluxDB can return the series in pieces, and in any order.
     has_pieces: bool = False
+    # If set, `reference` reads the rows of these statements in place of the stream.
+    steps: list[Step] | None = None
+    # With steps, the time of a row for which `reference` has none.
+    start_ms: int = 0
+    # With steps, a statement for the rows that Weft must refuse if two have the same time.
+    sequence: str | None = None
+    # Whether rows can have the same time, and so any order.
+    has_equal_times: bool = False
 
 
 def points(random: Random) -> list[str]:
@@ -81,16 +120,12 @@ def versions(random: Random, lines: list[str]) -> list[list[str]]:
 
 
 def query(random: Random) -> Query:
-    """A random statement."""
-    return random.choice([_plain, _plain, _function, _nested])(random)
+    """A random statement without a subquery."""
+    return random.choice([_plain, _plain, _function])(random)
 
 
-def _span(random: Random, step_ms: int = 1) -> str:
-    start = CHANGE_MS - random.randrange(0, 45 * HOUR_MS, step_ms)
-    return f"time >= {start}ms and time <= {start + random.randrange(60 * HOUR_MS)}ms"
-
-
-def _group_by(groups: list[str]) -> str:
+def group_by(groups: list[str]) -> str:
+    """The clause, if there are groups."""
     return f" GROUP BY {', '.join(groups)}" if groups else ""
 
 
@@ -109,78 +144,15 @@ def _function(random: Random) -> Query:
         groups.append(f"time({random.choice(['30m', '1h', '6h', '1d', '1h, 15m'])})")
         fills = ["null", "none", "previous"] + ([] if "state" in columns else ["0", "linear"])
         fill = f" fill({random.choice(fills)})"
-    text = f'SELECT {columns} FROM "{STREAM}" WHERE {random.choice(CONDITIONS)}{_span(random)}'
-    text += _group_by(groups) + fill
+    condition = f"{random.choice(CONDITIONS)}{Span.random(random)}"
+    text = f'SELECT {columns} FROM "{STREAM}" WHERE {condition}'
+    text += group_by(groups) + fill
     zone = random.choice(["", " tz('Europe/Berlin')"])
     order = random.choice(["", "", " ORDER BY time DESC"])
     if columns in tallies:
         return Query(text + order + zone, text + order + zone)
     # In descending order, InfluxDB 1.6 negates an integral, and leaves each interval ascending.
     return Query(text + order + zone, text + zone, None, bool(order), columns in integrals)
-
-
-def _nested(random: Random) -> Query:
-    """A SELECT of one or two subqueries, which have a column v."""
-    has_intervals = random.randrange(2) == 0
-    has_inner_span = random.randrange(3) == 0
-    # An aggregate of InfluxDB 1.6 ends at a row whose interval begins before its own range.
-    span = _span(random, 1 if has_intervals or has_inner_span else HOUR_MS)
-    groups = random.choice([[], ["room"]])
-    inner, has_equal_times = _subquery(random, span if has_inner_span else "true", bool(groups))
-    if random.randrange(4) == 0:
-        inner = f"(SELECT v * 2 AS v FROM {inner} WHERE v != 3)"
-    functions = ["mean", "sum", "count", "min", "max", "spread", "first", "last", "median"]
-    if random.randrange(5) == 0:
-        inner += f', (SELECT max(h) AS v FROM "{STREAM}" WHERE {span} GROUP BY time(1h))'
-        has_equal_times = True
-    aggregate = f"{random.choice(functions)}(v)"
-    choices = [aggregate, f"{aggregate} / 2, count(v)"]
-    fill = ""
-    if has_intervals:
-        groups.append(f"time({random.choice(['1h', '6h', '1d'])})")
-        fill = f" fill({random.choice(['null', 'none', '0', 'previous'])})"
-        # With these, InfluxDB 1.6 returns the differences of readings from before the range.
-        if "difference(t)" not in inner:
-            choices += [random.choice(TRANSFORMATIONS).format(aggregate)]
-            choices += [f"sum(v), difference({aggregate})"] if "previous" not in fill else []
-    elif not has_equal_times:
-        choices += ["*", "abs(v) + 1", "top(v, 3)", "difference(v)"]
-        # The integral of integers has another time than that of floats.
-        choices += [] if "SELECT count" in inner else ["integral(v, 1h)"]
-    columns = random.choice(choices)
-    conditions = [random.choice(["true", "true", "v > 2.001"])]
-    if fill or not has_inner_span:
-        conditions.append(span)
-    text = f"SELECT {columns} FROM {inner} WHERE {' AND '.join(conditions)}"
-    text += _group_by(groups) + fill
-    if not columns.startswith(("top", "integral")) and "integral" not in inner:
-        text += random.choice(["", "", " ORDER BY time DESC"])
-    return Query(text, text, has_pieces="integral" in columns)
-
-
-def _subquery(random: Random, span: str, is_by_room: bool) -> tuple[str, bool]:
-    """Returns a subquery, and whether rows of one outer series can have the same time."""
-    # In InfluxDB, the deviation of a single value makes the outer result null.
-    functions = [name for name in AGGREGATES if name != "stddev"]
-    aggregate = f"{random.choice(functions)}({random.choice('th')})"
-    interval = f"GROUP BY time({random.choice(['10m', '30m', '1h'])})"
-    # InfluxDB 1.6 repeats rows if it fills or limits series that the outer statement joins.
-    shapes = [
-        ("t AS v, h", ""),
-        ("t * h AS v", ""),
-        (f"{aggregate} AS v", ""),
-        (f"{aggregate} AS v", "GROUP BY room"),
-        (f"{aggregate} AS v", f"{interval}, room"),
-        (f"{aggregate} AS v", f"{interval} fill({random.choice(['null', '0', 'previous'])})"),
-        ("max(t) - min(t) AS v, count(h)", interval),
-        ("non_negative_difference(max(h)) AS v", interval),
-        ("difference(t) AS v", ""),
-    ]
-    if not is_by_room:
-        shapes.append(("integral(h, 1h) AS v", interval))
-    columns, rest = random.choice(shapes)
-    text = f'(SELECT {columns} FROM "{STREAM}" WHERE {random.choice(CONDITIONS)}{span} {rest})'
-    return text, "room" in rest and not is_by_room
 
 
 def _plain(random: Random) -> Query:
@@ -200,8 +172,9 @@ def _plain(random: Random) -> Query:
         is_several = columns not in single
         groups = [f"time({random.choice(['30m', '1h', '6h', '1d', '1h, 15m'])})", *groups]
         fill = f" fill({random.choice(['null', 'none', '0', 'previous', 'linear'])})"
-    text = f'SELECT {columns} FROM "{STREAM}" WHERE {random.choice(CONDITIONS)}{_span(random)}'
-    text += _group_by(groups) + fill
+    condition = f"{random.choice(CONDITIONS)}{Span.random(random)}"
+    text = f'SELECT {columns} FROM "{STREAM}" WHERE {condition}'
+    text += group_by(groups) + fill
     text += random.choice(["", "", "", " ORDER BY time DESC"])
     limit = random.choice(["", "", " LIMIT 5"])
     zone = random.choice(["", " tz('Europe/Berlin')"])
