@@ -1,0 +1,148 @@
+//! Database: finds the streams that the measurements of a statement mean.
+//!
+//! Each database has all streams. In the database `shop`, the stream `shop/air` is also the
+//! measurement `air`, under which the device `shop` has written it.
+//!
+//! Invariant: a name or a pattern that matches a stream means the same in each database, because
+//! existing data sources name any database.
+
+use std::collections::BTreeSet;
+
+use weft_series::{Source, TEXT_BYTES_MAX};
+
+use crate::{
+    error::{Error, Result},
+    syntax::{Measurement, Pattern},
+    time::TimeRange,
+};
+
+/// The database in which each stream has only its full name.
+pub(crate) const DEFAULT: &str = "weft";
+
+/// A stream, and its name in the answer.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct NamedStream {
+    pub(crate) measurement: String,
+    pub(crate) stream: String,
+}
+
+/// The meaning of a `FROM` clause.
+#[derive(Default)]
+pub(crate) struct Selection {
+    pub(crate) streams: BTreeSet<NamedStream>,
+    /// The streams of the device whose measurement matches, whether they are selected or not.
+    candidates: BTreeSet<String>,
+}
+
+impl Selection {
+    /// The warning that the full name of a stream hides a measurement of the device.
+    pub(crate) fn warning(&self) -> Option<String> {
+        let selected = BTreeSet::from_iter(self.streams.iter().map(|named| &named.stream));
+        let hidden = self.candidates.iter().find(|stream| !selected.contains(stream))?;
+        Some(format!(
+            "{hidden:?} is left out, because FROM matches the full name of another stream; \
+             write full names to select it"
+        ))
+    }
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Database<'a>(pub(crate) &'a str);
+
+impl<'a> Database<'a> {
+    /// Prefers the database that a statement names. Grafana sends the empty name if it has none.
+    pub(crate) fn or_stated(self, stated: Option<&'a str>) -> Self {
+        stated.filter(|name| !name.is_empty()).map_or(self, Self)
+    }
+
+    /// The streams that match any item of `from`.
+    pub(crate) fn find(self, source: &impl Source, from: &'a [Measurement]) -> Result<Selection> {
+        let has_regex = from.iter().any(|it| matches!(it.pattern, Pattern::Regex(_)));
+        let streams = if has_regex { source.streams("").map_err(Error::of)? } else { Vec::new() };
+        let mut selection = Selection::default();
+        for Measurement { database, pattern } in from {
+            let database = self.or_stated(database.as_deref());
+            if let Pattern::Name(name) = pattern {
+                let stream = database.resolve(source, name, &mut selection.candidates)?;
+                selection.streams.insert(NamedStream { measurement: name.clone(), stream });
+            } else {
+                let matches = |name: &str| pattern.matches(name);
+                let own = database.measurements(&streams, matches);
+                selection.candidates.extend(own.into_iter().map(|named| named.stream));
+                selection.streams.extend(database.filter(&streams, matches));
+            }
+        }
+        Ok(selection)
+    }
+
+    /// The `streams` whose full name matches, or else the matching measurements of the device.
+    pub(crate) fn filter(
+        self,
+        streams: &[String],
+        matches: impl Fn(&str) -> bool,
+    ) -> Vec<NamedStream> {
+        let named = |name: &String| NamedStream { measurement: name.clone(), stream: name.clone() };
+        let found = Vec::from_iter(streams.iter().filter(|stream| matches(stream)).map(named));
+        if found.is_empty() { self.measurements(streams, matches) } else { found }
+    }
+
+    fn measurements(self, streams: &[String], matches: impl Fn(&str) -> bool) -> Vec<NamedStream> {
+        let named = |stream: &String| {
+            let name = self.shorten(stream).filter(|name| matches(name))?;
+            Some(NamedStream { measurement: name.to_owned(), stream: stream.clone() })
+        };
+        streams.iter().filter_map(named).collect()
+    }
+
+    fn device(self) -> Option<&'a str> {
+        Some(self.0).filter(|name| !matches!(*name, "" | DEFAULT) && name.len() <= TEXT_BYTES_MAX)
+    }
+
+    fn shorten(self, stream: &str) -> Option<&str> {
+        stream.strip_prefix(self.device()?)?.strip_prefix('/')
+    }
+
+    /// Returns the stream that `name` means. Adds that of the device to `candidates`, if it exists.
+    fn resolve(
+        self,
+        source: &impl Source,
+        name: &str,
+        candidates: &mut BTreeSet<String>,
+    ) -> Result<String> {
+        let require = |name: &str| source.require_name(name).map(|()| name.to_owned());
+        let Some(device) = self.device() else { return require(name).map_err(Error::of) };
+        let own = format!("{device}/{name}");
+        if exists(source, &own)? {
+            let stream = if exists(source, name)? { require(name) } else { require(&own) };
+            candidates.insert(own);
+            return stream.map_err(Error::of);
+        }
+        match require(name) {
+            // With a token for the device, a measurement without points is empty and not closed.
+            Err(error) if !name.contains('/') && !exists(source, name)? => {
+                require(&own).map_err(|_| Error::of(error))
+            }
+            result => result.map_err(Error::of),
+        }
+    }
+}
+
+/// The default database, and then the first level of each stream that has several.
+pub(crate) fn names(streams: &[String]) -> impl Iterator<Item = &str> {
+    let devices = streams.iter().filter_map(|it| Database(it.split_once('/')?.0).device());
+    [DEFAULT].into_iter().chain(BTreeSet::from_iter(devices))
+}
+
+/// An ambiguous stream exists, and a closed one does not.
+fn exists(source: &impl Source, stream: &str) -> Result<bool> {
+    // No stream has such a name, and the keys of an index have a limit.
+    if stream.len() > TEXT_BYTES_MAX {
+        return Ok(false);
+    }
+    if source.require_name(stream).is_err() {
+        return Ok(source.streams(stream).map_err(Error::of)?.iter().any(|name| name == stream));
+    }
+    let times = TimeRange::default().millis();
+    Ok(!source.groups(stream, &times).map_err(Error::of)?.is_empty()
+        || !source.erased(stream, &times).map_err(Error::of)?.is_empty())
+}
