@@ -2,7 +2,10 @@
 //!
 //! Invariant: a receiver that is down delays no other receiver and no reading.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::{
+    cmp,
+    collections::{BTreeSet, VecDeque},
+};
 
 use serde::{Deserialize, Serialize};
 use weft_watch::{Event, Finding, Report, webhook::Content};
@@ -64,11 +67,18 @@ impl Outboxes {
         }));
     }
 
-    /// Drops the reports of `rule`, except for the receivers that it still has.
-    pub(super) fn withdraw(&mut self, rule: &str, remaining: &[Receiver]) {
+    /// Drops the reports of `rule`, except for the receivers that it still has. Returns the longest
+    /// of the dropped backlogs, which includes the others.
+    pub(super) fn withdraw(&mut self, rule: &str, remaining: &[Receiver]) -> Vec<Entry> {
+        let is_of_rule = |entry: &Entry| entry.rule.as_deref() == Some(rule);
+        let mut longest = Vec::new();
         for outbox in self.all.iter_mut().filter(|it| !remaining.contains(&it.receiver)) {
-            outbox.entries.retain(|entry| entry.rule.as_deref() != Some(rule));
+            let backlog =
+                Vec::from_iter(outbox.entries.iter().filter(|it| is_of_rule(it)).cloned());
+            longest = cmp::max_by_key(longest, backlog, Vec::len);
+            outbox.entries.retain(|entry| !is_of_rule(entry));
         }
+        longest
     }
 
     pub(super) fn new_entry(&mut self, rule: Option<&str>, subject: &str, report: Report) -> Entry {
@@ -111,8 +121,13 @@ impl Outboxes {
             return false;
         };
         if problem.is_none() {
+            let waiting = outbox.entries.len();
             // By id, because the outbox can have dropped some of them meanwhile.
             outbox.entries.retain(|entry| entries.iter().all(|sent| sent.id != entry.id));
+            // A receiver can accept a test, and still refuse the report that waits.
+            if waiting > 0 && outbox.entries.len() == waiting {
+                return false;
+            }
         }
         let is_news = outbox.problem.is_some() != problem.is_some();
         outbox.problem = problem.map(str::to_owned);

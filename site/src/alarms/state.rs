@@ -116,13 +116,19 @@ impl State {
 
     /// Sets or removes the rule `name`, and returns the earlier one.
     pub(super) fn exchange(&mut self, name: &str, rule: Option<Rule>) -> Option<Rule> {
-        self.outboxes.withdraw(name, rule.as_ref().map_or(&[], |rule| &rule.receivers));
+        let receivers = rule.as_ref().map(|rule| rule.receivers.clone()).unwrap_or_default();
+        let backlog = self.outboxes.withdraw(name, &receivers);
         let found = self.position(name);
         let earlier = found.ok().map(|position| self.rules.remove(position));
         if let Some(rule) = rule {
             self.rules.insert(found.unwrap_or_else(|position| position), rule);
         }
         self.outboxes.keep(self.rules.iter().flat_map(|rule| &rule.receivers).collect());
+        // A corrected password or URL makes a new receiver, which gets the reports that wait.
+        let known = earlier.as_ref().map_or(&[][..], |rule| &rule.receivers);
+        for entry in &backlog {
+            self.outboxes.push(entry, |it| receivers.contains(it) && !known.contains(it));
+        }
         self.index = None;
         earlier
     }

@@ -157,6 +157,22 @@ fn a_reading_reaches_exactly_the_present_rules_of_its_stream() {
 }
 
 #[test]
+fn refused_reports_keep_their_warning_and_move_to_a_corrected_receiver() {
+    let when = json!({ "above": 0 });
+    let mut site = VirtualSite::new(&when);
+    site.send("hall/t", "1");
+    site.state.outboxes.handle_attempt(&hook("a"), &[], Some("refused"));
+    site.state.outboxes.handle_attempt(&hook("a"), &[], None);
+    assert_eq!(site.state.outboxes.warnings().count(), 1);
+
+    let receivers = vec![hook("b"), hook("corrected")];
+    site.add(NewRule { receivers, replace: true, ..new_rule("m", "#", &when) });
+    for receiver in ["b", "corrected"] {
+        assert_eq!(site.receive(receiver, &["stream"]), ["hall/t"]);
+    }
+}
+
+#[test]
 fn no_name_or_refusal_of_a_receiver_has_its_secret() {
     for (receiver, is_valid) in [
         (json!({ "kind": "ntfy", "url": "http://u:SECRET@127.0.0.1/SECRET?a=@SECRET" }), true),
