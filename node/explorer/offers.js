@@ -143,7 +143,8 @@ export function sellerState({ id, addresses }) {
 
 /** @param {Offer} offer */
 export const freshness = ({ activity }) => el("span", { class: "note", title: "From the ledger" },
-  activity ? ["Newest batch: ", relativeTime(activity.committed)] : "No batch on this node");
+  activity ? ["Newest batch: ", relativeTime(activity.committed)]
+    : "This node does not show the newest batch");
 
 /** @param {Offer} offer */
 export const price = (offer) => `${money(offer.price)} per ${unitName(offer.unit)}`;

@@ -170,7 +170,7 @@ class Purchase {
 
   /** @param {string} note */
   note(note) {
-    if (!/\bchunks \d+ to \d+/.test(note)) return void replace(this.message, sentence(note));
+    if (!/missing|lacks chunks/.test(note)) return void replace(this.message, sentence(note));
     this.gaps.append(el("p", { class: "note" }, sentence(note)));
     if (this.gaps.childElementCount > LISTED) this.gaps.firstElementChild?.remove();
   }

@@ -1,7 +1,7 @@
 // Purchases of the installed package from a real seller, over HTTP, through a proxy that fails.
 
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { createServer, request as forward } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { after, test } from "node:test";
@@ -25,6 +25,7 @@ let rewrite = null;
 /** @type {{status: number, success: boolean, extra?: {commitmentId: string}}[]} */
 const settlements = [];
 let forgesProofs = false;
+let disguisesChunks = false;
 
 /** Records each payment, and loses the answers of the next `lost` of them. */
 const proxy = await listen(createServer(async (asked, answer) => {
@@ -39,6 +40,9 @@ const proxy = await listen(createServer(async (asked, answer) => {
   const settled = response.headers.get("payment-response");
   if (settled) settlements.push({ status: response.status, ...JSON.parse(atob(settled)) });
   if (forgesProofs && asked.url?.includes("/proofs/")) frames.write("00000000", frames.length >> 1);
+  if (disguisesChunks && asked.method === "GET" && frames.includes('"earliest"')) {
+    return void answer.end(JSON.stringify({ ...JSON.parse(String(frames)), earliest: 1 }));
+  }
   answer.writeHead(response.status).end(rewrite && asked.method === "POST" && response.ok
     ? rewrite(frames, JSON.parse(atob(signature)).payload, body) : frames);
 }));
@@ -239,7 +243,7 @@ test("a subscription follows new streams and prices, within its budget", async (
     await offer("fleet/b", 1, [6, 7]);
   }
   assert.deepEqual(values.sort(), [1, 2, 3, 4, 5, 6, 7]);
-  assert.ok(notes.some((note) => note.includes('"fleet/dear": its price is 4')), String(notes));
+  assert.ok(notes.some((note) => note.includes('"fleet/dear": its price is 4 credits')));
   const { rows } = await buyer.bill({ directory: "fleet" });
   const billed = rows.map((row) => `${row.stream} ${row.quantity} x ${row.unitPrice}`);
   assert.deepEqual(billed, ["fleet/a 3 x 2", "fleet/a 2 x 3", "fleet/b 2 x 1"]);
@@ -295,6 +299,101 @@ test("a seller that sends no key gets the price of one chunk, over all runs", as
     await fetch(url, { method: "POST", headers: { "payment-signature": signature } });
   assert.equal(JSON.parse(atob(headers.get("payment-response") ?? "")).success, false);
   assert.equal(status, 200, "an earlier client names no terms, and reads frames only with 200");
+  await seller.kill();
+});
+
+test("neither false quotes nor readings that are sealed again are paid on and on", async () => {
+  const buyer = await funded("repeats.key");
+  const options = { maxSpend: 2000, firstChunk: 0, directory: "repeats" };
+  const first = await sell("barn -");
+  first.input.write("0\n1\n2\n");
+  await first.published(3);
+  await take(buyer.purchase(first.offer, { ...options, maxSpend: 2n * PRICE, onNote() {} }), 9);
+  await first.kill("SIGTERM");
+  const second = await sell("barn -", 3n);
+  disguisesChunks = true;
+  assert.equal((await buyer.quote(second.offer, options)).newReadings, 3);
+  assert.equal((await take(buyer.purchase(second.offer, options), 1))[0].value, 2);
+  disguisesChunks = false;
+  assert.equal((await buyer.bought(second.offer, options)).spent, 3n);
+  await second.kill();
+
+  const terms = table("twice");
+  const [head, ...rows] = readFileSync("twice.csv", "utf8").split("\n");
+  writeFileSync("twice.csv", [head, ...rows, ...rows].join("\n"));
+  const seller = await sell(terms);
+  await seller.published(96);
+  const all = take(buyer.purchase(seller.offer, options), 96);
+  await assert.rejects(all, { code: "repeated_readings" });
+  const { spent, readings } = await buyer.bought(seller.offer, options);
+  assert.equal(readings.length, 48);
+  assert.ok(spent <= PRICE * 64n, String(spent));
+  await seller.kill();
+});
+
+test("a subscription shares its directory, and reports a chunk that it has lost", async () => {
+  const { address } = await weft("key show net/demo0.key");
+  const buyer = await funded("shared.key");
+  /** @type {string[]} */
+  const notes = [];
+  const place = { directory: "shared", onNote: (/** @type {string} */ it) => void notes.push(it) };
+  const terms = { ...place, seller: address, budget: 5000, maxPrice: PRICE, since: "1h" };
+  /** @param {() => boolean} isDone */
+  const subscribeUntil = async (isDone) => {
+    const stop = new AbortController();
+    const readings = buyer.subscribe("silo", { ...terms, signal: stop.signal });
+    const ended = assert.rejects(take(readings, 1));
+    await eventually(async () => isDone());
+    stop.abort();
+    await ended;
+  };
+  const first = await sell("silo -");
+  first.input.write("0\n1\n");
+  await first.published(2);
+  let isPaid = false;
+  rewrite = (frames, payload) => {
+    isPaid ||= payload.frames.startsWith("01");
+    return isPaid ? Buffer.alloc(0) : frames;
+  };
+  await subscribeUntil(() => isPaid);
+  rewrite = null;
+  const options = { ...place, maxSpend: 1000, firstChunk: 0 };
+  assert.equal((await take(buyer.purchase(first.offer, options), 1))[0].value, 1);
+  assert.match(String(notes), /chunks 0 to 0 are missing: another purchase/);
+
+  // The new price is too high, so only the refund can report the chunk.
+  await first.kill("SIGTERM");
+  const second = await sell("silo -", 3n);
+  await subscribeUntil(() => String(notes).includes("chunks 0 to 0 are missing: no key"));
+  second.input.write("2\n");
+  for await (const { value } of buyer.subscribe("silo", { ...terms, maxPrice: 3 })) {
+    assert.equal(value, 2);
+    await assert.rejects(take(buyer.purchase(second.offer, options), 1), /another purchase holds/);
+    break;
+  }
+  await assert.rejects(take(buyer.subscribe("silo", { ...terms, since: "7d" }), 1), /not earlier/);
+  const { spent, locked, readings } = await buyer.bought(second.offer, place);
+  assert.deepEqual([spent, readings.map(({ value }) => value)], [3n, [1, 2]]);
+  assert.deepEqual(await buyer.refund(second.offer, place), { amount: locked, isReturned: true });
+  assert.equal(await buyer.balance(), 10000n - 2n * PRICE - 3n);
+  await second.kill();
+});
+
+test("a restored directory reports the chunks of its newer copy, and skips them", async () => {
+  const seller = await sell("tank - --count 2");
+  const buyer = await funded("restored.key");
+  seller.input.write("0\n1\n2\n3\n4\n5\n");
+  await seller.published(6);
+  const options = { maxSpend: 5000, directory: "newer" };
+  await take(buyer.purchase(seller.offer, { ...options, firstChunk: 0 }), 1);
+  cpSync("newer", "older", { recursive: true });
+  await take(buyer.purchase(seller.offer, options), 6);
+  await buyer.refund(seller.offer, options);
+  const onNote = (/** @type {string} */ note) => {
+    if (note.includes("are missing: a newer copy")) seller.input.write("6\n7\n");
+  };
+  const readings = buyer.purchase(seller.offer, { ...options, directory: "older", onNote });
+  assert.equal((await take(readings, 1))[0].value, 6);
   await seller.kill();
 });
 

@@ -81,8 +81,8 @@ interface Functions {
   nextSequence(request: { next: number; counter: number; restart?: object }): number;
   periodAffords(request: { cost: PeriodCost; limit: string }): boolean;
   periodMissing(request: {
-    cost: PeriodCost; kept: [sequence: number, batch: string, readings: number][];
-  }): number;
+    cost: PeriodCost; guard: string; kept: [sequence: number, batch: string, readings: number][];
+  }): { missing: number; gaps: Range[] };
   plannerEnd(handle: number): null;
   plannerStart(request: {
     budget: string; maxPrice: string; per: string; month?: BudgetMonth; listed: Listed;

@@ -123,7 +123,7 @@ impl Account {
 impl PurchaseRun {
     pub(super) const fn new(mut order: Order) -> Self {
         // The user has accepted the price of a period, also if its file has some rows twice.
-        order.guard.readings.is_frozen = matches!(order.selection, Selection::Period { .. });
+        order.guard.readings.is_frozen |= matches!(order.selection, Selection::Period { .. });
         Self {
             order,
             account: Account::NONE,

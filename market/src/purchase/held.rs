@@ -12,22 +12,17 @@
 use std::{
     collections::BTreeSet,
     ops::{Range, RangeInclusive},
-    slice,
     sync::Arc,
 };
 
-use weft_core::{
-    digest::BodyId,
-    market::batch::Reading,
-    time::{Span, Time},
-};
+use weft_core::{digest::BodyId, market::batch::Reading, time::Time};
 
 use super::{
     ChunkSet, End, Held, Holdings, Omission, OmissionCause, Predecessor, Subscribed,
     facts::{ALL_TIMES, Decision, Facts},
     measured_times,
 };
-use crate::frame::PeriodQuote;
+use crate::{frame::PeriodQuote, window::WINDOW_MAX};
 
 /// Maximum number of an offer's ranges in which the seller is asked for a chunk to compare.
 const RANGES_MAX: usize = 16;
@@ -81,6 +76,7 @@ enum Numbering {
 struct Start {
     first: u64,
     passed: Vec<Omission>,
+    is_waiting: bool,
 }
 
 impl HeldSearch {
@@ -92,19 +88,26 @@ impl HeldSearch {
         let Holdings { others, awaited, guard, .. } = &self.holdings;
         let mut confirmed = ChunkSet::default();
         let mut doubted = ChunkSet::default();
+        let mut guarded = BTreeSet::new();
         for (offer, kept) in others.iter().enumerate() {
             let ranges = kept.chunks.ranges().iter().cloned();
-            match self.numbering(facts, offer, &kept.chunks)? {
+            let held_end = match self.numbering(facts, offer, &kept.chunks)? {
                 Numbering::Same(end) => {
-                    confirmed.extend(ranges.map(|it| it.start..it.end.min(end)))
+                    confirmed.extend(ranges.map(|it| it.start..it.end.min(end)));
+                    end
                 }
-                Numbering::Unconfirmed => doubted.extend(ranges),
-                Numbering::Other => {}
-            }
+                Numbering::Unconfirmed => {
+                    doubted.extend(ranges);
+                    u64::MAX
+                }
+                Numbering::Other => 0,
+            };
+            let unheld = kept.batches.iter().filter(|(sequence, _)| *sequence >= held_end);
+            guarded.extend(unheld.map(|(_, batch)| *batch));
         }
-        let Start { first, mut passed } = self.find_start(facts)?;
+        let Start { first, mut passed, is_waiting } = self.find_start(facts)?;
         passed.extend(omit_all(awaited, OmissionCause::Awaited));
-        let mut held = Held { start: first, guard: guard.clone(), ..Held::default() };
+        let mut held = Held { start: first, is_waiting, guard: guard.clone(), ..Held::default() };
         held.omissions = omit_all(&self.left_missing(), OmissionCause::OfferChanged);
         for Omission { chunks, cause } in passed {
             held.omissions.extend(omit_all(&ChunkSet::from_iter(confirmed.absent(chunks)), cause));
@@ -112,10 +115,7 @@ impl HeldSearch {
         held.unconfirmed = doubted.without(&confirmed);
         held.chunks =
             [&confirmed, &doubted, awaited].iter().flat_map(|it| it.ranges()).cloned().collect();
-        let batches = others.iter().flat_map(|kept| &kept.batches);
-        let unheld =
-            batches.filter(|(sequence, _)| held.chunks.first_absent(*sequence) == *sequence);
-        held.guard.batches = Arc::new(BTreeSet::from_iter(unheld.map(|(_, batch)| *batch)));
+        held.guard.batches = Arc::new(guarded);
         Ok(End::Held(Box::new(held)))
     }
 
@@ -141,23 +141,26 @@ impl HeldSearch {
     }
 
     fn find_start(&self, facts: &Facts) -> Decision<Start> {
-        let Holdings { subscribed, latest, ends_with_repeat, .. } = &self.holdings;
+        let Holdings { subscribed, end, ends_with_repeat, .. } = &self.holdings;
         let first = match subscribed {
             None => 0,
             Some(Subscribed::Since(since)) => first_since(facts, *since, 0)?,
             // The next chunks of a seller that sells its history again are repeats too.
             Some(Subscribed::At(next)) if *ends_with_repeat => {
-                let times = latest.as_ref().map(slice::from_ref).and_then(measured_times);
-                let first = first_since(facts, time_after(times.as_ref()), *next)?;
-                return Ok(Start {
-                    first,
-                    passed: vec![omit(*next..first, OmissionCause::NotNewer)],
-                });
+                return start_at_newer(facts, *end, *next);
             }
             Some(Subscribed::At(next)) => *next,
-            Some(Subscribed::After(predecessor)) => return self.inherit(facts, predecessor),
+            Some(Subscribed::After(predecessor)) => {
+                let mut start = self.inherit(facts, predecessor)?;
+                if predecessor.is_outdated {
+                    let end = facts.stock()?.end;
+                    start.passed.push(omit(start.first..end, OmissionCause::NewerCopy));
+                    start.first = end;
+                }
+                return Ok(start);
+            }
         };
-        Ok(Start { first, passed: Vec::new() })
+        Ok(Start { first, passed: Vec::new(), is_waiting: false })
     }
 
     /// The chunks that the predecessor lacks, by its own numbers. A crash can leave a kept chunk
@@ -177,31 +180,36 @@ impl HeldSearch {
     fn inherit(&self, facts: &Facts, predecessor: &Predecessor) -> Decision<Start> {
         let Predecessor { since, next, kept, .. } = predecessor;
         let stock = facts.stock()?;
-        let latest = kept.iter().rev().find_map(|offer| {
-            let chunks = &self.holdings.others.get(*offer)?.chunks;
-            Some((*offer, chunks, chunks.last()?))
-        });
-        let Some((offer, chunks, newest)) = latest else {
-            let first = first_since(facts, *since, 0)?;
-            let deleted = omit(0..stock.start.min(*next), OmissionCause::Unconfirmed);
-            return Ok(Start {
-                first,
-                passed: vec![deleted, omit(*next..first, OmissionCause::NotNewer)],
-            });
+        let offers =
+            kept.iter().filter_map(|offer| Some((*offer, self.holdings.others.get(*offer)?)));
+        let Some((offer, latest)) = offers.clone().rfind(|(_, it)| !it.batches.is_empty()) else {
+            return inherit_without_chunks(facts, *since, *next);
         };
         let mut passed = Vec::new();
-        let numbering = self.numbering(facts, offer, chunks)?;
+        let numbering = self.numbering(facts, offer, &latest.chunks)?;
         if numbering == Numbering::Other || stock.end < *next {
-            let since = time_after(facts.kept(offer, newest)?.measured.as_ref()).max(*since);
-            let first = first_since(facts, since, 0)?;
-            passed.push(omit(0..first, OmissionCause::NotNewer));
-            return Ok(Start { first, passed });
+            return start_at_newer(facts, offers.map(|(_, it)| it.end).fold(*since, Time::max), 0);
         }
         if numbering == Numbering::Unconfirmed {
             passed.push(omit(0..*next, OmissionCause::Unconfirmed));
         }
-        Ok(Start { first: *next, passed })
+        Ok(Start { first: *next, passed, is_waiting: false })
     }
+}
+
+/// Nothing can confirm the position `next`, so the stream begins by time. Only a position within
+/// one window of payments counts, because the chunks before it can be paid and lost.
+fn inherit_without_chunks(facts: &Facts, since: Time, next: u64) -> Decision<Start> {
+    let stock = facts.stock()?;
+    let by_time = first_since(facts, since, 0)?;
+    let is_near = next <= stock.end.min(by_time.saturating_add(WINDOW_MAX as u64));
+    let first = if is_near { by_time.max(next) } else { by_time };
+    let passed = vec![
+        omit(0..stock.start.min(next), OmissionCause::Unconfirmed),
+        omit(next..by_time, OmissionCause::NotNewer),
+        omit(by_time..first, OmissionCause::GivenUp),
+    ];
+    Ok(Start { first, passed, is_waiting: false })
 }
 
 /// The first chunk from `from` on with a measurement at `since` or later, or else the next one.
@@ -212,8 +220,11 @@ fn first_since(facts: &Facts, since: Time, from: u64) -> Decision<u64> {
     Ok(from.max(if run.is_empty() { next } else { run.start.min(next) }))
 }
 
-fn time_after(times: Option<&RangeInclusive<Time>>) -> Time {
-    times.map_or(Time::ZERO, |times| *times.end() + Span::from_millis(1))
+/// Passes the chunks from `from` on that end before `since`.
+fn start_at_newer(facts: &Facts, since: Time, from: u64) -> Decision<Start> {
+    let first = first_since(facts, since, from)?;
+    let is_waiting = first >= facts.stock()?.end;
+    Ok(Start { first, passed: vec![omit(from..first, OmissionCause::NotNewer)], is_waiting })
 }
 
 const fn omit(chunks: Range<u64>, cause: OmissionCause) -> Omission {

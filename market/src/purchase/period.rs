@@ -8,7 +8,7 @@ use std::{
 use weft_core::{digest::BodyId, market::batch::Reading, time::Time, units::Amount};
 
 use super::{
-    End,
+    ChunkSet, End, RepeatGuard,
     facts::{ALL_TIMES, Decision, Facts},
 };
 use crate::frame::PeriodQuote;
@@ -32,6 +32,8 @@ pub struct PeriodCost {
     pub pruned_readings: u64,
     /// Time of the latest of those readings.
     pub pruned_until: Time,
+    /// Whether the seller lacks chunks at an edge of the period, which can have had readings in it.
+    pub borders_gap: bool,
     /// Price of the new readings.
     pub price: Amount,
     /// Amount spent on the offer so far.
@@ -55,21 +57,33 @@ pub struct PeriodTally {
     chunks: Vec<Range<u64>>,
     missing: u64,
     seen: BTreeSet<BodyId>,
+    kept: ChunkSet,
+    guard: RepeatGuard,
 }
 
 impl PeriodTally {
-    /// Starts with the `chunks` and the `readings` of a quote.
-    pub const fn new(chunks: Vec<Range<u64>>, readings: u64) -> Self {
-        Self { chunks, missing: readings, seen: BTreeSet::new() }
+    /// Starts with the `chunks` and the `readings` of a quote. The batches of `guard` have other
+    /// numbers, so they do not count.
+    pub fn new(chunks: Vec<Range<u64>>, readings: u64, guard: RepeatGuard) -> Self {
+        Self { chunks, missing: readings, seen: BTreeSet::new(), kept: ChunkSet::default(), guard }
     }
 
     /// Counts a kept chunk. Returns false for a repetition, which must not be exported.
     pub fn admit(&mut self, sequence: u64, batch: BodyId, readings: u64) -> bool {
         let is_new = self.seen.insert(batch);
-        if is_new && self.chunks.iter().any(|run| run.contains(&sequence)) {
+        if is_new
+            && !self.guard.has_batch(batch)
+            && self.chunks.iter().any(|run| run.contains(&sequence))
+        {
             self.missing = self.missing.saturating_sub(readings);
+            self.kept.insert(sequence..sequence + 1);
         }
         is_new
+    }
+
+    /// The chunks within the quote that are not kept, also those that the seller has deleted.
+    pub fn gaps(&self) -> Vec<Range<u64>> {
+        self.chunks.iter().flat_map(|run| self.kept.absent(run.clone())).collect()
     }
 
     /// Number of quoted readings that no admitted chunk has.
@@ -140,6 +154,7 @@ pub(super) fn quote(facts: &Facts, times: &Range<Time>) -> Decision<End> {
         new_readings: new.readings,
         pruned_readings: unproved.readings,
         pruned_until: unproved.last,
+        borders_gap: borders_gap(facts, times, &runs)?,
         price: Amount(facts.price()?.0.saturating_mul(new.ticks)),
         spent: records.spent(),
     }))
@@ -158,6 +173,29 @@ fn find_runs<'a>(facts: &'a Facts, times: &Range<Time>) -> Decision<Vec<&'a Peri
         runs.push(run);
     }
     Err(End::Scattered.into())
+}
+
+/// A seller knows no times of deleted chunks, so only their neighbours can place them.
+fn borders_gap(facts: &Facts, times: &Range<Time>, runs: &[&PeriodQuote]) -> Decision<bool> {
+    if times.is_empty() {
+        return Ok(false);
+    }
+    let lacks =
+        |chunk: u64| Decision::Ok(facts.run(ALL_TIMES, chunk..chunk + 1)?.chunks.is_empty());
+    let end = facts.stock()?.end;
+    let first = match runs.first() {
+        Some(first) => *first,
+        None => facts.run(times.start..ALL_TIMES.end, 0..u64::MAX)?,
+    };
+    let before = if first.chunks.is_empty() {
+        end.checked_sub(1)
+    } else if first.first > times.start {
+        first.chunks.start.checked_sub(1)
+    } else {
+        None
+    };
+    let last = runs.last().filter(|last| last.last < times.end && last.chunks.end < end);
+    Ok(before.map_or(Ok(false), lacks)? || last.map_or(Ok(false), |last| lacks(last.chunks.end))?)
 }
 
 /// Readings, ticks and latest time of all `parts` of the quoted `runs`.

@@ -57,6 +57,7 @@ pub struct SeenReadings {
     limit: u64,
     /// Whether further readings are compared, but not added.
     pub(super) is_frozen: bool,
+    refused: u64,
     last_time: Time,
     /// Number of changes of the time so far.
     instant: u64,
@@ -71,6 +72,13 @@ struct Origin {
 }
 
 impl RepeatGuard {
+    /// For a purchase that keeps no readings, and leaves their comparison to its caller.
+    pub fn inactive() -> Self {
+        let mut guard = Self::default();
+        guard.readings.is_frozen = true;
+        guard
+    }
+
     pub(crate) fn has_batch(&self, batch: BodyId) -> bool {
         self.batches.contains(&short_id(batch))
     }
@@ -140,7 +148,14 @@ impl SeenReadings {
 
     /// Adds a reading of `batch`. Returns false for a repeat, which must not be exported.
     pub fn admit(&mut self, batch: BodyId, reading: &Reading) -> bool {
-        self.add(batch, reading) != Some(true)
+        let is_repeat = self.add(batch, reading) == Some(true);
+        self.refused += u64::from(is_repeat);
+        !is_repeat
+    }
+
+    /// Number of readings that [`Self::admit`] has refused.
+    pub const fn refused(&self) -> u64 {
+        self.refused
     }
 
     /// Adds the readings of a chunk. Returns whether all of them in the sample are repeats.
@@ -154,6 +169,7 @@ impl SeenReadings {
             origins: BTreeMap::new(),
             limit,
             is_frozen: false,
+            refused: 0,
             last_time: Time::ZERO,
             instant: 0,
         }

@@ -4,6 +4,7 @@
 //! in the scope of 16 zeros:
 //! Single   "state"                                  start 8 | end of the month 8 | spent before 8
 //! Single   "offer" | stream 32 | source | number 8  the listing, which the ledger can forget
+//! Single   "seed"                                   as for a buyer; each new offer gets a copy
 //! ```
 //!
 //! Invariant: an offer is on disk before its first channel, so each deposit counts after a crash.
@@ -21,6 +22,7 @@ use weft_core::{
 use super::{BuyerRecords, Position, Scope, Store, StoreError, Table, WriteBatch, records_below};
 use crate::{
     purchase::{Predecessor, Subscribed},
+    seal::random,
     subscription::{BudgetMonth, Funds},
 };
 
@@ -62,6 +64,8 @@ impl SubscriptionRecords {
 
     /// Writes the state.
     pub fn put_state(&self, state: SubscriptionState) -> Result<(), StoreError> {
+        // A backup from before the first offer needs the seed too.
+        self.seed()?;
         let mut value = state.since.to_bytes();
         state.month.end.encode(&mut value);
         state.month.spent_before.encode(&mut value);
@@ -80,6 +84,8 @@ impl SubscriptionRecords {
 
     /// Makes `listing` the latest offer of its stream.
     pub fn put_offer(&self, listing: &Listing) -> Result<(), StoreError> {
+        // With one seed for all offers, a restored copy recognises the channels of later offers.
+        self.of_offer(listing.id).seed(self.seed()?)?;
         let earlier = self.offers_of_stream(listing)?;
         if earlier.last().is_some_and(|latest| latest.id == listing.id) {
             return Ok(());
@@ -99,14 +105,21 @@ impl SubscriptionRecords {
         let offers = self.offers_of_stream(listing)?;
         for offer @ Listing { id, .. } in offers.iter().rev() {
             let records = self.of_offer(*id);
-            let Some(Position { next, .. }) = records.position(id)? else { continue };
+            let Some(Position { next, is_outdated, .. }) = records.position(id)? else { continue };
             if *id == listing.id {
                 return Ok(Subscribed::At(next));
             }
             let missing = records.missing(id)?;
             let index = index_of(offer);
             let kept = offers.iter().filter_map(index_of).collect();
-            return Ok(Subscribed::After(Predecessor { since, next, missing, index, kept }));
+            return Ok(Subscribed::After(Predecessor {
+                since,
+                next,
+                is_outdated,
+                missing,
+                index,
+                kept,
+            }));
         }
         Ok(Subscribed::Since(since))
     }
@@ -136,6 +149,10 @@ impl SubscriptionRecords {
             locked = locked.saturating_add(channel.terms.deposit.0.saturating_sub(paid));
         }
         Ok(Funds { spent: Amount(spent), locked: Amount(locked), exposed: Amount(exposed) })
+    }
+
+    fn seed(&self) -> Result<[u8; 32], StoreError> {
+        BuyerRecords::new(self.own.clone()).seed(random())
     }
 
     fn offers_below(&self, prefix: &[u8]) -> Result<Vec<Listing>, StoreError> {

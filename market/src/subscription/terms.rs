@@ -89,7 +89,7 @@ impl SubscriptionTerms {
 
 impl OfferTerms {
     /// Equal for all offers that sell the same chunks.
-    pub(super) fn stream_key(&self) -> (&str, &str) {
+    pub fn stream_key(&self) -> (&str, &str) {
         (&self.stream, &self.source)
     }
 }

@@ -324,6 +324,36 @@ fn a_stream_beyond_the_limit_is_reported_and_replaces_none() {
     assert_eq!(planner.plan(Time::ZERO), [Action::Report(notice)]);
 }
 
+#[test]
+fn lost_payments_under_ever_new_names_end_at_a_tenth_of_the_budget() {
+    let mut planner = Planner::new(terms(1_000), BudgetMonth::default(), []);
+    let mut purchases = 0;
+    for number in 0..20 {
+        planner.handle_offers(&[offer(number, number, 1)], Amount(DEPOSIT_MIN));
+        for _ in 0..4 {
+            for action in planner.plan(Time::ZERO) {
+                let mut funds = Funds::default();
+                let id = match action {
+                    Action::Probe(id) => id,
+                    Action::Buy { offer, limit } => {
+                        purchases += 1;
+                        funds.locked = limit;
+                        funds.exposed = Amount(40);
+                        offer
+                    }
+                    Action::Refund(id) => {
+                        funds.spent = Amount(40);
+                        id
+                    }
+                    _ => continue,
+                };
+                planner.handle_end(Time::ZERO, id, funds, TaskEnd::Done);
+            }
+        }
+    }
+    assert_eq!(purchases, 4);
+}
+
 /// The sample has the keys and values of a subscription whose stream has had two prices.
 #[test]
 fn the_sample_of_a_subscription_is_read() {

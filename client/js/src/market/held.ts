@@ -43,6 +43,8 @@ export class StreamStores {
       }
       others.push(other);
     }
+    // Equal readings at once count as different only if they are read in succession.
+    others.sort((one, other) => firstBought(one) - firstBought(other));
     buyer.keeper.stage({ related: others.map(({ name }) => name) });
     return new StreamStores(buyer, stores, own, others);
   }
@@ -84,6 +86,10 @@ export class StreamStores {
     }
     return awaited.map(toRange);
   }
+}
+
+function firstBought({ record }: StoredRecord): number {
+  return record.bought[0]?.[0] ?? 0;
 }
 
 /** The chunk with the highest sequence up to `last`. */

@@ -95,8 +95,8 @@ export async function* purchase(
     lock = await lockStream(buyer, stores, signal);
     const kept = await StreamStores.find(buyer, stores, id);
     const wanted = period ?? await findStart(buyer, kept, options);
-    const { notes } = await kept.hold({ first: typeof wanted === "number" ? wanted : ENDLESS });
-    for (const note of notes) onNote(note);
+    const held = await kept.hold({ first: typeof wanted === "number" ? wanted : ENDLESS });
+    for (const note of held.notes) onNote(note);
     if (kept.others.length > 0) await keeper.save({});
     if (typeof wanted === "number") {
       for await (const chunk of buyLive(buyer, wanted, limit)) {
@@ -109,7 +109,12 @@ export async function* purchase(
     const ending = await buyer.reach({ kind: "period", chunks: cost.chunks, limit: cost.limit });
     await handleEnding(buyer, ending);
     if (!await endChannel(buyer)) onNote("the rest of the deposit returns within 25 hours");
-    await requireDelivered(keeper, cost, kept.chunks());
+    for (const [first, end] of await requireDelivered(keeper, cost, held.guard, kept.chunks())) {
+      onNote(`chunks ${first} to ${end - 1} of the period are missing`);
+    }
+    if (cost.bordersGap) {
+      onNote("readings can be missing at an edge of the period, where the seller lacks chunks");
+    }
     const selection = seller.selectsByMessage ? { sent: wanted } : { measured: wanted };
     yield* await sortedReadings(stream, kept.chunks(), selection);
   } finally {
@@ -254,14 +259,15 @@ async function requireBuyable(cost: PeriodCost, limit: string): Promise<void> {
   throw new RefusedError("spending_limit", `${cause}; nothing was locked; ${next}`);
 }
 
+/** Returns the chunks within the period that the seller had deleted before its quote. */
 async function requireDelivered(
-  keeper: RecordKeeper, cost: PeriodCost, chunks: AsyncIterable<KeptChunk>,
-): Promise<void> {
+  keeper: RecordKeeper, cost: PeriodCost, guard: string, chunks: AsyncIterable<KeptChunk>,
+): Promise<Range[]> {
   const kept: [number, string, number][] = [];
   for await (const chunk of chunks) kept.push([chunk.sequence, chunk.batch, chunk.readings.length]);
   const unbought = await call("chunkSet", { ranges: cost.chunks, without: keeper.view.bought });
-  const missing = await call("periodMissing", { cost, kept });
-  if (missing === 0) return;
+  const { missing, gaps } = await call("periodMissing", { cost, guard, kept });
+  if (missing === 0) return gaps;
   if (unbought.length > 0) {
     throw new RefusedError("refused", "the period costs more than its quote; call again");
   }

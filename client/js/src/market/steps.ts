@@ -27,9 +27,15 @@ export interface HoldGoal {
 export type Subscribed =
   | { kind: "since"; since: number }
   | { kind: "at"; next: number }
-  | { kind: "after"; since: number; next: number; missing: Range[]; index: number; kept: number[] };
+  | { kind: "after" } & Predecessor;
 
-export interface Held { chunks: Range[]; guard: string; start: number; notes: string[] }
+interface Predecessor {
+  since: number; next: number; isOutdated: boolean; missing: Range[]; index: number; kept: number[];
+}
+
+export interface Held {
+  chunks: Range[]; guard: string; start: number; waiting: string | null; notes: string[];
+}
 
 /** The result of each goal. A refund lists the channels that stay open. */
 export interface Results {
@@ -44,6 +50,7 @@ export interface PeriodCost {
   newReadings: number;
   prunedReadings: number;
   prunedUntil: number;
+  bordersGap: boolean;
   price: string;
   spent: string;
   /** The lowest limit that buys the period. */

@@ -100,7 +100,8 @@ export class SubscribedOffer {
     this.lock = lock;
     try {
       await buyer.passOutdated();
-      const { start, notes } = await this.hold(buyer);
+      const { start, waiting, notes } = await this.hold(buyer);
+      if (waiting) throw new RefusedError("refused", waiting);
       const stream = JSON.stringify(buyer.keeper.record.stream);
       for (const note of notes) this.context.options.onNote(`${stream}: ${note}`);
       for await (const chunk of chunks(start)) {
@@ -129,7 +130,8 @@ export class SubscribedOffer {
       const missing = [...latest.gaps ?? [], ...latest.channel?.counter.unkeyed.map(toRange) ?? []];
       const kept = ranked.filter((it) => it !== own).map((it) => others.indexOf(it));
       const index = others.indexOf(latest);
-      subscribed = { kind: "after", since, next: liveEnd(latest) ?? 0, missing, index, kept };
+      const place = { next: liveEnd(latest) ?? 0, isOutdated: latest.isOutdated ?? false };
+      subscribed = { kind: "after", since, ...place, missing, index, kept };
       buyer.keeper.stage({ rank: (latest.rank ?? 0) + 1 });
     }
     return stream.hold({ subscribed });

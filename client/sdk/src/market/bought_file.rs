@@ -23,6 +23,7 @@ use weft_core::{
     codec::{Decode, Encode as _, Reader, encode_blob},
     digest::BodyId,
     market::batch::{CHUNK_BYTES_MAX, Chunk, Reading},
+    time::Time,
 };
 use weft_text::files::beside;
 
@@ -70,13 +71,13 @@ impl BoughtFile {
         Self { path: beside(dir, SUFFIX), stream: stream.to_owned(), source }
     }
 
-    /// The files in the market directory `dir` with readings of `stream`.
+    /// The files in the market directory `dir` with readings of `stream`, by their first times.
     pub(crate) fn find(dir: &Path, stream: &str) -> Vec<Self> {
         let paths = fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
         let paths = paths.filter(|path| path.to_string_lossy().ends_with(SUFFIX));
         let mut found: Vec<_> =
             paths.filter_map(Self::open).filter(|it| it.stream == stream).collect();
-        found.sort_by(|one, other| one.path.cmp(&other.path));
+        found.sort_by_cached_key(|file| (file.first_time(), file.path.clone()));
         found
     }
 
@@ -123,6 +124,12 @@ impl BoughtFile {
     fn open(path: PathBuf) -> Option<Self> {
         let (stream, source) = read_head(&mut BufReader::new(File::open(&path).ok()?)).ok()?;
         Some(Self { path, stream, source })
+    }
+
+    fn first_time(&self) -> Option<Time> {
+        let mut reader = BufReader::new(File::open(&self.path).ok()?);
+        read_head(&mut reader).ok()?;
+        Some(decode(&read_blob(&mut reader).ok()?).ok()?.readings.first()?.time)
     }
 
     fn head(&self) -> Vec<u8> {
@@ -248,7 +255,7 @@ fn failure(path: &Path, error: &io::Error) -> Error {
 
 #[cfg(test)]
 mod tests {
-    use weft_core::{time::Time, tx::ContentType};
+    use weft_core::tx::ContentType;
 
     use super::*;
 

@@ -13,9 +13,9 @@ use weft_client::host::{
 use weft_core::{digest::BodyId, market::batch::Chunk, tx::StreamName};
 use weft_market::purchase::SeenReadings;
 
-use super::bought_file::BoughtFile;
+use super::{bought_file::BoughtFile, report_repeats};
 use crate::{
-    Error, ErrorKind,
+    Error, ErrorKind, Notes,
     argument::ISSUER,
     files::committee_file,
     query::{ALL_ISSUERS, is_sealed},
@@ -123,6 +123,7 @@ impl BoughtReadings {
     /// Passes each row to `visit`, with the body of its batch.
     pub(crate) fn read(
         &self,
+        notes: Notes,
         mut visit: impl FnMut(BodyId, Decoded) -> Result<(), Error>,
     ) -> Result<(), Error> {
         // A new offer of the seller can have the chunks of an earlier one.
@@ -147,6 +148,7 @@ impl BoughtReadings {
                 Ok(())
             })?;
         }
+        report_repeats(notes, &readings);
         Ok(())
     }
 }

@@ -8,7 +8,7 @@ use std::{
 };
 
 use serde_json::{Value, json};
-use tokio::task::spawn_blocking;
+use tokio::{sync::Mutex, task::spawn_blocking};
 use weft_client::host::market::{HttpLedger, MarketError, find_held};
 use weft_core::{digest::BodyId, market::objects::Listing};
 use weft_market::{
@@ -23,6 +23,9 @@ use super::{
     describe_gap,
 };
 use crate::Error;
+
+/// Lets one task at a time open the store of another purchase, which would look busy to the rest.
+static STORE_TURN: Mutex<()> = Mutex::const_new(());
 
 /// The files of one stream and source, as one purchase sees them.
 #[derive(Clone)]
@@ -97,9 +100,13 @@ pub(super) async fn awaited_elsewhere(
 ) -> Result<ChunkSet, Error> {
     let mut awaited = ChunkSet::default();
     for store in stores_beside(own_store) {
-        let found = spawn_blocking(move || read_awaited(&store, offer));
+        let turn = STORE_TURN.lock().await;
+        let found = spawn_blocking(move || {
+            let _turn = turn;
+            read_awaited(&store, offer)
+        });
         let channels = match found.await.map_err(Error::failed)? {
-            // A running purchase fetches its keys first, and the lock of the stream covers that.
+            // A running purchase keeps the lock of its stream while it lacks a key.
             Err(StoreError::Locked { .. }) => continue,
             channels => channels.map_err(MarketError::from)?,
         };

@@ -30,6 +30,7 @@ use std::ops::Range;
 
 use serde_json::{Value, json};
 pub use weft_market::drive::LAPSE_WARNING;
+use weft_market::purchase::SeenReadings;
 
 use crate::Notes;
 
@@ -49,6 +50,14 @@ pub const OFFER_EXPIRED: &str = "offer_expired";
 pub fn report_gap(notes: Notes, chunks: &Range<u64>, cause: &str) {
     let (text, gap) = describe_gap(chunks, cause);
     notes.note_with(&text, &[("gap", gap)]);
+}
+
+/// Reports the readings that an export has left out.
+fn report_repeats(notes: Notes, seen: &SeenReadings) {
+    let count = seen.refused();
+    if count > 0 {
+        notes.note(&format!("note: {count} bought readings repeat others, and are left out"));
+    }
 }
 
 fn describe_gap(chunks: &Range<u64>, cause: &str) -> (String, Value) {

@@ -29,7 +29,7 @@ use super::{
     context::MarketContext,
     period_rows::first_time,
     purchase::OfferBuyer,
-    report_gap,
+    report_gap, report_repeats,
 };
 use crate::{
     Error, ErrorKind, Notes,
@@ -163,6 +163,17 @@ impl OfferBuyer {
                 all.push((time_ms, kept));
             }
         })?;
+        if price.borders_gap && all.is_empty() {
+            let cause = "the seller has no readings in this period, and may have deleted them";
+            return Err(Error::new(ErrorKind::NotFound, cause)
+                .next(format!("select another period with {SINCE} and {UNTIL}")));
+        }
+        if price.borders_gap {
+            let text = "warning: readings can be missing at an edge of the period, where the seller \
+                        has deleted or skipped chunks";
+            self.notes.note_with(text, &[("code", "borders_gap".into())]);
+        }
+        report_repeats(self.notes, &seen);
         all.sort_by_key(|(time_ms, kept)| (*time_ms, kept.chunk, kept.place));
         Ok(all.into_iter().map(|(_, kept)| kept).collect())
     }
@@ -189,7 +200,8 @@ impl OfferBuyer {
                 return Err(Error::new(ErrorKind::Refused, cause).next("repeat it for a new price"));
             }
         }
-        let mut tally = PeriodTally::new(price.chunks.clone(), price.readings);
+        let guard = self.held.get().map(|held| held.guard.clone()).unwrap_or_default();
+        let mut tally = PeriodTally::new(price.chunks.clone(), price.readings, guard);
         for file in own.of_other_offers().into_iter().chain([own]) {
             file.read(|BoughtChunk { sequence: chunk, batch, readings }| {
                 if !tally.admit(chunk, batch, readings.len() as u64) {
@@ -201,12 +213,15 @@ impl OfferBuyer {
                 Ok(())
             })?;
         }
+        for gap in tally.gaps() {
+            report_gap(self.notes, &gap, "they lie in the period, and this directory lacks them");
+        }
         let missing = tally.missing();
         if missing > 0 {
             let cause =
                 format!("{missing} readings of the period are neither kept nor for sale again");
             return Err(Error::new(ErrorKind::NotFound, cause)
-                .next("`weft export` has the kept ones; another directory buys all of them anew"));
+                .next("`weft export` has the kept ones, without a further payment"));
         }
         Ok(())
     }

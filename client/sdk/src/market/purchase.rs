@@ -71,7 +71,7 @@ pub struct OfferBuyer {
     pub(super) dir: PathBuf,
     dial: Arc<BuyerEndpoint>,
     /// Found at its first use, because a refund must work without the seller.
-    held: OnceCell<Held>,
+    pub(super) held: OnceCell<Held>,
     lock: Option<Arc<StreamLock>>,
     /// Whether a subscription of the directory has that lock, which leaves quotes and refunds.
     is_subscribed: bool,

@@ -116,10 +116,11 @@ impl PrivateAccess {
         stream: &StreamName,
         query: &TimeQuery,
         filter: &SeriesFilter,
+        notes: Notes,
     ) -> Result<Option<TimePage>, Error> {
         let Some(bought) = self.bought(node, stream, query).await? else { return Ok(None) };
         let mut selection = Selection::new(query.clone());
-        bought.read(|body, row| match group_of(filter, &row) {
+        bought.read(notes, |body, row| match group_of(filter, &row) {
             Some(group) => selection.offer(group, row.time, (body, row)),
             None => Ok(()),
         })?;
@@ -196,7 +197,7 @@ impl PrivateAccess {
         notes: Notes,
     ) -> Result<Option<TimePage>, Error> {
         let Some(access) = self.find_for(node, stream, query, notes).await? else {
-            return self.bought_page(node, stream, query, filter).await;
+            return self.bought_page(node, stream, query, filter, notes).await;
         };
         let kind = node.tips().await?.kind;
         let since = query.since.unwrap_or_default();

@@ -136,7 +136,7 @@ impl Summaries {
         let Some(mut chunks) = chunks else {
             let bought = private.bought(&selector.node, stream, selection).await?;
             let Some(bought) = bought else { return Ok(false) };
-            bought.read(|_, decoded| running.add(&decoded).map_err(Error::usage))?;
+            bought.read(self.notes, |_, decoded| running.add(&decoded).map_err(Error::usage))?;
             return self.add_page(running.finish()).map(|()| true);
         };
         while let Some((_, readings)) = chunks.next().await? {

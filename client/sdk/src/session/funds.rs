@@ -2,7 +2,10 @@
 //!
 //! Invariant: each cost is stated once, before its payload is signed.
 
-use std::time::Duration;
+use std::{
+    sync::atomic::{AtomicBool, Ordering},
+    time::Duration,
+};
 
 use tokio::{sync::Mutex, time::sleep};
 use weft_client::host::{NodeClient, locks::LockKind};
@@ -27,12 +30,19 @@ pub struct Funds {
     payer: Payer,
     /// Costs of [`Self::announce`] whose payloads are not signed yet.
     announced: Mutex<Vec<Cost>>,
+    /// Whether the last check has failed. Its retries state no costs until they are covered.
+    is_short: AtomicBool,
     notes: Notes,
 }
 
 impl Funds {
     pub fn new(node: &NodeClient, account: Address, notes: Notes) -> Self {
-        Self { payer: Payer { node: node.clone(), account }, announced: Mutex::default(), notes }
+        Self {
+            payer: Payer { node: node.clone(), account },
+            announced: Mutex::default(),
+            is_short: AtomicBool::new(false),
+            notes,
+        }
     }
 
     /// States and checks the costs of all `payloads`, so that a command does not stop halfway.
@@ -63,12 +73,15 @@ impl Funds {
         if total == Amount::ZERO || once::is_repeat() {
             return Ok(());
         }
-        costs.iter().for_each(|cost| self.notes.note(&cost.to_string()));
         let Payer { node, account } = &self.payer;
         let mut balance = self.payer.balance_of(account).await?;
         if balance < total {
             sleep(PATIENCE).await;
             balance = self.payer.balance_of(account).await?;
+        }
+        let was_short = self.is_short.swap(balance < total, Ordering::Relaxed);
+        if balance >= total || !was_short {
+            costs.iter().for_each(|cost| self.notes.note(&cost.to_string()));
         }
         let needs = grouped(total);
         let has = grouped(balance);

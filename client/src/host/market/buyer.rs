@@ -38,6 +38,9 @@ pub struct PeriodPrice {
     pub pruned_readings: u64,
     /// Time of the latest of those readings.
     pub pruned_until: Time,
+    /// Whether the seller lacks chunks at an edge of the period, which can have had readings in it.
+    #[doc(hidden)]
+    pub borders_gap: bool,
     /// Price of the new readings.
     pub price: Amount,
     /// Amount that the store has spent on the offer so far.
@@ -59,7 +62,7 @@ impl MarketBuyer {
         ledger: Arc<dyn Ledger>,
         dial: Arc<dyn Dial>,
     ) -> Self {
-        Self { records, writer, key, ledger, dial, guard: RepeatGuard::default() }
+        Self { records, writer, key, ledger, dial, guard: RepeatGuard::inactive() }
     }
 
     /// Pays for nothing that the directory has from other purchases.
@@ -89,6 +92,7 @@ impl MarketBuyer {
                 new_readings: cost.new_readings,
                 pruned_readings: cost.pruned_readings,
                 pruned_until: cost.pruned_until,
+                borders_gap: cost.borders_gap,
                 price: cost.price,
                 spent: cost.spent,
             }),

@@ -194,8 +194,9 @@ impl Audit {
     }
 
     /// A chunk is paid once. Only a payment that was reported as lost with its offer can have a
-    /// successor, because nothing else would deliver the chunk.
-    pub(super) fn check_payments(&self, ledger: &Ledger) {
+    /// successor, because nothing else would deliver the chunk. Returns the number of those.
+    pub(super) fn check_payments(&self, ledger: &Ledger) -> usize {
+        let mut repaid = 0;
         let mut last: BTreeMap<BodyId, &Payment> = BTreeMap::new();
         let is_reported = |it: &Payment| self.reported.contains(&(it.offer, it.chunk.sequence));
         for payment in self.payments.iter().filter(|it| it.counts(ledger)) {
@@ -203,10 +204,12 @@ impl Audit {
             if let Some(earlier) = last.insert(batch, payment) {
                 let was_lost = !payment.was_delivered && is_reported(earlier);
                 assert!(was_lost && earlier.offer != payment.offer, "paid twice: {payment:?}");
+                repaid += 1;
             }
             let is_delivered = self.delivered.contains(&batch);
             assert!(is_delivered || is_reported(payment), "lost without a report: {payment:?}");
         }
+        repaid
     }
 
     /// A run that has paid for repeated readings ends with a loss.

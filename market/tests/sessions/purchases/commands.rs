@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use weft_core::{market::objects::Listing, time::Time, units::Amount};
 use weft_market::{
     buyer::EndReason,
-    purchase::{End, Goal, Order, PeriodCost, PeriodTally, SeenReadings, Selection},
+    purchase::{ChunkSet, End, Goal, Order, PeriodCost, PeriodTally, SeenReadings, Selection},
 };
 
 use super::{TURNS, history::History, run_seeds};
@@ -57,6 +57,25 @@ fn each_reading_is_paid_once_and_delivered_or_reported_within_the_limit() {
         user.catch_up();
         user.history
     });
+}
+
+#[test]
+fn a_quote_shows_each_erased_chunk_of_its_period() {
+    for (erased, since, length) in (0..75).map(|case| (case % 5, case / 5 % 5, 1 + case / 25)) {
+        let mut history = History::new(0);
+        let History { sale, client, .. } = &mut history;
+        // Each chunk has the time of its number.
+        (0..5).for_each(|_| sale.publish(1));
+        sale.delete(erased..erased + 1);
+        let times = Time::from_millis(since)..Time::from_millis(since + length);
+        client.start(sale.ledger.listed.as_ref().unwrap(), Goal::Quote(times));
+        let Some(End::Quoted(cost)) = (0..TURNS).find_map(|_| client.take_turn(sale)) else {
+            panic!("no quote");
+        };
+        let is_shown = cost.borders_gap || cost.chunks.iter().any(|run| run.contains(&erased));
+        assert!(is_shown || !(since..since + length).contains(&erased));
+        assert!(!is_shown || (since..=since + length).contains(&erased));
+    }
 }
 
 impl User {
@@ -174,7 +193,8 @@ impl User {
         let Some(cost) = self.period.take() else { return };
         let History { sale, client, .. } = &mut self.history;
         client.audit.check_accounted(cost.chunks.iter().cloned().flatten(), &sale.ledger);
-        let mut tally = PeriodTally::new(cost.chunks, cost.readings);
+        let mut tally =
+            PeriodTally::new(cost.chunks.clone(), cost.readings, client.held.guard.clone());
         let mut seen = SeenReadings::for_export();
         let mut batches = BTreeSet::new();
         let mut rows = Vec::new();
@@ -192,6 +212,12 @@ impl User {
         }
         let mut kept = client.files.values().flatten().flat_map(|chunk| &chunk.readings);
         assert!(kept.all(|reading| exported.contains(&reading.bytes)), "a reading is not exported");
+        let gaps = ChunkSet::from_iter(tally.gaps());
+        let is_compared = client.held.omissions(0).is_empty() && sale.answers(&self.listing);
+        for chunk in cost.chunks.into_iter().flat_map(|run| gaps.absent(run)).flatten() {
+            let is_kept = || batches.contains(&sale.ledger.stream[chunk as usize]);
+            assert!(!is_compared || is_kept(), "another batch counts as chunk {chunk}");
+        }
         if cost.new_readings > 0 && tally.missing() == 0 {
             client.audit.trace(format_args!("exported a whole period"));
         }

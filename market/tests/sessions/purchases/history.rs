@@ -204,6 +204,11 @@ impl History {
         self.sale.publish(READINGS_MAX as u16);
     }
 
+    pub(super) fn renumber(&mut self) {
+        self.apply(Change::Renumbering);
+        self.resume_sale();
+    }
+
     fn resume_sale(&mut self) {
         if self.sale.ledger.listed.is_none() {
             self.offers += 1;

@@ -124,8 +124,11 @@ impl Sale {
     }
 
     pub(super) fn publish(&mut self, readings: u16) {
-        let number = self.ledger.batches.len() as u64;
-        let time = Time::from_millis(number);
+        self.publish_at(Time::from_millis(self.ledger.batches.len() as u64), readings);
+    }
+
+    pub(super) fn publish_at(&mut self, time: Time, readings: u16) {
+        let number = self.ledger.batches.len();
         let reading = |at| Reading {
             time,
             content_type: ContentType::RAW,

@@ -10,7 +10,10 @@ use weft_core::{
     units::Amount,
 };
 use weft_market::{
-    purchase::{End, Goal, Held, OmissionCause, Order, RepeatGuard, Selection, Subscribed},
+    purchase::{
+        ChunkSet, End, Goal, Held, Omission, OmissionCause, Order, Predecessor, RepeatGuard,
+        Selection, Subscribed,
+    },
     subscription::{
         Action, Backlog, BudgetMonth, Funds, OfferTerms, Planner, SubscriptionTerms, TaskEnd,
     },
@@ -61,7 +64,8 @@ fn a_subscription_misses_no_reading_silently_and_stays_within_its_monthly_budget
         let latest = subscriber.latest_with_position();
         let History { sale, client, .. } = &mut subscriber.history;
         latest.into_iter().for_each(|offer| client.report_missing(offer));
-        client.audit.check_payments(&sale.ledger);
+        let repaid = client.audit.check_payments(&sale.ledger);
+        assert!(repaid == 0 || !subscriber.history.is_ordinary(), "a lost chunk is paid again");
         subscriber.history
     });
 }
@@ -69,10 +73,8 @@ fn a_subscription_misses_no_reading_silently_and_stays_within_its_monthly_budget
 #[test]
 fn a_seller_that_ends_each_offer_instead_of_sending_a_key_is_paid_twice_per_month() {
     for seed in 0..4 {
-        let mut subscriber = Subscriber::new(History::with_fraud(seed, Fraud::TakesAndUnlists));
-        subscriber.terms.budget = Amount(10_000);
-        subscriber.terms.max_price = Amount(PRICE_MAX);
-        subscriber.restart();
+        let mut subscriber =
+            Subscriber::with_ample_terms(History::with_fraud(seed, Fraud::TakesAndUnlists));
         for month in 1..=2 {
             (0..TURNS).for_each(|_| subscriber.take_turn());
             let History { sale, client, .. } = &subscriber.history;
@@ -84,6 +86,46 @@ fn a_seller_that_ends_each_offer_instead_of_sending_a_key_is_paid_twice_per_mont
             subscriber.history.wait(Span::from_secs(31 * 24 * 3_600));
         }
     }
+}
+
+#[test]
+fn a_restored_subscription_buys_nothing_that_its_newer_copy_can_have_bought() {
+    let mut history = History::new(0);
+    let History { sale, client, .. } = &mut history;
+    (0..5).for_each(|_| sale.publish(1));
+    let predecessor = Predecessor {
+        since: Time::ZERO,
+        next: 0,
+        is_outdated: true,
+        missing: ChunkSet::default(),
+        index: None,
+        kept: Vec::new(),
+    };
+    client.start_hold(sale.ledger.listed.as_ref().unwrap(), Some(Subscribed::After(predecessor)));
+    while client.take_turn(sale).is_none() {}
+    assert_eq!(client.held.start, 5);
+    assert_eq!(
+        client.held.omissions(5),
+        [Omission { chunks: 0..5, cause: OmissionCause::NewerCopy }]
+    );
+}
+
+#[test]
+fn a_history_that_is_sealed_again_from_chunk_0_costs_nothing_and_newer_readings_arrive() {
+    let mut subscriber = Subscriber::with_ample_terms(History::new(0));
+    let mut run_after = |change: fn(&mut History)| {
+        change(&mut subscriber.history);
+        (0..TURNS).for_each(|_| subscriber.take_calm_turn());
+        subscriber.history.client.audit.delivered.len()
+    };
+    assert_eq!(run_after(|it| (0..6).for_each(|_| it.sale.publish(3))), 6);
+    // The last bought chunk is not the one with the latest time.
+    assert_eq!(run_after(|it| it.sale.publish_at(Time::ZERO, 3)), 7);
+    assert_eq!(run_after(History::renumber), 7);
+    for _ in 0..2 {
+        assert_eq!(run_after(|it| it.sale.seal_again(7)), 7);
+    }
+    assert_eq!(run_after(|it| (0..2).for_each(|_| it.sale.publish(3))), 9);
 }
 
 impl Subscriber {
@@ -103,6 +145,14 @@ impl Subscriber {
         }
     }
 
+    fn with_ample_terms(history: History) -> Self {
+        let mut subscriber = Self::new(history);
+        subscriber.terms.budget = Amount(10_000);
+        subscriber.terms.max_price = Amount(PRICE_MAX);
+        subscriber.restart();
+        subscriber
+    }
+
     fn restart(&mut self) {
         let bought = self.bought.values().map(|it| (terms_of(it), self.funds(it.id)));
         self.planner = Planner::new(self.terms, self.month, bought);
@@ -113,6 +163,10 @@ impl Subscriber {
         if self.history.disturb() {
             self.restart();
         }
+        self.take_calm_turn();
+    }
+
+    fn take_calm_turn(&mut self) {
         self.history.advance();
         let ledger = &self.history.sale.ledger;
         self.planner.handle_offers(ledger.listed.as_ref().map(terms_of).as_slice(), DEPOSIT_MIN);
@@ -159,6 +213,7 @@ impl Subscriber {
         let now = sale.ledger.now;
         match (client.take_turn(sale), limit) {
             (None, _) => self.planner.handle_funds(now, offer, self.funds(offer)),
+            (Some(End::Held(held)), _) if held.is_waiting => self.end_task(offer, TaskEnd::Failed),
             (Some(End::Held(held)), Some(limit)) => self.buy(offer, *held, limit),
             (Some(End::Repeated(_)), _) => self.end_task(offer, TaskEnd::Repeated),
             (Some(End::Failed), _) => self.end_task(offer, TaskEnd::Failed),
@@ -176,12 +231,14 @@ impl Subscriber {
         let client = &mut self.history.client;
         for omission in held.omissions(held.start) {
             let is_earlier = omission.cause == OmissionCause::OfferChanged;
-            assert!(is_earlier || !is_ordinary, "a report without need: {omission}");
+            let is_lost = is_earlier || omission.cause == OmissionCause::GivenUp;
+            assert!(is_lost || !is_ordinary, "a report without need: {omission}");
             let subject = if is_earlier { predecessor.unwrap() } else { offer };
             client.audit.record_gaps(subject, &[omission.chunks]);
         }
         if predecessor.is_none() {
             // The subscription begins with the chunks that are for sale.
+            assert!(held.start == 0 || !is_ordinary, "the subscription begins too late");
             client.audit.record_gaps(offer, slice::from_ref(&(0..held.start)));
         }
         client.store.put_offer(&self.bought[&offer]).unwrap();

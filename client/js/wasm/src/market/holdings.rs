@@ -60,6 +60,7 @@ pub(super) fn held_view(held: &Held, first: Option<u64>) -> Value {
         ("chunks", ranges_view(held.chunks.ranges())),
         ("guard", hex(&held.guard)),
         ("start", bound_view(held.start)),
+        ("waiting", held.is_waiting.then_some(Held::WAITING).into()),
         ("notes", omissions.iter().map(ToString::to_string).collect()),
     ])
 }
@@ -102,6 +103,7 @@ fn subscribed(progress: Argument<'_>) -> Answer<Subscribed> {
         "after" => Subscribed::After(Predecessor {
             since: progress.field("since").time()?,
             next: progress.field("next").bound()?,
+            is_outdated: progress.has("isOutdated"),
             missing: progress.field("missing").chunk_set()?,
             index: Some(index(progress.field("index"))?),
             kept: progress.field("kept").items()?.map(index).collect::<Answer<_>>()?,

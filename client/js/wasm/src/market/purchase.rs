@@ -91,16 +91,20 @@ pub(super) fn affords(request: Argument<'_>) -> Answer {
     Ok(is_affordable(price, spent, request.field("limit").amount()?).into())
 }
 
-/// Returns the number of quoted readings that the `kept` chunks lack.
+/// Returns the number of quoted readings that the `kept` chunks lack, and the gaps among those.
 pub(super) fn missing(request: Argument<'_>) -> Answer {
     let cost = request.field("cost");
     let readings = cost.field("readings").number()?;
-    let mut tally = PeriodTally::new(cost.field("chunks").ranges()?, readings);
+    let mut tally = PeriodTally::new(
+        cost.field("chunks").ranges()?,
+        readings,
+        request.field("guard").decode()?,
+    );
     for chunk in request.field("kept").items()? {
         let [sequence, batch, readings] = chunk.tuple()?;
         tally.admit(sequence.number()?, batch.decode()?, readings.number()?);
     }
-    Ok(tally.missing().into())
+    Ok(object(vec![("missing", tally.missing().into()), ("gaps", ranges_view(&tally.gaps()))]))
 }
 
 fn answer(answer: Argument<'_>) -> Answer<StepAnswer> {
@@ -208,6 +212,7 @@ fn end_view(end: End, request: Argument<'_>) -> Answer {
             ("newReadings", bound_view(cost.new_readings)),
             ("prunedReadings", bound_view(cost.pruned_readings)),
             ("prunedUntil", bound_view(cost.pruned_until.as_millis())),
+            ("bordersGap", cost.borders_gap.into()),
             ("price", amount_view(cost.price)),
             ("spent", amount_view(cost.spent)),
             ("limit", amount_view(cost.limit())),

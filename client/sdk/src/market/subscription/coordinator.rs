@@ -131,6 +131,7 @@ impl Coordinator {
             since: state.since,
             level: options.level,
             requests: Semaphore::new(REQUESTS_MAX),
+            locks: Mutex::default(),
             has_opened: Mutex::new(false),
             month_end: watch::Sender::new(state.month.end),
             funds: funds_sender,

@@ -6,8 +6,8 @@
 //! - A task reports its last funds after its last write.
 
 use std::{
-    future::poll_fn, mem, ops::Range, path::PathBuf, pin::pin, sync::Arc, task::Poll,
-    time::Duration,
+    collections::HashMap, future::poll_fn, mem, ops::Range, path::PathBuf, pin::pin, sync::Arc,
+    task::Poll, time::Duration,
 };
 
 use tokio::{
@@ -32,7 +32,7 @@ use weft_keys::Key;
 use weft_market::{
     buyer::EndReason,
     drive::{ChannelSurvey, GroupCommitWriter, Ledger as _, OpenError, TermsRequestError},
-    purchase::Repeat,
+    purchase::{Held, Repeat},
     store::{BuyerRecords, StoreError, SubscriptionRecords},
     subscription::{Funds, OfferTerms, TaskEnd},
 };
@@ -79,6 +79,8 @@ pub(super) struct TaskContext {
     pub(super) requests: Semaphore,
     /// The first channel opens alone, because its body can be the one that registers the key.
     pub(super) has_opened: Mutex<bool>,
+    /// The lock of each offer with a purchase or a missing key. Offers of one stream share it.
+    pub(super) locks: Mutex<HashMap<BodyId, (OfferTerms, Arc<StreamLock>)>>,
     pub(super) month_end: watch::Sender<Time>,
     pub(super) funds: mpsc::Sender<(BodyId, Funds)>,
     pub(super) deliveries: mpsc::Sender<DeliveredChunk>,
@@ -163,7 +165,11 @@ impl Task {
         while Arc::strong_count(self.records.store()) > 1 {
             sleep(WRITE_POLL).await;
         }
-        Ok(TaskReport { offer: self.offer, funds: self.context.records.funds(self.offer)?, end })
+        let funds = self.context.records.funds(self.offer)?;
+        if funds.exposed == Amount::ZERO {
+            self.context.locks.lock().await.remove(&self.offer);
+        }
+        Ok(TaskReport { offer: self.offer, funds, end })
     }
 
     async fn probe(&self) -> Result<TaskEnd, TaskError> {
@@ -175,7 +181,7 @@ impl Task {
     }
 
     async fn buy(&self, limit: Amount) -> Result<(), TaskError> {
-        let (_lock, purchase) = self.cancel_after(STOP_TIME, Box::pin(self.open(limit))).await?;
+        let purchase = self.cancel_after(STOP_TIME, Box::pin(self.open(limit))).await?;
         let delivered = self.deliver(purchase).await;
         // The planner asks for no refund of an empty channel, but its close completes the bill.
         if matches!(delivered, Err(TaskError::Regular))
@@ -186,16 +192,19 @@ impl Task {
         delivered
     }
 
-    async fn open(&self, limit: Amount) -> Result<(StreamLock, StreamPurchase), TaskError> {
+    async fn open(&self, limit: Amount) -> Result<StreamPurchase, TaskError> {
         let context = &*self.context;
         let _permit = context.requests.acquire().await;
         if *self.stop.borrow() {
             return Err(TaskError::Regular);
         }
         let listing = self.listing().await?;
-        let lock = StreamLock::for_subscription(&context.market_dir, &listing)?;
+        self.lock_stream(&listing).await?;
         let awaited = awaited_elsewhere(&context.store_dir, self.offer, &context.ledger).await?;
         let held = within(ANSWER_TIME, StartSearch::new(context, &listing).hold(awaited)).await?;
+        if held.is_waiting {
+            return Err(TaskError::Passing(Error::failed(Held::WAITING)));
+        }
         // The program gets the notes before a stored position passes their chunks.
         for omission in held.omissions(held.start) {
             context.reports.report_omission(&self.terms.stream, &omission);
@@ -213,7 +222,17 @@ impl Task {
         if let Some(mut has_opened) = first_opening {
             *has_opened = true;
         }
-        Ok((lock, purchase))
+        Ok(purchase)
+    }
+
+    async fn lock_stream(&self, listing: &Listing) -> Result<(), Error> {
+        let mut locks = self.context.locks.lock().await;
+        let lock = match locks.values().find(|(it, _)| it.stream_key() == self.terms.stream_key()) {
+            Some((_, lock)) => lock.clone(),
+            None => Arc::new(StreamLock::for_subscription(&self.context.market_dir, listing)?),
+        };
+        locks.insert(self.offer, (self.terms.clone(), lock));
+        Ok(())
     }
 
     /// Stores each chunk of `purchase`, and waits until the program has processed that chunk.
