@@ -1,4 +1,4 @@
-//! Holdings: the chunks that a directory has of one stream and source, and their effect on an offer.
+//! Holdings: a directory's chunks of one stream and source, and their effect on an offer.
 
 use core::{ops::Range, slice};
 
@@ -60,7 +60,7 @@ pub struct Predecessor {
     pub missing: ChunkSet,
     /// The index of this offer in [`Holdings::add_other`], if it has one.
     pub index: Option<usize>,
-    /// Those indices of all offers of the subscription, the latest one last.
+    /// The same indices for all offers of the subscription, the latest one last.
     pub kept: Vec<usize>,
 }
 

@@ -29,7 +29,7 @@ const COLLISIONS_MAX: u32 = 4;
 const BUYERS_POLL: Duration = Duration::from_secs(1);
 
 /// A place among the changes in flight, if the stream has one.
-type Turn<'a> = Option<SemaphorePermit<'a>>;
+type ChangePermit<'a> = Option<SemaphorePermit<'a>>;
 
 /// The parts that the tasks of all streams share.
 pub(super) struct StreamTasks<'a> {
@@ -48,22 +48,22 @@ impl StreamTasks<'_> {
         let sales = &self.site.sales;
         let mut backoff = Backoff::new(RETRY_PAUSE_MIN, RETRY_PAUSE_MAX);
         let mut collisions = 0;
-        let mut next_turn = None;
+        let mut next_permit = None;
         while !*self.is_closing.borrow() && sales.get().offered.contains(stream) {
             let sale = sales.get().sale_of(stream).cloned();
             let revision = sale.as_ref().map(|sale| sale.revision);
-            let turn = next_turn.take();
+            let permit = next_permit.take();
             let result = match sale {
                 None => {
-                    drop(turn);
+                    drop(permit);
                     self.end(stream).await
                 }
                 Some(sale) if sale.is_suspended => {
-                    drop(turn);
+                    drop(permit);
                     self.await_change(stream, revision).await;
                     continue;
                 }
-                Some(sale) => self.sell(stream, &sale, turn).await.map(|next| next_turn = next),
+                Some(sale) => self.sell(stream, &sale, permit).await.map(|next| next_permit = next),
             };
             let Err(error) = result else {
                 backoff.reset();
@@ -97,7 +97,7 @@ impl StreamTasks<'_> {
 
     /// Waits until a running sale has to stop. New terms wait for their turn, because a fleet that
     /// stopped at once would leave most of its offers listed and unserved for minutes.
-    async fn await_stop(&self, stream: &str, revision: u64) -> Turn<'_> {
+    async fn await_stop(&self, stream: &str, revision: u64) -> ChangePermit<'_> {
         self.await_change(stream, Some(revision)).await;
         tokio::select! {
             biased;
@@ -107,15 +107,15 @@ impl StreamTasks<'_> {
         }
     }
 
-    /// Serves the stream until its terms change. Returns the turn of the next start.
+    /// Serves the stream until its terms change. Returns the permit for the next start.
     async fn sell(
         &self,
         stream: &str,
         stored: &StoredSale,
-        turn: Turn<'_>,
-    ) -> Result<Turn<'_>, Error> {
+        permit: ChangePermit<'_>,
+    ) -> Result<ChangePermit<'_>, Error> {
         let sales = &self.site.sales;
-        let sale = match Box::pin(self.start(stream, stored, turn)).await {
+        let sale = match Box::pin(self.start(stream, stored, permit)).await {
             Ok(Some(sale)) => sale,
             Ok(None) => return Ok(None),
             Err(error) if error.code() == Some(SaleDetails::ENDED) => {
@@ -130,11 +130,11 @@ impl StreamTasks<'_> {
             progress.offer = Some(sale.offer().to_string());
             progress.unit = Some(sale.unit());
         });
-        let mut next_turn = None;
+        let mut next_permit = None;
         let served = tokio::select! {
             biased;
-            turn = self.await_stop(stream, stored.revision) => {
-                next_turn = turn;
+            permit = self.await_stop(stream, stored.revision) => {
+                next_permit = permit;
                 Ok(())
             }
             failed = self.follow_buyers(&sale) => failed,
@@ -146,7 +146,7 @@ impl StreamTasks<'_> {
         };
         let stopped = Box::pin(sale.stop()).await;
         sales.report(stream, |progress| *progress = StreamProgress::default());
-        served.and(stopped.map(|_| next_turn))
+        served.and(stopped.map(|_| next_permit))
     }
 
     /// `None` if the terms have changed while other streams started.
@@ -154,9 +154,9 @@ impl StreamTasks<'_> {
         &self,
         stream: &str,
         stored: &StoredSale,
-        turn: Turn<'_>,
+        permit: ChangePermit<'_>,
     ) -> Result<Option<Sale>, Error> {
-        let _turn = match turn {
+        let _permit = match permit {
             Some(permit) => Some(permit),
             None => tokio::select! {
                 biased;

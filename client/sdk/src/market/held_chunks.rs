@@ -45,7 +45,7 @@ impl StreamFiles {
 
     /// Finds the chunks that the purchase of `listing` need not buy. Asks the seller if another
     /// purchase has chunks.
-    pub(super) async fn hold(
+    pub(super) async fn find_held(
         &self,
         subscribed: Option<Subscribed>,
         awaited: ChunkSet,

@@ -80,7 +80,7 @@ impl OfferBuyer {
 
     /// Asks the seller for the price of the readings at `times`. Locks nothing.
     pub async fn quote(&self, times: Range<Time>) -> Result<PeriodPrice, Error> {
-        self.hold().await.map_err(|error| self.name_export(error))?;
+        self.find_held().await.map_err(|error| self.name_export(error))?;
         self.holding_buyer().quote(self.offer, times).await.map_err(|error| match error {
             MarketError::Enquire(TermsRequestError::Refused(EndReason::Refused(Refusal {
                 code: Code::Malformed,
@@ -169,8 +169,8 @@ impl OfferBuyer {
                 .next(format!("select another period with {SINCE} and {UNTIL}")));
         }
         if price.borders_gap {
-            let text = "warning: readings can be missing at an edge of the period, where the seller \
-                        has deleted or skipped chunks";
+            let text = "warning: readings can be missing at an edge of the period, where the \
+                        seller has deleted or skipped chunks";
             self.notes.note_with(text, &[("code", "borders_gap".into())]);
         }
         report_repeats(self.notes, &seen);

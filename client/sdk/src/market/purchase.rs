@@ -196,28 +196,28 @@ impl OfferBuyer {
     }
 
     /// Finds the chunks of the directory's other purchases. An ended offer has none.
-    pub(super) async fn hold(&self) -> Result<&Held, Error> {
+    pub(super) async fn find_held(&self) -> Result<&Held, Error> {
         let ledger = &*self.context.ledger;
         let find = async {
             let listing = ledger.listing(self.offer).await.map_err(MarketError::from)?;
             let Some(listing) = listing else { return Ok(Held::default()) };
             let awaited = awaited_elsewhere(&self.dir, self.offer, ledger).await?;
             let files = StreamFiles::around(self.file(&listing));
-            files.hold(None, awaited, &listing, ledger, &*self.dial).await
+            files.find_held(None, awaited, &listing, ledger, &*self.dial).await
         };
         self.held.get_or_try_init(|| Box::pin(find)).await
     }
 
-    /// The buyer with the result of [`Self::hold`].
+    /// The buyer with the result of [`Self::find_held`].
     pub(super) fn holding_buyer(&self) -> MarketBuyer {
         self.buyer.clone().holding(self.held.get().cloned().unwrap_or_default())
     }
 
-    /// As [`Self::hold`]. A purchase with a channel waits for its seller, as its sessions do.
+    /// As [`Self::find_held`]. A purchase with a channel waits for its seller, as its sessions do.
     async fn await_held(&self) -> Result<&Held, Error> {
         let has_channel = !self.buyer.records().purchases().map_err(MarketError::from)?.is_empty();
         loop {
-            match self.hold().await {
+            match self.find_held().await {
                 Err(error) if has_channel && error.kind() == ErrorKind::Unreachable => {
                     self.notes.note(&format!("waiting: {}", error.cause()));
                 }

@@ -234,7 +234,7 @@ impl Audit {
         paid.chain(rests).sum()
     }
 
-    /// No buyer can recognise readings in a new batch before it pays. That costs a run its exposure.
+    /// No buyer can recognise readings in a new batch before it pays. A run loses its exposure.
     fn record_contents(&mut self, batch: BodyId, readings: &[Reading]) {
         self.instants.push(readings[0].time);
         self.instants.dedup();

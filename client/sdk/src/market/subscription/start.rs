@@ -27,12 +27,12 @@ impl<'a> StartSearch<'a> {
     }
 
     /// The held chunks of the stream, and the first chunk to buy.
-    pub(super) async fn hold(&self, awaited: ChunkSet) -> Result<Held, TaskError> {
+    pub(super) async fn find_held(&self, awaited: ChunkSet) -> Result<Held, TaskError> {
         let TaskContext { records, since, ledger, dial, .. } = self.context;
         let files = StreamFiles::around(self.context.file(self.listing));
         let progress =
             records.progress(self.listing, *since, |it| files.index_of(&self.context.file(it)))?;
-        Ok(files.hold(Some(progress), awaited, self.listing, ledger, &**dial).await?)
+        Ok(files.find_held(Some(progress), awaited, self.listing, ledger, &**dial).await?)
     }
 
     pub(super) async fn backlog(&self) -> Result<Option<Backlog>, TaskError> {
@@ -40,7 +40,7 @@ impl<'a> StartSearch<'a> {
         let from = match self.context.records.progress(self.listing, Time::ZERO, |_| None)? {
             Subscribed::At(next) => next,
             Subscribed::Since(_) | Subscribed::After(_) => {
-                self.hold(ChunkSet::default()).await?.start
+                self.find_held(ChunkSet::default()).await?.start
             }
         };
         let run = self.first_run(from..u64::MAX).await?;

@@ -201,7 +201,8 @@ impl Task {
         let listing = self.listing().await?;
         self.lock_stream(&listing).await?;
         let awaited = awaited_elsewhere(&context.store_dir, self.offer, &context.ledger).await?;
-        let held = within(ANSWER_TIME, StartSearch::new(context, &listing).hold(awaited)).await?;
+        let held =
+            within(ANSWER_TIME, StartSearch::new(context, &listing).find_held(awaited)).await?;
         if held.is_waiting {
             return Err(TaskError::Passing(Error::failed(Held::WAITING)));
         }
