@@ -27,7 +27,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "webhook-redirect-accepted",
         invariant: "a step is delivered until its receiver accepts it",
         package: "client",
-        function: "WebhookEndpoint::deliver",
+        function: "WebhookEndpoint::outcome",
         change: Swap("200..300", "200..308"),
         tests: REPORTS,
     },
