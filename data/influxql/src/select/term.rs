@@ -104,7 +104,8 @@ impl Term {
                 tags,
             })
         };
-        if let ("count", [Expr::Call(inner, arguments)]) = (name, arguments)
+        if name == "count"
+            && let [Expr::Call(inner, arguments)] = arguments
             && inner == "distinct"
         {
             let distinct = Self::new(inner, arguments, interval, variables)?;
