@@ -83,7 +83,22 @@ impl Folder {
         // The private readings are as secret as the keys. Some file systems have no modes.
         #[cfg(unix)]
         let _ = fs::set_permissions(&self.0, std::os::unix::fs::PermissionsExt::from_mode(0o700));
+        self.remove_drafts().map_err(failed)?;
         Ok(FolderLock { _file: file })
+    }
+
+    /// A kill during a write leaves a draft, in which a secret would outlive its removal.
+    fn remove_drafts(&self) -> io::Result<()> {
+        // Only the holder of the lock writes these files.
+        let files = [self.alarms(), self.access(), self.local_login()];
+        for entry in fs::read_dir(&self.0)? {
+            let path = entry?.path();
+            let extension = path.extension().unwrap_or_default().to_string_lossy();
+            if extension.starts_with("new-") && files.contains(&path.with_extension("")) {
+                fs::remove_file(path)?;
+            }
+        }
+        Ok(())
     }
 
     /// Runs `work` with the rights of the site's user, if root calls this for another user.

@@ -233,6 +233,11 @@ impl Site {
         Box::pin(alarms::run(self)).await
     }
 
+    /// Stores the state of the alarms, after the end of [`Self::raise_alarms`].
+    pub async fn stop_alarms(&self) {
+        alarms::stop(self).await;
+    }
+
     pub async fn status(&self) -> Result<SiteStatus, Error> {
         api::status::of(self).await
     }

@@ -14,7 +14,10 @@ use tokio::time::{Instant, sleep};
 use weft_core::time::Backoff;
 use weft_formats::foreign;
 
-use super::{Authorities, ClientError, machine_time, transport::Transport};
+use super::{
+    Authorities, ClientError, machine_time,
+    transport::{Transport, is_local},
+};
 
 /// Timeout of a request. Standard Webhooks recommends 15 to 30 s.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
@@ -55,6 +58,8 @@ pub struct FailedAttempt {
     pub cause: String,
     /// The pause that the receiver has requested, or zero.
     pub pause: Duration,
+    /// Whether the content can be the cause, so that another message may succeed.
+    pub is_refusal: bool,
 }
 
 /// Response of a receiver.
@@ -93,6 +98,12 @@ pub enum DeliveryError {
     /// All attempts failed, the last one with this cause.
     #[error("{0}")]
     Unavailable(String),
+}
+
+impl FailedAttempt {
+    pub const fn new(cause: String) -> Self {
+        Self { cause, pause: Duration::ZERO, is_refusal: false }
+    }
 }
 
 impl FromStr for WebhookSecret {
@@ -135,7 +146,9 @@ impl WebhookEndpoint {
         let parts = [Some(url.username()), url.password(), Some(url.path()), url.query()];
         let is_separator = |character: char| !character.is_ascii_alphanumeric();
         let words = parts.into_iter().flatten().flat_map(|part| part.split(is_separator));
-        let words = words.filter(|word| word.len() >= SECRET_WORD_BYTES_MIN);
+        // A secret can consist of short words, such as `k3x-9fq-a7z`.
+        let segments = parts.into_iter().flatten().flat_map(|part| part.split(['/', '&', '=']));
+        let words = words.chain(segments).filter(|word| word.len() >= SECRET_WORD_BYTES_MIN);
         let mut words = Vec::from_iter(words.map(str::to_owned));
         words.sort_by_key(|word| Reverse(word.len()));
         Self { masked: Some(words), ..self }
@@ -171,7 +184,7 @@ impl WebhookEndpoint {
         loop {
             let response = self.exchange(id, json).await;
             let status = response.as_ref().ok().map(|(answer, _)| answer.status);
-            let Err(FailedAttempt { cause, pause: requested }) = self.outcome(response) else {
+            let Err(FailedAttempt { cause, pause: requested, .. }) = self.outcome(response) else {
                 return Ok(());
             };
             if let Some(status) = status.filter(|status| (retry.is_refusal)(*status)) {
@@ -201,8 +214,7 @@ impl WebhookEndpoint {
         &self,
         response: Result<(WebhookAnswer, Vec<u8>), WebhookError>,
     ) -> Result<(), FailedAttempt> {
-        let (answer, body) =
-            response.map_err(|error| FailedAttempt { cause: error.0, pause: Duration::ZERO })?;
+        let (answer, body) = response.map_err(|error| FailedAttempt::new(error.0))?;
         if (200..300).contains(&answer.status) {
             return Ok(());
         }
@@ -211,7 +223,8 @@ impl WebhookEndpoint {
             None => format!("HTTP {}", answer.status),
         };
         let pause = answer.retry_after.unwrap_or_default().min(RETRY_AFTER_MAX);
-        Err(FailedAttempt { cause, pause })
+        let is_refusal = matches!(answer.status, 400 | 403 | 406 | 409 | 413 | 422);
+        Err(FailedAttempt { cause, pause, is_refusal })
     }
 
     fn quote(&self, body: &[u8]) -> Option<String> {
@@ -251,6 +264,12 @@ impl WebhookEndpoint {
         let status = response.status().as_u16();
         Ok((WebhookAnswer { status, retry_after: retry_after.map(Duration::from_secs) }, body))
     }
+}
+
+/// For the program `weft`: whether requests to `url` leave this machine without TLS.
+#[doc(hidden)]
+pub fn is_exposed(url: &str) -> bool {
+    Url::parse(url).is_ok_and(|url| url.scheme() == "http" && !is_local(&url))
 }
 
 fn failed(error: reqwest::Error) -> WebhookError {

@@ -70,6 +70,16 @@ impl Monitor {
         self.sensors.excuse_standstill(ms);
     }
 
+    /// Number of the watched silences, limits and states, which each take memory.
+    pub fn checks(&self) -> usize {
+        self.sensors.checks()
+    }
+
+    /// A full monitor takes no further series, and reports an overflow.
+    pub const fn set_full(&mut self, is_full: bool) {
+        self.sensors.is_full = is_full;
+    }
+
     pub const fn has_no_match(&self) -> bool {
         self.has_no_match
     }

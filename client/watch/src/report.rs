@@ -73,6 +73,10 @@ pub enum Finding {
     Queue { cause: String },
     /// A site has dropped so many reports from the full outbox of a receiver.
     Dropped { count: u64 },
+    /// A receiver has refused so many reports for their content.
+    Refused { count: usize },
+    /// The rules of a site get no private readings.
+    Feed,
     /// The owner of a site tests a rule.
     Test,
 }
@@ -255,6 +259,19 @@ impl Report {
                      shows the open alarms"
                 );
                 (subject.into(), text)
+            }
+            Finding::Refused { count } => {
+                let text = format!(
+                    "this receiver has refused {count} of the reports; `weft alarm list` shows \
+                     the open alarms"
+                );
+                (subject.into(), text)
+            }
+            Finding::Feed if is_recovery => {
+                (subject.into(), "private readings are watched again".into())
+            }
+            Finding::Feed => {
+                (subject.into(), "private readings are not watched; run `weft doctor`".into())
             }
             Finding::Test => (subject.into(), "this is a test; alarms will arrive here".into()),
         };

@@ -27,6 +27,9 @@ pub(crate) struct Sensors {
     triggers: BTreeMap<Check, Trigger>,
     /// Whether a limit of this module has excluded a series.
     pub(crate) has_overflow: bool,
+    /// Whether the caller allows no further series.
+    #[serde(skip)]
+    pub(crate) is_full: bool,
     /// No deadline lies before this observed time.
     #[serde(skip)]
     next_deadline: u64,
@@ -44,6 +47,10 @@ struct Check {
 impl Sensors {
     pub(crate) fn is_empty(&self) -> bool {
         self.presence.is_empty() && self.triggers.is_empty()
+    }
+
+    pub(crate) fn checks(&self) -> usize {
+        self.presence.len() + self.triggers.len()
     }
 
     /// Takes a reading that arrives at the present time of `clock`.
@@ -131,7 +138,9 @@ impl Sensors {
             return Vec::new();
         }
         let sensor = &sample.sensor;
-        let is_full = self.presence.len() >= SERIES_MAX || sensor.tag_bytes() > NAME_BYTES_MAX;
+        let is_full = self.is_full
+            || self.presence.len() >= SERIES_MAX
+            || sensor.tag_bytes() > NAME_BYTES_MAX;
         if is_full && !self.presence.contains_key(sensor) {
             self.has_overflow = true;
             return Vec::new();
@@ -152,7 +161,8 @@ impl Sensors {
         clock: &Clock,
         rules: &Rules,
     ) -> Vec<Report> {
-        let is_full = self.triggers.len() >= SERIES_MAX * rules.checks()
+        let is_full = self.is_full
+            || self.triggers.len() >= SERIES_MAX * rules.checks()
             || check.sensor.tag_bytes() + check.field.len() > NAME_BYTES_MAX;
         if is_full && !self.triggers.contains_key(check) {
             self.has_overflow = true;

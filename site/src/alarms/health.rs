@@ -1,4 +1,4 @@
-//! Health of a site: the alarms about its ledger and its queue, which go to each receiver.
+//! Health of a site: the alarms about its ledger, queue and feed, which go to each receiver.
 
 use serde::{Deserialize, Serialize};
 use weft_watch::{Event, Finding, Report};
@@ -11,6 +11,9 @@ const STANDSTILL_ALARM_MS: u64 = 300_000;
 /// Time without a problem after which the queue has recovered. A full queue flaps.
 const QUEUE_RECOVERY_MS: u64 = 300_000;
 
+/// Time for which the private feed must fail before an alarm, and work before the recovery.
+const FEED_CHANGE_MS: u64 = 60_000;
+
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Health {
@@ -20,6 +23,18 @@ pub(super) struct Health {
     waited_ms: u64,
     has_standstill: bool,
     queue: Option<QueueAlarm>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    feed: Option<FeedFailure>,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct FeedFailure {
+    cause: String,
+    /// Observed time from the first failure to the last one, and since the last one.
+    failing_ms: u64,
+    healthy_ms: u64,
+    is_reported: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -32,7 +47,7 @@ struct QueueAlarm {
 
 impl Health {
     pub(super) const fn new(now: u64) -> Self {
-        Self { last_commit: now, waited_ms: 0, has_standstill: false, queue: None }
+        Self { last_commit: now, waited_ms: 0, has_standstill: false, queue: None, feed: None }
     }
 
     pub(super) const fn handle_commit(&mut self, now: u64) {
@@ -53,6 +68,29 @@ impl Health {
         self.has_standstill = has_standstill;
         let time = self.last_commit;
         Some(Report { event: Event::of(has_standstill), time, finding: Finding::Standstill })
+    }
+
+    pub(super) fn handle_feed_failure(&mut self, cause: &str) {
+        let failure = self.feed.get_or_insert_default();
+        cause.clone_into(&mut failure.cause);
+        failure.failing_ms += std::mem::take(&mut failure.healthy_ms);
+    }
+
+    pub(super) fn feed_problem(&self) -> Option<String> {
+        let cause = self.feed.as_ref().filter(|it| it.is_reported)?.cause.replace(';', ",");
+        Some(format!("alarm rules get no private readings ({cause}); see the site's log"))
+    }
+
+    pub(super) fn check_feed(&mut self, now: u64, passed_ms: u64) -> Option<Report> {
+        let report = |event| Report { event, time: now, finding: Finding::Feed };
+        let failure = self.feed.as_mut()?;
+        failure.healthy_ms += passed_ms;
+        if !failure.is_reported && failure.failing_ms > FEED_CHANGE_MS {
+            failure.is_reported = true;
+            return Some(report(Event::Alarm));
+        }
+        let ended = self.feed.take_if(|failure| failure.healthy_ms > FEED_CHANGE_MS)?;
+        ended.is_reported.then(|| report(Event::Recovery))
     }
 
     pub(super) fn check_queue(

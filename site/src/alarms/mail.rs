@@ -14,7 +14,7 @@ use tokio::{
     io::{AsyncRead, AsyncWrite},
     time::timeout,
 };
-use weft_client::host::content::foreign;
+use weft_client::host::{content::foreign, webhook::FailedAttempt};
 
 use super::outbox::Entry;
 
@@ -86,10 +86,11 @@ impl<'a> Mailer<'a> {
         Ok(Self { mailbox, from, host, port, security })
     }
 
-    /// Sends one e-mail with all `entries`. The error is the cause.
-    pub(super) async fn send(&self, site: &str, entries: &[Entry]) -> Result<(), String> {
+    /// Sends one e-mail with all `entries`.
+    pub(super) async fn send(&self, site: &str, entries: &[Entry]) -> Result<(), FailedAttempt> {
         let Some(message) = self.compose(site, entries) else { return Ok(()) };
-        let mut builder = SmtpClientBuilder::new(self.host.as_str(), self.port)?;
+        let mut builder =
+            SmtpClientBuilder::new(self.host.as_str(), self.port).map_err(FailedAttempt::new)?;
         builder.tls_hostname = self.host.trim_matches(['[', ']']);
         builder.tls_implicit = self.security == Security::Tls;
         if let Some(login) = self.mailbox.user.as_deref().zip(self.mailbox.password.as_deref()) {
@@ -102,7 +103,10 @@ impl<'a> Mailer<'a> {
             }
         });
         let result = Box::pin(submitted).await.unwrap_or(Err(mail_send::Error::Timeout));
-        result.map_err(|error| self.describe(&error))
+        result.map_err(|error| FailedAttempt {
+            is_refusal: is_refusal(&error),
+            ..FailedAttempt::new(self.describe(&error))
+        })
     }
 
     fn compose(&self, site: &str, entries: &[Entry]) -> Option<MessageBuilder<'a>> {
@@ -140,6 +144,12 @@ impl<'a> Mailer<'a> {
         let start = String::from_iter(cause.chars().take(CAUSE_CHARS_MAX));
         format!("{}:{}: {}", self.host, self.port, foreign::line(&start))
     }
+}
+
+/// Whether the reply is one with which filters reject the content of an e-mail.
+const fn is_refusal(error: &mail_send::Error) -> bool {
+    let mail_send::Error::UnexpectedReply(reply) = error else { return false };
+    matches!(reply.code, 550 | 552 | 554)
 }
 
 async fn submit<T: AsyncRead + AsyncWrite + Unpin>(

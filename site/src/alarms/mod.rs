@@ -6,6 +6,7 @@
 //! ```
 
 mod definition;
+mod delivery;
 mod feed;
 mod health;
 mod index;
@@ -21,18 +22,21 @@ mod tests;
 use std::slice;
 
 use futures_util::future::join_all;
-use weft_client::host::{machine_time, webhook::FailedAttempt};
+use weft_client::host::machine_time;
 use weft_registry::DeviceRecord;
 use weft_sdk::{Error, ErrorKind};
 use weft_watch::{Event, Finding, Report};
 
-use self::outbox::Entry;
+use self::delivery::Delivery;
 pub use self::{
     definition::{Definition, ListedReceiver, ListedRule, NewRule},
     mail::Mailbox,
     receiver::Receiver,
 };
-pub(crate) use self::{store::AlarmStore, tasks::run};
+pub(crate) use self::{
+    store::AlarmStore,
+    tasks::{run, stop},
+};
 use crate::site::{Role, Site};
 
 pub(crate) async fn add(site: &Site, new: NewRule) -> Result<ListedRule, Error> {
@@ -69,7 +73,10 @@ pub(crate) async fn test(site: &Site, name: &str) -> Result<ListedRule, Error> {
     let report = Report { event: Event::Notice, time: now(), finding: Finding::Test };
     let entry = site.alarms.state().outboxes.new_entry(Some(name), &subject, report);
     let entries = slice::from_ref(&entry);
-    let attempts = Vec::from_iter(receivers.iter().map(|it| attempt(site, it, entries)));
+    let attempts = Vec::from_iter(receivers.iter().map(|receiver| async move {
+        let send = |entries| receiver.send(site.name(), entries);
+        Delivery { store: &site.alarms, receiver, send }.attempt(entries).await
+    }));
     let results = join_all(attempts).await;
     let mut listed = show(site, name)?;
     for (receiver, result) in listed.receivers.iter_mut().zip(results) {
@@ -98,21 +105,6 @@ async fn start(site: &Site, definition: &Definition, devices: &[DeviceRecord]) {
             tracing::warn!(rule = definition.name, %error, "cannot read the newest readings");
         }
     }
-}
-
-/// Sends one message, and records the outcome.
-async fn attempt(site: &Site, receiver: &Receiver, entries: &[Entry]) -> Result<(), FailedAttempt> {
-    let result = receiver.send(site.name(), entries).await;
-    let problem = result.as_ref().err().map(|failed| failed.cause.as_str());
-    if site.alarms.state().outboxes.handle_attempt(receiver, entries, problem) {
-        let receiver = receiver.name();
-        match problem {
-            // The cause stays out of the log, because a receiver can quote the reading.
-            Some(_) => tracing::warn!(receiver, "alarms do not arrive; see `weft alarm list`"),
-            None => tracing::info!(receiver, "alarms arrive again"),
-        }
-    }
-    result
 }
 
 fn now() -> u64 {

@@ -5,15 +5,21 @@
 use std::{
     cmp,
     collections::{BTreeSet, VecDeque},
+    time::Duration,
 };
 
 use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
 use weft_watch::{Event, Finding, Report, webhook::Content};
 
 use super::{definition::ListedReceiver, receiver::Receiver};
 
 /// Maximum number of reports for one receiver. Beyond it, one notice replaces the oldest ones.
 pub(super) const ENTRIES_MAX: usize = 2_000;
+
+/// Token bucket of e-mails, which keeps a flapping sensor within the daily quota of a provider.
+const MAIL_INTERVAL: Duration = Duration::from_secs(300);
+const MAIL_BURST: u32 = 20;
 
 /// The subject of a report that belongs to no rule.
 pub(super) const SITE_SUBJECT: &str = "site";
@@ -40,6 +46,9 @@ struct Outbox {
     entries: VecDeque<Entry>,
     /// The cause, if the last attempt failed.
     problem: Option<String>,
+    /// The time at which the bucket of e-mails is full again.
+    #[serde(skip)]
+    refilled_at: Option<Instant>,
 }
 
 /// A report on its way to a receiver.
@@ -64,6 +73,7 @@ impl Outboxes {
             receiver: receiver.clone(),
             entries: VecDeque::new(),
             problem: None,
+            refilled_at: None,
         }));
     }
 
@@ -103,11 +113,25 @@ impl Outboxes {
         self.all.iter().filter(|outbox| !outbox.entries.is_empty()).map(|outbox| &outbox.receiver)
     }
 
-    /// The reports of the next message to `receiver`.
-    pub(super) fn next_message(&self, receiver: &Receiver) -> Vec<Entry> {
+    /// The first `count` released reports for `receiver`.
+    pub(super) fn oldest(&self, receiver: &Receiver, count: usize) -> Vec<Entry> {
         let entries = self.find(receiver).into_iter().flat_map(|outbox| &outbox.entries);
         let released = entries.take_while(|entry| entry.number <= self.released);
-        released.take(receiver.reports_max()).cloned().collect()
+        released.take(count).cloned().collect()
+    }
+
+    /// The earliest time of the next message, if the rate of `receiver` has a limit.
+    pub(super) fn allowed_at(&self, receiver: &Receiver) -> Option<Instant> {
+        self.find(receiver)?.refilled_at?.checked_sub(MAIL_INTERVAL * (MAIL_BURST - 1))
+    }
+
+    /// Counts an accepted message towards that limit.
+    pub(super) fn charge(&mut self, receiver: &Receiver, now: Instant) {
+        if let Receiver::Email(_) = receiver
+            && let Some(outbox) = self.all.iter_mut().find(|it| it.receiver == *receiver)
+        {
+            outbox.refilled_at = Some(outbox.refilled_at.unwrap_or(now).max(now) + MAIL_INTERVAL);
+        }
     }
 
     /// Records an attempt to send `entries`. Returns whether its outcome differs from the last one.
@@ -182,6 +206,13 @@ impl Outbox {
 impl Entry {
     pub(super) fn content(&self) -> Content {
         self.report.content(&self.id, self.rule.as_deref(), &self.subject)
+    }
+
+    /// The notice in place of `count` refused reports, of which this is the first.
+    pub(super) fn refusal_notice(&self, count: usize) -> Self {
+        let finding = Finding::Refused { count };
+        let report = Report { event: Event::Notice, time: self.report.time, finding };
+        Self { id: format!("{}_refused", self.id), report, ..self.clone() }
     }
 
     pub(super) fn is_alarm(&self) -> bool {

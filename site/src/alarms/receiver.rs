@@ -2,12 +2,10 @@
 //!
 //! Invariant: no name and no error has a password, a secret or the path of a URL.
 
-use std::time::Duration;
-
 use serde::{Deserialize, Serialize};
 use weft_client::host::{
     Authorities,
-    webhook::{FailedAttempt, WebhookSecret},
+    webhook::{FailedAttempt, WebhookSecret, is_exposed},
 };
 use weft_watch::webhook::{Format, Target};
 
@@ -42,10 +40,10 @@ pub(super) enum Transport<'a> {
 impl Receiver {
     pub(super) fn name(&self) -> String {
         match self {
-            Self::Webhook { url, .. } => format!("webhook at {}", host_of(url)),
-            Self::Slack { url } => format!("Slack at {}", host_of(url)),
-            Self::Discord { url } => format!("Discord at {}", host_of(url)),
-            Self::Ntfy { url } => format!("ntfy at {}", host_of(url)),
+            Self::Webhook { url, .. } => format!("webhook at {}", server_of(url)),
+            Self::Slack { url } => format!("Slack at {}", server_of(url)),
+            Self::Discord { url } => format!("Discord at {}", server_of(url)),
+            Self::Ntfy { url } => format!("ntfy at {}", server_of(url)),
             Self::Email(mailbox) => format!("e-mail to {}", mailbox.to),
         }
     }
@@ -63,6 +61,9 @@ impl Receiver {
         let http = |url: &str, format, secret| {
             let target = Target::new(url, format, Authorities::default(), secret);
             let target = target.map_err(|cause| format!("invalid URL of a receiver: {cause}"))?;
+            if is_exposed(url) && authority_of(url).contains('@') {
+                return Err("a password needs TLS, so a URL with https://".to_owned());
+            }
             Ok(Transport::Http(target.into()))
         };
         match self {
@@ -79,10 +80,9 @@ impl Receiver {
     }
 
     /// Makes one attempt to deliver `entries` from the site with the name `site`.
-    pub(super) async fn send(&self, site: &str, entries: &[Entry]) -> Result<(), FailedAttempt> {
-        let failed = |cause| FailedAttempt { cause, pause: Duration::ZERO };
-        match self.open().map_err(failed)? {
-            Transport::Mail(mailer) => mailer.send(site, entries).await.map_err(failed),
+    pub(super) async fn send(&self, site: &str, entries: Vec<Entry>) -> Result<(), FailedAttempt> {
+        match self.open().map_err(FailedAttempt::new)? {
+            Transport::Mail(mailer) => mailer.send(site, &entries).await,
             Transport::Http(target) => {
                 for entry in entries {
                     target.endpoint.attempt(&entry.id, &target.body(&entry.content())).await?;
@@ -94,8 +94,12 @@ impl Receiver {
 }
 
 /// Host and port, without the user and the password before them.
-fn host_of(url: &str) -> &str {
+fn server_of(url: &str) -> String {
+    let host = authority_of(url).rsplit('@').next().unwrap_or_default();
+    if is_exposed(url) { format!("{host} (not encrypted)") } else { host.to_owned() }
+}
+
+fn authority_of(url: &str) -> &str {
     let rest = url.split_once(':').map_or("", |(_, rest)| rest.trim_start_matches(['/', '\\']));
-    let authority = rest.split(['/', '\\', '?', '#']).next().unwrap_or_default();
-    authority.rsplit('@').next().unwrap_or_default()
+    rest.split(['/', '\\', '?', '#']).next().unwrap_or_default()
 }

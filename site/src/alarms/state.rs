@@ -21,6 +21,9 @@ use super::{
 const RULES_MAX: usize = 5_000;
 const RECEIVERS_MAX: usize = 64;
 
+/// Number of checks in all rules, from which a rule with more than its share takes no new series.
+pub(super) const CHECKS_MAX: usize = 200_000;
+
 /// Maximum number of open alarms that the list shows for one rule.
 const LISTED_ALARMS_MAX: usize = 100;
 
@@ -179,9 +182,13 @@ impl State {
         let passed_ms = self.clock.tick(now);
         let ledger = self.health.check_ledger(passed_ms);
         let queue = self.health.check_queue(now, passed_ms, queue_problem);
-        ledger.into_iter().chain(queue).for_each(|report| self.report_to_all(report));
+        let feed = self.health.check_feed(now, passed_ms);
+        [ledger, queue, feed].into_iter().flatten().for_each(|report| self.report_to_all(report));
         let is_stalled = self.health.is_stalled();
+        let checks: usize = self.rules.iter().map(|rule| rule.monitor.checks()).sum();
+        let share = CHECKS_MAX / self.rules.len().max(1);
         for rule in &mut self.rules {
+            rule.monitor.set_full(checks >= CHECKS_MAX && rule.monitor.checks() >= share);
             if is_stalled {
                 rule.monitor.excuse_standstill(passed_ms);
             }
@@ -199,13 +206,14 @@ impl State {
             rule: rule.definition.clone(),
             open: rule.monitor.open_alarms().take(LISTED_ALARMS_MAX).collect(),
             open_count: rule.monitor.open_alarms().count(),
-            problems: rule.problems(),
+            problems: self.health.feed_problem().into_iter().chain(rule.problems()).collect(),
             receivers: rule.receivers.iter().filter_map(|it| self.outboxes.listed(it)).collect(),
         }
     }
 
     pub(super) fn warnings(&self) -> Vec<String> {
-        let mut warnings = Vec::from_iter(self.outboxes.warnings());
+        let mut warnings =
+            Vec::from_iter(self.outboxes.warnings().chain(self.health.feed_problem()));
         let mut unmatched = self.rules.iter().filter(|rule| rule.monitor.has_no_match());
         if let Some(first) = unmatched.next() {
             let name = &first.definition.name;
@@ -261,8 +269,8 @@ impl Rule {
         }));
         if self.monitor.has_overflow() {
             problems.push(format!(
-                "some series are beyond the first {SERIES_MAX}, or have too long names; narrow the \
-                 selection"
+                "some series are beyond the first {SERIES_MAX} or the limit of the site, or have \
+                 too long names; narrow the selection"
             ));
         }
         problems

@@ -6,10 +6,9 @@ use std::{collections::BTreeSet, convert::Infallible, time::Duration};
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
-use weft_core::time::Backoff;
 use weft_sdk::Error;
 
-use super::{attempt, feed, now, receiver::Receiver};
+use super::{delivery::Delivery, feed, now, receiver::Receiver};
 use crate::{site::Site, warnings};
 
 /// Interval at which deadlines pass, and new reports are stored and released.
@@ -20,12 +19,13 @@ const TICK: Duration = Duration::from_secs(1);
 const SAVE_INTERVAL: Duration = Duration::from_secs(10);
 const SAVE_INTERVAL_PER_RULE: Duration = Duration::from_millis(300);
 
-/// Pauses after the failures of a feed, and of a delivery.
+/// Pause after the failure of a feed.
 const FEED_PAUSE: Duration = Duration::from_secs(2);
-const DELIVERY_BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(300));
 
 /// Interval at which a rule without its earlier readings tries again to get them.
 const START_INTERVAL: Duration = Duration::from_secs(60);
+
+const NOT_STORED: &str = "alarms are not stored, so a restart can repeat reports";
 
 /// Runs until the future is dropped.
 pub(crate) async fn run(site: &Site) -> Infallible {
@@ -37,12 +37,28 @@ pub(crate) async fn run(site: &Site) -> Infallible {
         site.alarms.state().handle_tick(now(), None);
         tokio::select! {
             _ = has_rules.wait_for(|has_rules| !has_rules) => {}
-            never = repeat("private", || feed::follow_private(site)) => match never {},
+            never = repeat("private", || follow_private(site)) => match never {},
             never = repeat("public", || feed::follow_public(site)) => match never {},
             never = start_rules(site) => match never {},
             never = keep_time(site) => match never {},
         }
     }
+}
+
+/// Stores the time that has counted towards each deadline. Call it after the drop of [`run`].
+pub(crate) async fn stop(site: &Site) {
+    if site.alarms.has_rules()
+        && let Err(error) = site.alarms.save().await
+    {
+        tracing::warn!(%error, "{NOT_STORED}");
+    }
+}
+
+/// Records a failure. The public feed needs no such record, because it shows as a standstill.
+async fn follow_private(site: &Site) -> Result<Infallible, Error> {
+    let Err(error) = feed::follow_private(site).await;
+    site.alarms.state().health.handle_feed_failure(error.cause());
+    Err(error)
 }
 
 async fn repeat<F>(readings: &str, follow: impl Fn() -> F) -> Infallible
@@ -96,7 +112,7 @@ async fn keep_time(site: &Site) -> Infallible {
         if has_delivered || is_save_due(site, saved_at) {
             let saved = site.alarms.save().await;
             if is_stored && let Err(error) = &saved {
-                tracing::warn!(%error, "alarms are not stored, so a restart can repeat reports");
+                tracing::warn!(%error, "{NOT_STORED}");
             }
             is_stored = saved.is_ok();
             has_delivered = false;
@@ -119,15 +135,7 @@ fn is_save_due(site: &Site, saved_at: Instant) -> bool {
 
 /// Returns the receiver once it has all released reports.
 async fn deliver(site: &Site, receiver: Receiver) -> Receiver {
-    let mut backoff = DELIVERY_BACKOFF;
-    loop {
-        let entries = site.alarms.state().outboxes.next_message(&receiver);
-        if entries.is_empty() {
-            return receiver;
-        }
-        match attempt(site, &receiver, &entries).await {
-            Ok(()) => backoff.reset(),
-            Err(failed) => sleep(backoff.next_pause().max(failed.pause)).await,
-        }
-    }
+    let send = |entries| receiver.send(site.name(), entries);
+    Delivery { store: &site.alarms, receiver: &receiver, send }.run().await;
+    receiver
 }

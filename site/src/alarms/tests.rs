@@ -6,7 +6,7 @@ use weft_sdk::ContentType;
 
 use super::{
     outbox::ENTRIES_MAX,
-    state::{Positions, State},
+    state::{CHECKS_MAX, Positions, State},
     *,
 };
 use crate::Folder;
@@ -70,7 +70,7 @@ impl VirtualSite {
         let outboxes = &mut self.state.outboxes;
         outboxes.released = outboxes.reported;
         let mut texts = Vec::new();
-        while let entries @ [entry] = outboxes.next_message(&hook(receiver)).as_slice() {
+        while let entries @ [entry] = outboxes.oldest(&hook(receiver), 1).as_slice() {
             let data = entry.content().data;
             let values = members.iter().filter_map(|member| data.get(member)).map(Value::to_string);
             texts.push(Vec::from_iter(values).join(" ").replace('"', ""));
@@ -130,11 +130,39 @@ fn a_queue_that_flaps_is_one_alarm() {
 }
 
 #[test]
+fn a_feed_that_keeps_failing_is_an_alarm_and_a_warning() {
+    let mut site = VirtualSite::new(&json!({ "above": 0 }));
+    for (pause, expected) in [(100, &[][..]), (30, &["alarm feed"])] {
+        for _ in 0..10 {
+            site.state.health.handle_feed_failure("bad block");
+            site.pass(pause);
+        }
+        assert_eq!(site.reports(), expected);
+        assert_eq!(site.state.warnings().len(), expected.len());
+    }
+    site.pass(60);
+    assert_eq!(site.reports(), ["recovery feed"]);
+    assert!(site.state.warnings().is_empty());
+}
+
+#[test]
+fn endless_series_fill_only_the_rules_that_match_them() {
+    let when = json!({ "above": 0, "below": -9, "is": ["x"], "silence_ms": HOUR });
+    let mut site = VirtualSite::new(&when);
+    (1..50).for_each(|number| site.add(new_rule(&format!("r{number}"), "hall/#", &when)));
+    site.add(new_rule("thaw", "freezer/t", &when));
+    (0..CHECKS_MAX / (50 * 4)).for_each(|sensor| site.send(&format!("hall/{sensor}"), "-1"));
+    site.pass(1);
+    site.send("freezer/t", "1");
+    assert_eq!(site.receive("a", &["rule", "kind"]), ["m overflow", "thaw limit"]);
+}
+
+#[test]
 fn a_receiver_that_is_down_delays_no_other_and_learns_of_dropped_reports() {
     let mut site = VirtualSite::new(&json!({ "above": 0 }));
     for sensor in 0..ENTRIES_MAX + 5 {
         site.send(&format!("hall/{sensor}"), "1");
-        assert!(site.state.outboxes.next_message(&hook("a")).is_empty(), "not stored yet");
+        assert!(site.state.outboxes.oldest(&hook("a"), 1).is_empty(), "not stored yet");
         assert_eq!(site.reports(), [format!("alarm limit hall/{sensor}")]);
     }
     let late = site.receive("b", &["kind", "count", "stream"]);
@@ -176,6 +204,7 @@ fn refused_reports_keep_their_warning_and_move_to_a_corrected_receiver() {
 fn no_name_or_refusal_of_a_receiver_has_its_secret() {
     for (receiver, is_valid) in [
         (json!({ "kind": "ntfy", "url": "http://u:SECRET@127.0.0.1/SECRET?a=@SECRET" }), true),
+        (json!({ "kind": "ntfy", "url": "HTTP://u:SECRET@example.org/topic" }), false),
         (json!({ "kind": "slack", "url": "127.0.0.1/SECRET" }), false),
         (json!({ "kind": "webhook", "url": "http://127.0.0.1", "secret": "SECRET" }), false),
         (mail("a@example.org", "smtps://[::1]:2465"), true),

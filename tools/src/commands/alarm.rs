@@ -1,6 +1,9 @@
 //! `weft alarm`: adds, lists, tests and removes the alarm rules of a site. Each is one request.
 
-use std::{convert::Infallible, env, path::PathBuf};
+use std::{
+    env,
+    path::{Path, PathBuf},
+};
 
 use weft_client::host::content::foreign;
 use weft_sdk::Settings;
@@ -84,16 +87,16 @@ struct ReceiverArgs {
     #[arg(long, value_name = "ADDRESS", requires = "smtp")]
     from: Option<String>,
     /// Post to this incoming webhook of Slack
-    #[arg(long, value_name = "URL")]
+    #[arg(long, value_name = "URL|@FILE")]
     slack: Vec<String>,
     /// Post to this webhook of Discord
-    #[arg(long, value_name = "URL")]
+    #[arg(long, value_name = "URL|@FILE")]
     discord: Vec<String>,
     /// Publish to this topic of ntfy, such as `https://ntfy.sh/TOPIC`
-    #[arg(long, value_name = "URL")]
+    #[arg(long, value_name = "URL|@FILE")]
     ntfy: Vec<String>,
     /// Deliver each report to this URL as a Standard Webhook
-    #[arg(long, value_name = "URL")]
+    #[arg(long, value_name = "URL|@FILE")]
     post: Vec<String>,
     /// File with the secret that signs the webhooks [default: the variable WEFT_WEBHOOK_SECRET]
     #[arg(long, value_name = "FILE", requires = "post")]
@@ -166,13 +169,13 @@ impl ReceiverArgs {
         };
         let mut receivers =
             Vec::from_iter(self.email.into_iter().map(mailbox).map(Receiver::Email));
-        receivers.extend(self.slack.into_iter().map(|url| Receiver::Slack { url }));
-        receivers.extend(self.discord.into_iter().map(|url| Receiver::Discord { url }));
-        receivers.extend(self.ntfy.into_iter().map(|url| Receiver::Ntfy { url }));
+        receivers.extend(read_urls(self.slack)?.map(|url| Receiver::Slack { url }));
+        receivers.extend(read_urls(self.discord)?.map(|url| Receiver::Discord { url }));
+        receivers.extend(read_urls(self.ntfy)?.map(|url| Receiver::Ntfy { url }));
         if !self.post.is_empty() {
             let secret = read_secret(self.secret_file.as_deref(), output)?;
             let webhook = |url| Receiver::Webhook { url, secret: secret.clone() };
-            receivers.extend(self.post.into_iter().map(webhook));
+            receivers.extend(read_urls(self.post)?.map(webhook));
         }
         Ok(receivers)
     }
@@ -185,12 +188,25 @@ impl ReceiverArgs {
                     .next(format!("set {SMTP_PASSWORD}, or pass --password-file FILE"))
             });
         };
-        let first_line = |text: &str| {
-            let line = text.trim_start_matches('\u{feff}').lines().next();
-            Ok::<_, Infallible>(line.map(str::to_owned))
-        };
-        Ok(load_file(file, "a password", first_line)?)
+        read_first_line(file, "a password").map(Some)
     }
+}
+
+/// Replaces each `@FILE` by the URL in that file. Such a URL is a secret, and others see flags.
+fn read_urls(arguments: Vec<String>) -> Result<impl Iterator<Item = String>, Failure> {
+    let read = |argument: String| match argument.strip_prefix('@') {
+        Some(file) => read_first_line(file.as_ref(), "a URL").map(|url| url.trim().to_owned()),
+        None => Ok(argument),
+    };
+    Ok(arguments.into_iter().map(read).collect::<Result<Vec<_>, _>>()?.into_iter())
+}
+
+fn read_first_line(file: &Path, content: &str) -> Result<String, Failure> {
+    let first_line = |text: &str| {
+        let line = text.trim_start_matches('\u{feff}').lines().next();
+        line.map(str::to_owned).ok_or("the file is empty")
+    };
+    Ok(load_file(file, content, first_line)?)
 }
 
 fn describe(listed: &ListedRule) -> String {

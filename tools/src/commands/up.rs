@@ -136,6 +136,7 @@ async fn serve(
         cause = gateway.failed() => Err(Failure::failed(cause)
             .next("start the site again; all acknowledged readings are on disk")),
     };
+    site.stop_alarms().await;
     site.stop_selling();
     // The next start claims the payments that are left.
     let _ = timeout(CLAIM_TIME, selling).await;

@@ -86,17 +86,22 @@ fn an_alarm_arrives_by_e_mail_across_a_kill_and_a_restore() {
     site.run("alarm test thaw").fails(1, &["451", "try later"]);
 
     // Two reports wait in the outbox, and two readings are only acknowledged.
-    let chat = format!("--slack http://{}/T0PSECRET", listen(refuse));
+    let url_file = site.folder().with_file_name("chat.url");
+    std::fs::write(&url_file, format!("http://{}/T0P-SEC-RET\r\n", listen(refuse))).unwrap();
+    let chat = format!("--slack @{}", url_file.display());
     site.run(&format!("alarm add typo freezer/tmep --is ON {chat}")).ok();
     let list = site.await_output("alarm list", "HTTP 404: POST /");
     assert!(list.contains("no reading matches"), "{list}");
     let shown = [list, site.run("doctor").out, site.process.as_ref().unwrap().errors()].concat();
-    assert!(shown.contains("alarms do not arrive") && !shown.contains("T0PSECRET"), "{shown}");
+    assert!(shown.contains("alarms do not arrive") && !shown.contains("T0P"), "{shown}");
     site.publish(&yard, "-21");
     site.publish(&freezer, "-20");
     site.kill();
     server.lock().unwrap().is_open = true;
+    let draft = site.folder().join("alarms.json.new-7-0");
+    std::fs::write(&draft, "T0P").unwrap();
     site.up("");
+    assert!(!draft.exists());
     for part in ["[acme] ALARM thaw", "-3.5 is above", "-1.5 is above", "-20 is no", "-21 is no"] {
         await_mail(&server, part);
     }
