@@ -4,7 +4,12 @@ use std::collections::BTreeMap;
 
 use weft_series::{Cell, Row, SeriesGroup, Tags};
 
-use crate::{catalog::Schema, condition::Condition, formula::Value, syntax::Cast};
+use crate::{
+    catalog::{FieldPrefix, Schema},
+    condition::Condition,
+    formula::Value,
+    syntax::Cast,
+};
 
 /// A name in a statement.
 #[derive(PartialEq, Eq)]
@@ -67,6 +72,7 @@ pub(crate) struct Binding<'a> {
     pub(crate) values: Vec<Value>,
     /// The variables that can have a value in this group, by their field.
     fields: BTreeMap<&'a str, Vec<(usize, Kind)>>,
+    pub(crate) prefix: FieldPrefix,
     /// `None` if the tags satisfy the condition.
     filter: Option<&'a Condition>,
 }
@@ -97,8 +103,8 @@ impl<'a> Binding<'a> {
         }
         match condition.decide(&values, &|variable| open.get(variable) == Some(&true)) {
             Some(false) => None,
-            Some(true) => Some(Self { values, fields, filter: None }),
-            None => Some(Self { values, fields, filter: Some(condition) }),
+            Some(true) => Some(Self { values, fields, prefix: schema.prefix, filter: None }),
+            None => Some(Self { values, fields, prefix: schema.prefix, filter: Some(condition) }),
         }
     }
 
@@ -123,7 +129,8 @@ impl<'a> Binding<'a> {
             }
         }
         for (field, cell) in row.fields() {
-            for (variable, kind) in self.fields.get(field).into_iter().flatten() {
+            for (variable, kind) in self.fields.get(self.prefix.strip(field)).into_iter().flatten()
+            {
                 if let Some(value @ Value::Null) = self.values.get_mut(*variable) {
                     *value = kind.read(cell);
                 }

@@ -22,6 +22,31 @@ pub(crate) struct Schema {
     pub(crate) tags: BTreeSet<String>,
     /// Whether each field has numbers.
     pub(crate) fields: BTreeMap<String, bool>,
+    pub(crate) prefix: FieldPrefix,
+}
+
+/// Length of the `MEASUREMENT.` with which fields are stored if their stream has a shortened name.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct FieldPrefix(usize);
+
+impl FieldPrefix {
+    /// Removes the prefix from the fields of `groups`, if all of them have it.
+    fn remove<K>(measurement: &str, groups: &mut [SeriesGroup<K>]) -> Self {
+        let prefix = format!("{measurement}.");
+        let fields = Vec::from_iter(groups.iter_mut().flat_map(|group| &mut group.fields));
+        if !fields.iter().all(|field| field.name.starts_with(&prefix)) {
+            return Self::default();
+        }
+        for field in fields {
+            field.name.drain(..prefix.len());
+        }
+        Self(prefix.len())
+    }
+
+    /// The name of a stored field in statements.
+    pub(crate) fn strip(self, stored: &str) -> &str {
+        stored.get(self.0..).unwrap_or(stored)
+    }
 }
 
 impl Schema {
@@ -37,6 +62,7 @@ impl Schema {
         Self {
             tags: tags.into_iter().map(str::to_owned).collect(),
             fields: fields.into_iter().map(|(name, it)| (name.clone(), it)).collect(),
+            prefix: FieldPrefix::default(),
         }
     }
 
@@ -63,8 +89,13 @@ impl<K> Stream<K> {
         NamedStream { measurement, stream: name }: NamedStream,
         times: &Range<u64>,
     ) -> Result<Self> {
-        let groups = source.groups(&name, times).map_err(Error::of)?;
-        Ok(Self { name, measurement, schema: Schema::of(&groups), groups })
+        let mut groups = source.groups(&name, times).map_err(Error::of)?;
+        groups.sort_by(|one, other| one.tags.cmp(&other.tags));
+        let mut prefix = FieldPrefix::default();
+        if !name.ends_with(&measurement) {
+            prefix = FieldPrefix::remove(&measurement, &mut groups);
+        }
+        Ok(Self { name, measurement, schema: Schema { prefix, ..Schema::of(&groups) }, groups })
     }
 
     /// Describes the readings in `times` that the groups for which `is_read` holds can lack.

@@ -12,6 +12,7 @@ use weft_series::{Source, TEXT_BYTES_MAX};
 
 use crate::{
     error::{Error, Result},
+    stream_name,
     syntax::{Measurement, Pattern},
     time::TimeRange,
 };
@@ -32,11 +33,23 @@ pub(crate) struct Selection {
     pub(crate) streams: BTreeSet<NamedStream>,
     /// The streams of the device whose measurement matches, whether they are selected or not.
     candidates: BTreeSet<String>,
+    /// A stream of another device, which a pattern selects beside measurements of the device.
+    foreign: Option<String>,
 }
 
 impl Selection {
-    /// The warning that the full name of a stream hides a measurement of the device.
+    /// The warning that the full name of a stream hides a measurement of the device, or joins it.
     pub(crate) fn warning(&self) -> Option<String> {
+        self.hidden_warning().or_else(|| {
+            Some(format!(
+                "FROM also matches {:?}, which belongs to another device; use a token that opens \
+                 only this device, or the database {DEFAULT:?}",
+                self.foreign.as_ref()?
+            ))
+        })
+    }
+
+    fn hidden_warning(&self) -> Option<String> {
         let selected = BTreeSet::from_iter(self.streams.iter().map(|named| &named.stream));
         let hidden = self.candidates.iter().find(|stream| !selected.contains(stream))?;
         Some(format!(
@@ -68,8 +81,15 @@ impl<'a> Database<'a> {
             } else {
                 let matches = |name: &str| pattern.matches(name);
                 let own = database.measurements(&streams, matches);
+                let found = database.filter(&streams, matches);
+                if !own.is_empty()
+                    && let Some(other) =
+                        found.iter().find(|it| database.shorten(&it.stream).is_none())
+                {
+                    selection.foreign = Some(other.stream.clone());
+                }
                 selection.candidates.extend(own.into_iter().map(|named| named.stream));
-                selection.streams.extend(database.filter(&streams, matches));
+                selection.streams.extend(found);
             }
         }
         Ok(selection)
@@ -111,8 +131,10 @@ impl<'a> Database<'a> {
     ) -> Result<String> {
         let require = |name: &str| source.require_name(name).map(|()| name.to_owned());
         let Some(device) = self.device() else { return require(name).map_err(Error::of) };
-        let own = format!("{device}/{name}");
-        if exists(source, &own)? {
+        for own in stream_name::candidates(device, name) {
+            if !exists(source, &own)? {
+                continue;
+            }
             let stream = if exists(source, name)? { require(name) } else { require(&own) };
             candidates.insert(own);
             return stream.map_err(Error::of);
@@ -120,7 +142,7 @@ impl<'a> Database<'a> {
         match require(name) {
             // With a token for the device, a measurement without points is empty and not closed.
             Err(error) if !name.contains('/') && !exists(source, name)? => {
-                require(&own).map_err(|_| Error::of(error))
+                require(&format!("{device}/{name}")).map_err(|_| Error::of(error))
             }
             result => result.map_err(Error::of),
         }

@@ -24,6 +24,8 @@ mod output;
 mod request;
 mod select;
 mod show;
+#[doc(hidden)]
+pub mod stream_name;
 mod syntax;
 mod time;
 

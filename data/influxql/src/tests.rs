@@ -105,8 +105,9 @@ fn errors_name_their_cause() {
 fn result_in(streams: &[(&str, &str)], db: &str, query: &str) -> Value {
     let mut source = MemorySource::default();
     for (stream, lines) in streams {
-        for decoded in weft_formats::decode(stream, ContentType::TEXT, lines.as_bytes(), 0) {
-            source.add(stream, &decoded, 0);
+        let readings = weft_formats::decode(stream, ContentType::TEXT, lines.as_bytes(), 0);
+        for (decoded, position) in readings.iter().zip(0..) {
+            source.add(stream, decoded, position);
         }
     }
     let request =
@@ -150,6 +151,44 @@ fn database_of_a_device_adds_its_measurements() {
     }
     let databases = series_in(&streams, "", "SHOW DATABASES");
     assert_eq!(databases[0]["values"], json!([["weft"], ["hall"], ["shop"]]));
+}
+
+#[test]
+fn database_of_a_device_finds_a_measurement_of_any_length() {
+    for name in (50..200).map(|length| "m".repeat(length)) {
+        for shorten in [stream_name::short_with_end, stream_name::short_with_levels] {
+            let stream =
+                stream_name::whole("shop", &name).unwrap_or_else(|| shorten("shop", &name));
+            for column in ["t", "*", "mean(t)", "median(t)"] {
+                let query = format!("SELECT {column} FROM {name}");
+                let series = series_in(&[(&stream, &format!("{name} t=2"))], "shop", &query);
+                assert_eq!(series[0]["name"], name);
+                assert_eq!(series[0]["values"], json!([[0, 2]]), "{query}");
+            }
+        }
+    }
+}
+
+#[test]
+fn pattern_that_reaches_beyond_the_device_has_a_warning() {
+    let streams = [("shop/air", "air t=2"), ("farm/air", "air t=3")];
+    for (db, from, is_mixed) in
+        [("shop", "/air/", true), ("shop", "/^air/", false), ("x", "/air/", false)]
+    {
+        let result = result_in(&streams, db, &format!("SELECT t FROM {from}"));
+        assert_eq!(result["messages"].to_string().contains("farm/air"), is_mixed, "{db} {from}");
+    }
+}
+
+#[test]
+fn integral_does_not_depend_on_the_order_of_lines() {
+    let lines = [("a", 0, 1), ("b", 100, 1), ("a", 0, 2), ("b", 100, 2)]
+        .map(|(line, w, second)| format!("load,line={line} w={w} 176000000{second}000000000"));
+    for order in [[0, 1, 2, 3], [0, 1, 3, 2], [1, 0, 2, 3], [3, 2, 1, 0]] {
+        let text = order.map(|place| lines[place].as_str()).join("\n");
+        let series = series_in(&[("load", &text)], "", "SELECT integral(w) FROM load");
+        assert_eq!(series[0]["values"], json!([[0, 50]]), "{order:?}");
+    }
 }
 
 #[test]

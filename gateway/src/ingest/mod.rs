@@ -8,7 +8,6 @@ mod bridge_topics;
 mod bulk;
 mod privacy;
 pub(crate) mod secrets;
-mod stream_name;
 mod submission;
 mod time_field;
 

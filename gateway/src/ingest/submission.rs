@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use tokio::sync::oneshot;
 use weft_core::{digest::BodyId, time::Time, tx::SealedBody};
+use weft_influxql::stream_name;
 
-use super::{Ingest, Pending, Submission, bridge_topics, secrets, stream_name, time_field};
+use super::{Ingest, Pending, Submission, bridge_topics, secrets, time_field};
 use crate::{
     decode::{Decoded, FormatError, decode, is_identity},
-    device::{DeviceName, InputSettings},
+    device::{DeviceName, InputSettings, NAME_BYTES_MAX},
     lock::lock,
     queue::{Content, Incoming, Packing, has_derived_name},
     upload::{Delivery, PacketDelivery, Refusal, Upload, UploadKind, delivery_key},
@@ -19,6 +20,8 @@ const MASKED_STREAMS_MAX: usize = 32;
 
 /// Maximum streams of a device whose short form is logged. Further streams are not logged.
 const SHORT_STREAMS_MAX: usize = 256;
+
+const _: () = assert!(NAME_BYTES_MAX <= stream_name::DEVICE_BYTES_MAX);
 
 impl Ingest {
     /// Validates and decodes a message, independently of the queue. `None` if its topic is ignored.
@@ -78,13 +81,13 @@ impl Ingest {
         let device = &upload.device;
         let topic = input.map_or(Some(upload.topic.into()), |input| input.stream(upload.topic))?;
         let topic = secrets::mask_text(&topic, upload.token);
-        if let Some(stream) = stream_name::whole(device, &topic) {
+        if let Some(stream) = stream_name::whole(device.as_str(), &topic) {
             return Some(stream);
         }
         let stream = if input.is_some_and(|input| input.keep_levels == Some(true)) {
-            stream_name::short_with_levels(device, &topic)
+            stream_name::short_with_levels(device.as_str(), &topic)
         } else {
-            stream_name::short_with_end(device, &topic)
+            stream_name::short_with_end(device.as_str(), &topic)
         };
         self.note_shortened(device, &topic, &stream);
         Some(stream)

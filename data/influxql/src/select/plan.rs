@@ -104,7 +104,8 @@ impl<'a> Plan<'a> {
         };
         let names = self.names.iter().skip(1).cloned();
         let fields = names.zip(self.formulas.iter().map(has_numbers)).collect();
-        Ok(Schema { tags: dimensions(&self.select.group_by, schema)?, fields })
+        let tags = dimensions(&self.select.group_by, schema)?;
+        Ok(Schema { tags, fields, ..Schema::default() })
     }
 
     fn check(&self, schema: &Schema) -> Result<()> {

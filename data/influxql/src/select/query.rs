@@ -98,6 +98,7 @@ impl<'a, S: Source> Query<'a, S> {
                 if count == plan.select.series.end() {
                     break;
                 }
+                source.check_time().map_err(Error::of)?;
                 let mut lines = Series { source, plan, range, readable, parts }.lines()?.peekable();
                 count += usize::from(lines.peek().is_some());
                 if count > plan.select.series.offset {
@@ -117,7 +118,7 @@ impl<'a, S: Source> Query<'a, S> {
         context: &mut Context<'_, S>,
     ) -> Result<Vec<InnerSeries>> {
         let mut all = Vec::new();
-        let Schema { tags, fields } = &self.schema;
+        let Schema { tags, fields, .. } = &self.schema;
         let mut selected = self.plan.variables.iter().take(self.plan.selected);
         if !selected.any(|it| fields.contains_key(&it.name) || tags.contains(&it.name)) {
             return Ok(all);

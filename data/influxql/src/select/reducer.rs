@@ -62,10 +62,10 @@ impl State {
         }
     }
 
-    /// The kept numbers, in the order of time.
+    /// The kept numbers, in the order of time. Equal times keep the order of their groups.
     pub(super) fn into_samples(self) -> Vec<Sample> {
         let Self::Samples(mut samples) = self else { return Vec::new() };
-        samples.sort_by_key(|sample| sample.id);
+        samples.sort_by_key(|sample| sample.id.time);
         samples
     }
 }
@@ -261,8 +261,8 @@ impl Reducer {
             State::Candidates(candidates) => {
                 self.ranking().finish(candidates).into_iter().for_each(|it| add(it.id, it.shown));
             }
-            State::Samples(_) => {
-                let mut samples = state.into_samples();
+            State::Samples(mut samples) => {
+                samples.sort_by_key(|sample| sample.id);
                 if self != Self::Each {
                     samples = Vec::from_iter(self.statistic(&mut samples));
                 }

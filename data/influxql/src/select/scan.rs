@@ -165,6 +165,10 @@ fn merge(
     new: State,
     is_same_group: bool,
 ) -> usize {
+    // Most values belong to the newest interval, which needs no search.
+    if let Some(mut newest) = states.last_entry().filter(|entry| *entry.key() == start) {
+        return STATE_BYTES + of.merge(newest.get_mut(), new, is_same_group);
+    }
     match states.entry(start) {
         Entry::Vacant(entry) => {
             entry.insert(new);
@@ -234,7 +238,8 @@ impl<'a> GroupScan<'a> {
                 .try_for_each(|it| self.add_row(it));
         }
         for (column, summary) in block.summaries() {
-            let targets = column.field.as_deref().and_then(|field| self.targets.get_mut(field));
+            let field = column.field.as_deref().map(|field| self.binding.prefix.strip(field));
+            let targets = field.and_then(|field| self.targets.get_mut(field));
             for target in targets.into_iter().flatten() {
                 target.add(start, target.term.reducer.of_summary(&summary), self.memory)?;
             }
@@ -248,6 +253,7 @@ impl<'a> GroupScan<'a> {
         }
         let start = self.window.start(row.id.time);
         for (field, cell) in row.fields() {
+            let field = self.binding.prefix.strip(field);
             for target in self.targets.get_mut(field).into_iter().flatten() {
                 let value = target.kind.read(cell);
                 if !value.is_null() {

@@ -1,32 +1,43 @@
 //! Stream names: `DEVICE/TOPIC`, or a short form if the ledger does not allow that name.
 //!
+//! The gateway names streams in this way, and a query finds a long measurement in the same way.
+//!
 //! Invariant: a short form depends only on device and topic. Readers rely on it, so it is frozen.
 
 use aws_lc_rs::digest::{SHA256, digest};
 use data_encoding::HEXLOWER;
 use weft_core::params::STREAM_BYTES_MAX;
 
-use crate::device::{DeviceName, NAME_BYTES_MAX};
-
 /// Hexadecimal digits of the topic's hash in a short form.
 const HASH_DIGITS: usize = 12;
-const _: () = assert!(NAME_BYTES_MAX + "/~/".len() + HASH_DIGITS <= STREAM_BYTES_MAX);
+
+/// Maximum length of a device's name in a short form.
+pub const DEVICE_BYTES_MAX: usize = STREAM_BYTES_MAX - "/~/".len() - HASH_DIGITS;
 
 /// Maximum levels of a topic that a short form keeps apart. The last one stands for all further.
 const LEVELS_MAX: usize = 10;
 
+/// The names under which a gateway can have stored a topic.
+pub(crate) fn candidates(device: &str, topic: &str) -> Vec<String> {
+    match whole(device, topic) {
+        Some(name) => vec![name],
+        None if device.len() > DEVICE_BYTES_MAX => Vec::new(),
+        None => vec![short_with_levels(device, topic), short_with_end(device, topic)],
+    }
+}
+
 /// Returns `DEVICE/TOPIC`, if that is a valid stream name.
-pub(super) fn whole(device: &DeviceName, topic: &str) -> Option<String> {
-    let name = [device.as_str(), "/", topic].concat();
+pub fn whole(device: &str, topic: &str) -> Option<String> {
+    let name = [device, "/", topic].concat();
     (name.len() <= STREAM_BYTES_MAX && !topic.contains(char::is_control)).then_some(name)
 }
 
 /// Returns the short form in which each level keeps its place, so that `+` and `#` still match.
 /// From the left, each level that fits stays whole. The first other level becomes `START~HASH`,
 /// and each further one `~`.
-pub(super) fn short_with_levels(device: &DeviceName, topic: &str) -> String {
+pub fn short_with_levels(device: &str, topic: &str) -> String {
     const LEVEL_BYTES_MIN: usize = "/~".len();
-    let mut room = STREAM_BYTES_MAX - device.as_str().len() - HASH_DIGITS;
+    let mut room = STREAM_BYTES_MAX - device.len() - HASH_DIGITS;
     // Most patterns name the first level, so that level matters more than the number of levels.
     let first_bytes = "/".len() + topic.find('/').unwrap_or(topic.len()).max(1);
     let count = 1 + room.saturating_sub(first_bytes) / LEVEL_BYTES_MIN;
@@ -51,7 +62,7 @@ pub(super) fn short_with_levels(device: &DeviceName, topic: &str) -> String {
 }
 
 /// Returns the short form `DEVICE/~HASH/END`. The end of a topic names sensor and quantity.
-pub(super) fn short_with_end(device: &DeviceName, topic: &str) -> String {
+pub fn short_with_end(device: &str, topic: &str) -> String {
     let start = format!("{device}/{}/", hash_mark(topic));
     let topic = format!("/{}", topic.replace(char::is_control, ""));
     let ends = topic.char_indices().map(|(at, _)| topic.split_at(at));
@@ -76,9 +87,9 @@ mod tests {
     #[test]
     fn the_short_forms_are_frozen() {
         let topic = "homeassistant/sensor/0x00158d0004a1b2c3/temperature_calibration/state";
-        let name = short_with_end(&"home".parse().unwrap(), topic);
+        let name = short_with_end("home", topic);
         assert_eq!(name, "home/~f0c513d3a111/temperature_calibration/state");
-        let name = short_with_levels(&"home".parse().unwrap(), topic);
+        let name = short_with_levels("home", topic);
         assert_eq!(name, "home/homeassistant/sensor/0x00158d0004a1b2c3/~f0c513d3a111/state");
     }
 
@@ -89,7 +100,6 @@ mod tests {
             topic in "([a-zä温\r ]{0,30}/?){1,5}",
         ) {
             let plain = format!("{device}/{topic}");
-            let device = device.parse().unwrap();
             for shorten in [short_with_end, short_with_levels] {
                 let name_of = |it: &str| whole(&device, it).unwrap_or_else(|| shorten(&device, it));
                 let other = format!("x{topic}");
@@ -106,7 +116,7 @@ mod tests {
             device in "[a-z]{1,16}",
             topic in "[a-z]{0,16}(/[a-zä ]{0,40}){1,9}",
         ) {
-            let name = short_with_levels(&device.parse().unwrap(), &topic);
+            let name = short_with_levels(&device, &topic);
             let levels = Vec::from_iter(name.split('/').skip(1));
             prop_assert_eq!(levels.first().copied(), topic.split('/').next());
             prop_assert_eq!(levels.len(), topic.split('/').count());
