@@ -254,9 +254,7 @@ def compare(target: Target, cases: list[Case]) -> int:
     for case in cases:
         text = case.query.text.replace(generate.STREAM, target.measurement)
         found = ask(target, text, case)
-        # A statement that does not name the measurement gets the full name.
-        name = target.measurement if generate.STREAM in case.query.text else generate.STREAM
-        wanted = json.loads(json.dumps(case.wanted).replace(generate.STREAM, name))
+        wanted = json.loads(json.dumps(case.wanted).replace(generate.STREAM, target.measurement))
         with_rows += bool(wanted)
         if not is_equal(found, wanted):
             differences += 1

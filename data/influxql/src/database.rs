@@ -3,8 +3,10 @@
 //! Each database has all streams. In the database `shop`, the stream `shop/air` is also the
 //! measurement `air`, under which the device `shop` has written it.
 //!
-//! Invariant: a name or a pattern that matches a stream means the same in each database, because
-//! existing data sources name any database.
+//! At a site, patterns and lists then see only the measurements of the device, as in InfluxDB.
+//!
+//! Invariant: elsewhere, a name or a pattern that matches a stream means the same in each database,
+//! because existing data sources name any database.
 
 use std::collections::BTreeSet;
 
@@ -80,8 +82,8 @@ impl<'a> Database<'a> {
                 selection.streams.insert(NamedStream { measurement: name.clone(), stream });
             } else {
                 let matches = |name: &str| pattern.matches(name);
-                let own = database.measurements(&streams, matches);
-                let found = database.filter(&streams, matches);
+                let own = database.measurements(source, &streams, matches)?;
+                let found = database.filter(source, &streams, matches)?;
                 if !own.is_empty()
                     && let Some(other) =
                         found.iter().find(|it| database.shorten(&it.stream).is_none())
@@ -98,20 +100,48 @@ impl<'a> Database<'a> {
     /// The `streams` whose full name matches, or else the matching measurements of the device.
     pub(crate) fn filter(
         self,
+        source: &impl Source,
         streams: &[String],
         matches: impl Fn(&str) -> bool,
-    ) -> Vec<NamedStream> {
+    ) -> Result<Vec<NamedStream>> {
         let named = |name: &String| NamedStream { measurement: name.clone(), stream: name.clone() };
         let found = Vec::from_iter(streams.iter().filter(|stream| matches(stream)).map(named));
-        if found.is_empty() { self.measurements(streams, matches) } else { found }
+        let is_separate = source.is_site() && streams.iter().any(|it| self.shorten(it).is_some());
+        if found.is_empty() || is_separate {
+            return self.measurements(source, streams, matches);
+        }
+        Ok(found)
     }
 
-    fn measurements(self, streams: &[String], matches: impl Fn(&str) -> bool) -> Vec<NamedStream> {
-        let named = |stream: &String| {
-            let name = self.shorten(stream).filter(|name| matches(name))?;
-            Some(NamedStream { measurement: name.to_owned(), stream: stream.clone() })
-        };
-        streams.iter().filter_map(named).collect()
+    fn measurements(
+        self,
+        source: &impl Source,
+        streams: &[String],
+        matches: impl Fn(&str) -> bool,
+    ) -> Result<Vec<NamedStream>> {
+        let mut found = Vec::new();
+        for stream in streams {
+            let Some(topic) = self.shorten(stream) else { continue };
+            let measurement = self.long_name(source, stream)?.unwrap_or_else(|| topic.to_owned());
+            if matches(&measurement) {
+                found.push(NamedStream { measurement, stream: stream.clone() });
+            }
+        }
+        found.sort();
+        Ok(found)
+    }
+
+    /// The measurement of a stream with a shortened name. Each field of such a stream begins with it.
+    fn long_name(self, source: &impl Source, stream: &str) -> Result<Option<String>> {
+        if !stream.contains('~') {
+            return Ok(None);
+        }
+        let groups = source.groups(stream, &TimeRange::default().millis()).map_err(Error::of)?;
+        let field = groups.iter().find_map(|group| group.fields.first()).map_or("", |it| &it.name);
+        let mut starts = field.match_indices('.').filter_map(|(end, _)| field.get(..end));
+        let is_its =
+            |name: &&str| stream_name::candidates(self.0, name).iter().any(|it| it == stream);
+        Ok(starts.find(is_its).map(str::to_owned))
     }
 
     fn device(self) -> Option<&'a str> {
@@ -135,14 +165,16 @@ impl<'a> Database<'a> {
             if !exists(source, &own)? {
                 continue;
             }
-            let stream = if exists(source, name)? { require(name) } else { require(&own) };
+            let is_hidden = !source.is_site() && exists(source, name)?;
+            let stream = if is_hidden { require(name) } else { require(&own) };
             candidates.insert(own);
             return stream.map_err(Error::of);
         }
         match require(name) {
             // With a token for the device, a measurement without points is empty and not closed.
             Err(error) if !name.contains('/') && !exists(source, name)? => {
-                require(&format!("{device}/{name}")).map_err(|_| Error::of(error))
+                let own = stream_name::candidates(device, name);
+                own.first().and_then(|own| require(own).ok()).ok_or_else(|| Error::of(error))
             }
             result => result.map_err(Error::of),
         }

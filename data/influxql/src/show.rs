@@ -118,7 +118,7 @@ impl<S: Source> Listing<'_, S> {
     fn matching(&self) -> Result<Vec<NamedStream>> {
         let streams = self.source.streams("").map_err(Error::of)?;
         let matches = |name: &str| self.show.from.iter().all(|it| it.pattern.matches(name));
-        Ok(self.database.filter(&streams, matches))
+        self.database.filter(self.source, &streams, matches)
     }
 
     fn each_stream(&self, mut list: impl FnMut(&Stream<S::Key>) -> Result<()>) -> Result<()> {

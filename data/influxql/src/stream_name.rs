@@ -33,8 +33,8 @@ pub fn whole(device: &str, topic: &str) -> Option<String> {
 }
 
 /// Returns the short form in which each level keeps its place, so that `+` and `#` still match.
-/// From the left, each level that fits stays whole. The first other level becomes `START~HASH`,
-/// and each further one `~`.
+/// Each level that fits stays whole: the first one, the last one, and then the others from the left.
+/// The first that does not fit becomes `START~HASH`, and each further one `~`.
 pub fn short_with_levels(device: &str, topic: &str) -> String {
     const LEVEL_BYTES_MIN: usize = "/~".len();
     let mut room = STREAM_BYTES_MAX - device.len() - HASH_DIGITS;
@@ -44,7 +44,13 @@ pub fn short_with_levels(device: &str, topic: &str) -> String {
     let mut levels = Vec::from_iter(topic.splitn(count.min(LEVELS_MAX), '/').map(str::to_owned));
     room -= LEVEL_BYTES_MIN * levels.len();
     let mut first_cut = None;
-    for level in &mut levels {
+    let mut by_importance = Vec::from_iter(&mut levels);
+    if let [_, rest @ ..] = by_importance.as_mut_slice()
+        && !rest.is_empty()
+    {
+        rest.rotate_right(1);
+    }
+    for level in by_importance {
         match (room + "~".len()).checked_sub(level.len()) {
             Some(left) if !level.contains(char::is_control) => room = left,
             _ if first_cut.is_none() => first_cut = Some(level),
@@ -109,6 +115,12 @@ mod tests {
                 prop_assert_eq!(name == plain, StreamName::parse(&plain).is_ok());
                 prop_assert_ne!(name, name_of(&other));
             }
+        }
+
+        #[test]
+        fn a_long_topic_keeps_its_last_level(topic in "[a-z]{1,13}(/[a-z]{0,40}){1,7}/[a-z]{1,16}") {
+            let name = short_with_levels("home", &topic);
+            prop_assert_eq!(name.rsplit('/').next(), topic.rsplit('/').next());
         }
 
         #[test]

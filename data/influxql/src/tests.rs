@@ -129,6 +129,15 @@ fn stored_points_with_a_mark_merge() {
 }
 
 #[test]
+fn strings_of_marked_points_stay_texts() {
+    let lines = "disp last\\ v=\"1.10\",av=1.10 01760000000000000000\n\
+                 disp last\\ v=\"error\" 01760000001000000000";
+    let series = series_in(&[("disp", lines)], "", "SELECT * FROM disp");
+    let rows = json!([[1_760_000_000, 1.1, "1.10"], [1_760_000_001, null, "error"]]);
+    assert_eq!(series[0]["values"], rows);
+}
+
+#[test]
 fn database_of_a_device_adds_its_measurements() {
     let streams = [
         ("shop/air", "air t=2"),
@@ -159,8 +168,10 @@ fn database_of_a_device_finds_a_measurement_of_any_length() {
         for shorten in [stream_name::short_with_end, stream_name::short_with_levels] {
             let stream =
                 stream_name::whole("shop", &name).unwrap_or_else(|| shorten("shop", &name));
-            for column in ["t", "*", "mean(t)", "median(t)"] {
-                let query = format!("SELECT {column} FROM {name}");
+            for (column, from) in
+                [("t", &*name), ("*", "/^m+$/"), ("mean(t)", &name), ("median(t)", &name)]
+            {
+                let query = format!("SELECT {column} FROM {from}");
                 let series = series_in(&[(&stream, &format!("{name} t=2"))], "shop", &query);
                 assert_eq!(series[0]["name"], name);
                 assert_eq!(series[0]["values"], json!([[0, 2]]), "{query}");

@@ -10,7 +10,7 @@ use std::sync::{Arc, LazyLock};
 
 use weft_core::tx::ContentType;
 use weft_formats::{
-    Decoded,
+    Decoded, NamedValue,
     line_protocol::{self, Point},
 };
 
@@ -42,6 +42,24 @@ pub(crate) fn cell_of(decoded: &Decoded) -> Option<Cell> {
         return None;
     }
     Some(Cell { column: COLUMN.clone(), value: Some(rest_ns(line, decoded.time)?), text: None })
+}
+
+/// Whether the line of a point has the number `field` as a string.
+pub(crate) fn is_quoted_number(decoded: &Decoded, field: &NamedValue) -> bool {
+    let (Some(line), Some(digits), Some(_)) = (&decoded.text, &field.text, field.value) else {
+        return false;
+    };
+    // The name in the line has escapes, and lacks the measurement.
+    let key = field.name.replace(' ', "\\ ").replace(',', "\\,").replace('=', "\\=");
+    let own = line
+        .split_once([',', ' '])
+        .and_then(|(measurement, _)| key.strip_prefix(measurement)?.strip_prefix('.'));
+    let is_start =
+        |before: &str| before.strip_suffix([',', ' ']).is_some_and(|it| !it.ends_with('\\'));
+    own.into_iter().chain([key.as_str()]).any(|key| {
+        let member = format!("{key}=\"{digits}\"");
+        line.match_indices(&member).any(|(at, _)| line.get(..at).is_some_and(is_start))
+    })
 }
 
 impl Column {

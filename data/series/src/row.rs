@@ -79,13 +79,21 @@ impl Row {
     /// Converts a reading. Returns its tags too.
     pub fn of(decoded: &Decoded, position: u64, committed: u64) -> (Tags, Self) {
         let series = decoded.series();
+        let mark = mark::cell_of(decoded);
         let mut cells = Vec::new();
         let mut others = Vec::new();
         let mut fields = series.fields.into_iter().peekable();
         for value in &decoded.values {
             match fields.next_if(|field| ptr::eq(field.value, value)) {
                 Some(field) if cells.len() < CELLS_MAX => {
-                    cells.extend(Cell::of(decoded, value, Some(field.name)));
+                    let Some(mut cell) = Cell::of(decoded, value, Some(field.name)) else {
+                        continue;
+                    };
+                    // As in InfluxDB, a string stays a text if it looks like a number.
+                    if mark.is_some() && mark::is_quoted_number(decoded, value) {
+                        cell.value = None;
+                    }
+                    cells.push(cell);
                 }
                 Some(_) => {}
                 None => others.push(value),
@@ -95,7 +103,7 @@ impl Row {
         cells.extend(others.into_iter().filter_map(|value| Cell::of(decoded, value, None)));
         let labels = BTreeSet::from_iter(cells.iter().map(|cell| &cell.column.label));
         let is_partial = decoded.data.is_some() || labels.len() < decoded.values.len();
-        cells.extend(mark::cell_of(decoded));
+        cells.extend(mark);
         cells.sort_by(|one, other| one.column.cmp(&other.column));
         let id = RowId { time: decoded.time, position, item: decoded.item, part: decoded.part };
         (series.tags, Self { id, committed, is_partial, cells })

@@ -106,6 +106,12 @@ pub trait Source {
         Ok(())
     }
 
+    /// Whether the readings are those of a site, where each device has a database of its own.
+    #[doc(hidden)]
+    fn is_site(&self) -> bool {
+        false
+    }
+
     /// As [`Self::blocks`], row by row.
     fn rows<'a>(
         &'a self,

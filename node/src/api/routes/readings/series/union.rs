@@ -153,6 +153,10 @@ impl Source for UnionSource<'_> {
         }
     }
 
+    fn is_site(&self) -> bool {
+        self.private.is_some()
+    }
+
     fn check_time(&self) -> ApiResult<()> {
         self.public.check_time()
     }
