@@ -15,7 +15,7 @@ const COMMIT_INTERVAL_MAX_MS: u64 = 2_000;
 pub(crate) const OUTAGE_MIN_MS: u64 = 5_000;
 
 /// Time by which a reading can be ahead of the ledger, which lags the clocks.
-const AHEAD_MAX_MS: u64 = 5_000;
+pub(crate) const AHEAD_MAX_MS: u64 = 5_000;
 
 /// A commit and its ledger time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -11,6 +11,10 @@ const STATES_MAX: usize = 32;
 /// Maximum length of a state. A report shows only this start of a longer text.
 pub(crate) const STATE_BYTES_MAX: usize = 200;
 
+/// Words that sensors and hubs send in place of a value.
+const PLACEHOLDERS: [&str; 8] =
+    ["unavailable", "unknown", "undefined", "none", "null", "nan", "n/a", "error"];
+
 /// The name of a state file is a hash of this JSON, so members of later releases are left out while
 /// they are empty.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -96,8 +100,12 @@ impl Rules {
 
     /// Whether the rules can use the value. Null is no value, and a limit alone needs a number.
     pub(crate) fn accepts(&self, value: &NamedValue) -> bool {
-        let takes_text = self.has_states() || self.checks() == 0;
-        value.value.is_some() || (takes_text && value.text.is_some())
+        let takes_text = |text: &str| {
+            let is_placeholder = PLACEHOLDERS.iter().any(|word| text.eq_ignore_ascii_case(word));
+            // An empty message clears a retained one.
+            !text.is_empty() && (self.has_states() || (self.checks() == 0 && !is_placeholder))
+        };
+        value.value.is_some() || value.text.as_deref().map(str::trim).is_some_and(takes_text)
     }
 
     pub(crate) fn is_bad_state(&self, value: &NamedValue) -> bool {
@@ -106,10 +114,14 @@ impl Rules {
     }
 }
 
-/// Ignores case and surrounding spaces. Numbers compare by value, with 1 for true and 0 for false.
+/// Ignores case and surrounding spaces. Numbers compare by value, with 1 for true, on and yes.
 fn has_state(value: &NamedValue, state: &str) -> bool {
     let state = state.trim().to_lowercase();
     let text = value.to_string().trim().to_lowercase();
-    let number = |word: &str| word.parse::<bool>().map(f64::from).or_else(|_| word.parse()).ok();
+    let number = |word: &str| match word {
+        "true" | "on" | "yes" => Some(1.0),
+        "false" | "off" | "no" => Some(0.0),
+        _ => word.parse::<f64>().ok(),
+    };
     text == state || number(&state).is_some_and(|state| number(&text) == Some(state))
 }

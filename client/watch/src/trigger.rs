@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::rules::Rules;
+use crate::{clock::AHEAD_MAX_MS, rules::Rules};
 
 /// Observed time after a notice of a late value in which the series gives no further one.
 const LATE_PAUSE_MS: u64 = 3_600_000;
@@ -64,14 +64,16 @@ impl Trigger {
 
     /// Takes the newest value. Returns the first value of each change that it confirms.
     pub(crate) fn handle_newest(&mut self, point: Point, now: u64, rules: &Rules) -> Vec<Point> {
-        self.newest = point.rank;
-        let mut changes = Vec::from_iter(self.confirm_at(point.rank, rules));
+        let rank = point.rank;
+        // A reading from the future has the rank of its arrival, when the next one can be on its way.
+        self.newest = if point.time > rank { rank.saturating_sub(AHEAD_MAX_MS) } else { rank };
+        let mut changes = Vec::from_iter(self.confirm_at(rank, rules));
         if point.is_beyond == self.is_raised {
             self.pending = None;
         } else if self.pending.is_none() {
             let deadline = now.saturating_add(self.delay(rules));
             self.pending = Some(Pending { first: point, deadline });
-            changes.extend(self.confirm_at(self.newest, rules));
+            changes.extend(self.confirm_at(rank, rules));
         }
         changes
     }

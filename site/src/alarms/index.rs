@@ -24,6 +24,8 @@ pub(super) struct Selection {
     filter: StreamFilter,
     /// The start of all names that `filter` matches, which is far quicker to compare.
     prefix: String,
+    /// A stream that the filter misses only in levels which the gateway has shortened.
+    missed: Option<String>,
 }
 
 impl RuleIndex {
@@ -31,7 +33,7 @@ impl RuleIndex {
         let selections = definitions.enumerate().filter_map(|(rule, definition)| {
             let filter = definition.filter().ok()?;
             let prefix = filter.covering().prefix().to_owned();
-            Some(Selection { rule, selector: definition.selector(), filter, prefix })
+            Some(Selection { rule, selector: definition.selector(), filter, prefix, missed: None })
         });
         Self { selections: selections.collect(), cache: HashMap::new(), cached: 0 }
     }
@@ -44,7 +46,17 @@ impl RuleIndex {
         positions.filter_map(|position| self.selections.get(*position)).collect()
     }
 
+    pub(super) fn missed_by(&self, rule: usize) -> Option<&str> {
+        let position = self.selections.binary_search_by_key(&rule, |it| it.rule).ok()?;
+        self.selections.get(position)?.missed.as_deref()
+    }
+
     fn insert(&mut self, stream: &str) {
+        if stream.contains('~') {
+            for selection in self.selections.iter_mut().filter(|it| can_miss(&it.filter, stream)) {
+                selection.missed = Some(stream.to_owned());
+            }
+        }
         if self.cached >= CACHED_MAX {
             self.cache.clear();
             self.cached = 0;
@@ -55,4 +67,16 @@ impl RuleIndex {
         self.cached += 1 + positions.len();
         self.cache.insert(stream.to_owned(), positions);
     }
+}
+
+/// Whether `filter` can match the topic of `stream`, but not its shortened name.
+fn can_miss(filter: &StreamFilter, stream: &str) -> bool {
+    let mut wanted = filter.as_str().split('/');
+    let levels = stream.split('/').map(|level| match (wanted.next(), level.split_once('~')) {
+        (Some(whole), Some((start, _))) if whole.starts_with(start) && !whole.contains('~') => {
+            whole
+        }
+        _ => level,
+    });
+    filter.matches(&Vec::from_iter(levels).join("/")) && !filter.matches(stream)
 }

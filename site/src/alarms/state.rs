@@ -202,11 +202,20 @@ impl State {
     }
 
     pub(super) fn listed(&self, rule: &Rule) -> ListedRule {
+        let mut problems = Vec::from_iter(self.health.feed_problem());
+        problems.extend(rule.problems());
+        if let Ok(position) = self.position(&rule.definition.name)
+            && let Some(stream) = self.index.as_ref().and_then(|index| index.missed_by(position))
+        {
+            problems.push(format!(
+                "{stream} has a shortened name, and is not watched; write + for each level with ~"
+            ));
+        }
         ListedRule {
             rule: rule.definition.clone(),
             open: rule.monitor.open_alarms().take(LISTED_ALARMS_MAX).collect(),
             open_count: rule.monitor.open_alarms().count(),
-            problems: self.health.feed_problem().into_iter().chain(rule.problems()).collect(),
+            problems,
             receivers: rule.receivers.iter().filter_map(|it| self.outboxes.listed(it)).collect(),
         }
     }

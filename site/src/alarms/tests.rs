@@ -185,6 +185,20 @@ fn a_reading_reaches_exactly_the_present_rules_of_its_stream() {
 }
 
 #[test]
+fn a_rule_shows_a_stream_that_it_misses_for_its_shortened_name() {
+    let when = json!({ "above": 0 });
+    let mut site = VirtualSite::new(&when);
+    for (pattern, is_shown) in
+        [("z/cellar/+/t", true), ("z/+/pump/#", true), ("z/attic/#", false), ("z/+/+/t", false)]
+    {
+        site.add(NewRule { replace: true, ..new_rule("m", pattern, &when) });
+        site.send("z/cel~f0c513d3a111/~/t", "1");
+        let problems = site.state.listed(&site.state.rules()[0]).problems;
+        assert_eq!(problems.concat().contains("shortened"), is_shown, "{pattern}");
+    }
+}
+
+#[test]
 fn refused_reports_keep_their_warning_and_move_to_a_corrected_receiver() {
     let when = json!({ "above": 0 });
     let mut site = VirtualSite::new(&when);

@@ -215,7 +215,7 @@ fn fields_that_stop_together_give_one_alarm_and_can_return_apart() {
 #[test]
 fn a_state_matches_in_each_spelling() {
     let at_once = Rules { recover_after_ms: 0, ..Rules::default() };
-    let bad = Rules { is: vec!["on".into(), "true".into()], ..at_once.clone() };
+    let bad = Rules { is: vec!["on".into()], ..at_once.clone() };
     let good = Rules { is_not: vec!["Off".into()], ..at_once };
     for rules in [bad, good] {
         for wet in [r#"{"t":"ON"}"#, r#"{"t":true}"#, "True", "on\n", "1.0"] {
@@ -224,6 +224,23 @@ fn a_state_matches_in_each_spelling() {
             assert_eq!(reports[1..], [r#"Recovery a/t: t is now "OFF""#], "{wet}");
         }
     }
+}
+
+#[test]
+fn a_placeholder_is_no_sign_of_life_and_an_empty_message_is_no_state() {
+    let rules = Rules { silence_ms: Some(600_000), ..Rules::default() };
+    for word in ["unavailable", "NaN", r#"{"t":"Unknown"}"#, r#"{"t":""}"#] {
+        let reports = watch(&rules, &["t"], &["4", word, word]);
+        assert_eq!(reports.last().unwrap(), "Alarm a/t t: silent", "{word}");
+    }
+    let rules = Rules { is_not: vec!["online".into()], ..Rules::default() };
+    assert_eq!(watch(&rules, &[], &["online", "", "online"]), ["Notice a/t: skipped"]);
+}
+
+#[test]
+fn a_reading_from_the_future_makes_none_late_that_was_on_its_way() {
+    let reports = run(&RULES, &[start(), late(10, 1_800, -20.0), late(10, 9, -1.0)]);
+    assert_eq!(Vec::from_iter(reports.iter().map(|report| report.event)), [Event::Alarm]);
 }
 
 #[test]
