@@ -65,7 +65,7 @@ impl Trigger {
     /// Takes the newest value. Returns the first value of each change that it confirms.
     pub(crate) fn handle_newest(&mut self, point: Point, now: u64, rules: &Rules) -> Vec<Point> {
         let rank = point.rank;
-        // A reading from the future has the rank of its arrival, when the next one can be on its way.
+        // A reading from the future ranks at its arrival, when the next one can be on its way.
         self.newest = if point.time > rank { rank.saturating_sub(AHEAD_MAX_MS) } else { rank };
         let mut changes = Vec::from_iter(self.confirm_at(rank, rules));
         if point.is_beyond == self.is_raised {

@@ -131,7 +131,7 @@ impl<'a> Database<'a> {
         Ok(found)
     }
 
-    /// The measurement of a stream with a shortened name. Each field of such a stream begins with it.
+    /// The measurement of a stream with a shortened name. Each stored field begins with it.
     fn long_name(self, source: &impl Source, stream: &str) -> Result<Option<String>> {
         if !stream.contains('~') {
             return Ok(None);

@@ -6,7 +6,7 @@
 
 use aws_lc_rs::digest::{SHA256, digest};
 use data_encoding::HEXLOWER;
-use weft_core::params::STREAM_BYTES_MAX;
+use weft_series::STREAM_BYTES_MAX;
 
 /// Hexadecimal digits of the topic's hash in a short form.
 const HASH_DIGITS: usize = 12;
@@ -33,7 +33,7 @@ pub fn whole(device: &str, topic: &str) -> Option<String> {
 }
 
 /// Returns the short form in which each level keeps its place, so that `+` and `#` still match.
-/// Each level that fits stays whole: the first one, the last one, and then the others from the left.
+/// Each level that fits stays whole: the first, the last, and then the others from the left.
 /// The first that does not fit becomes `START~HASH`, and each further one `~`.
 pub fn short_with_levels(device: &str, topic: &str) -> String {
     const LEVEL_BYTES_MIN: usize = "/~".len();
@@ -118,7 +118,7 @@ mod tests {
         }
 
         #[test]
-        fn a_long_topic_keeps_its_last_level(topic in "[a-z]{1,13}(/[a-z]{0,40}){1,7}/[a-z]{1,16}") {
+        fn the_last_level_stays_whole(topic in "[a-z]{1,13}(/[a-z]{0,40}){1,7}/[a-z]{1,16}") {
             let name = short_with_levels("home", &topic);
             prop_assert_eq!(name.rsplit('/').next(), topic.rsplit('/').next());
         }

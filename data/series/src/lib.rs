@@ -18,6 +18,8 @@ mod row;
 mod source;
 mod summary;
 
+#[doc(hidden)]
+pub use weft_core::params::STREAM_BYTES_MAX;
 pub use weft_formats::series::{Selector, Tags, TagsError};
 
 pub use self::{
