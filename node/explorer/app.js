@@ -1,33 +1,33 @@
 // The frame: which view is shown, the search, the colours. A view is a function that fills `main`
 // and may return how to end it: nothing that a view started goes on after it.
 
-import { forbidden, signedIn, tokenPrompt } from "./access.js";
-import { announce, el, empty, replace } from "./dom.js";
-import { authorizeDownloads } from "./download.js";
-import { access, status } from "./node.js";
-import { search } from "./search.js";
-import { short } from "./words.js";
+import { forbidden, signedIn, tokenPrompt } from "./shared/access.js";
+import { announce, el, empty, replace } from "./shared/dom.js";
+import { authorizeDownloads } from "./shared/download.js";
+import { access, status } from "./shared/node.js";
+import { search } from "./search/search.js";
+import { short } from "./shared/words.js";
 
 /** Title, module, exported function and tab of each view. */
 const VIEWS = {
-  "": ["Live", "./dag.js", "live", "live"],
-  streams: ["Streams", "./streams.js", "streams", "streams"],
-  devices: ["Devices", "./devices.js", "devices", "devices"],
-  agreements: ["Agreements", "./agreements.js", "agreements", "agreements"],
-  search: ["Search", "./matches.js", "matches"],
-  network: ["Network", "./network.js", "network", "network"],
-  committee: ["Committee", "./committee.js", "committee", "committee"],
-  epoch: ["Epoch", "./epoch.js", "epoch", "committee"],
-  market: ["Market", "./market.js", "market", "market"],
-  trace: ["Trace", "./trace.js", "trace", "trace"],
-  range: ["Range proof", "./completeness.js", "completeness", "streams"],
-  tx: ["Transaction", "./transaction.js", "transaction"],
-  body: ["Body", "./transaction.js", "body"],
-  account: ["Account", "./account.js", "account"],
-  device: ["Device", "./device.js", "device", "devices"],
-  agreement: ["Agreement", "./agreement.js", "agreement", "agreements"],
-  stream: ["Stream", "./stream.js", "stream", "streams"],
-  commit: ["Commit", "./commit.js", "commit"],
+  "": ["Live", "./live/dag.js", "live", "live"],
+  streams: ["Streams", "./streams/streams.js", "streams", "streams"],
+  devices: ["Devices", "./devices/devices.js", "devices", "devices"],
+  agreements: ["Agreements", "./agreements/agreements.js", "agreements", "agreements"],
+  search: ["Search", "./search/matches.js", "matches"],
+  network: ["Network", "./network/network.js", "network", "network"],
+  committee: ["Committee", "./network/committee.js", "committee", "committee"],
+  epoch: ["Epoch", "./network/epoch.js", "epoch", "committee"],
+  market: ["Market", "./market/market.js", "market", "market"],
+  trace: ["Trace", "./trace/trace.js", "trace", "trace"],
+  range: ["Range proof", "./range/completeness.js", "completeness", "streams"],
+  tx: ["Transaction", "./ledger/transaction.js", "transaction"],
+  body: ["Body", "./ledger/transaction.js", "body"],
+  account: ["Account", "./account/account.js", "account"],
+  device: ["Device", "./devices/device.js", "device", "devices"],
+  agreement: ["Agreement", "./agreements/agreement.js", "agreement", "agreements"],
+  stream: ["Stream", "./streams/stream.js", "stream", "streams"],
+  commit: ["Commit", "./ledger/commit.js", "commit"],
 };
 
 /** Views that need no token, and views that need a token for all content. */

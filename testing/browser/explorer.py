@@ -122,7 +122,7 @@ class Page:
         expect.set_options(timeout=PATIENCE_MS)
         self.base, self.pictures, self.name, self.troubles = base, options.pictures, name, []
         if options.files:
-            self.page.route("**/explorer/*", lambda route: fresh(route, options.files))
+            self.page.route("**/explorer/**", lambda route: fresh(route, options.files))
         layout.install(self.page)
         self.page.on("console", self.heard)
         self.page.on("pageerror", lambda error: self.troubles.append(f"error: {error}"))
@@ -165,7 +165,7 @@ class Page:
 
 def fresh(route, folder):
     """The file on disk, under the headers of the one in the program."""
-    path = folder / route.request.url.rsplit("/", 1)[-1]
+    path = folder / route.request.url.rsplit("/explorer/", 1)[-1]
     route.fulfill(response=route.fetch(), body=path.read_bytes())
 
 

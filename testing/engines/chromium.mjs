@@ -9,7 +9,8 @@ import { json } from "node:stream/consumers";
 
 /** @import { Report } from "./records.mjs" */
 
-const SCRIPTS = ["testing/engines/records.mjs", "node/explorer/bytes.js", "node/explorer/module.js"];
+const SCRIPTS = ["testing/engines/records.mjs", "node/explorer/shared/bytes.js",
+  "node/explorer/agreements/module.js"];
 /** Flags that keep Chromium from contacting other hosts. */
 const OFFLINE = ["--disable-background-networking", "--disable-component-update",
   "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"];

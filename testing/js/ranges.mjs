@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 
-import { bind } from "../../node/explorer/wasm.js";
+import { bind } from "../../node/explorer/verify/wasm.js";
 import { client, eventually, listen, root, take, wasm, weft } from "./installed.mjs";
 
 const { Client, Key, ProofError, verify, verifyRange } = client;

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 
-import { bind } from "../../../node/explorer/wasm.js";
+import { bind } from "../../../node/explorer/verify/wasm.js";
 
 /** @param {string} path relative to the repository */
 const read = (path) => readFileSync(new URL(`../../../${path}`, import.meta.url));

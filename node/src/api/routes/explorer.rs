@@ -60,95 +60,95 @@ const PAGE: Asset =
 const MARKET_PAGE: Asset = Asset { path: "/market", ..PAGE };
 
 const ASSETS: &[Asset] = &assets![
-    "access.js" SCRIPT,
-    "account.js" SCRIPT,
-    "activity.js" SCRIPT,
-    "agreement.js" SCRIPT,
-    "agreements.js" SCRIPT,
-    "alerts.js" SCRIPT,
+    "account/account.js" SCRIPT,
+    "account/owned.js" SCRIPT,
+    "account/statement.js" SCRIPT,
+    "agreements/agreement.js" SCRIPT,
+    "agreements/agreements.js" SCRIPT,
+    "agreements/alerts.js" SCRIPT,
+    "agreements/course.js" SCRIPT,
+    "agreements/follower.js" SCRIPT,
+    "agreements/members.js" SCRIPT,
+    "agreements/module.js" SCRIPT,
+    "agreements/outcome.js" SCRIPT,
+    "agreements/replay.js" SCRIPT,
+    "agreements/template.js" SCRIPT,
+    "agreements/timeline.js" SCRIPT,
     "app.js" SCRIPT,
-    "axes.js" SCRIPT,
-    "backup.js" SCRIPT,
-    "bill.js" SCRIPT,
-    "bytes.js" SCRIPT,
-    "buyer.js" SCRIPT,
-    "canvas.js" SCRIPT,
-    "chart.js" SCRIPT,
+    "charts/axes.js" SCRIPT,
+    "charts/chart.js" SCRIPT,
+    "charts/sparkline.js" SCRIPT,
     "client.js" SCRIPT,
     "client.wasm" WASM,
-    "commit.js" SCRIPT,
-    "committee.js" SCRIPT,
-    "completeness.js" SCRIPT,
-    "content.js" SCRIPT,
-    "count.js" SCRIPT,
-    "course.js" SCRIPT,
-    "csv.js" SCRIPT,
-    "currency.js" SCRIPT,
-    "dag.js" SCRIPT,
-    "device.js" SCRIPT,
-    "devices.js" SCRIPT,
-    "dom.js" SCRIPT,
-    "download.js" SCRIPT,
-    "epoch.js" SCRIPT,
+    "devices/activity.js" SCRIPT,
+    "devices/device.js" SCRIPT,
+    "devices/devices.js" SCRIPT,
+    "devices/grants.js" SCRIPT,
+    "devices/label.js" SCRIPT,
+    "devices/receipts.js" SCRIPT,
     "explorer.css" STYLES,
     "favicon.svg" SVG,
-    "follower.js" SCRIPT,
-    "grants.js" SCRIPT,
-    "issuers.js" SCRIPT,
-    "journey.js" SCRIPT,
-    "label.js" SCRIPT,
-    "lanes.js" SCRIPT,
-    "lists.js" SCRIPT,
-    "market.css" STYLES,
-    "market.js" SCRIPT,
-    "matches.js" SCRIPT,
-    "members.js" SCRIPT,
-    "module.js" SCRIPT,
-    "names.js" SCRIPT,
-    "network.js" SCRIPT,
-    "node.js" SCRIPT,
-    "offer.js" SCRIPT,
-    "offers.js" SCRIPT,
-    "outcome.js" SCRIPT,
-    "overview.js" SCRIPT,
-    "owned.js" SCRIPT,
-    "period.js" SCRIPT,
-    "picture.js" SCRIPT,
-    "preview.js" SCRIPT,
-    "proof.js" SCRIPT,
-    "purchase.js" SCRIPT,
-    "range.js" SCRIPT,
-    "readings.js" SCRIPT,
-    "receipts.js" SCRIPT,
-    "replay.js" SCRIPT,
-    "retention.js" SCRIPT,
-    "said.js" SCRIPT,
-    "sealed.js" SCRIPT,
-    "search.js" SCRIPT,
-    "section.js" SCRIPT,
-    "sensors.js" SCRIPT,
-    "series.js" SCRIPT,
-    "sparkline.js" SCRIPT,
-    "statement.js" SCRIPT,
-    "stream.js" SCRIPT,
-    "streams.js" SCRIPT,
-    "summaries.css" STYLES,
-    "template.js" SCRIPT,
-    "tiles.js" SCRIPT,
-    "timeline.js" SCRIPT,
-    "token.js" SCRIPT,
-    "trace.css" STYLES,
-    "trace.js" SCRIPT,
+    "ledger/commit.js" SCRIPT,
+    "ledger/proof.js" SCRIPT,
+    "ledger/transaction.js" SCRIPT,
+    "live/canvas.js" SCRIPT,
+    "live/dag.js" SCRIPT,
+    "live/lanes.js" SCRIPT,
+    "live/overview.js" SCRIPT,
+    "live/picture.js" SCRIPT,
+    "live/preview.js" SCRIPT,
+    "live/viewport.js" SCRIPT,
+    "market/backup.js" SCRIPT,
+    "market/bill.js" SCRIPT,
+    "market/buyer.js" SCRIPT,
+    "market/currency.js" SCRIPT,
+    "market/market.css" STYLES,
+    "market/market.js" SCRIPT,
+    "market/offer.js" SCRIPT,
+    "market/offers.js" SCRIPT,
+    "market/period.js" SCRIPT,
+    "market/purchase.js" SCRIPT,
+    "market/wallet.js" SCRIPT,
+    "network/committee.js" SCRIPT,
+    "network/epoch.js" SCRIPT,
+    "network/network.js" SCRIPT,
+    "network/retention.js" SCRIPT,
+    "range/completeness.js" SCRIPT,
+    "search/matches.js" SCRIPT,
+    "search/search.js" SCRIPT,
+    "shared/access.js" SCRIPT,
+    "shared/bytes.js" SCRIPT,
+    "shared/dom.js" SCRIPT,
+    "shared/download.js" SCRIPT,
+    "shared/lists.js" SCRIPT,
+    "shared/names.js" SCRIPT,
+    "shared/node.js" SCRIPT,
+    "shared/said.js" SCRIPT,
+    "shared/section.js" SCRIPT,
+    "shared/token.js" SCRIPT,
+    "shared/values.js" SCRIPT,
+    "shared/words.js" SCRIPT,
+    "streams/count.js" SCRIPT,
+    "streams/csv.js" SCRIPT,
+    "streams/issuers.js" SCRIPT,
+    "streams/range.js" SCRIPT,
+    "streams/readings.js" SCRIPT,
+    "streams/sealed.js" SCRIPT,
+    "streams/sensors.js" SCRIPT,
+    "streams/series.js" SCRIPT,
+    "streams/stream.js" SCRIPT,
+    "streams/streams.js" SCRIPT,
+    "streams/summaries.css" STYLES,
+    "streams/tiles.js" SCRIPT,
     "trace.wasm" WASM,
-    "transaction.js" SCRIPT,
-    "trust.js" SCRIPT,
-    "values.js" SCRIPT,
-    "verifier.js" SCRIPT,
+    "trace/journey.js" SCRIPT,
+    "trace/trace.css" STYLES,
+    "trace/trace.js" SCRIPT,
     "verifier.wasm" WASM,
-    "viewport.js" SCRIPT,
-    "wallet.js" SCRIPT,
-    "wasm.js" SCRIPT,
-    "words.js" SCRIPT,
+    "verify/content.js" SCRIPT,
+    "verify/trust.js" SCRIPT,
+    "verify/verifier.js" SCRIPT,
+    "verify/wasm.js" SCRIPT,
 ];
 
 /// Routes of the page at `/` and its files.
@@ -207,10 +207,23 @@ mod tests {
         Path::new(env!("CARGO_MANIFEST_DIR")).join("explorer")
     }
 
+    /// The files below `prefix`, which is empty or ends with a slash.
+    fn files_below(prefix: &str) -> BTreeSet<String> {
+        let mut files = BTreeSet::new();
+        for entry in fs::read_dir(folder().join(prefix)).unwrap().map(Result::unwrap) {
+            let name = format!("{prefix}{}", entry.file_name().display());
+            if entry.path().is_dir() {
+                files.extend(files_below(&format!("{name}/")));
+            } else {
+                files.insert(name);
+            }
+        }
+        files
+    }
+
     #[test]
     fn every_file_of_the_folder_is_served() {
-        let names = fs::read_dir(folder()).unwrap().map(|entry| entry.unwrap().file_name());
-        let there: BTreeSet<String> = names.map(|name| name.into_string().unwrap()).collect();
+        let there = files_below("");
         let served = ASSETS.iter().map(|asset| asset.path.trim_start_matches("/explorer/"));
         let served: BTreeSet<String> =
             served.chain(["index.html"]).map(ToOwned::to_owned).collect();
@@ -228,15 +241,14 @@ mod tests {
                 let text = text.replace("http://www.w3.org/2000/svg", "");
                 assert!(!text.contains(foreign), "{path} holds {foreign}");
             }
-            for name in text.split("from \"./").skip(1).filter_map(|rest| rest.split('"').next()) {
-                let wanted = format!("/explorer/{name}");
-                assert!(ASSETS.iter().any(|asset| asset.path == wanted), "{path} loads {name}");
+            let names_after =
+                |start| text.split(start).skip(1).flat_map(|it| it.split('"').take(1));
+            let file = folder().join(path.trim_start_matches("/explorer/"));
+            for name in names_after("from \".") {
+                assert!(file.with_file_name(format!(".{name}")).is_file(), "{path} loads .{name}");
             }
-            for name in
-                text.split("=\"/explorer/").skip(1).filter_map(|rest| rest.split('"').next())
-            {
-                let wanted = format!("/explorer/{name}");
-                assert!(ASSETS.iter().any(|asset| asset.path == wanted), "{path} loads {name}");
+            for name in names_after("=\"explorer/") {
+                assert!(folder().join(name).is_file(), "{path} loads {name}");
             }
         }
     }
