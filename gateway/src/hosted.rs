@@ -22,6 +22,7 @@ use weft_market::{
     store::FjallStore,
 };
 
+pub use crate::commands::hosted::{CommandHandle, HostedSender, LoggedAccess};
 use crate::{
     device::RetainMode,
     lock::lock,

@@ -21,7 +21,7 @@ use crate::{
     config::{AddedConfig, Config},
     epcis::{Context, Epcis},
     files::GatewayFiles,
-    hosted::{Host, QueueHandle},
+    hosted::{CommandHandle, Host, QueueHandle},
     live::LiveReadings,
     preflight::{Tls, check_data_dir, node, not_whole},
     private::{NodeHost, PrivateService, series::maintain_index},
@@ -39,6 +39,7 @@ pub struct Gateway {
     account: Address,
     queue: QueueHandle,
     live: LiveReadings,
+    commands: CommandHandle,
     stop: watch::Sender<bool>,
     listeners: JoinSet<()>,
     watcher: tokio::task::JoinHandle<()>,
@@ -150,6 +151,7 @@ impl Gateway {
             shared.open_listeners(hosted, tls, &epcis, &stopping, &mut listeners).await?;
         let downlink = shared.connections.clone();
         let live = shared.live.clone();
+        let commands = CommandHandle(Arc::downgrade(&shared.control.commands));
         let Shared { ingest, metrics, logins, current, backlog, clock, incoming, .. } = shared;
         let queue = QueueHandle::new(&current, &backlog, &engine.wakeup, &engine.chunks);
         let keep = config.queue.fleet_keep.span();
@@ -182,6 +184,7 @@ impl Gateway {
             account,
             queue,
             live,
+            commands,
             stop,
             listeners,
             watcher,
@@ -210,6 +213,12 @@ impl Gateway {
     #[doc(hidden)]
     pub fn live(&self) -> LiveReadings {
         self.live.clone()
+    }
+
+    /// Returns the commands and the access logs, for a site.
+    #[doc(hidden)]
+    pub fn commands(&self) -> CommandHandle {
+        self.commands.clone()
     }
 
     /// Returns the cause once the gateway cannot store or deliver readings and must stop. A full

@@ -4,8 +4,9 @@
 import { forbidden, signedIn, tokenPrompt } from "./shared/access.js";
 import { announce, el, empty, replace } from "./shared/dom.js";
 import { authorizeDownloads } from "./shared/download.js";
-import { access, status } from "./shared/node.js";
+import { access, ask } from "./shared/node.js";
 import { search } from "./search/search.js";
+import { colours } from "./shared/theme.js";
 import { short } from "./shared/words.js";
 
 /** Title, module, exported function and tab of each view. */
@@ -100,47 +101,13 @@ async function show() {
   if (own === turn) announce(`${title} view`);
 }
 
-function colours() {
-  const dark = matchMedia("(prefers-color-scheme: dark)");
-  const button = document.getElementById("theme");
-  const apply = () => {
-    const theme = stored() ?? (dark.matches ? "dark" : "light");
-    document.documentElement.dataset.theme = theme;
-    const other = theme === "dark" ? "light" : "dark";
-    button.setAttribute("aria-label", `Use ${other} colours`);
-    document.dispatchEvent(new Event("theme"));
-  };
-  button.addEventListener("click", () => {
-    const now = document.documentElement.dataset.theme;
-    store(now === "dark" ? "light" : "dark");
-    apply();
-  });
-  dark.addEventListener("change", apply);
-  apply();
-}
-
-/** What was chosen before. A browser that keeps nothing is no reason to fail. */
-function stored() {
-  try {
-    return localStorage.getItem("weft.theme");
-  } catch {
-    return null;
-  }
-}
-
-function store(theme) {
-  try {
-    localStorage.setItem("weft.theme", theme);
-  } catch {
-    document.documentElement.dataset.theme = theme;
-  }
-}
-
 async function introduce() {
   const place = document.getElementById("place");
   const node = document.getElementById("node");
   try {
-    const { label, network: number, node: id, version } = await status();
+    const answer = await ask("/v1/status");
+    const { label, network: number, node: id, version } = await answer.json();
+    document.getElementById("console").hidden = !answer.headers.has("weft-site");
     place.textContent = `${label} · ${number}`;
     replace(node, "Served by node ", el("code", { title: id }, short(id)), `, version ${version}`);
   } catch (trouble) {

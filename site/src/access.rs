@@ -19,6 +19,12 @@ use crate::folder::{Folder, read_optional, write_secret};
 /// Maximum entries of each kind. A further one is refused. A node has at most 64 peers.
 const ENTRIES_MAX: usize = 60;
 
+/// Maximum number of guests. The oldest one whose link has ended makes room for a further one.
+const GUESTS_MAX: usize = 4 * ENTRIES_MAX;
+
+/// Default validity of a login code, in ms.
+pub(crate) const LOGIN_CODE_MS: u64 = 15 * 60_000;
+
 /// Content of the file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -35,6 +41,8 @@ pub(crate) struct Access {
     pub(crate) partners: BTreeMap<String, Partner>,
     /// The links of guests, by the ids of their Grants.
     pub(crate) links: BTreeMap<String, Link>,
+    /// The holders of links, the oldest first. They outlast their links, for the access log.
+    pub(crate) guests: Vec<Guest>,
     /// Set from a restore until the owner confirms the Grants.
     pub(crate) suspension: Option<Suspension>,
 }
@@ -52,6 +60,16 @@ pub(crate) struct Link {
     pub(crate) secret: TokenHash,
     /// The end of its Grant, after which the file forgets the link.
     pub(crate) until: Option<u64>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Guest {
+    pub(crate) name: Option<String>,
+    /// The Grant to read, which is the key of the link.
+    pub(crate) reading: String,
+    /// The Grant to send commands.
+    pub(crate) commands: Option<String>,
 }
 
 /// A ticket or a login code that nobody has used.
@@ -168,6 +186,27 @@ impl Access {
         self.suspension.iter_mut().for_each(|it| it.except.extend(grants.iter().cloned()));
     }
 
+    pub(crate) fn add_link(&mut self, link: Link, guest: Guest) {
+        if self.guests.len() >= GUESTS_MAX
+            && let Some(at) =
+                self.guests.iter().position(|it| !self.links.contains_key(&it.reading))
+        {
+            self.guests.remove(at);
+        }
+        self.links.insert(guest.reading.clone(), link);
+        self.guests.push(guest);
+    }
+
+    /// The guest that has got this Grant.
+    pub(crate) fn guest(&self, grant: &str) -> Option<&Guest> {
+        self.guests.iter().find(|it| it.reading == grant || it.commands.as_deref() == Some(grant))
+    }
+
+    pub(crate) fn grants_of_links(&self) -> impl Iterator<Item = &String> {
+        let commands = self.links.keys().filter_map(|link| self.guest(link)?.commands.as_ref());
+        self.links.keys().chain(commands)
+    }
+
     /// The partners that have joined with a ticket of this site.
     pub(crate) fn invited(&self) -> impl Iterator<Item = (&String, &Partner)> {
         self.partners.iter().filter(|(_, partner)| partner.ticket.is_some())
@@ -228,5 +267,20 @@ mod tests {
         let carrier = access.partner("carrier").unwrap();
         assert!(carrier.is_paid && carrier.ticket.is_some());
         assert_eq!(carrier.card.readers.port, 23_024);
+        assert_eq!(access.guest(&"2".repeat(64)).unwrap().name.as_deref(), Some("Weekend guest"));
+    }
+
+    #[test]
+    fn only_guests_without_a_link_are_forgotten() {
+        let mut access = Access::default();
+        for number in 0..2 * GUESTS_MAX {
+            let commands = Some(format!("switch-{number}"));
+            let guest = Guest { name: None, reading: format!("read-{number}"), commands };
+            access.add_link(Link { secret: TokenHash::of(b"secret"), until: None }, guest);
+            access.links.retain(|grant, _| grant == "read-0");
+        }
+        assert_eq!(access.guests.len(), GUESTS_MAX);
+        assert_eq!(Vec::from_iter(access.grants_of_links()), ["read-0", "switch-0"]);
+        assert!(access.guest("read-1").is_none());
     }
 }

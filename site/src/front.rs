@@ -25,6 +25,7 @@ use weft_tls::Accepted;
 
 use crate::{
     api::{self, Refusal},
+    pages,
     site::{Role, Site},
 };
 
@@ -65,8 +66,16 @@ async fn handle(
     mut request: Request,
 ) -> Result<Response, Refusal> {
     let site = &front.site;
+    if let Some(file) = pages::file_of(request.uri().path()) {
+        if require_confidential(&request).is_err() {
+            return Ok(pages::redirect_to_https(site, &request)?.into_response());
+        }
+        *request.uri_mut() = file;
+    }
     let login = authenticate(site, &request)?;
-    let serves_node = login.is_some() || matches!(site.plan.role, Role::Lasting(_));
+    let is_status = request.uri().path() == "/v1/status";
+    let is_file = request.uri().path().starts_with("/explorer/");
+    let serves_node = login.is_some() || is_file || matches!(site.plan.role, Role::Lasting(_));
     let router = match part_of(request.uri().path()) {
         Part::Api => {
             if login.is_some() {
@@ -93,7 +102,11 @@ async fn handle(
             front.gateway.clone()
         }
     };
-    let response = TowerToHyperService::new(router).call(request).await.into_response();
+    let mut response = TowerToHyperService::new(router).call(request).await.into_response();
+    if is_status {
+        // Tells the explorer that its node has a console.
+        response.headers_mut().insert("weft-site", HeaderValue::from_static("1"));
+    }
     Ok(match login.filter(|login| !login.equals(&site.local_login)) {
         Some(login) if response.body().size_hint().exact().is_none() => {
             let mut changes = site.access.changes();

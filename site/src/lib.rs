@@ -27,6 +27,7 @@ mod front;
 mod hosts;
 mod join;
 pub mod memory;
+mod pages;
 pub mod restore;
 mod sales;
 mod settings;
@@ -41,6 +42,7 @@ pub use self::{
     first_start::{Prepared, StartOptions, prepare},
     folder::{Folder, FolderLock},
     hosts::lan_addresses,
+    pages::request_console_links,
     settings::SiteSettings,
     site::{Announcement, Role, Site, SitePlan},
 };

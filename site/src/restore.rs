@@ -104,7 +104,8 @@ fn end_access(folder: &Folder, time: u64) -> Result<Vec<String>, Error> {
         }
         // Names what stays, so that a further kind of secret ends by default.
         *access = Access {
-            ending: access.ending.iter().chain(access.links.keys()).cloned().collect(),
+            ending: access.ending.iter().chain(access.grants_of_links()).cloned().collect(),
+            guests: access.guests.clone(),
             hosts: access.hosts.clone(),
             partners: access.partners.clone(),
             suspension: Some(Suspension::default()),

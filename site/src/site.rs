@@ -11,7 +11,7 @@ use weft_client::host::{NodeClient, machine_time};
 use weft_core::{address::NetworkKind, digest::NodeId, epoch::PROTOCOL_BUNDLES};
 use weft_gateway::{
     Gateway,
-    hosted::{Host, QueueHandle},
+    hosted::{CommandHandle, Host, QueueHandle},
     live::LiveReadings,
 };
 use weft_node::{Node, NodeHandle};
@@ -89,6 +89,7 @@ pub struct Site {
 pub(crate) struct GatewayParts {
     pub(crate) live: LiveReadings,
     pub(crate) queue: QueueHandle,
+    pub(crate) commands: CommandHandle,
     pub(crate) ports: SitePorts,
 }
 
@@ -194,6 +195,7 @@ impl Site {
         self.parts.get_or_init(|| GatewayParts {
             live: gateway.live(),
             queue: gateway.queue(),
+            commands: gateway.commands(),
             ports,
         });
     }
@@ -201,7 +203,7 @@ impl Site {
     /// Writes the URL for the commands of this machine.
     pub fn announce(&self) -> Result<Announcement, Error> {
         let folder = &self.plan.folder;
-        let url = format!("http://127.0.0.1:{}", self.parts()?.ports.http);
+        let url = self.local_url()?;
         let file = RunFile::create_local(&folder.url_file(), &url);
         let file = file.map_err(|error| cannot_use(&folder.url_file(), &error))?;
         Ok(Announcement { _url: file })

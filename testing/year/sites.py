@@ -92,6 +92,7 @@ class Secrets:
     # Nobody uses these two in time.
     ticket: str
     login_code: str
+    link: str
 
 
 class Year:
@@ -129,11 +130,13 @@ class Year:
         owner.run("market", "sell", "+/temp", "--price", str(PRICE), "--site").ok()
         self.laptop.run("login", owner.value("login", "--new", "laptop")["code"]).ok()
         scope = ("--read", "freezer/*", "--until", f"{TOKEN_DAYS}d", "--data-dir", "site/node")
+        link = ("--link", "--commands", "--guest", "vet", "--until", f"{TOKEN_DAYS}d")
         return Secrets(
             device_token=device_token,
             reader_token=owner.value("token", "new", "dashboard", *scope)["token"],
             ticket=owner.value("invite", "latecomer", "--until", f"{TICKET_DAYS}d")["code"],
             login_code=owner.value("login", "--new", "phone")["code"],
+            link=owner.value("share", "freezer", *link)["url"].split("#")[1],
         )
 
     def pass_days(self, days: float, secrets: Secrets) -> None:
@@ -168,6 +171,10 @@ class Year:
         answer = ask(self.farm.url, "GET", f"/v1/series?stream={STREAM}", headers)
         if answer.status != (200 if self.day() < TOKEN_DAYS else 401):
             raise StepError(f"the reader token gets {answer} on day {self.day():.0f}")
+        headers = {"Authorization": f"Bearer {secrets.link}"}
+        answer = ask(self.farm.url, "GET", "/site/v1/guest/share", headers)
+        if answer.status != (200 if self.day() < TOKEN_DAYS else 401):
+            raise StepError(f"the link gets {answer} on day {self.day():.0f}")
         if self.day() > 1:
             self.require_expired("login", secrets.login_code)
         if self.day() > TICKET_DAYS:
@@ -197,7 +204,7 @@ class Year:
             if b"freezer-" in read.out:
                 raise StepError(f"the carrier reads after the end of its share: {read.out!r}")
         for site in (self.farm, self.carrier):
-            shares = site.call("GET", "/site/v1/shares")
+            shares = [it for it in site.call("GET", "/site/v1/shares") if not it["link"]]
             partners = site.call("GET", "/site/v1/partners")
             if bool(shares) != is_shared or not partners[0]["connected"]:
                 raise StepError(f"{site.weft.folder.name} lists {shares} and {partners}")

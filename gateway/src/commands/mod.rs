@@ -14,6 +14,7 @@ mod admission;
 mod challenges;
 mod dispatch;
 mod follower;
+pub(crate) mod hosted;
 mod limits;
 mod order;
 mod outbox;

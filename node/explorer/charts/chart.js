@@ -1,4 +1,5 @@
-// Chart over time, as SVG: lines, and bands from minimum to maximum. The user selects points.
+// Chart over time, as SVG: lines, and bands from minimum to maximum. The user selects points,
+// and drags across a span to zoom.
 //
 // Invariant: all text lies outside of the plot area, so no label covers the curve.
 
@@ -24,6 +25,8 @@ const MARKED_MAX = 60;
 const SNAP = 4;
 /** A limit can widen the value axis by this multiple. */
 const LIMIT_REACH = 3;
+/** Shortest drag that zooms, in pixels. */
+const DRAG_MIN = 16;
 
 export class Chart {
   /** @type {Line[]} */
@@ -35,12 +38,22 @@ export class Chart {
   /** @type {Limits} */
   #limits = {};
   #options;
+  /** The time at a horizontal position. @type {(x: number) => number} */
+  #timeAt = () => 0;
+  /** Horizontal position at which the present drag began. @type {number | null} */
+  #dragStart = null;
+  #dragged = svg("path", { class: "dragged" });
   #readout = el("p", { class: "readout" });
   #cursor = svg("g");
   #plot = svg("svg", { class: "chart", role: "slider", tabindex: 0, "aria-valuemin": 0 });
   element = el("div", {}, this.#readout, this.#plot);
 
-  /** @param {{height: number, floor?: number}} options the value axis includes `floor` */
+  /**
+   * @param {object} options
+   * @param {number} options.height
+   * @param {number} [options.floor] a value that the axis includes
+   * @param {(since: number, until: number) => void} [options.zoom] gets the dragged span
+   */
   constructor(options) {
     this.#options = options;
     const plot = /** @type {SVGElement} */ (this.#plot);
@@ -59,6 +72,7 @@ export class Chart {
       if (event.pointerType === "mouse") this.#select(null);
     };
     plot.onkeydown = (event) => this.#handleKey(event);
+    if (options.zoom) this.#watchDrags(plot, options.zoom);
     new ResizeObserver(() => this.#draw()).observe(plot);
   }
 
@@ -95,6 +109,36 @@ export class Chart {
     this.#draw();
   }
 
+  /**
+   * @param {SVGElement} plot
+   * @param {(since: number, until: number) => void} zoom
+   */
+  #watchDrags(plot, zoom) {
+    /** @param {PointerEvent} event */
+    const xOf = (event) => event.clientX - plot.getBoundingClientRect().left;
+    plot.addEventListener("pointerdown", (event) => {
+      if (event.button !== 0 || !event.isPrimary) return;
+      this.#dragStart = xOf(event);
+      plot.setPointerCapture(event.pointerId);
+    });
+    plot.addEventListener("pointermove", (event) => {
+      if (this.#dragStart === null) return;
+      const tall = this.#options.height - TOP - BOTTOM;
+      this.#dragged.setAttribute("d", `M${this.#dragStart} ${TOP}v${tall}H${xOf(event)}V${TOP}z`);
+    });
+    plot.addEventListener("pointerup", (event) => {
+      if (this.#dragStart === null || Math.abs(xOf(event) - this.#dragStart) < DRAG_MIN) return;
+      const times = [this.#dragStart, xOf(event)].map(this.#timeAt);
+      zoom(Math.floor(Math.min(...times)), Math.ceil(Math.max(...times)) + 1);
+    });
+    plot.addEventListener("lostpointercapture", () => this.#endDrag());
+  }
+
+  #endDrag() {
+    this.#dragStart = null;
+    this.#dragged.removeAttribute("d");
+  }
+
   #draw() {
     const [lines, width, { height, floor }] = [this.#lines, this.#plot.clientWidth, this.#options];
     if (!lines.length || !width) return;
@@ -110,6 +154,7 @@ export class Chart {
     const last = Math.max(...points.map(({ time }) => time));
     const first = Math.min(...points.map(({ time }) => time), last - 1);
     const x = (/** @type {number} */ time) => left + ((time - first) / (last - first)) * wide;
+    this.#timeAt = (at) => first + Math.max(0, Math.min(1, (at - left) / wide)) * (last - first);
     const y = (/** @type {number} */ at) => TOP + ((high - drawable(at)) / (high - low)) * tall;
     this.#positions = lines.map((line) => line.points.map(({ time, value, band }) =>
       ({ x: x(time), y: y(value), top: y(band?.max ?? value), bottom: y(band?.min ?? value) })));
@@ -131,6 +176,7 @@ export class Chart {
         line.points.some(({ band }) => band)
           && svg("path", { class: "spread", d: bandPath(this.#positions[at], wide) }),
         curve(this.#positions[at], wide))),
+      this.#dragged,
       this.#cursor,
       this.#positions.flat().filter((_, at) => points[at].value < min || points[at].value > max)
         .map(({ x, y }) => svg("circle", { class: "outside", cx: x, cy: y, r: 4.5 })),
@@ -170,6 +216,7 @@ export class Chart {
   /** With several lines, the arrows up and down change the line. @param {KeyboardEvent} event */
   #handleKey(event) {
     if (!this.#positions.length || event.altKey) return;
+    if (event.key === "Escape") this.#endDrag();
     const [line, index] = this.#selected ?? this.#newest();
     const [count, last] = [this.#lines.length, this.#lines[line].points.length - 1];
     const turn = { ArrowUp: count - 1, ArrowDown: 1 }[event.key];

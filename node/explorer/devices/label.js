@@ -25,7 +25,7 @@ export function labelPanel(address) {
 }
 
 /** @param {string[] | null} rows texts of `0` and `1` */
-function drawCode(rows) {
+export function drawCode(rows) {
   if (!rows) throw new Error("The URL is too long for a QR code.");
   const size = rows.length + 2 * QUIET_ZONE;
   const runs = rows.flatMap((row, y) => [...row.matchAll(/1+/g)].map(({ index, 0: run }) =>

@@ -30,6 +30,8 @@ export function tokenPrompt(changed) {
         "The node rejected the token: it is unknown, expired or removed. Enter another token."),
       el("form", { class: "controls", onsubmit }, el("label", {}, "Reader token", input),
         el("button", { class: "button main" }, "Sign in")),
+      el("p", { class: "at-site" }, "If this is your site, ",
+        el("a", { href: "console" }, "log in at its console"), " instead."),
       el("p", { class: "note" }, "The operator of the node creates a token with ",
         el("code", {}, "weft token new NAME --read 'hall/*' --until 90d"), "."))),
   ];

@@ -2,7 +2,7 @@
 
 import { el } from "./dom.js";
 import { octets } from "./node.js";
-import { readerToken } from "./token.js";
+import { authorization } from "./token.js";
 
 /** Time for the browser to save a file before its memory is released. */
 const SAVE_MS = 60_000;
@@ -26,7 +26,8 @@ export function saveFile(name, content) {
 export function authorizeDownloads(view, fail) {
   view.addEventListener("click", (event) => {
     const link = event.target;
-    if (!readerToken() || !(link instanceof HTMLAnchorElement) || !link.download) return;
+    if (!authorization().authorization) return;
+    if (!(link instanceof HTMLAnchorElement) || !link.download) return;
     event.preventDefault();
     const path = link.pathname.slice(link.pathname.lastIndexOf("/v1/")) + link.search;
     octets(path).then((bytes) => saveFile(link.download, new Blob([bytes])), fail);

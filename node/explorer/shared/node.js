@@ -1,7 +1,7 @@
 // Asks the node that served this page. Every trouble comes as an error whose text says what to do:
 // the node's own words where it has some.
 
-import { authorization, readerToken } from "./token.js";
+import { authorization, storeLogin, storedLogin } from "./token.js";
 
 /** The newest protocol whose payloads and steps these pages and their verifier know. */
 export const PROTOCOL = "8";
@@ -23,16 +23,20 @@ export const at = (path) => new URL(path.slice(1), document.baseURI).href;
 
 /** The answer at `path`, before its body is read. */
 export async function ask(path) {
+  const headers = { accept: "application/json, */*", "weft-protocol": PROTOCOL,
+    ...authorization() };
   let answer;
   try {
-    const headers = { accept: "application/json, */*", "weft-protocol": PROTOCOL,
-      ...authorization() };
     answer = await fetch(at(path), { headers });
   } catch {
     throw new Trouble(0, "unreachable", "The node does not respond. Is it running?");
   }
   if (answer.ok || path === "/readyz") return answer;
   const problem = await answer.json().catch(() => ({}));
+  // A site refuses each request with an ended login, also those that need none.
+  if (problem.code === "login" && headers.authorization === `Bearer ${storedLogin()?.token}`) {
+    storeLogin(null);
+  }
   const detail = problem.detail ?? `the node returned status ${answer.status}`;
   throw new Trouble(answer.status, problem.code ?? "unknown", detail);
 }
@@ -63,30 +67,35 @@ const RETRY_MS = 3000;
 /**
  * Listens to server-sent events until the returned function is called. `heard` maps kinds of events
  * to what is done with their data; `changed` is told whether the connection stands. A connection
- * that the node refuses (too many watchers) is tried again: the browser by itself gives up.
+ * that ends or is refused is tried again. An `EventSource` would need the token in the URL.
  */
 export function listen(path, heard, changed = () => {}) {
-  let source, timer;
-  const open = () => {
-    const url = new URL(at(path));
-    // An event source cannot set a header.
-    url.searchParams.set("protocol", PROTOCOL);
-    if (readerToken()) url.searchParams.set("access_token", readerToken());
-    source = new EventSource(url);
-    source.onopen = () => changed(true);
-    source.onerror = () => {
-      changed(false);
-      if (source.readyState === EventSource.CLOSED) timer = setTimeout(open, RETRY_MS);
-    };
-    for (const [kind, act] of Object.entries(heard)) {
-      source.addEventListener(kind, (event) => act(JSON.parse(event.data), event.lastEventId));
+  const stop = new AbortController();
+  const receive = async () => {
+    const headers = { accept: "text/event-stream", "weft-protocol": PROTOCOL, ...authorization() };
+    const answer = await fetch(at(path), { headers, signal: stop.signal, cache: "no-store" });
+    if (!answer.ok) return;
+    changed(true);
+    const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
+    let rest = "";
+    for (let part = await reader.read(); !part.done; part = await reader.read()) {
+      const events = (rest + part.value).split("\n\n");
+      rest = events.pop() ?? "";
+      for (const event of events) {
+        const field = (name) => new RegExp(`(?:^|\n)${name}: ?([^\n]*)`).exec(event)?.[1] ?? "";
+        // In a task of its own, a failure does not pass for a lost connection.
+        queueMicrotask(() => heard[field("event")]?.(JSON.parse(field("data"))));
+      }
     }
   };
-  open();
-  return () => {
-    clearTimeout(timer);
-    source.close();
+  const open = async () => {
+    await receive().catch(() => {});
+    if (stop.signal.aborted) return;
+    changed(false);
+    setTimeout(open, RETRY_MS);
   };
+  open();
+  return () => stop.abort();
 }
 
 /** Does something now and every `ms` after it is done, until the returned function is called. */

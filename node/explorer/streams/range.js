@@ -3,7 +3,7 @@
 // The form shows the time zone of the browser. The URL contains UTC, so that a link selects the
 // same readings everywhere.
 
-import { choice, el } from "../shared/dom.js";
+import { choice, el, replace } from "../shared/dom.js";
 
 /** @typedef {{preset?: string, since?: number, until?: number}} TimeRange */
 
@@ -53,11 +53,55 @@ function parseTime(text) {
 }
 
 /**
+ * The controls of a range, and the function that zooms into a span.
+ * @param {URLSearchParams} query
+ * @param {(changes: Record<string, string | undefined>) => void} select changes `query`
+ */
+export function rangePicker(query, select) {
+  const element = el("header", { class: "range" });
+  /** The range before the first zoom. @type {Record<string, string | undefined> | null} */
+  let unzoomed = null;
+  const reset = el("button", { class: "button small", type: "button" }, "Reset zoom");
+  /** @param {Record<string, string | undefined>} changes */
+  const choose = (changes) => {
+    unzoomed = null;
+    reset.remove();
+    select(changes);
+  };
+  const draw = () => {
+    let range = {};
+    try {
+      range = parseRange(query);
+    } catch {
+      // The first request reports the error below an empty form.
+    }
+    const [presets, form] = rangeControls(range, choose);
+    // The form would push the chart away from under the pointer.
+    if (unzoomed) form.hidden = true;
+    replace(element, presets, unzoomed && reset, form);
+  };
+  reset.addEventListener("click", () => {
+    choose(unzoomed ?? {});
+    draw();
+    element.querySelector('[aria-pressed="true"]').focus();
+  });
+  /** @type {(since: number, until: number) => void} */
+  const zoom = (since, until) => {
+    const names = ["range", "since", "until"];
+    unzoomed ??= Object.fromEntries(names.map((name) => [name, query.get(name) ?? undefined]));
+    select({ range: undefined, since: isoTime(since), until: isoTime(until) });
+    draw();
+  };
+  draw();
+  return { element, zoom };
+}
+
+/**
  * Presets and the form for any range.
  * @param {TimeRange} range
  * @param {(changes: Record<string, string | undefined>) => void} select changes the URL
  */
-export function rangeControls(range, select) {
+function rangeControls(range, select) {
   const isCustom = range.preset === undefined;
   const [from, to] = [range.since, range.until].map((ms) => el("input", {
     type: "datetime-local", max: "9999-01-01T00:00",
@@ -85,4 +129,5 @@ export function rangeControls(range, select) {
 }
 
 /** @param {number} ms */
-const localTime = (ms) => isoTime(ms - new Date(ms).getTimezoneOffset() * 60_000).slice(0, 16);
+export const localTime = (ms) =>
+  isoTime(ms - new Date(ms).getTimezoneOffset() * 60_000).slice(0, 16);

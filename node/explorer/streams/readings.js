@@ -43,6 +43,7 @@ import { BOOKKEEPING, fieldName, valueText } from "../shared/values.js";
  * @property {{key: string, name: string}[]} choices all series of the field
  * @property {string} chosen key of the only drawn series, or empty
  * @property {Line[]} lines
+ * @property {Series[]} drawn the series of the lines
  * @property {Interval[]} totals summary of each line
  * @property {number} every length of an interval, in ms; 1 if each time has its own point
  * @property {boolean} isTruncated whether the index of the node lacks some series
@@ -123,11 +124,12 @@ export function byField(series, values) {
  * @param {Selection} selection
  * @param {{field: string, series: string}} wanted
  * @param {import("../shared/values.js").Value[]} values
+ * @param {typeof loadSeries} load
  * @returns {Promise<Plot>}
  */
-export async function loadPlot(selection, wanted, values) {
+export async function loadPlot(selection, wanted, values, load = loadSeries) {
   // Without `every`, each series has one interval: its total.
-  const { series, truncated } = await loadSeries(selection);
+  const { series, truncated } = await load(selection);
   const fields = byField(series, values);
   const sent = [...fields.keys()];
   const field = fields.has(wanted.field) ? wanted.field
@@ -139,11 +141,11 @@ export async function loadPlot(selection, wanted, values) {
   const drawn = chosen < 0 ? mostExtreme(all) : [all[chosen]];
   const totals = drawn.map(({ intervals }) => intervals[0]);
   const every = intervalLength(totals);
-  const detailed = await loadIntervals({ ...selection, every }, drawn, all);
+  const detailed = await loadIntervals({ ...selection, every }, drawn, all, load);
   return {
     fields: sent.toSorted(), field, choices, chosen: choices[chosen]?.key ?? "",
     lines: detailed.map((one, at) => toLine(one, names[all.indexOf(drawn[at])])),
-    totals, every, isTruncated: truncated.length > 0,
+    drawn, totals, every, isTruncated: truncated.length > 0,
   };
 }
 
@@ -172,13 +174,14 @@ function intervalLength(totals) {
  * @param {Selection & {every: number}} query
  * @param {Series[]} drawn
  * @param {Series[]} all
+ * @param {typeof loadSeries} load
  */
-async function loadIntervals(query, drawn, all) {
+async function loadIntervals(query, drawn, all, load) {
   const fields = `"${drawn[0]?.field.replaceAll('"', '""')}"`;
   const names = [...new Set(all.flatMap(({ tags }) => Object.keys(tags)))];
   const selectors = drawn.length > 1 && drawn.length === all.length ? [undefined]
     : drawn.map(({ tags }) => exactSelector(tags, names));
-  const pages = await Promise.all(selectors.map((tags) => loadSeries({ ...query, fields, tags })));
+  const pages = await Promise.all(selectors.map((tags) => load({ ...query, fields, tags })));
   // A selector also takes names as short forms, so an answer can have further series.
   const identity = (/** @type {Series} */ one) => JSON.stringify([one.field, one.unit, one.tags]);
   const loaded = new Map(pages.flatMap(({ series }) => series).map((one) => [identity(one), one]));

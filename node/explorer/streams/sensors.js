@@ -20,7 +20,7 @@ const RECORD_TYPES_MIN = 65000;
 const GATEWAY_STREAM = "weft-gateway";
 
 /**
- * Leaves out registrations, records of Weft, and copies of a field for an agreement.
+ * The streams that have values, without the internal ones.
  * @param {{issuer?: string, pattern?: string}} query
  * @returns {Promise<{sensors: Sensor[], more: boolean}>}
  */
@@ -28,6 +28,15 @@ export async function loadSensors(query) {
   /** @type {{streams: Sensor[], more: boolean}} */
   const { streams, more } =
     await json(`/v1/streams?${new URLSearchParams({ ...query, limit: String(STREAMS_MAX) })}`);
+  return { sensors: withoutInternal(streams).filter(hasValues), more };
+}
+
+/**
+ * Leaves out registrations, records of Weft, and copies of a field for an agreement.
+ * @template {Stream} T
+ * @param {T[]} streams
+ */
+export function withoutInternal(streams) {
   const names = new Set(streams.map(({ name }) => name));
   /** A copy has a digest in place of a long name. @param {string} name */
   const isCopy = (name) => {
@@ -35,14 +44,13 @@ export async function loadSensors(query) {
     return /^series-[0-9a-f]{57}$/.test(name)
       || stream !== name && (names.has(stream) || stream.includes("/~"));
   };
-  return { sensors: streams.filter((one) => hasValues(one) && !isCopy(one.name)), more };
+  /** @param {Stream} stream */
+  const isRecord = ({ last }) => last && last.content_type >= RECORD_TYPES_MIN && !isSealed(last);
+  return streams.filter((it) => it.name !== GATEWAY_STREAM && !isRecord(it) && !isCopy(it.name));
 }
 
 /** @param {Stream} stream */
-function hasValues({ name, last }) {
-  if (!last || name === GATEWAY_STREAM) return false;
-  return last.content_type < RECORD_TYPES_MIN ? (last.text ?? last.data) !== "" : isSealed(last);
-}
+const hasValues = ({ last }) => last !== null && (last.text ?? last.data) !== "";
 
 /** @type {(a: Sensor, b: Sensor) => number} */
 export const newestFirst = (a, b) => b.last.time - a.last.time;

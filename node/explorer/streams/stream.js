@@ -7,7 +7,7 @@ import { csvDownload } from "./csv.js";
 import { el, refresh, replace } from "../shared/dom.js";
 import { issuerControls } from "./issuers.js";
 import { isDenied, often } from "../shared/node.js";
-import { parseRange, rangeControls } from "./range.js";
+import { parseRange, rangePicker } from "./range.js";
 import { POINTS_MAX, loadNewest, loadPlot, splitOwner, startOfNewest } from "./readings.js";
 import { SeriesView } from "./series.js";
 import { prunedNotice } from "./streams.js";
@@ -43,10 +43,7 @@ class StreamPage {
   #shown = null;
   /** The field of the chart, which stays while readings with other fields arrive. */
   #field = "";
-  #view = new SeriesView((changes) => {
-    this.#changeUrl(changes);
-    this.#poll();
-  });
+  #view;
   #download = csvDownload(() => this.#shownSelection());
   #state = el("p", { class: "lead" });
   #issuers = el("div", { class: "message" });
@@ -69,19 +66,16 @@ class StreamPage {
     this.#fail = fail;
     // A chart never mixes issuers.
     if (query.get("issuer") === "all") query.delete("issuer");
-    let range = {};
-    try {
-      range = parseRange(query);
-    } catch {
-      // The first request reports the error below an empty form.
-    }
+    const range = rangePicker(query, (changes) => this.#select(changes));
+    this.#view = new SeriesView((changes) => {
+      this.#changeUrl(changes);
+      this.#poll();
+    }, range.zoom);
     this.#view.plot.append(el("div", {}, this.#download.button), this.#download.message);
     this.elements = [
       el("div", { class: "title" }, el("h1", {}, stream), this.#state),
       this.#issuers,
-      el("section", { class: "panel", "aria-label": "Chart" },
-        el("header", { class: "range" }, rangeControls(range, (changes) => this.#select(changes))),
-        this.#view.plot),
+      el("section", { class: "panel", "aria-label": "Chart" }, range.element, this.#view.plot),
       this.#pruned,
       ...this.#view.details,
       this.#count,

@@ -3,7 +3,7 @@
 import { el, empty, refresh, replace, table } from "../shared/dom.js";
 import { filterForm } from "../shared/lists.js";
 import { isDenied, json, often } from "../shared/node.js";
-import { lastHeard } from "./sensors.js";
+import { lastHeard, withoutInternal } from "./sensors.js";
 import { valueList } from "../shared/values.js";
 import { accountLink, moment, number, streamLink, whole } from "../shared/words.js";
 
@@ -31,6 +31,8 @@ const COLUMNS = [["Stream", "wide"], ["Newest reading", "wide"], ["Age", ""], ["
  */
 export function streams(main, _path, query, fail) {
   const [filter, after] = [query.get("filter") ?? "", query.get("after")];
+  const showsInternal = query.has("internal");
+  const kept = { filter, ...(showsInternal && { internal: "1" }) };
   const parameters = new URLSearchParams({ limit: String(PAGE), ...(after && { after }) });
   if (filter) parameters.set("pattern", filter.includes("*") ? filter : `*${filter}*`);
   const list = el("section", { class: "panel" }, empty("Loading …"));
@@ -42,12 +44,18 @@ export function streams(main, _path, query, fail) {
   return often(POLL_MS, async () => {
     try {
       const page = await json(`/v1/streams?${parameters}`);
-      refresh(list, page.streams.length ? table("Streams", COLUMNS, page.streams.map(row))
+      const shown = showsInternal ? page.streams : withoutInternal(page.streams);
+      const hidden = page.streams.length - shown.length;
+      const here = { filter, ...(after && { after }) };
+      refresh(list, shown.length ? table("Streams", COLUMNS, shown.map(row))
         : noStreams(filter, page.more));
       refresh(foot,
-        after !== null && el("a", { class: "button", href: link({ filter }) }, "First page"),
-        page.more && el("a", { class: "button", href: link({ filter, after: page.next }) },
+        after !== null && el("a", { class: "button", href: link(kept) }, "First page"),
+        page.more && el("a", { class: "button", href: link({ ...kept, after: page.next }) },
           "Next page"),
+        hidden > 0 && el("a", { href: link({ ...here, internal: "1" }) },
+          `Show internal streams (${hidden})`),
+        showsInternal && el("a", { href: link(here) }, "Hide internal streams"),
         prunedNotice(page.pruned_before));
     } catch (error) {
       if (isDenied(error)) fail(error);

@@ -37,13 +37,9 @@ pub(crate) use self::{
     store::AlarmStore,
     tasks::{run, stop},
 };
-use crate::site::{Role, Site};
+use crate::site::Site;
 
 pub(crate) async fn add(site: &Site, new: NewRule) -> Result<ListedRule, Error> {
-    if let Role::Demo = site.plan.role {
-        return Err(Error::usage("`weft dev` stores no alarm rules")
-            .next("use `weft watch`, or start a site with `weft up`"));
-    }
     new.check()?;
     let definition = new.rule.clone();
     let devices = feed::devices(site, &definition).await?;

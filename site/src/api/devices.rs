@@ -1,14 +1,31 @@
-//! Devices and their counts, with the defaults of a site.
+//! Devices with their counts and commands, and the defaults of a site.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
-use axum::{Json, extract::State};
+use axum::{
+    Json,
+    extract::{Path, State},
+};
+use serde::Deserialize;
+use tokio::task::spawn_blocking;
+use weft_registry::{CommandChange, CommandDefinition, CommandName, DeviceFiles, DeviceRecord};
 use weft_sdk::{
-    CountOptions, DeviceToken, Error, ListedDevice, NewDevice, StreamCount, site::api::CountRequest,
+    Command, CommandReport, CountOptions, DeviceToken, DisableReason, Error, ErrorKind,
+    ListedDevice, NewDevice, StreamCount, site::api::CountRequest,
 };
 
 use super::{Answer, JsonBody};
 use crate::site::Site;
+
+/// Request of `PATCH /devices/{name}`: an object with one member.
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum DeviceUpdate {
+    Enabled(bool),
+    ShownName(String),
+    /// Defines each command, or removes it with `None`.
+    Commands(BTreeMap<CommandName, Option<CommandDefinition>>),
+}
 
 pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedDevice>> {
     Ok(Json(site.client.devices().await?))
@@ -43,4 +60,69 @@ pub(super) async fn count(
     let counts = site.client.count_streams(&streams, &CountOptions::default()).await?;
     site.counter.note_counted(counts.iter().map(|count| count.stream.as_str()));
     Ok(Json(counts))
+}
+
+pub(super) async fn change(
+    State(site): State<Arc<Site>>,
+    Path(name): Path<String>,
+    JsonBody(update): JsonBody<DeviceUpdate>,
+) -> Answer<()> {
+    let record = find_record(&site, &name).await?;
+    match update {
+        DeviceUpdate::Enabled(true) => {
+            site.require_progress().await?;
+            site.client.enable_device(&name).await?;
+        }
+        // Needs no progress: the gateway refuses the device before the ledger does.
+        DeviceUpdate::Enabled(false) => {
+            site.client.disable_device(&name, DisableReason::Unspecified).await?;
+        }
+        DeviceUpdate::ShownName(shown) => {
+            site.client.internal().rename_device(&record.name, &shown).await?;
+        }
+        DeviceUpdate::Commands(commands) => {
+            let mut change = CommandChange::default();
+            change.commands = commands;
+            site.client.internal().change_commands(&record.name, change).await?;
+        }
+    }
+    Ok(Json(()))
+}
+
+/// Disables and hides the device. Its readings and shares stay.
+pub(super) async fn remove(State(site): State<Arc<Site>>, Path(name): Path<String>) -> Answer<()> {
+    let record = find_record(&site, &name).await?;
+    site.client.internal().remove_device(&record.name).await?;
+    Ok(Json(()))
+}
+
+/// Also brings a removed device back.
+pub(super) async fn replace_token(
+    State(site): State<Arc<Site>>,
+    Path(name): Path<String>,
+) -> Answer<DeviceToken> {
+    if find_record(&site, &name).await?.removed
+        && let Some(token) = site.client.internal().restore_device(&name, None).await?
+    {
+        return Ok(Json(token));
+    }
+    Ok(Json(site.client.replace_device_token(&name).await?))
+}
+
+pub(super) async fn send_command(
+    State(site): State<Arc<Site>>,
+    JsonBody(command): JsonBody<Command>,
+) -> Answer<CommandReport> {
+    Ok(Json(site.client.command(&command, Some(&site.local_url()?)).await?))
+}
+
+/// The record of the device with exactly this name.
+pub(super) async fn find_record(site: &Site, name: &str) -> Result<DeviceRecord, Error> {
+    let registry = site.plan.registry.clone();
+    let files = spawn_blocking(move || DeviceFiles::load(&registry)).await;
+    let files = files.map_err(Error::failed)??;
+    name.parse().ok().and_then(|name| files.record(&name)).ok_or_else(|| {
+        Error::new(ErrorKind::NotFound, format!("the site has no device {name:?}"))
+            .next("check the name in the list of devices")
+    })
 }

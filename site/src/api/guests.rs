@@ -1,57 +1,51 @@
-//! Routes for the holder of a link: a page, and the final readings that the link's Grant opens.
+//! Routes for the holder of a link: the final readings and the commands that its Grants open.
 //!
-//! Invariants: the page has no data, and a request uses nothing up. The gateway decides about each
-//! reading by the Grant, and writes its access receipt.
+//! Invariants: a GET uses nothing up. The gateway decides about each reading and each command by
+//! the Grant, and writes its access receipt.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use axum::{
     Extension, Json,
     extract::{Request, State},
-    http::{
-        HeaderMap,
-        header::{
-            AUTHORIZATION, CONTENT_SECURITY_POLICY, CONTENT_TYPE, REFERRER_POLICY,
-            X_CONTENT_TYPE_OPTIONS,
-        },
-    },
-    response::{IntoResponse as _, Response},
+    http::{HeaderMap, header::AUTHORIZATION},
+    response::Response,
 };
 use weft_client::host::machine_time;
 use weft_core::{
     device::{Grant, Scope},
     time::Time,
 };
-use weft_gateway::hosted::HostedReader;
+use weft_gateway::hosted::{HostedReader, HostedSender};
+use weft_registry::CommandDefinition;
 use weft_sdk::{
-    Error, ErrorKind,
+    Command, CommandReport, Error, ErrorKind,
+    commands::require_success,
     grants::{start_of, streams_of},
     site::api::GuestShare,
 };
 
-use super::{Answer, Refusal, links::guest_account};
+use super::{Answer, JsonBody, Refusal, devices::find_record, links::guest_account};
 use crate::{
     front::{GatewayRoutes, bearer_token},
     site::{Site, stalled_since},
 };
 
-const POLICY: &str = "default-src 'none'; script-src 'self'; connect-src 'self'; base-uri 'none'; \
-                      form-action 'none'; frame-ancestors 'none'";
-
-pub(super) async fn page() -> Response {
-    file("text/html; charset=utf-8", include_str!("guest.html"))
-}
-
-pub(super) async fn script() -> Response {
-    file("text/javascript; charset=utf-8", include_str!("guest.js"))
-}
-
 pub(super) async fn share(State(site): State<Arc<Site>>, headers: HeaderMap) -> Answer<GuestShare> {
     let grant = find_grant(&site, &headers).await?;
-    let streams = streams_of(&grant.rights);
+    let device = device_of(&grant);
+    let record = find_record(&site, &device).await?;
+    let mut commands = BTreeMap::new();
+    if let Some((sender, set)) = sender_of(&site, &grant)?.zip(record.commands) {
+        let allowed = site.parts()?.commands.allowed(sender, &device).await;
+        let all = set.commands.into_iter().map(|(name, it)| (name.to_string(), only_values(it)));
+        commands.extend(all.filter(|(name, _)| allowed.contains(name)));
+    }
     Ok(Json(GuestShare {
         site: site.name().to_owned(),
-        device: streams.as_str().split('/').next().unwrap_or_default().to_owned(),
+        device,
+        shown_name: record.shown_name,
+        commands,
         since: start_of(&grant.rights).map_or(0, Time::as_millis),
         until: grant.expiry.map(Time::as_millis),
         now: machine_time().as_millis(),
@@ -76,6 +70,49 @@ pub(super) async fn series(
     request.headers_mut().remove(AUTHORIZATION);
     request.extensions_mut().insert(reader);
     Ok(gateway.call(request).await)
+}
+
+pub(super) async fn send_command(
+    State(site): State<Arc<Site>>,
+    headers: HeaderMap,
+    JsonBody(mut command): JsonBody<Command>,
+) -> Answer<CommandReport> {
+    let grant = find_grant(&site, &headers).await?;
+    let refused = || {
+        Error::new(ErrorKind::Refused, "this link does not switch that device")
+            .next("ask its sender for another one")
+    };
+    let sender = sender_of(&site, &grant)?.ok_or_else(refused)?;
+    // The gateway's refusal would tell which other devices exist.
+    if command.device != device_of(&grant) {
+        return Err(refused().into());
+    }
+    // All guests have one account, and must not get the results of each other.
+    command.id = command.id.map(|id| format!("{:.16}-{id}", grant.id.to_string()));
+    let report = site.parts()?.commands.send(sender, command).await.map_err(Error::failed)?;
+    Ok(Json(require_success(report)?))
+}
+
+fn device_of(reading: &Grant) -> String {
+    streams_of(&reading.rights).as_str().split('/').next().unwrap_or_default().to_owned()
+}
+
+/// `None` for a link without commands.
+fn sender_of(site: &Site, reading: &Grant) -> Result<Option<HostedSender>, Error> {
+    let access = site.access.get();
+    let guest = access.guest(&reading.id.to_string());
+    let Some(grant) = guest.and_then(|guest| guest.commands.as_ref()) else { return Ok(None) };
+    let account = guest_account(site)?.ok_or_else(ended)?;
+    Ok(Some(HostedSender { account, grant: grant.parse().map_err(Error::failed)? }))
+}
+
+/// Leaves out topics and payload, which can have a secret of the device.
+fn only_values(definition: CommandDefinition) -> CommandDefinition {
+    let mut shown = CommandDefinition::default();
+    shown.values = definition.values;
+    shown.range = definition.range;
+    shown.step = definition.step;
+    shown
 }
 
 /// The Grant of the secret in `headers`, if that Grant is in force.
@@ -103,14 +140,4 @@ fn ended() -> Error {
     Error::new(ErrorKind::Refused, "this link has ended, or is incomplete")
         .with_code("login")
         .next("ask its sender for a new one")
-}
-
-fn file(content_type: &'static str, text: &'static str) -> Response {
-    let headers = [
-        (CONTENT_TYPE, content_type),
-        (CONTENT_SECURITY_POLICY, POLICY),
-        (REFERRER_POLICY, "no-referrer"),
-        (X_CONTENT_TYPE_OPTIONS, "nosniff"),
-    ];
-    (headers, text).into_response()
 }

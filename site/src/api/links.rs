@@ -1,12 +1,12 @@
-//! Links: shares for people without an account. Each one is a Grant to the site's guest account.
+//! Links: shares for people without an account. Their Grants go to the site's guest account.
 //!
-//! Invariant: a secret opens exactly its own Grant, and the site stores only its hash.
+//! Invariant: a secret opens exactly its own Grants, and the site stores only its hash.
 
-use std::{slice, sync::Arc};
+use std::sync::Arc;
 
 use axum::{Json, extract::State};
 use weft_client::host::machine_time;
-use weft_core::{address::Address, digest::BodyId};
+use weft_core::address::Address;
 use weft_sdk::{
     Error, NewGrant,
     account::address_of,
@@ -14,12 +14,12 @@ use weft_sdk::{
 };
 
 use super::{
-    Answer, JsonBody, ROOT,
+    Answer, JsonBody,
     readings::prove_waiting,
-    shares::{end_grants, find_device, time_as_text},
+    shares::{end_grants, find_device, give_grants, time_as_text},
 };
 use crate::{
-    access::Link,
+    access::{Access, Guest, Link},
     first_start::open_or_create_key,
     site::{Site, new_secret},
 };
@@ -27,11 +27,13 @@ use crate::{
 /// Start of the name of each link. No name of a partner has a colon.
 pub(super) const NAME_PREFIX: &str = "link:";
 
+const GUEST_CHARS_MAX: usize = 64;
+
 pub(super) async fn give(
     State(site): State<Arc<Site>>,
     JsonBody(request): JsonBody<LinkRequest>,
 ) -> Answer<NewLink> {
-    let port = site.settings()?.ports.https;
+    request.guest.as_deref().map(check_guest_name).transpose()?;
     let (record, address) = find_device(&site, &request.device)?;
     let device = record.name.to_string();
     if !record.private {
@@ -48,36 +50,35 @@ pub(super) async fn give(
     // No chunk then has readings from both sides of the start.
     prove_waiting(&site).await?;
 
-    let guest = Address::of(key.id()).text(site.plan.kind);
-    let mut grant = NewGrant::new(&address, guest).with_read(format!("{device}/*"));
-    grant.since = (since > 0).then(|| time_as_text(since));
+    let mut grant = NewGrant::new(&address, Address::of(key.id()).text(site.plan.kind));
     grant.until = until.map(time_as_text);
-    let granted = site.client.grant(&grant).await?.id;
-    let id = granted.to_string();
-    let link = Link { secret: secret.hash(), until };
+    grant.command.clone_from(&request.commands);
+    let grants = give_grants(&site, grant, &device, since).await?;
+    let reading = grants.first().cloned().unwrap_or_default();
+    let partner = name_of(&site.access.get(), &reading);
+    let guest = Guest { name: request.guest.clone(), reading, commands: grants.get(1).cloned() };
     let stored = site.access.update(|access| {
-        access.exempt(slice::from_ref(&id));
-        Ok(access.links.insert(id.clone(), link))
+        access.add_link(Link { secret: secret.hash(), until }, guest);
+        Ok(())
     });
     if let Err(error) = stored {
-        end_grants(&site, &[id])?;
+        end_grants(&site, &grants)?;
         return Err(error.into());
     }
 
-    let host = site.hosts().swap_remove(0);
-    let host = if host.contains(':') { format!("[{host}]") } else { host };
-    let url = format!("https://{host}:{port}{ROOT}/guest#{}", secret.as_str());
+    let url = site.guest_link(secret.as_str())?;
     let share = ListedShare {
         device,
         address,
-        partner: name_of(&granted),
+        partner,
         received: false,
         link: true,
+        guest: request.guest,
         suspended: false,
         since: Some(since),
         until,
-        commands: None,
-        grants: vec![id],
+        commands: request.commands,
+        grants,
     };
     Ok(Json(NewLink { share, url }))
 }
@@ -89,6 +90,14 @@ pub(super) fn guest_account(site: &Site) -> Result<Option<Address>, Error> {
 }
 
 /// A link has a name also if a crash has lost the hash of its secret.
-pub(super) fn name_of(grant: &BodyId) -> String {
-    format!("{NAME_PREFIX}{:.8}", grant.to_string())
+pub(super) fn name_of(access: &Access, grant: &str) -> String {
+    format!("{NAME_PREFIX}{:.8}", access.guest(grant).map_or(grant, |guest| &guest.reading))
+}
+
+fn check_guest_name(name: &str) -> Result<(), Error> {
+    if (1..=GUEST_CHARS_MAX).contains(&name.chars().count()) && !name.contains(char::is_control) {
+        return Ok(());
+    }
+    Err(Error::usage("invalid name of the guest")
+        .next(format!("write one line of up to {GUEST_CHARS_MAX} characters")))
 }

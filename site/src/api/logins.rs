@@ -21,14 +21,11 @@ use weft_text::labels::parse_name;
 
 use super::{Answer, JsonBody, Refusal};
 use crate::{
-    access::{Login, OpenCode, take_code},
+    access::{LOGIN_CODE_MS, Login, OpenCode, take_code},
     folder::cannot_use,
     site::{Site, new_secret},
     tls,
 };
-
-/// Default validity of a login code, in ms.
-const LOGIN_CODE_MS: u64 = 15 * 60_000;
 
 /// Longest validity of any code, in ms.
 const CODE_MS_MAX: u64 = 366 * 86_400_000;
@@ -63,12 +60,13 @@ pub(super) async fn log_in(
     let token = format!("{LOGIN_PREFIX}{}", new_secret()?.as_str());
     let login =
         Login { token: TokenHash::of(token.as_bytes()), created: machine_time().as_millis() };
-    site.access.update(|access| {
+    let name = site.access.update(|access| {
         let (name, _) = take_code(&mut access.login_codes, &request.secret)?;
         tracing::info!(login = name, "the owner has logged in");
-        Ok(access.logins.insert(name, login))
+        access.logins.insert(name.clone(), login);
+        Ok(name)
     })?;
-    Ok(Json(NewLogin { site: site.name().to_owned(), token }))
+    Ok(Json(NewLogin { site: site.name().to_owned(), name, token }))
 }
 
 pub(super) async fn list(State(site): State<Arc<Site>>) -> Json<Vec<ListedLogin>> {
@@ -124,6 +122,10 @@ pub(super) fn new_code(
 
     let text = new_secret()?;
     let secret = HEXLOWER.decode(text.as_str().as_bytes()).ok().and_then(|it| it.try_into().ok());
+    let links = match network {
+        None => site.console_links(text.as_str(), request.host.as_deref())?,
+        Some(_) => Vec::new(),
+    };
     let code = SiteCode {
         authority: fingerprint(&read_authority(site)?),
         secret: secret.expect("a token has 20 bytes in hexadecimal"),
@@ -132,8 +134,15 @@ pub(super) fn new_code(
         network,
     };
     let balance = request.balance.unwrap_or(0);
-    let issued =
-        IssuedCode { name, code: code.to_string(), until, balance, hosts, ports: settings.ports };
+    let issued = IssuedCode {
+        name,
+        code: code.to_string(),
+        until,
+        balance,
+        hosts,
+        ports: settings.ports,
+        links,
+    };
     Ok((issued, OpenCode { secret: text.hash(), until, balance }))
 }
 

@@ -2,14 +2,17 @@
 //!
 //! Invariant: [`table`] is the only source of routes, and states for each one who may call it.
 
+mod accesses;
 mod alarms;
 mod backups;
 mod bill;
 mod devices;
+mod export;
 mod guests;
 mod keys;
 mod links;
 mod logins;
+mod overview;
 mod partners;
 pub(crate) mod readings;
 mod sales;
@@ -85,6 +88,15 @@ fn table() -> Vec<Route> {
         Route::new(Method::POST, "/keys/{name}/signatures", Owner, keys::sign),
         Route::new(Method::GET, "/devices", Owner, devices::list),
         Route::new(Method::POST, "/devices", Owner, devices::add),
+        Route::new(Method::GET, "/overview", Owner, overview::list),
+        Route::new(Method::GET, "/devices/{name}", Owner, overview::show),
+        Route::new(Method::PATCH, "/devices/{name}", Owner, devices::change),
+        Route::new(Method::DELETE, "/devices/{name}", Owner, devices::remove),
+        Route::new(Method::POST, "/devices/{name}/tokens", Owner, devices::replace_token),
+        Route::new(Method::GET, "/devices/{name}/accesses", Owner, accesses::list),
+        Route::new(Method::POST, "/commands", Owner, devices::send_command),
+        Route::new(Method::GET, "/series", Owner, readings::series),
+        Route::new(Method::GET, "/readings.csv", Owner, export::download),
         Route::new(Method::POST, "/counts", Owner, devices::count),
         Route::new(Method::POST, "/readings/search", Owner, readings::search),
         Route::new(Method::GET, "/readings/feed", Owner, readings::feed),
@@ -105,10 +117,9 @@ fn table() -> Vec<Route> {
         Route::new(Method::GET, "/shares", Owner, shares::list),
         Route::new(Method::DELETE, "/shares", Owner, shares::end),
         Route::new(Method::POST, "/links", Owner, links::give),
-        Route::new(Method::GET, "/guest", Anybody, guests::page),
-        Route::new(Method::GET, "/guest.js", Anybody, guests::script),
         Route::new(Method::GET, "/guest/share", CodeHolder, guests::share),
         Route::new(Method::GET, "/guest/series", CodeHolder, guests::series),
+        Route::new(Method::POST, "/guest/commands", CodeHolder, guests::send_command),
         Route::new(Method::POST, "/tokens", Owner, tokens::create),
         Route::new(Method::GET, "/tokens", Owner, tokens::list),
         Route::new(Method::DELETE, "/tokens/{name}", Owner, tokens::remove),

@@ -14,11 +14,11 @@ use axum::{
 use futures_util::{StreamExt as _, stream};
 use serde::Deserialize;
 use tokio::{task::spawn_blocking, time::timeout};
-use weft_client::host::{StreamFilter, series::Selector};
+use weft_client::host::{SeriesParams, StreamFilter, machine_time, series::Selector};
 use weft_gateway::live::{LiveError, LiveFollower, LiveQuery};
 use weft_registry::DeviceFiles;
 use weft_sdk::{
-    Error, ErrorKind,
+    Error, ErrorKind, SeriesPage,
     site::api::{FeedLine, LiveStream, ReadingsPage, ReadingsRequest, SiteReading},
 };
 
@@ -26,7 +26,7 @@ use super::{Answer, JsonBody, Refusal};
 use crate::site::{Site, stalled_since};
 
 /// Maximum readings of an answer: a month of one reading every 30 s.
-const READINGS_MAX: usize = 100_000;
+pub(super) const READINGS_MAX: usize = 100_000;
 
 /// Longest silence of a feed.
 const BEAT: Duration = Duration::from_secs(10);
@@ -84,6 +84,21 @@ pub(super) async fn search(
     Ok(Json(page))
 }
 
+/// As `/v1/series`, for private streams only. The open node of a demo does not have them.
+pub(super) async fn series(
+    State(site): State<Arc<Site>>,
+    params: Result<Query<SeriesParams>, QueryRejection>,
+) -> Answer<SeriesPage> {
+    let Query(params) = params.map_err(Error::usage)?;
+    let filter = parse_filter(&params.stream)?;
+    let query = params.query(machine_time(), &[]).map_err(Error::usage)?;
+    let page = site.parts()?.live.series_page(filter, params.after, query).await;
+    Ok(Json(page.map_err(|error| match error.is_temporary {
+        true => Error::new(ErrorKind::Unreachable, error.detail),
+        false => Error::usage(error.detail),
+    })?))
+}
+
 pub(super) async fn feed(
     State(site): State<Arc<Site>>,
     params: Result<Query<FeedParams>, QueryRejection>,
@@ -137,7 +152,7 @@ pub(crate) fn parse_filter(text: &str) -> Result<StreamFilter, Error> {
     text.parse().map_err(|error| Error::usage(format!("invalid stream {text:?}: {error}")))
 }
 
-fn failure(error: LiveError) -> Error {
+pub(super) fn failure(error: LiveError) -> Error {
     let kind = if error.is_temporary() { ErrorKind::Unreachable } else { ErrorKind::Usage };
     Error::new(kind, error)
 }

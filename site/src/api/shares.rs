@@ -84,25 +84,8 @@ pub(super) async fn give(
 
     let mut grant = NewGrant::new(&address, &partner.card.owner);
     grant.until = request.until.map(time_as_text);
-    let mut reading = grant.clone().with_read(format!("{name}/*"));
-    reading.since = (since > 0).then(|| time_as_text(since));
-    // First the Grant whose pattern the user wrote, so that a refusal leaves no half of a share.
-    let mut grants = Vec::new();
-    if request.commands.is_some() {
-        grant.command.clone_from(&request.commands);
-        grants.push(site.client.grant(&grant).await?.id.to_string());
-    }
-    match site.client.grant(&reading).await {
-        Ok(given) => grants.push(given.id.to_string()),
-        Err(error) => {
-            end_grants(&site, &grants)?;
-            return Err(error.into());
-        }
-    }
-    site.access.update(|access| {
-        access.exempt(&grants);
-        Ok(())
-    })?;
+    grant.command.clone_from(&request.commands);
+    let grants = give_grants(&site, grant, name.as_str(), since).await?;
     notes.extend(end_all(&site, earlier).await?.notes);
 
     let ShareRequest { with: partner, until, commands, .. } = request;
@@ -112,6 +95,7 @@ pub(super) async fn give(
         partner,
         received: false,
         link: false,
+        guest: None,
         suspended: false,
         since: Some(since),
         until,
@@ -165,6 +149,35 @@ pub(super) async fn confirm(State(site): State<Arc<Site>>) -> Answer<Vec<ListedS
     list(State(site)).await
 }
 
+/// Gives the Grant to read `device` from `since` on, and one for the commands that `grant` names.
+/// Returns their ids in this order.
+pub(super) async fn give_grants(
+    site: &Site,
+    grant: NewGrant,
+    device: &str,
+    since: u64,
+) -> Result<Vec<String>, Error> {
+    let mut reading = grant.clone().with_read(format!("{device}/*"));
+    reading.command = None;
+    reading.since = (since > 0).then(|| time_as_text(since));
+    // First the Grant whose pattern the user wrote, so that a refusal leaves no half of a share.
+    let mut grants = Vec::new();
+    if grant.command.is_some() {
+        grants.push(site.client.grant(&grant).await?.id.to_string());
+    }
+    match site.client.grant(&reading).await {
+        Ok(given) => grants.insert(0, given.id.to_string()),
+        Err(error) => {
+            end_grants(site, &grants)?;
+            return Err(error);
+        }
+    }
+    site.access.update(|access| {
+        access.exempt(&grants);
+        Ok(grants)
+    })
+}
+
 /// Ends shares at the site at once. The upkeep then revokes their Grants.
 pub(super) async fn end_all(
     site: &Site,
@@ -215,7 +228,9 @@ async fn given(site: &Site) -> Result<Vec<ListedShare>, Error> {
     let mut by_name = BTreeMap::<_, Vec<_>>::new();
     for grant in in_force(site, page).await? {
         let name = match &grant.rights.receiver {
-            Receiver::Account(to) if Some(to.address) == guest => links::name_of(&grant.id),
+            Receiver::Account(to) if Some(to.address) == guest => {
+                links::name_of(&access, &grant.id.to_string())
+            }
             Receiver::Account(to) => {
                 let address = to.address.text(site.plan.kind);
                 let partner = access.partners.iter().find(|(_, it)| it.card.owner == address);
@@ -303,6 +318,7 @@ async fn group(
             partner: partner.to_owned(),
             received,
             link: partner.starts_with(links::NAME_PREFIX),
+            guest: grants.iter().find_map(|it| access.guest(&it.id.to_string())?.name.clone()),
             suspended: !received && grants.iter().any(|it| access.is_suspended(&it.id.to_string())),
             since: with(Actions::READ).map(start).min(),
             until: ends.collect::<Option<Vec<_>>>().and_then(|ends| ends.into_iter().max()),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use weft_durable::DiskSpace;
 use weft_sdk::{
     Error,
     site::api::{SitePorts, SiteStatus},
@@ -11,7 +12,8 @@ use weft_text::format::date;
 
 use super::Answer;
 use crate::{
-    site::{Site, stalled_since},
+    backup,
+    site::{Role, Site, stalled_since},
     warnings::{of_queue, of_restore, of_running},
 };
 
@@ -45,6 +47,7 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
     }
 
     let buyers = site.sales.progress.borrow().port.or(parts.ports.buyers);
+    let disk = DiskSpace::of(site.plan.folder.path());
     Ok(SiteStatus {
         name: site.name().to_owned(),
         owner: site.owner.clone(),
@@ -56,5 +59,9 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
         waiting: waiting as u64,
         stalled_since,
         warnings,
+        last_backup: backup::last_time(&site.plan.folder),
+        disk_free: disk.as_ref().map(|disk| disk.free),
+        disk_total: disk.as_ref().map(|disk| disk.total),
+        demo_node: matches!(site.plan.role, Role::Demo).then(|| site.node_url().to_owned()),
     })
 }

@@ -16,8 +16,12 @@ pub(crate) struct Args {
     #[arg(long, group = "action", value_name = "NAME", num_args = 0..=1)]
     #[arg(default_missing_value = "")]
     new: Option<String>,
-    /// With --new: name or IP address at which the other machine reaches the site
-    #[arg(long, value_name = "NAME", requires = "new")]
+    /// Print links to the console that log one browser in, within 15 minutes
+    #[arg(long, group = "action", value_name = "NAME", num_args = 0..=1)]
+    #[arg(default_missing_value = "")]
+    browser: Option<String>,
+    /// With --new or --browser: name or IP address at which the other machine reaches the site
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["code", "list", "end"])]
     host: Option<String>,
     /// List the logins of the site
     #[arg(long, group = "action")]
@@ -38,6 +42,17 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         return output.show(&json!({ "context": saved.context, "url": saved.url }), text);
     }
     let client = open_client(Settings::default(), output)?;
+    if let Some(name) = args.browser {
+        let issued = client.internal().new_login_code(name, args.host).await?;
+        output.show(&issued, || issued.links.join("\n"))?;
+        output.note(&format!(
+            "note: the first link is for the machine of the site, and the second for others; one \
+             browser gets full access to the site and its money, as {}; open it before {}",
+            issued.name,
+            date(issued.until)
+        ));
+        return Ok(());
+    }
     if let Some(name) = args.new {
         let issued = client.internal().new_login_code(name, args.host).await?;
         output.show(&issued, || issued.code.clone())?;

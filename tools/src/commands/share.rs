@@ -19,6 +19,9 @@ pub(crate) struct Args {
     /// Print a new link, with which anybody sees the device in a browser
     #[arg(long)]
     link: bool,
+    /// With --link: your name for its holder, which lists and the console show
+    #[arg(long, value_name = "NAME", requires = "link", conflicts_with_all = ["with", "end"])]
+    guest: Option<String>,
     /// Also open the readings from this time on: a span such as 30d, or a time in UTC
     /// [default: now]
     #[arg(long, value_name = "TIME", requires = "receiver", allow_hyphen_values = true)]
@@ -41,7 +44,7 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let client = open_client(Settings::default(), output)?;
-    let Args { device, with, link, since, until, commands, end, confirm } = args;
+    let Args { device, with, link, guest, since, until, commands, end, confirm } = args;
     if confirm {
         client.internal().confirm_shares().await?;
     }
@@ -58,7 +61,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             Ok(())
         }
         (Some(device), with) if link || with.is_some() => {
-            let mut share = NewGrant::new(device, with.unwrap_or_default());
+            let mut share = NewGrant::new(device, with.or(guest).unwrap_or_default());
             share.since = since;
             share.until = until;
             share.command = commands;
@@ -92,23 +95,29 @@ async fn give(client: &Client, share: NewGrant, output: Output) -> Result<(), Fa
 }
 
 async fn give_link(client: &Client, share: NewGrant, output: Output) -> Result<(), Failure> {
-    if share.command.is_some() {
-        return Err(Failure::usage("a link only shows readings, and sends no commands")
-            .next("omit --commands, or share with a partner: --with PARTNER --commands"));
-    }
-    let port = client.internal().site_status().await?.ports.https;
+    let status = client.internal().site_status().await?;
     let link = client.internal().share_by_link(share).await?;
     output.show(&link, || {
-        let device = &link.share.device;
+        let share = &link.share;
+        let device = &share.device;
+        let commands = share.commands.iter().map(|it| format!(", and the commands {}", quote(it)));
+        let needs = match status.demo_node {
+            Some(_) => "a browser on this machine, because `weft dev` has no TLS".to_owned(),
+            None => format!(
+                "TCP port {} of this site, forwarded for guests outside of your network\n\
+                 browsers  warn of the site's own certificate, unless you have supplied one",
+                status.ports.https
+            ),
+        };
         format!(
             "link      {}\n\
-             shows     {device} to anybody who has the link: {}; it is printed only once\n\
-             needs     TCP port {port} of this site, forwarded for guests outside of your network\n\
-             browsers  warn of the site's own certificate, unless you have supplied another one\n\
+             shows     {device} to anybody who has the link: {}{}; it is printed only once\n\
+             needs     {needs}\n\
              end it    weft share {device} --with {} --end",
             link.url,
-            link.share.period(),
-            link.share.partner,
+            share.period(),
+            String::from_iter(commands),
+            share.partner,
         )
     })
 }
@@ -124,7 +133,10 @@ async fn list(client: &Client, device: Option<String>, output: Output) -> Result
     }
     let mut list = List::new(["DEVICE", "SHARED", "PERIOD", "COMMANDS"], output);
     for share in &shares {
-        let partner = &share.partner;
+        let partner = match &share.guest {
+            Some(guest) => format!("{} ({})", share.partner, foreign::line(guest)),
+            None => share.partner.clone(),
+        };
         let (device, party) = match share.received {
             true => (format!("{partner}/{}", share.device), format!("from {partner}")),
             false if share.suspended => {

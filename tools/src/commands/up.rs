@@ -4,6 +4,8 @@ mod banner;
 mod service;
 
 use std::{
+    env,
+    io::{IsTerminal as _, stdout},
     path::PathBuf,
     pin::pin,
     sync::{
@@ -122,7 +124,8 @@ async fn serve(
             output.note("warning: the site does not reach its network yet; see `weft doctor`");
         }
         let status = site.status().await?;
-        Banner { folder: folder.path(), status: &status, is_new, sudo: "" }.show(output)?;
+        let links = &console_links(&site, output);
+        Banner { folder: folder.path(), status: &status, links, is_new, sudo: "" }.show(output)?;
         std::future::pending().await
     };
     let mut selling = pin!(site.sell());
@@ -143,6 +146,17 @@ async fn serve(
     is_stopping.store(true, Ordering::Relaxed);
     gateway.shutdown().await;
     ended
+}
+
+/// The journal of systemd gets no link, because others can read it.
+fn console_links(site: &Site, output: Output) -> Vec<String> {
+    if env::var_os("JOURNAL_STREAM").is_some() && !stdout().is_terminal() {
+        return Vec::new();
+    }
+    site.issue_console_links().unwrap_or_else(|error| {
+        output.note(&format!("warning: no link to the console: {}", error.cause()));
+        Vec::new()
+    })
 }
 
 /// Replaces the next step of a part, which names flags that `weft up` lacks.

@@ -87,11 +87,11 @@ fn prints_commands_to_copy_and_stops_on_a_signal() {
     let args = ["dev", "--nodes", "2", "--dir", "here", "--api-port", &port];
     let process = Process::start(dir.path(), "dev", &args);
     assert!(process.line().starts_with("weft dev: 2 nodes, network "));
-    let banner = Vec::from_iter(std::iter::repeat_with(|| process.line()).take(9));
+    let banner = Vec::from_iter(std::iter::repeat_with(|| process.line()).take(10));
     let export = banner.iter().find(|line| line.contains("export WEFT_NODE=")).unwrap();
     let url = export.trim().strip_prefix("export WEFT_NODE=").unwrap().to_owned();
     assert_eq!(url, format!("http://127.0.0.1:{port}"));
-    assert!(banner[8].starts_with("Readings as they arrive at node 1"), "{banner:?}");
+    assert!(banner[9].starts_with("Readings as they arrive at node 1"), "{banner:?}");
     let reading = process.line_with("telemetry #0");
     assert!(reading.starts_with("sent ") && reading.contains("  arrived "), "{reading}");
     // Readings of other issuers are printed as well.

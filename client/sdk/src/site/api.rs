@@ -2,11 +2,14 @@
 //!
 //! Times are in ms since the Unix epoch, amounts in base units, and bytes in hexadecimal.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use weft_client::host::{
     Currency, FixedPeer, StreamPattern,
     content::{Decoded, foreign},
 };
+use weft_registry::CommandDefinition;
 use weft_text::format::date;
 
 use crate::{Error, ErrorKind};
@@ -43,6 +46,13 @@ pub struct SiteStatus {
     pub stalled_since: Option<u64>,
     /// Problems that need the owner, each with its next step.
     pub warnings: Vec<String>,
+    /// Time of the newest backup.
+    pub last_backup: Option<u64>,
+    /// Free bytes and all bytes of the disk.
+    pub disk_free: Option<u64>,
+    pub disk_total: Option<u64>,
+    /// Only at `weft dev`: the URL of its first node.
+    pub demo_node: Option<String>,
 }
 
 /// The ports of a site. `coap`, `peers` and `readers` are UDP ports.
@@ -164,6 +174,8 @@ pub struct IssuedCode {
     pub balance: u64,
     pub hosts: Vec<String>,
     pub ports: SitePorts,
+    /// For a login code: the links that use it in a browser, on the site's machine and elsewhere.
+    pub links: Vec<String>,
 }
 
 /// Request of `POST /logins`.
@@ -178,6 +190,8 @@ pub struct LoginRequest {
 pub struct NewLogin {
     /// Name of the site.
     pub site: String,
+    /// Name of the login.
+    pub name: String,
     pub token: String,
 }
 
@@ -264,6 +278,8 @@ pub struct ListedShare {
     pub received: bool,
     /// Whether the share is a link.
     pub link: bool,
+    /// The owner's name for the holder of a link.
+    pub guest: Option<String>,
     /// Whether the share opens nothing until the owner confirms it after a restore.
     pub suspended: bool,
     /// The earliest reading that the share opens; 0 for all history, and `None` for no readings.
@@ -273,13 +289,16 @@ pub struct ListedShare {
     pub grants: Vec<String>,
 }
 
-/// Request of `POST /links`. The fields are those of [`ShareRequest`].
+/// Request of `POST /links`. The other fields are those of [`ShareRequest`].
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LinkRequest {
     pub device: String,
     pub since: Option<u64>,
     pub until: Option<u64>,
+    pub commands: Option<String>,
+    /// The owner's name for the holder.
+    pub guest: Option<String>,
 }
 
 /// A new link. Nobody can show its URL again.
@@ -300,6 +319,9 @@ pub struct GuestShare {
     /// The earliest reading that the link opens; 0 for all history.
     pub since: u64,
     pub until: Option<u64>,
+    pub shown_name: Option<String>,
+    /// The commands that the link may send now, each with only its values.
+    pub commands: BTreeMap<String, CommandDefinition>,
     /// The time of the site.
     pub now: u64,
 }

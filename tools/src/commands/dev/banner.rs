@@ -53,7 +53,7 @@ impl Banner<'_> {
             "accounts": self.accounts.iter().map(|(key, address, balance)| {
                 json!({ "key": key, "address": address, "balance": balance })
             }).collect::<Vec<_>>(),
-            "gateway": self.gateway.shown(),
+            "gateway": self.gateway.shown(), "console": self.gateway.console,
             "sensor": { "address": self.sensor.address(), "stream": STREAM,
                 "key": self.network.dir().join(SENSOR_KEY) },
         });
@@ -92,12 +92,13 @@ impl Banner<'_> {
             None => "no size limit; --set node.disk_max=500MB sets one".to_owned(),
         };
         format!(
-            "{}\n  explorer  {url}/ (open it in a browser)\n  LAN       {}\n  \
+            "{}\n  console   {}\n  explorer  {url}/ (open it in a browser)\n  LAN       {}\n  \
              folder    {dir} ({limit})\n\
              Try in another terminal; {BANNER} in the folder has more:\n  \
              export WEFT_NODE={url}\n{}\
              Stop with Ctrl-C. The next run continues this network; --reset starts a new one.\n",
             self.title(),
+            self.gateway.console,
             self.lan_text(),
             self.gateway.first_try(),
         )
@@ -126,6 +127,7 @@ impl Banner<'_> {
             let key = self.network.key_file(at);
             text.push_str(&format!("  {at:<4}  {api:<22}  {p2p:<15}  {}\n", key.display()));
         }
+        text.push_str(&format!("\n  console   {}", self.gateway.console));
         if let Some(node) = self.nodes.first() {
             text.push_str(&format!("\n  explorer  {}/ (open it in a browser)", api_url(node)));
         }

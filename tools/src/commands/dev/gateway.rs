@@ -7,7 +7,7 @@
 //!
 //! The token of the device is stored in the folder, because the registry holds only hashes.
 
-use std::{env, net::SocketAddr, path::Path, sync::Arc};
+use std::{convert::Infallible, env, net::SocketAddr, path::Path, sync::Arc};
 
 use weft_client::host::NodeClient;
 use weft_core::keys::Scheme;
@@ -72,10 +72,13 @@ pub(super) const DEVICE: &str = "thermo-1";
 
 /// A running gateway with its demo device.
 pub(super) struct DemoGateway {
-    pub(super) server: Gateway,
+    server: Gateway,
     token: String,
     /// Address of the explorer page with the stream of the device.
     page: String,
+    /// The link that logs in to the console.
+    pub(super) console: String,
+    site: Arc<Site>,
     _announcement: Announcement,
 }
 
@@ -118,7 +121,21 @@ impl DemoGateway {
         let Addresses { mqtt, http, coap, .. } = server.addresses();
         let ports = format!("{} {} {}\n", mqtt.port(), http.port(), coap.port());
         replace_private_file(&ports_file, &ports)?;
-        Ok(Self { server, token, page, _announcement: announcement })
+        let console = site.issue_console_links()?.swap_remove(0);
+        Ok(Self { server, token, page, console, site, _announcement: announcement })
+    }
+
+    /// Raises alarms and revokes ended shares, until the future is dropped.
+    pub(super) async fn maintain(&self) -> Infallible {
+        tokio::select! {
+            never = self.site.raise_alarms() => never,
+            never = self.site.maintain() => never,
+        }
+    }
+
+    pub(super) async fn shutdown(self) {
+        self.site.stop_alarms().await;
+        self.server.shutdown().await;
     }
 
     /// The addresses for programs of this machine.

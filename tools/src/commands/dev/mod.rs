@@ -263,6 +263,7 @@ async fn run_sensor(
     tokio::spawn(sensor.run(stopping, report));
     let mut gone = select_all(nodes.iter().map(|node| Box::pin(node.stopped())));
     let end = args.seconds.map(|seconds| Instant::now() + Duration::from_secs(seconds));
+    let mut upkeep = Box::pin(gateway.maintain());
     let mut until = None;
     let mut is_silent = false;
     while until.is_none() || !(is_silent && arrivals.is_complete()) {
@@ -287,11 +288,13 @@ async fn run_sensor(
                 NodeEvent::Certified(_) => {}
                 NodeEvent::Cut { reason, .. } => output.note(&format!("connection lost: {reason}")),
             },
+            never = &mut upkeep => match never {},
             _ = beat.tick() => arrivals.overdue()?,
             (cause, index, _) = &mut gone => return Err(node_gone(index, &cause)),
         }
     }
-    gateway.server.shutdown().await;
+    drop(upkeep);
+    gateway.shutdown().await;
     // The seller claims its payments, which needs running nodes.
     let _ = timeout(DRAIN_TIME, seller).await;
     arrivals.summary()

@@ -11,6 +11,8 @@ pub(super) struct Banner<'a> {
     pub(super) folder: &'a Path,
     pub(super) status: &'a SiteStatus,
     pub(super) is_new: bool,
+    /// The links that log a browser in, on this machine and on others. Empty for a log.
+    pub(super) links: &'a [String],
     /// The start of each suggested command.
     pub(super) sudo: &'static str,
 }
@@ -21,6 +23,7 @@ impl Banner<'_> {
         let value = json!({
             "event": "ready", "name": name, "dir": self.folder, "created": self.is_new,
             "owner": owner, "hosts": hosts, "ports": ports,
+            "console": self.links.first(),
             "http": format!("http://127.0.0.1:{}", ports.http),
             "https": format!("https://127.0.0.1:{}", ports.https),
             "mqtt": format!("127.0.0.1:{}", ports.mqtt),
@@ -35,14 +38,18 @@ impl Banner<'_> {
         let host = hosts.first().map_or("127.0.0.1", String::as_str);
         let sudo = self.sudo;
         let verb = if self.is_new { "created" } else { "runs" };
+        let console = match self.links {
+            [local, remote] => format!("console   {local}\n  remote  {remote}"),
+            _ => format!("console   {sudo}weft login --browser"),
+        };
         let mut lines = vec![
             format!("site      {name}, {verb} in {}", self.folder.display()),
+            console,
             format!(
                 "sensors   {host}: MQTT {}, HTTP {}, CoAP {}; with TLS: MQTT {}, HTTPS {}",
                 ports.mqtt, ports.http, ports.coap, ports.mqtts, ports.https
             ),
             format!("add one   {sudo}weft device new freezer"),
-            format!("read it   {sudo}weft read freezer/temp"),
             format!("partners  {sudo}weft invite carrier"),
             format!("back up   {sudo}weft backup site FILE; only this folder has your readings"),
         ];

@@ -13,6 +13,7 @@ use weft_sdk::Error;
 use weft_site::{
     Folder, Prepared, StartOptions,
     finder::{SERVICE_FOLDER, status_of},
+    request_console_links,
 };
 
 use super::{FIRST_START_TIME, banner::Banner};
@@ -42,8 +43,10 @@ pub(super) async fn start(options: StartOptions, output: Output) -> Result<(), F
         match status_of(folder.path()).await {
             Ok(status) if status.usable || Instant::now() > deadline => {
                 let is_new = prepared.is_new;
+                // Without links, the banner names the command that prints them.
+                let links = &request_console_links(&folder).await.unwrap_or_default();
                 let banner =
-                    Banner { folder: folder.path(), status: &status, is_new, sudo: "sudo " };
+                    Banner { folder: folder.path(), status: &status, links, is_new, sudo: "sudo " };
                 banner.show(output)?;
                 output.note("for commands without sudo: weft login $(sudo weft login --new)");
                 return Ok(());

@@ -138,7 +138,7 @@ impl Internal<'_> {
         Ok(self.noted(self.require_site()?.post(&["shares"], &request).await?))
     }
 
-    /// Creates a link to the device of `grant`. Uses only that device and the span.
+    /// Creates a link to the device of `grant`. Its receiver is a name for the guest, or empty.
     pub async fn share_by_link(&self, grant: NewGrant) -> Result<NewLink, Error> {
         let since = parse_optional("since", grant.since.as_deref(), parse_start)?;
         let until = parse_optional("until", grant.until.as_deref(), parse_expiry)?;
@@ -146,6 +146,8 @@ impl Internal<'_> {
             device: grant.device.unwrap_or_default(),
             since: since.map(Time::as_millis),
             until: until.map(Time::as_millis),
+            commands: grant.command,
+            guest: Some(grant.to).filter(|name| !name.is_empty()),
         };
         self.require_site()?.post(&["links"], &request).await
     }

@@ -1,0 +1,186 @@
+// Alarms: the open ones, the rules, and the form for a new rule.
+
+import { el } from "../shared/dom.js";
+import { pill, span, untrusted, whole } from "../shared/words.js";
+import { get, post, remove } from "./api.js";
+import {
+  ask, button, confirm, field, item, list, menu, note, numberField, optionalNumber, section,
+  sideBySide, toast,
+} from "./forms.js";
+import { isNumber } from "./quantities.js";
+import { counted, deviceHref, deviceOf, plainName, sentence, topicOf } from "./wording.js";
+
+/**
+ * @typedef {{above: number | null, below: number | null, is?: string[], is_not?: string[],
+ *   silence_ms: number | null, raise_after_ms: number, recover_after_ms: number}} Conditions
+ * @typedef {{stream: string, tags: Record<string, string>}} Sensor
+ */
+/**
+ * @typedef {object} Rule
+ * @property {Sensor & {name: string, fields: string[], when: Conditions}} rule
+ * @property {(Sensor & {field: string | null, cause: string})[]} open
+ * @property {number} open_count
+ * @property {string[]} problems
+ * @property {{name: string, problem: string | null}[]} receivers
+ */
+
+const MINUTE_MS = 60_000;
+const OPEN_SHOWN = 12;
+const RECEIVERS = [["", "Only in this console"], ["ntfy", "Push message with ntfy"],
+  ["email", "E-mail"], ["slack", "Slack"], ["discord", "Discord"], ["webhook", "Webhook"]];
+
+/** @param {number} ms */
+const duration = (ms) => span(ms).replace(/ 0 \w+$/, "");
+
+/**
+ * The text of each condition, by the cause of its alarm.
+ * @type {(when: Conditions) => Record<string, string | false>}
+ */
+const conditionTexts = ({ above, below, is, is_not: isNot, silence_ms: silence }) => ({
+  above: above !== null && `above ${above}`,
+  below: below !== null && `below ${below}`,
+  state: [is?.join(" or "), isNot && `not ${isNot.join(" or ")}`].filter(Boolean).join(" or "),
+  silence: silence !== null && `silent for ${duration(silence)}`,
+});
+
+/** @type {(sensor: Sensor, fields: (string | null)[]) => string} */
+const subjectOf = ({ stream, tags }, fields) => [topicOf(stream),
+  ...fields.filter((name) => name && !stream.endsWith(`/${name}`)), ...Object.values(tags),
+].join(" · ");
+
+/** @param {{rules: Rule[], titles: Record<string, string>}} state with the names of devices */
+export function openAlarms({ rules, titles }) {
+  const count = rules.reduce((sum, rule) => sum + rule.open_count, 0);
+  if (count === 0) return null;
+  const open = rules.flatMap(({ rule, open }) => open.map((alarm) => ({ alarm, when: rule.when })));
+  const items = open.slice(0, OPEN_SHOWN).map(({ alarm, when }) => {
+    const device = deviceOf(alarm.stream);
+    const title = Object.hasOwn(titles, device) ? titles[device] : device;
+    const text = `${subjectOf(alarm, [alarm.field])} ${alarm.cause === "silence" ? "is" : "was"}`
+      + ` ${conditionTexts(when)[alarm.cause] || alarm.cause}`;
+    const isHeld = alarm.cause !== "silence" && when.recover_after_ms > 0;
+    const link = el("a", { href: deviceHref(device, alarm.stream) }, untrusted(title));
+    return item([link, ": ", untrusted(text)],
+      [isHeld && `The alarm ends after ${duration(when.recover_after_ms)} of good readings.`]);
+  });
+  if (count > items.length) items.push(item(`and ${whole(count - items.length)} more`, []));
+  return el("div", { class: "open-alarms", role: "alert" },
+    section(counted(count, "open alarm"), null, list(items, "")));
+}
+
+/** @type {(rules: Rule[], device?: string) => HTMLElement} */
+export const ruleList = (rules, device) => list(rules.map((listed) => {
+  const { rule, open_count, problems, receivers } = listed;
+  const path = `alarms/${encodeURIComponent(rule.name)}`;
+  const conditions = Object.values(conditionTexts(rule.when)).filter(Boolean).join(" or ");
+  const owner = deviceOf(rule.stream) === device ? "" : `${deviceOf(rule.stream)}: `;
+  const subject = subjectOf(rule, rule.fields).replace(/^[*#]$/, "Any value");
+  const title = `${owner}${subject} is ${conditions}`;
+  const troubles = [...problems, ...failuresOf(listed)]
+    .map((text) => el("span", { class: "wrong" }, sentence(text)));
+  const test = async () => {
+    const failures = failuresOf(await post(`${path}/tests`));
+    if (failures.length) throw new Error(failures.join("; "));
+    toast("The test message was delivered.");
+  };
+  return item(untrusted(title),
+    [receivers.map(({ name }) => name).join(", ") || "Only in this console",
+      rule.when.raise_after_ms > 0 && `After ${duration(rule.when.raise_after_ms)}`, ...troubles],
+    open_count > 0 && pill("bad", "Alarm"),
+    receivers.length > 0 && button("Test", test, "small"),
+    button("Remove", () =>
+      confirm("Remove this alarm?", title, "Remove alarm", () => remove(path)), "small"));
+}), "No alarms. An alarm tells you when a value leaves its limits, or a device falls silent.");
+
+/** @param {Rule} rule */
+const failuresOf = ({ receivers }) =>
+  receivers.flatMap(({ name, problem }) => (problem ? `${name}: ${problem}` : []));
+
+/**
+ * The narrowest limits that the rules set for all series of a field.
+ * @type {(rules: Rule[], stream: string, field: string) => {min?: number, max?: number}}
+ */
+export function limitsOf(rules, stream, field) {
+  const conditions = rules.map(({ rule }) => rule)
+    .filter((rule) => rule.stream === stream && Object.keys(rule.tags).length === 0)
+    .filter(({ fields }) => (fields.length
+      ? fields.some((name) => field === name || field.startsWith(`${name} (`))
+      : stream.endsWith(`/${field}`)))
+    .map(({ when }) => when);
+  return {
+    min: conditions.flatMap(({ below }) => below ?? []).sort((a, b) => b - a)[0],
+    max: conditions.flatMap(({ above }) => above ?? []).sort((a, b) => a - b)[0],
+  };
+}
+
+/**
+ * @param {string} device
+ * @param {import("./quantities.js").Quantity[]} quantities the first one is proposed
+ */
+export function askForAlarm(device, quantities) {
+  const options = quantities.map(({ label }, at) => [String(at), label]);
+  /** @param {string} at */
+  const conditionsOf = (at) => (at === "all" || isNumber(quantities[Number(at)].value)
+    ? sideBySide(numberField("Above", "above"), numberField("Below", "below"))
+    : field("Is", { name: "state", placeholder: "open" }));
+  ask("Set an alarm", {
+    fields: [
+      menu("Value", "at", [...options, ["all", "Any value of this device"]], conditionsOf),
+      sideBySide(numberField("For at least (minutes)", "delay", { min: 0, placeholder: "0" }),
+        numberField("Or silent for (minutes)", "silence", { min: 0 })),
+      menu("Tell me", "kind", RECEIVERS, receiverFields),
+    ],
+    action: "Set alarm",
+    submit: async (values) => {
+      const quantity = quantities[Number(values.at)];
+      const stream = quantity?.stream ?? `${device}/*`;
+      /** @param {string} minutes */
+      const toMs = (minutes) => Math.round(Number(minutes) * MINUTE_MS) || undefined;
+      const when = {
+        above: optionalNumber(values.above),
+        below: optionalNumber(values.below),
+        is: values.state ? [values.state] : [],
+        silence_ms: toMs(values.silence),
+        raise_after_ms: toMs(values.delay),
+      };
+      const fields = quantity?.value.name ? [quantity.value.name] : [];
+      const rule = { name: await freeName(stream), stream, fields, when };
+      await post("alarms", { rule, receivers: values.kind ? [receiverOf(values)] : [] });
+    },
+  });
+}
+
+/** Messages begin with the name of their rule. @param {string} stream */
+async function freeName(stream) {
+  /** @type {Rule[]} */
+  const rules = await get("alarms");
+  const base = plainName(/^[a-z]/i.test(stream) ? stream : `alarm ${stream}`);
+  let name = base;
+  for (let number = 2; rules.some(({ rule }) => rule.name === name); number += 1) {
+    name = `${base}-${number}`;
+  }
+  return name;
+}
+
+/** @param {string} kind */
+function receiverFields(kind) {
+  if (kind === "") return note("You see the alarm only while you look at this console.");
+  if (kind !== "email") {
+    return field("URL", { name: "url", type: "url", required: true }, kind === "ntfy"
+      ? "The address of your topic, as the ntfy app shows it." : "The address of the webhook.");
+  }
+  return [
+    field("To", { name: "to", type: "email", required: true }),
+    field("Mail server", { name: "server", required: true, placeholder: "mail.example.org" },
+      "The server through which you send mail. Begin with smtps:// for port 465."),
+    sideBySide(field("User", { name: "user" }),
+      field("Password", { name: "password", type: "password" })),
+  ];
+}
+
+/** @param {Record<string, string>} values */
+function receiverOf({ kind, url, to, server, user, password }) {
+  if (kind !== "email") return { kind, url };
+  const withScheme = server.includes("://") ? server : `smtp://${server}`;
+  return { kind, to, server: withScheme, user: user || null, password: password || null };
+}

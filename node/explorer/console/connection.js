@@ -1,0 +1,64 @@
+// Connection settings: the values to enter in a sensor, for each protocol.
+
+import { choice, el, facts, replace } from "../shared/dom.js";
+import { copyable, note } from "./forms.js";
+
+/**
+ * @param {import("./api.js").Status} status
+ * @param {string} name
+ * @param {string} token
+ */
+export function connectionSettings({ hosts, ports, demo_node }, name, token) {
+  // Without --lan, a demo listens only on loopback.
+  const host = demo_node ? "127.0.0.1" : hosts[0];
+  const address = host.includes(":") ? `[${host}]` : host;
+  const server = new URL(`http:${address}:${ports.http}`).origin;
+  const topic = `up/${name}/temp`;
+  /** @param {number} port */
+  const withTls = (port) => (port ? `With TLS: port ${port}` : undefined);
+  /** @type {Record<string, () => unknown[]>} */
+  const protocols = {
+    MQTT: () => [
+      settings([["Host", host], ["Port", String(ports.mqtt), withTls(ports.mqtts)], ["User", name],
+        ["Password", token], ["Topic", topic, "Or keep the topics that the device has."]]),
+      ...trial(`mosquitto_pub -h ${host} -p ${ports.mqtt} -u ${name} -P ${token} -t ${topic}`
+        + " -q 1 -m 21.4"),
+    ],
+    HTTP: () => [
+      settings([["POST to", `${server}/${topic}`, withTls(ports.https)],
+        ["Header", `Authorization: Bearer ${token}`, "The body is a number, a text or JSON."]]),
+      ...trial(`curl -H 'Authorization: Bearer ${token}' -d 21.4 ${server}/${topic}`),
+    ],
+    InfluxDB: () => [
+      settings([["URL", server, withTls(ports.https)], ["Token", token, "Or the password."],
+        ["Bucket", name, "Or the database. Versions 1, 2 and 3 work."]]),
+      ...trial(`curl -H 'Authorization: Token ${token}' -d 'air temp=21.4' ${server}/api/v2/write`),
+    ],
+    Mosquitto: () => [
+      note("To bridge your own broker, add these lines to mosquitto.conf, and restart it. Replace"
+        + " sensors/ with the start of your topics."),
+      copyable("Bridge", [`connection weft-${name}`, `address ${host}:${ports.mqtt}`,
+        `remote_username ${name}`, `remote_password ${token}`,
+        `topic # out 1 sensors/ up/${name}/`].join("\n")),
+    ],
+  };
+  const shown = el("div", { class: "view" }, protocols.MQTT());
+  /** @param {string} protocol */
+  const choose = (protocol) => replace(shown, protocols[protocol]());
+  return [
+    el("div", {}, choice("Protocol", Object.keys(protocols), "MQTT", choose)),
+    shown,
+    el("p", { class: "notice warn" }, "The password is the device's token, and appears only now."
+      + " The page of the device can make a new one."),
+    demo_node && note("For sensors on other machines, start the demo with --lan, and use the"
+      + ` host ${hosts[0]}.`),
+  ];
+}
+
+/** @param {[name: string, value: string, hint?: string][]} rows */
+const settings = (rows) =>
+  facts(rows.map(([name, value, hint]) => [name, copyable(name, value), hint]));
+
+/** @param {string} command */
+const trial = (command) =>
+  [note("No device at hand? Send a reading from a terminal:"), copyable("Command", command)];

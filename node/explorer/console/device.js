@@ -1,0 +1,205 @@
+// Page of a device: its chart, switches, alarms, shares and sales, its accesses and its settings.
+
+import { el, empty, refresh } from "../shared/dom.js";
+import { pill, short, untrusted } from "../shared/words.js";
+import { askForAlarm, limitsOf, openAlarms, ruleList } from "./alarms.js";
+import { changeDevice, devicePath, findDevice, get, post, remove } from "./api.js";
+import { connectionSettings } from "./connection.js";
+import { askForReport, saveCsv } from "./downloads.js";
+import { ask, button, confirm, field, item, list, section } from "./forms.js";
+import { History } from "./history.js";
+import { showNotice } from "./login.js";
+import { slot } from "./page.js";
+import { quantitiesOf } from "./quantities.js";
+import { askToSell, saleList } from "./sales.js";
+import { askToShare, shareList } from "./shares.js";
+import { RESULTS, askForSwitch, askToRemoveSwitch, switches } from "./switches.js";
+import { deviceHref, deviceOf, sentence, titleOf, topicOf, when } from "./wording.js";
+
+/** @import { Rule } from "./alarms.js" */
+/** @import { Device, Status } from "./api.js" */
+/** @import { Context } from "./app.js" */
+/**
+ * @typedef {object} Access
+ * @property {number} time
+ * @property {{kind: string, name?: string}} by
+ * @property {string | null} stream
+ * @property {{name: string, value: string | null, result: string} | null} command
+ */
+
+const POLL_MS = 3000;
+
+/** @param {Context} context */
+export async function showDevice(context) {
+  const { page, name } = context;
+  const device = await page.require(() => findDevice(name));
+  if (device) new DevicePage(context, device).show();
+  else showNotice(page, "No such device", el("a", { href: "#/" }, "Go to Home"));
+}
+
+class DevicePage {
+  #context;
+  #device;
+  /** @type {History} */
+  #history;
+  /** @type {Rule[]} */
+  #rules = [];
+  #title = el("div", { class: "title" });
+  #search = el("input",
+    { type: "search", "aria-label": "Find a stream", placeholder: "Find a stream", hidden: true });
+  #silence = el("section", { class: "panel" }, empty("No readings",
+    "They appear here as soon as the device sends. New token, below, shows its settings again."));
+  #alarms = slot(openAlarms);
+  #ruleList = slot((/** @type {Rule[]} */ rules) => ruleList(rules, this.#device.name));
+  #switches = slot((/** @type {Device["commands"]} */ commands) => this.#switchSection(commands));
+  #settings = slot((/** @type {Device} */ device) => settings(device, this.#context.status));
+
+  /**
+   * @param {Context} context
+   * @param {Device} device
+   */
+  constructor(context, device) {
+    this.#context = context;
+    this.#device = device;
+    const { page, status, name, query } = context;
+    /** @param {string} stream */
+    const newest = (stream) => this.#device.streams.find((it) => it.stream === stream);
+    this.#history = new History(page, query, {
+      load: (selection) => {
+        const issuer = newest(selection.stream)?.issuer;
+        // Only the node joins both kinds of readings, but that of a demo has no private ones.
+        if (status.demo_node && !issuer) return get("series", selection);
+        return get("/v1/series", { ...selection, issuer: issuer ?? undefined });
+      },
+      newestTime: (stream) => newest(stream)?.time ?? 0,
+      limits: (stream, field) => limitsOf(this.#rules, stream, field),
+      handleSelection: () => history.replaceState(null, "", `${deviceHref(name)}?${query}`),
+    }, [button("Download CSV", () => saveCsv(this.#chart().selection)),
+      button("Save a report", () => this.#askForReport())]);
+  }
+
+  show() {
+    const { page, status, name } = this.#context;
+    /** @param {import("./shares.js").Share} share */
+    const isShared = ({ device, received }) => !received && [name, "*"].includes(device);
+    /** @param {import("./sales.js").Sale} sale */
+    const isSold = ({ terms, streams }) =>
+      [terms, ...streams].some(({ stream }) => deviceOf(stream) === name);
+    const canSell = this.#device.private && !status.demo_node;
+    const hasSwitches = Object.keys(this.#device.commands).length > 0;
+    this.#render();
+    page.show(this.#title, this.#alarms.element,
+      !this.#device.private && el("p", { class: "notice" }, sentence("this device is public, so"
+        + ` each node has its readings. \`weft device set ${name} --private\` ends that`)),
+      hasSwitches && this.#switches.element, this.#search, this.#silence, this.#history.element,
+      el("div", { class: "columns" },
+        !hasSwitches && this.#switches.element,
+        section("Alarms",
+          button("Set an alarm", () => askForAlarm(name, this.#history.quantities), "small"),
+          this.#ruleList.element),
+        section("Shared with", button("Share", () => askToShare(this.#device, status), "small"),
+          page.list("shares", (shares) => shareList(shares.filter(isShared), name))),
+        !status.demo_node
+          && section("For sale", canSell && button("Sell", () => askToSell(this.#device), "small"),
+            page.list("sales", (sales) => saleList(sales.filter(isSold)))),
+        section("Who read and who switched", null,
+          page.list(`${devicePath(name)}/accesses`, accessList)),
+        section("Settings", null, this.#settings.element)));
+    const reload = page.poll(POLL_MS, async () => {
+      [this.#device, this.#rules] = await Promise.all(
+        [get(devicePath(name), { filter: this.#search.value.trim() }), get("alarms")]);
+      this.#render();
+    });
+    this.#search.addEventListener("input", reload);
+  }
+
+  #render() {
+    const device = this.#device;
+    const { name } = device;
+    refresh(this.#title, el("h1", {}, titleOf(device)),
+      pill("", device.private ? "Private" : "Public"),
+      !device.enabled && pill("warn", device.removed ? "Removed" : "Disabled"));
+    if (device.has_more_streams) this.#search.hidden = false;
+    this.#silence.hidden = device.streams.length > 0;
+    this.#history.show(quantitiesOf(device.streams));
+    const rules = this.#rules.flatMap((rule) => {
+      if (deviceOf(rule.rule.stream) === name) return rule;
+      // A rule for several devices appears while it has an alarm of this one.
+      const open = rule.open.filter(({ stream }) => deviceOf(stream) === name);
+      return open.length ? { ...rule, open, open_count: open.length } : [];
+    });
+    this.#alarms.show({ rules, titles: { [name]: device.shown_name ?? name } });
+    this.#ruleList.show(rules);
+    this.#switches.show(device.commands);
+    this.#settings.show({ ...device, streams: [] });
+  }
+
+  /** @param {Device["commands"]} commands */
+  #switchSection(commands) {
+    const rows = switches(this.#device.name, commands);
+    return section("Switches",
+      [button("Add a switch", () => askForSwitch(this.#device), "small"),
+        rows.length > 0 && button("Remove", () => askToRemoveSwitch(this.#device), "small")],
+      rows.length ? rows : list([], "No switches. A switch sends a command, such as on or off."));
+  }
+
+  #chart() {
+    if (!this.#history.shown) throw new Error("the chart has no period yet; choose one above it");
+    return this.#history.shown;
+  }
+
+  #askForReport() {
+    const chart = this.#chart();
+    const limits = limitsOf(this.#rules, chart.selection.stream, chart.plot?.field ?? "");
+    askForReport(this.#device.shown_name ?? this.#device.name, chart, limits);
+  }
+}
+
+/** @param {Access[]} accesses */
+function accessList(accesses) {
+  const items = accesses.map(({ time, by, stream, command }) => {
+    const name = by.kind === "account" ? short(by.name, 11, 6) : by.name ?? "A guest";
+    const deed = command ? `sent ${command.name} ${command.value ?? ""}`
+      : `read ${stream ? topicOf(stream) : "a stream"}`;
+    return item([by.kind === "owner" ? "You" : untrusted(name), " ", untrusted(deed)],
+      [[when(time), command && RESULTS[command.result]].filter(Boolean).join(" · ")]);
+  });
+  if (!items.length) return list([], "Nobody yet. Your own views of this page are not listed.");
+  return el("div", { class: "log", tabindex: 0, role: "group", "aria-label": "Newest accesses" },
+    list(items, ""));
+}
+
+/** @type {(device: Device, status: Status) => HTMLElement} */
+function settings({ name, shown_name, enabled, removed }, status) {
+  const replaceToken = async () =>
+    connectionSettings(status, name, (await post(`${devicePath(name)}/tokens`)).token);
+  if (removed) {
+    const restore = () => ask("Restore this device",
+      { fields: ["It gets a new token."], action: "Restore", submit: replaceToken });
+    return list([item("Removed", [], button("Restore", restore, "small"))], "");
+  }
+  const rename = () => ask("Rename this device", {
+    fields: [field("Name", { name: "title", value: shown_name ?? name, maxlength: 64 },
+      "Its topics and its token stay.")],
+    action: "Rename",
+    submit: ({ title }) => changeDevice(name, { shown_name: title }),
+  });
+  const renew = () => confirm("New token", "The old token stops working at once. The device sends"
+    + " again when you have entered the new one.", "Replace token", replaceToken);
+  const disable = () => confirm("Disable this device?", "The site refuses its readings and its"
+    + " commands until you enable it.", "Disable", () => changeDevice(name, { enabled: false }));
+  const hide = () => confirm("Remove this device?", "Its token ends, and it leaves Home. Its"
+    + " readings stay. So do its alarms, shares and sales, which you can end under Site.",
+  "Remove device", async () => {
+    await remove(devicePath(name));
+    location.hash = "#/";
+  });
+  return list([
+    item("Name", [`In topics: ${name}`], button("Rename", rename, "small")),
+    item("Token", ["The password of the device"], button("New token", renew, "small")),
+    item(enabled ? "Enabled" : "Disabled", [`Its readings are ${enabled ? "stored" : "refused"}`],
+      enabled ? button("Disable", disable, "small")
+        : button("Enable", () => changeDevice(name, { enabled: true }), "small"),
+      button("Remove", hide, "small")),
+  ], "");
+}

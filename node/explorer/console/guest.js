@@ -1,0 +1,86 @@
+// Page of a guest: one device, with its chart and the switches that the link permits.
+//
+// Invariants: the secret stays in the fragment of the URL, and only a button switches anything.
+
+import { el, empty, refresh } from "../shared/dom.js";
+import { colours } from "../shared/theme.js";
+import { get } from "./api.js";
+import { note, section } from "./forms.js";
+import { History } from "./history.js";
+import { showInsecure, showNotice } from "./login.js";
+import { LivePage, byId, slot } from "./page.js";
+import { quantitiesOf } from "./quantities.js";
+import { switches } from "./switches.js";
+import { titleOf, when } from "./wording.js";
+
+/** @typedef {import("../streams/readings.js").Series & {stream: string}} Series */
+
+const POLL_MS = 5000;
+const READINGS_POLL_MS = 10_000;
+
+const secret = location.hash.slice(1);
+const page = new LivePage(() => {
+  page.end();
+  showNotice(new LivePage(() => {}), "This link has ended",
+    el("p", {}, "Or a part of it is missing. Ask its sender for a new one."));
+});
+
+async function show() {
+  let share = await page.require(() => get("guest/share", {}, secret));
+  byId("name").textContent = share.site;
+  /** @type {Series[]} */
+  let series = [];
+  const history = new History(page, new URLSearchParams(), {
+    load: (selection) => get("guest/series", selection, secret),
+    newestTime: (stream) => Math.max(...series.filter((it) => it.stream === stream).map(lastTime)),
+  });
+  const controls = slot((/** @type {import("./api.js").Device["commands"]} */ commands) => {
+    const rows = switches(share.device, commands, secret);
+    return rows.length > 0 && section("Switches", null, rows);
+  });
+  const waiting = el("div", { class: "view" });
+  page.show(
+    el("div", { class: "title" }, el("h1", {}, titleOf({ ...share, name: share.device })),
+      el("p", { class: "lead" }, "Shared with you", share.until && ` until ${when(share.until)}`)),
+    controls.element, waiting, history.element,
+    note("New readings take about a minute. The owner sees that you read, and what you switch."));
+
+  page.poll(POLL_MS, async () => {
+    share = await get("guest/share", {}, secret);
+    controls.show(share.commands);
+  });
+  page.poll(READINGS_POLL_MS, async () => {
+    const answer = await get("guest/series", { stream: `${share.device}/*` }, secret);
+    series = answer.series;
+    history.show(newestQuantities(series, share.now));
+    refresh(waiting, series.length === 0 && el("section", { class: "panel" },
+      empty("No measurements yet", "They appear here by themselves.")));
+  });
+}
+
+/** @param {Series} series with one interval */
+const lastTime = ({ intervals }) => intervals[0].last_time;
+
+/**
+ * The newest value of each field, with the tags of its series.
+ * @param {Series[]} series with one interval each
+ * @param {number} now by the clock of the site, because that of a guest can be wrong
+ */
+function newestQuantities(series, now) {
+  /** @type {Map<string, Series>} */
+  const newest = new Map();
+  for (const one of series) {
+    const key = JSON.stringify([one.stream, one.field, one.unit]);
+    if (lastTime(one) >= lastTime(newest.get(key) ?? one)) newest.set(key, one);
+  }
+  return quantitiesOf([...newest.values()].map(({ stream, field, unit, tags, intervals }) => {
+    const [{ last, last_time: time }] = intervals;
+    const values = [{ name: field, value: last, unit: unit ?? undefined }];
+    return { stream, tags, values, time, age_ms: Math.max(0, now - time) };
+  }));
+}
+
+colours();
+addEventListener("hashchange", () => location.reload());
+if (isSecureContext) show();
+else showInsecure(page);

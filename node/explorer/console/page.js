@@ -1,0 +1,146 @@
+// A page that keeps itself up to date, and says so when it cannot.
+//
+// Invariant: nothing that a page has started continues after its end.
+
+import { el, replace } from "../shared/dom.js";
+import { get, statusOf } from "./api.js";
+import { explain, when } from "./wording.js";
+
+/** Longest pause after a failure. */
+const RETRY_MS = 3000;
+const LIST_POLL_MS = 10_000;
+
+/** @param {string} id of an element that each page has */
+export const byId = (id) => /** @type {HTMLElement} */ (document.getElementById(id));
+
+export class LivePage {
+  /** Ends the pause of each poll. @type {Set<() => void>} */
+  #wakers = new Set();
+  /** @type {Map<object, {error: unknown, since: number}>} */
+  #failures = new Map();
+  #ending = new AbortController();
+  #handleDenial;
+  element = el("div", { class: "view" }, el("h1", { class: "empty" }, "Loading …"));
+
+  /** @param {() => void} handleDenial called when the login or the link has ended */
+  constructor(handleDenial) {
+    this.#handleDenial = handleDenial;
+    replace(byId("main"), this.element);
+    replace(byId("trouble"));
+    replace(byId("announce"));
+    const { signal } = this.#ending;
+    document.addEventListener("visibilitychange", () => this.reload(), { signal });
+    document.addEventListener("site-changed", () => this.reload(), { signal });
+  }
+
+  get hasEnded() {
+    return this.#ending.signal.aborted;
+  }
+
+  /** @param {unknown[]} parts */
+  show(...parts) {
+    replace(this.element, ...parts);
+    if (!this.hasEnded) document.title = `${this.element.querySelector("h1").textContent} · Weft`;
+  }
+
+  /**
+   * Runs `update` now, and then after each pause or change, until it returns true. A tab in the
+   * background sends no requests. Returns the function that ends a pause.
+   * @param {number} pauseMs
+   * @param {() => Promise<boolean | void>} update
+   */
+  poll(pauseMs, update) {
+    let endPause = () => {};
+    const wake = () => endPause();
+    this.#wakers.add(wake);
+    const repeat = async () => {
+      for (let isFirst = true; !this.hasEnded; isFirst = false) {
+        // Before the update, so that a change during it causes a further one.
+        const pause = new Promise((resolve) => (endPause = () => resolve(undefined)));
+        if ((isFirst || !document.hidden) && await this.#attempt(update)) break;
+        const timer = setTimeout(wake, this.#failures.has(update) ? RETRY_MS : pauseMs);
+        await pause;
+        clearTimeout(timer);
+      }
+    };
+    repeat();
+    return wake;
+  }
+
+  /**
+   * Retries `load` until it succeeds. Never returns after the end of the page.
+   * @template T
+   * @param {() => Promise<T>} load
+   * @returns {Promise<T>}
+   */
+  require(load) {
+    return new Promise((resolve) => this.poll(RETRY_MS, async () => {
+      const loaded = await load();
+      if (!this.hasEnded) resolve(loaded);
+      return true;
+    }));
+  }
+
+  /**
+   * An element that shows the list at `path`.
+   * @param {string} path
+   * @param {(entries: any[]) => unknown} draw
+   */
+  list(path, draw) {
+    const { element, show } = slot(draw);
+    this.poll(LIST_POLL_MS, async () => show(await get(path)));
+    return element;
+  }
+
+  reload() {
+    this.#wakers.forEach((wake) => wake());
+  }
+
+  end() {
+    this.#ending.abort();
+    this.reload();
+    document.querySelectorAll("dialog").forEach((dialog) => dialog.close());
+  }
+
+  /** @param {() => Promise<boolean | void>} update */
+  async #attempt(update) {
+    try {
+      const isDone = await update();
+      if (this.#failures.delete(update)) this.#showFailure();
+      return isDone;
+    } catch (error) {
+      if (statusOf(error) === 401 && !this.hasEnded) this.#handleDenial();
+      this.#failures.set(update, { since: Date.now(), ...this.#failures.get(update), error });
+      this.#showFailure();
+    }
+  }
+
+  #showFailure() {
+    if (this.hasEnded) return;
+    const [first] = this.#failures.values();
+    const text = first && el("span", {}, el("b", {}, `Not up to date since ${when(first.since)}. `),
+      explain(first.error), " This page keeps trying.");
+    if (text?.textContent !== byId("trouble").textContent) replace(byId("trouble"), text);
+  }
+}
+
+/**
+ * An element that is drawn again only when its data differs, so that focus and selection stay.
+ * @template T
+ * @param {(data: T) => unknown} draw
+ */
+export function slot(draw) {
+  const element = el("div", { class: "view" });
+  let drawn = "";
+  /** @param {T} data */
+  const show = (data) => {
+    const key = JSON.stringify(data);
+    if (key === drawn) return;
+    drawn = key;
+    const controls = () => [...element.querySelectorAll("a, button")];
+    const focused = controls().indexOf(document.activeElement);
+    replace(element, draw(data));
+    if (focused >= 0) (controls()[focused] ?? byId("main")).focus({ preventScroll: true });
+  };
+  return { element, show };
+}

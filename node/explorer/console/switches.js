@@ -1,0 +1,138 @@
+// Switches: the commands of a device as buttons, and the form that defines one.
+//
+// A switch shows the result of its last command, and no state: only readings tell the state.
+
+import { el, replace } from "../shared/dom.js";
+import { untrusted } from "../shared/words.js";
+import { call, changeDevice } from "./api.js";
+import { ask, field, menu, note, numberField, sideBySide, whileBusy } from "./forms.js";
+import { capitalized, explain, plainName, when } from "./wording.js";
+
+/** @import { Command, Device } from "./api.js" */
+
+/** More values than this get a menu instead of buttons. */
+const BUTTONS_MAX = 4;
+/** The expiry of a command and the wait for its answer. A request never leaves later. */
+const COMMAND_MS = 15_000;
+
+/** @type {Record<string, string>} */
+export const RESULTS = {
+  sent: "sent", acknowledged: "received", answered: "answered", expired: "not delivered",
+  refused: "refused", open: "may have arrived",
+};
+
+/**
+ * Definitions for common relays. `id` is the name that the relay has in its own settings.
+ * @type {Record<string, {label: string, define: (id: string) => object}>}
+ */
+const RELAYS = {
+  Tasmota: {
+    label: "Topic in Tasmota",
+    define: (id) => ({ topic: `cmnd/${id}/POWER`, values: ["ON", "OFF"] }),
+  },
+  "Shelly Plus or Pro": {
+    label: "MQTT prefix of the Shelly",
+    define: (id) => ({ topic: `${id}/command/switch:0`, values: ["on", "off"] }),
+  },
+  "Shelly, first generation": {
+    label: "ID of the Shelly",
+    define: (id) => ({ topic: `shellies/${id}/relay/0/command`, values: ["on", "off"] }),
+  },
+  Zigbee2MQTT: {
+    label: "Friendly name in Zigbee2MQTT",
+    define: (id) =>
+      ({ topic: `zigbee2mqtt/${id}/set`, payload: '{"state":"{value}"}', values: ["ON", "OFF"] }),
+  },
+};
+
+/**
+ * @param {string} device
+ * @param {Record<string, Command>} commands
+ * @param {string} [secret] of a guest's link
+ */
+export function switches(device, commands, secret) {
+  const path = secret === undefined ? "commands" : "guest/commands";
+  return Object.entries(commands).map(([name, command]) => {
+    const result = el("small", { class: "hint", role: "status" });
+    const row = el("form", { class: "switch", "aria-label": `${name} of ${device}` },
+      el("span", {}, name), el("div", { class: "row" }, controlsOf(name, command)), result);
+    row.addEventListener("submit", (/** @type {SubmitEvent} */ event) => {
+      event.preventDefault();
+      const value = new FormData(row, event.submitter).get("value");
+      // With an id, a request that the browser repeats switches nothing.
+      const body = { device, name, value, id: crypto.randomUUID() };
+      whileBusy(event.submitter ?? row, async () => {
+        replace(result, "Sending …");
+        const signal = AbortSignal.timeout(COMMAND_MS);
+        const report = await call("POST", path, { body, secret, signal });
+        replace(result, `${value ?? name}: ${RESULTS[report.result]} at ${when(Date.now())} `,
+          report.answer && untrusted(report.answer));
+      }, (error) => replace(result, el("span", { class: "wrong" }, explain(error))));
+    });
+    return row;
+  });
+}
+
+/** @type {(name: string, command: Command) => HTMLElement[]} */
+function controlsOf(name, { values = [], range, step }) {
+  const send = el("button", { class: "button" }, "Send");
+  const attributes = { name: "value", "aria-label": name, required: true };
+  if (range) {
+    const [min, max] = range.split("..");
+    const limits = { min, max, step: step ?? "any", placeholder: `${min} to ${max}` };
+    return [el("input", { ...attributes, ...limits, type: "number" }), send];
+  }
+  if (values.length > BUTTONS_MAX) {
+    return [el("select", attributes, values.map((value) => el("option", { value }, value))), send];
+  }
+  if (!values.length) return [send];
+  return values.map((value) =>
+    el("button", { class: "button", name: "value", value }, capitalized(value.toLowerCase())));
+}
+
+/** @param {Device} device */
+export function askForSwitch(device) {
+  const kinds = [["words", "Buttons, such as on and off"], ["range", "A number"],
+    ...Object.keys(RELAYS).map((kind) => [kind, `Relay: ${kind}`])];
+  /** @param {string} kind */
+  const fieldsOf = (kind) => {
+    if (kind in RELAYS) return field(RELAYS[kind].label, { name: "id", required: true });
+    return [
+      kind === "words"
+        ? field("Buttons", { name: "words", value: "on, off" }, "Leave it empty for one button.")
+        : sideBySide(numberField("Lowest", "min", { required: true }),
+          numberField("Highest", "max", { required: true })),
+      field("MQTT topic", { name: "topic" }, "The topic to which the device listens. If empty:"
+        + ` dn/${device.name}/command/ and the name of the switch.`),
+      field("Message", { name: "payload", placeholder: "{value}" },
+        "Optional. The chosen value replaces {value}."),
+    ];
+  };
+  ask("Add a switch", {
+    fields: [field("Name", { name: "title", required: true, value: "power" }),
+      menu("Kind", "kind", kinds, fieldsOf)],
+    action: "Add switch",
+    submit: async ({ title, kind, id, words = "", min, max, topic, payload }) => {
+      const name = plainName(title);
+      if (Object.hasOwn(device.commands, name)) {
+        throw new Error(`the device has a switch ${name}; choose another name, or remove it first`);
+      }
+      const definition = RELAYS[kind]?.define(id) ?? {
+        topic: topic || undefined,
+        payload: payload || undefined,
+        values: words.split(",").map((word) => word.trim()).filter(Boolean),
+        range: min && `${min}..${max}`,
+      };
+      await changeDevice(device.name, { commands: { [name]: definition } });
+    },
+  });
+}
+
+/** @param {Device} device */
+export const askToRemoveSwitch = (device) => ask("Remove a switch", {
+  fields: [menu("Switch", "name", Object.keys(device.commands).map((name) => [name, name])),
+    note("Guests and partners lose it too.")],
+  action: "Remove switch",
+  isDangerous: true,
+  submit: ({ name }) => changeDevice(device.name, { commands: { [name]: null } }),
+});

@@ -1,0 +1,216 @@
+//! Overview: the devices with their newest readings and their commands, one page at a time.
+//!
+//! Invariant: size and number of reads of an answer have limits, whatever the site has.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use axum::{
+    Json,
+    extract::{Path, Query, State, rejection::QueryRejection},
+};
+use serde::{Deserialize, Serialize};
+use tokio::task::spawn_blocking;
+use weft_client::host::{NameScope, StreamPattern, content::NamedValue, machine_time};
+use weft_gateway::live::LiveQuery;
+use weft_registry::{CommandDefinition, CommandName, DeviceFiles, DeviceRecord};
+use weft_sdk::{Decoded, Error, Tags, query::is_sealed};
+
+use super::{Answer, devices::find_record, readings::failure};
+use crate::site::Site;
+
+/// Devices of a page.
+const PAGE_DEVICES: usize = 24;
+
+/// Streams and commands of a device in a page: the first ones by name.
+const PAGE_ITEMS: usize = 8;
+
+/// Streams of a single device. A filter finds the others.
+const STREAMS_MAX: usize = 100;
+
+/// Values of a reading, and characters of each text. The rest is cut off.
+const VALUES_MAX: usize = 64;
+const TEXT_CHARS_MAX: usize = 200;
+
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(super) struct Selection {
+    /// A part of the name, in any case.
+    filter: String,
+    /// Only later names are selected.
+    after: String,
+}
+
+#[derive(Serialize)]
+pub(super) struct Overview {
+    devices: Vec<DeviceSummary>,
+    /// Number of the devices that match the filter, on all pages.
+    total: usize,
+    next: Option<String>,
+}
+
+#[derive(Serialize)]
+pub(super) struct DeviceSummary {
+    name: String,
+    shown_name: Option<String>,
+    /// Whether the gateway's registry admits the device.
+    enabled: bool,
+    removed: bool,
+    private: bool,
+    commands: BTreeMap<CommandName, CommandDefinition>,
+    streams: Vec<NewestReading>,
+    has_more_streams: bool,
+}
+
+#[derive(Serialize)]
+struct NewestReading {
+    stream: String,
+    /// The signer of a public reading; `None` for a private one.
+    issuer: Option<String>,
+    time: u64,
+    /// By the clock of the site, because that of a browser can be wrong.
+    age_ms: u64,
+    tags: Tags,
+    /// The fields, under the names that series and alarms have.
+    values: Vec<NamedValue>,
+}
+
+pub(super) async fn list(
+    State(site): State<Arc<Site>>,
+    selection: Result<Query<Selection>, QueryRejection>,
+) -> Answer<Overview> {
+    let Query(selection) = selection.map_err(Error::usage)?;
+    let registry = site.plan.registry.clone();
+    let files = spawn_blocking(move || DeviceFiles::load(&registry)).await;
+    let mut records = files.map_err(Error::failed)??.page(None, usize::MAX).devices;
+    records.retain(|record| {
+        let is_listed = !record.removed && (record.entry.is_some() || record.claim.is_some());
+        let mut names = record.shown_name.as_deref().into_iter().chain([record.name.as_str()]);
+        is_listed && names.any(|name| selection.matches(name))
+    });
+    let total = records.len();
+    records.retain(|record| selection.is_later(record.name.as_str()));
+    let has_more = records.len() > PAGE_DEVICES;
+
+    let mut devices = Vec::new();
+    for record in records.into_iter().take(PAGE_DEVICES) {
+        let mut device = summarize(&site, record, &Selection::default(), PAGE_ITEMS).await?;
+        device.commands = device.commands.into_iter().take(PAGE_ITEMS).collect();
+        devices.push(device);
+    }
+    let next = if has_more { devices.last().map(|last| last.name.clone()) } else { None };
+    Ok(Json(Overview { devices, total, next }))
+}
+
+/// The selection applies to the streams of the device.
+pub(super) async fn show(
+    State(site): State<Arc<Site>>,
+    Path(name): Path<String>,
+    selection: Result<Query<Selection>, QueryRejection>,
+) -> Answer<DeviceSummary> {
+    let Query(selection) = selection.map_err(Error::usage)?;
+    let record = find_record(&site, &name).await?;
+    Ok(Json(summarize(&site, record, &selection, STREAMS_MAX).await?))
+}
+
+async fn summarize(
+    site: &Site,
+    record: DeviceRecord,
+    selection: &Selection,
+    streams_max: usize,
+) -> Result<DeviceSummary, Error> {
+    let mut streams = Vec::new();
+    if record.has_private_readings() {
+        streams.extend(newest_private(site, &record, selection, streams_max + 1).await?);
+    }
+    if !record.private || record.was_public {
+        streams.extend(newest_public(site, &record, selection).await?);
+    }
+    // A stream can have both kinds, of which the newer reading stays.
+    streams.sort_by(|a, b| a.stream.cmp(&b.stream).then(b.time.cmp(&a.time)));
+    streams.dedup_by(|a, b| a.stream == b.stream);
+    let has_more_streams = streams.len() > streams_max;
+    streams.truncate(streams_max);
+    Ok(DeviceSummary {
+        name: record.name.to_string(),
+        shown_name: record.shown_name,
+        enabled: record.entry.is_none_or(|entry| entry.enabled),
+        removed: record.removed,
+        private: record.private,
+        commands: record.commands.map(|set| set.commands).unwrap_or_default(),
+        streams,
+        has_more_streams,
+    })
+}
+
+async fn newest_private(
+    site: &Site,
+    record: &DeviceRecord,
+    selection: &Selection,
+    count: usize,
+) -> Result<Vec<NewestReading>, Error> {
+    let live = &site.parts()?.live;
+    let mut names = live.streams(&format!("{}/", record.name)).await.map_err(failure)?;
+    names.retain(|name| selection.matches(name) && selection.is_later(name));
+    let mut newest = Vec::new();
+    for name in names.into_iter().take(count) {
+        let query = LiveQuery { last: Some(1), ..LiveQuery::default() };
+        let row = live.read(&name, query).await.map_err(failure)?.rows.pop();
+        newest.extend(row.map(|row| NewestReading::new(name, None, &row.decoded)));
+    }
+    Ok(newest)
+}
+
+/// Any account can post under the name of a device, so only its gateway and its own key count.
+async fn newest_public(
+    site: &Site,
+    record: &DeviceRecord,
+    selection: &Selection,
+) -> Result<Vec<NewestReading>, Error> {
+    let mut signers = vec![site.gateway.clone()];
+    signers.extend(record.claim.as_ref().map(|claim| claim.address.clone()));
+    let scope = NameScope::of_callers([signers.clone(), vec![site.owner.clone()]].concat());
+    let pattern: StreamPattern = format!("{}/*", record.name).parse().map_err(Error::failed)?;
+    let after = Some(selection.after.as_str()).filter(|after| !after.is_empty());
+    let page = site.node_client().streams_in(&scope, Some(&pattern), after).await?;
+    let mut newest = Vec::new();
+    for stream in page.streams {
+        if let Some(last) = stream.last
+            && signers.contains(&stream.issuer)
+            && selection.matches(&stream.name)
+            && !is_sealed(&last.decoded)
+        {
+            newest.push(NewestReading::new(stream.name, Some(stream.issuer), &last.decoded));
+        }
+    }
+    Ok(newest)
+}
+
+impl Selection {
+    fn matches(&self, name: &str) -> bool {
+        name.to_lowercase().contains(&self.filter.to_lowercase())
+    }
+
+    fn is_later(&self, name: &str) -> bool {
+        name > self.after.as_str()
+    }
+}
+
+impl NewestReading {
+    fn new(stream: String, issuer: Option<String>, decoded: &Decoded) -> Self {
+        let series = decoded.series();
+        let values = series.fields.into_iter().take(VALUES_MAX).map(|field| NamedValue {
+            name: field.name,
+            value: field.value.value,
+            text: field.value.text.as_ref().map(|text| text.chars().take(TEXT_CHARS_MAX).collect()),
+            unit: field.value.unit.clone(),
+        });
+        Self {
+            stream,
+            issuer,
+            time: decoded.time,
+            age_ms: machine_time().as_millis().saturating_sub(decoded.time),
+            tags: series.tags,
+            values: values.collect(),
+        }
+    }
+}
