@@ -110,6 +110,7 @@ fi
     want "test gateway and guides" mosquitto-clients libcoap3-bin curl jq
 python3 -c 'import ensurepip, venv' >/dev/null 2>&1 || want "test the Python package" python3-venv
 has npm || want "check JavaScript" nodejs npm
+has chromium || want "test console and explorer" chromium
 unpack prometheus usr/bin/promtool
 
 components=
@@ -138,7 +139,6 @@ add_target riscv32imc-unknown-none-elf
 # Debian installs some programs there.
 PATH=$PATH:/usr/sbin
 has valgrind || want "count instructions" valgrind
-has chromium || want "test the explorer" chromium
 has ip || want "test multicast DNS" iproute2
 has java || want "test Spark" default-jre-headless
 has mosquitto || want "test the delivery over MQTT" mosquitto

@@ -1,7 +1,8 @@
 // Layout checks that run in the page: overlapping text, cut text and contrast (WCAG 2 level AA).
 //
 // The checks cover text of HTML, SVG, form fields and the canvas. Left out on purpose: disabled
-// controls (exempt in WCAG), text for screen readers, and text that its box scrolls vertically.
+// controls (exempt in WCAG), text for screen readers, messages that float above the page, the page
+// behind a dialog, and text that its box scrolls vertically.
 
 /** @typedef {{text: string, element: Element, box: DOMRect, colour: string}} TextLine */
 
@@ -27,7 +28,7 @@ export async function findFaults() {
 
 /** @param {Element} element */
 const isChecked = (element) => element.checkVisibility({ visibilityProperty: true })
-  && !element.closest(".hidden, .skip, :disabled");
+  && !element.closest(".hidden, .skip, :disabled, #announce, body:has(:modal) > :not(:modal)");
 
 /** @returns {Generator<TextLine>} */
 function* documentLines() {

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from playwright.sync_api import Page
+from playwright.sync_api import Locator, Page
 
 # Styles of the heading, and the fault that each style must cause.
 PLANTED_FAULTS = {
@@ -33,3 +33,15 @@ def check_planted_faults(page: Page) -> None:
         heading.evaluate(set_style, style)
         assert any(fault.startswith(kind) for fault in find_faults(page)), f"no {kind}: {style}"
     heading.evaluate(set_style, "")
+
+
+def drag_across(chart: Locator) -> None:
+    """Drags the mouse across the middle third of a chart."""
+    chart.scroll_into_view_if_needed()
+    box = chart.bounding_box()
+    assert box is not None
+    mouse = chart.page.mouse
+    mouse.move(box["x"] + box["width"] / 3, box["y"] + box["height"] / 2)
+    mouse.down()
+    mouse.move(box["x"] + box["width"] * 2 / 3, box["y"] + box["height"] / 2, steps=3)
+    mouse.up()

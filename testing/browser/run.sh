@@ -1,13 +1,13 @@
 #!/bin/sh
-# Drives the explorer in a real browser, on a quiet and a busy network. First brings what this
+# Drives the explorer and the console in a real browser, on real networks. First brings what this
 # machine lacks for that: Debian's chromium, and Playwright in an environment of its own.
 #
 #     sh testing/browser/run.sh            the checks, at 390 and 1440 pixels
 #     sh testing/browser/run.sh DIR        the same, and pictures of every view into DIR
 #     sh testing/browser/run.sh PART [DIR] one part: quiet, epochs, device, agreement, sensors,
-#                                          trace, range, market or busy
+#                                          trace, range, market, busy, console or console-full
 #
-# Only in ./check --release: it needs a browser of some hundred megabytes, and minutes.
+# A submission runs the part console, in about a minute. The others run in ./check --release.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
@@ -15,6 +15,7 @@ venv=$root/target/playwright
 only=
 case ${1:-} in
 quiet | epochs | device | agreement | sensors | trace | range | market | busy) only=$1 && shift ;;
+console | console-full) only=$1 && shift ;;
 esac
 
 say() {
@@ -44,4 +45,14 @@ if ! [ -x "$weft" ] || { [ "${only:-busy}" = busy ] && ! [ -x "${weft}-bench" ];
     (cd "$root" && cargo build --release --package weft --package weft-bench)
 fi
 export PYTHONPATH="$root/testing/compat"
+case $only in
+'' | console*)
+    [ -d "$root/target/axe/node_modules/axe-core" ] ||
+        npm install --silent --no-audit --prefix "$root/target/axe" axe-core@4.14.1
+    full=--full
+    [ "$only" != console ] || full=
+    "$venv/bin/python" "$here/console.py" --weft "$weft" $full ${1:+--pictures "$1"}
+    [ -z "$only" ] || exit 0
+    ;;
+esac
 exec "$venv/bin/python" "$here/explorer.py" --weft "$weft" ${only:+--only "$only"} ${1:+--pictures "$1"}

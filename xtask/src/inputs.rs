@@ -52,6 +52,7 @@ pub(crate) const JS: Inputs = program_and(&["testing/js", "deploy/*.sh"]);
 pub(crate) const PYTHON: Inputs = program_and(&["testing/python", RUNNER]);
 pub(crate) const BEHAVIOURS: Inputs =
     program_and(&["testing/behaviours", "testing/python", RUNNER]);
+pub(crate) const CONSOLE: Inputs = program_and(&["testing/browser", RUNNER]);
 pub(crate) const YEAR: Inputs = program_and(&["testing/year", RUNNER]);
 pub(crate) const DATA: Inputs = program_and(&["testing/history", "testing/compat/files", RUNNER]);
 

@@ -144,6 +144,9 @@ pub(crate) const STEPS: &[Step] = &[
     submission("python", "the Python package works with a node", inputs::PYTHON, python::step)
         .after(&["programs"])
         .share(20),
+    submission("console", "an owner's jobs work in Chromium", inputs::CONSOLE, suites::console)
+        .after(&["programs"])
+        .share(40),
     submission("js", "the TypeScript package works with a node", inputs::JS, js::step)
         .after(&["programs", "npm-archive"])
         .share(20),
@@ -201,7 +204,7 @@ pub(crate) const STEPS: &[Step] = &[
     release("firmware", "the tiny client runs on emulated microcontrollers", suites::firmware),
     release("openapi", "a node answers as its OpenAPI document says", suites::openapi),
     release("fuzz", "no parser fails within a minute of fuzzing", suites::fuzz),
-    release("browser", "the explorer works in Chromium", suites::browser),
+    release("browser", "explorer and console work in Chromium", suites::browser),
     release("npm", "TypeScript programs outlast kills, and run in Chromium", suites::js),
     release("proxy", "results are true whichever request fails", behaviours::full_step)
         .after(&["programs", "npm-archive"]),

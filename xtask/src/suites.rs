@@ -16,6 +16,17 @@ pub(crate) fn browser(shell: &Shell) -> Result<Passed> {
     run(shell, "browser")
 }
 
+/// The short part of `browser`, with the build of step `programs`.
+pub(crate) fn console(shell: &Shell) -> Result<Passed> {
+    if !["chromium", "python3", "npm", "mosquitto_pub"].iter().all(|tool| shell.has(tool)) {
+        let line = "not checked: the console; install chromium, python3, npm and mosquitto-clients";
+        return Ok(Passed { note: "not run".to_owned(), unchecked: Some(line.to_owned()) });
+    }
+    let weft = shell.root().join("target/debug/weft").display().to_string();
+    shell.run(&Command::new("sh testing/browser/run.sh console").env("WEFT", &weft))?;
+    Ok(Passed::default())
+}
+
 pub(crate) fn delivery(shell: &Shell) -> Result<Passed> {
     run(shell, "delivery")
 }

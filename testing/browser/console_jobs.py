@@ -1,0 +1,222 @@
+"""The jobs of an owner in the console. Each one is checked by its effect outside of the browser."""
+
+from __future__ import annotations
+
+import math
+import re
+import time
+from pathlib import Path
+
+import layout
+from console_site import Site, Tab, other_server
+from playwright.sync_api import expect
+from program import poll
+
+HISTORY_READINGS = 120
+
+
+def add_device(tab: Tab, button: str, name: str) -> str:
+    """Returns the token of the new device."""
+    tab.click(button)
+    tab.fill("Name", name)
+    tab.click("Add device")
+    return tab.copy("Password")
+
+
+def add_thermometer(tab: Tab) -> str:
+    """Sends the first reading with the command of the page, and returns the token."""
+    with tab.job("add a thermometer"):
+        token = add_device(tab, "Add your first sensor", "Cold room")
+        tab.sees("Waiting")
+        tab.try_command()
+        expect(tab.region("First reading")).to_contain_text("21.4")
+    tab.look("connect")
+    for protocol in ("HTTP", "InfluxDB"):
+        tab.click(protocol)
+        tab.try_command()
+    expect(tab.region("First reading")).to_contain_text("air")
+    return token
+
+
+def set_alarm(tab: Tab, site: Site, token: str) -> None:
+    """The alarm reaches a webhook and Home."""
+    with other_server() as (url, messages), tab.job("set an alarm"):
+        tab.click("Cold room")
+        tab.click("Set an alarm")
+        tab.choose("Value", "temp")
+        tab.fill("Above", "25")
+        tab.choose("Tell me", "Webhook")
+        tab.fill("URL", url)
+        tab.look("alarm")
+        tab.click("Set alarm")
+        expect(tab.region("Alarms")).to_contain_text("temp is above 25")
+        site.send(token, "cold-room/temp", 26.5)
+        assert "26.5" in str(poll("the alarm", lambda: messages))
+        tab.click("Home")
+        expect(tab.region("1 open alarm")).to_contain_text("Cold room: temp was above 25")
+
+
+def switch_relay(tab: Tab, site: Site) -> str:
+    """Uses only the keyboard. Returns the token."""
+    tab.uses_keyboard = True
+    with tab.job("switch a relay"):
+        token = add_device(tab, "Add device", "Heater")
+        tab.click("Open device")
+        tab.sees("Nobody yet")
+        tab.look("device-empty")
+        tab.click("Add a switch")
+        tab.click("Add switch")
+        tab.click("On")
+        assert site.take_command("heater", token) == "on"
+        tab.sees("on: sent at")
+        tab.sees("You sent power on")
+    tab.uses_keyboard = False
+    return token
+
+
+def host_guest(tab: Tab, site: Site, token: str) -> None:
+    """The guest reads and switches, until the owner ends the link."""
+    with tab.job("give a guest a weekend, and end it"):
+        tab.click("Heater")
+        tab.click("Share")
+        tab.fill("Name of the guest", "Weekend guest")
+        tab.choose("Switches", "Only power")
+        tab.click("Share")
+        link = tab.copy("Link")
+        expect(tab.page.get_by_role("img", name="QR code")).to_be_visible()
+        tab.look("link")
+        tab.click("Done")
+        for watts in (1180, 1240, 1210):
+            site.send(token, "heater/watts", watts)
+        site.call("POST", "flush")
+        guest = Tab(tab.run, link)
+        guest.sees("3 readings")
+        guest.click("Off")
+        assert site.take_command("heater", token) == "off"
+        guest.sees("off: sent at")
+        guest.look("guest")
+        tab.click("End")
+        guest.sees("This link has ended")
+    guest.look("guest-ended")
+    guest.page.close()
+    secret = link.split("#")[1]
+    assert not any(secret in url.split("#")[0] for url in guest.requests)
+    command = {"device": "heater", "name": "power", "value": "on"}
+    assert site.ask(secret, "POST", "/site/v1/guest/commands", command).status == 401
+    assert site.call("GET", "shares") == []
+    tab.sees("Weekend guest sent power off")
+    tab.sees("Weekend guest read watts")
+
+
+def zoom_and_export(tab: Tab, site: Site, token: str) -> None:
+    """A drag selects a part of the readings, and the file has exactly those."""
+    now = int(time.time())
+    pack = [
+        {"n": "temp", "t": now - 600 * at, "v": round(20 + 2 * math.sin(at / 9) + at % 3 / 9, 1)}
+        for at in range(HISTORY_READINGS, 0, -1)
+    ]
+    site.send(token, "cold-room/temp", pack)
+    tab.open("device/cold-room?stream=cold-room/temp")
+    tab.sees(f"{HISTORY_READINGS + 3} readings")
+    tab.look("device")
+    layout.drag_across(tab.page.get_by_role("slider"))
+    tab.sees(re.compile(r"\b\d\d readings from"))
+    with tab.page.expect_download() as download:
+        tab.click("Download CSV")
+    header, *rows = Path(download.value.path()).read_text().splitlines()
+    assert header == "time,temp", header
+    tab.sees(f"{len(rows)} readings from")
+    tab.click("Reset zoom")
+    tab.sees(f"{HISTORY_READINGS + 3} readings")
+
+
+def sell_stream(tab: Tab, site: Site) -> None:
+    """The offer appears on the market."""
+    with tab.job("sell a stream"):
+        tab.click("Cold room")
+        tab.click("Sell")
+        tab.choose("Stream", "temp")
+        tab.fill("Price per reading (base units)", "2")
+        tab.click("Start selling")
+        tab.click("Done")
+        expect(tab.region("For sale")).to_contain_text("2 base units per reading")
+    assert "cold-room/temp" in str(site.weft.value("market", "list"))
+
+
+def invite_partner(tab: Tab, partner: Site) -> None:
+    """In a full run, the partner joins and gets a share."""
+    with tab.job("invite a partner"):
+        tab.click("Site")
+        tab.click("Invite a partner")
+        tab.fill("Name", "Carrier")
+        tab.click("Invite")
+        flags = tab.copy("Command").removeprefix("weft up ").split()
+        tab.click("Done")
+        expect(tab.region("Partners")).to_contain_text("Invited")
+    if tab.run.is_full:
+        with partner.start(*flags):
+            expect(tab.region("Partners")).to_contain_text("Connected")
+            tab.open("device/cold-room")
+            tab.click("Share")
+            tab.choose("With", "carrier")
+            tab.click("Share")
+            expect(tab.region("Shared with")).to_contain_text("carrier")
+            poll("the share", lambda: partner.call("GET", "shares"))
+
+
+def save_report(tab: Tab, site: Site) -> None:
+    """The program accepts the saved file."""
+    with tab.job("save a report"):
+        tab.click("Cold room", tab.region("1 open alarm"))
+        tab.sees("readings from")
+        tab.click("Save a report")
+        expect(tab.page.get_by_label("Highest allowed")).to_have_value("25")
+        tab.look("report")
+        with tab.page.expect_download() as download:
+            tab.click("Save report")
+        tab.sees("Limits exceeded")
+        tab.click("Done")
+    download.value.save_as(site.weft.folder / "report.html")
+    site.weft.run("verify", "report.html", "--committee", "site/genesis.toml").ok()
+
+
+def manage_device(tab: Tab, site: Site, token: str) -> None:
+    """Disables and enables the heater, replaces its token, removes it and restores it."""
+
+    def is_accepted(token: str) -> bool:
+        return site.ask(token, "POST", "/up/heater/watts", 1200).status < 300
+
+    tab.open("device/heater")
+    tab.click("Disable")
+    tab.click("Disable")
+    tab.sees("Its readings are refused")
+    assert not is_accepted(token)
+    tab.click("Enable")
+    poll("the enabled device", lambda: is_accepted(token))
+    tab.click("New token")
+    tab.click("Replace token")
+    assert is_accepted(tab.copy("Password"))
+    assert not is_accepted(token)
+    tab.click("Done")
+    tab.click("Remove", tab.region("Settings"))
+    tab.click("Remove device")
+    tab.sees("1 device")
+    tab.click("Add")
+    tab.fill("Name", "Heater")
+    tab.click("Add device")
+    tab.click("Open heater")
+    tab.click("Restore")
+    tab.click("Restore")
+    assert is_accepted(tab.copy("Password"))
+    tab.click("Done")
+
+
+def save_backup(tab: Tab, site: Site) -> None:
+    """The program restores the saved file."""
+    tab.open("site")
+    with tab.page.expect_download() as download:
+        tab.click("Download backup")
+    site.weft.run("restore", str(download.value.path()), "--to", "restored").ok()
+    assert site.call("GET", "status")["last_backup"] is None
+    tab.click("I have stored it")
+    poll("the time of the backup", lambda: site.call("GET", "status")["last_backup"])
