@@ -79,3 +79,37 @@ pub(super) fn is_missing(field: &str) -> bool {
         || field.starts_with('#')
         || WORDS.iter().any(|word| field.eq_ignore_ascii_case(word))
 }
+
+/// Whether a field is the error value of a formula, or the `###` of a narrow column. `#12` and
+/// `#A` can be codes.
+pub(super) fn is_error(field: &str) -> bool {
+    /// The values without a final mark: mostly `#N/A` in the languages of spreadsheets.
+    const WORDS: [&str; 18] = [
+        "N/A",
+        "NA",
+        "NV",
+        "N/D",
+        "N/B",
+        "N/V",
+        "I/T",
+        "Н/Д",
+        "Δ/Υ",
+        "YOK",
+        "HIÁNYZIK",
+        "NENÍ_K_DISPOZICI",
+        "NEDOSTUPNÝ",
+        "PUUTTUU",
+        "SAKNAS",
+        "ERROR",
+        "FEHLER",
+        "GETTING_DATA",
+    ];
+    let Some(name) = field.strip_prefix('#') else {
+        // LibreOffice numbers its errors.
+        let code = ["Err:", "Err :", "Fehler:"].iter().find_map(|word| field.strip_prefix(word));
+        return code.is_some_and(|code| code.len() == 3 && code.parse::<u16>().is_ok());
+    };
+    let first_word = name.split(' ').next().unwrap_or_default();
+    field.ends_with(['!', '?', '#']) && !name.starts_with(char::is_numeric)
+        || WORDS.contains(&first_word.to_uppercase().as_str())
+}

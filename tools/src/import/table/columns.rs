@@ -70,6 +70,8 @@ struct Column {
     first_text: Option<(u64, String)>,
     /// The first text with digits: possibly a number in an unknown format.
     odd: Option<(u64, String)>,
+    /// The first text such as `(18.4)`, which is a number whatever the other fields are.
+    decorated: Option<(u64, String)>,
 }
 
 impl Survey {
@@ -83,6 +85,10 @@ impl Survey {
         if self.last.is_none()
             && self.leading.len() < LEADING_MAX
             && !row.cells().any(Cell::is_data)
+            && !row
+                .fields
+                .iter()
+                .any(|field| field.contains(['.', ',']) && number::is_decorated(field))
         {
             self.leading.push(row.clone());
             return;
@@ -201,8 +207,9 @@ impl Survey {
             Decimal::Point => &self.marks.comma,
             Decimal::Comma => &self.marks.point,
         };
-        let odd = columns.into_iter().filter(Column::may_have_numbers);
-        let texts = odd.filter_map(|column| column.odd).chain(other.clone());
+        let odd =
+            |column: Column| if column.may_have_numbers() { column.odd } else { column.decorated };
+        let texts = columns.into_iter().filter_map(odd).chain(other.clone());
         texts.map(|(line, text)| format!("line {line}: {text:?} is posted as text")).collect()
     }
 }
@@ -221,6 +228,9 @@ impl Column {
                 if field.contains(char::is_numeric) {
                     self.codes += u64::from(field.bytes().all(|byte| byte.is_ascii_alphanumeric()));
                     self.odd.get_or_insert_with(|| (line, field.to_owned()));
+                    if self.decorated.is_none() && number::is_decorated(field) {
+                        self.decorated = Some((line, field.to_owned()));
+                    }
                 }
             }
             Cell::Missing | Cell::Boolean | Cell::Integer => {}
@@ -388,6 +398,10 @@ mod tests {
         let notes = |text: &str| survey(text).survey.notes(Decimal::Point).concat();
         assert!(notes("v,w\n1,1\n2,2\n3,3\n4.3-,4\n").contains("\"4.3-\""));
         assert!(notes("v,w\n1.5,1\n\"2,5\",2\n").contains("\"2,5\""));
+        for text in ["(18.4)", "18.4-", "<0.5", "$18"] {
+            assert!(notes(&format!("v,w\n1,{text}\n2,{text}\n")).contains(text), "{text}");
+            assert!(notes(&format!("v\n{text}\n2\n")).contains(text), "{text}");
+        }
         assert_eq!(notes("v,w\n1,A1\n2,A2\nn/a,A3\n#DIV/0!,B4\n"), "");
     }
 }

@@ -103,6 +103,17 @@ pub(super) fn json(text: &str, decimal: Decimal) -> Option<String> {
     Some(format!("{sign}{whole}{fraction}{exponent}"))
 }
 
+/// Whether `text` is a number only without the signs around it: `(18.4)` and `18.4-` of
+/// bookkeeping, `<0.5` of a laboratory, or a price.
+pub(super) fn is_decorated(text: &str) -> bool {
+    let is_number =
+        |text| [Decimal::Point, Decimal::Comma].iter().any(|it| json(text, *it).is_some());
+    let bare =
+        text.trim_matches(|one: char| one.is_whitespace() || "()+-−–<>=≤≥~*$€£¥".contains(one));
+    // A telephone number begins with a plus sign.
+    is_number(bare) && !is_number(text) && text.strip_prefix('+') != Some(bare)
+}
+
 /// Removes the separators between groups of three digits. `None` if they are in other places.
 fn ungrouped(whole: &str, decimal: Decimal) -> Option<Cow<'_, str>> {
     let mark = whole.chars().find(|c| !c.is_ascii_digit());

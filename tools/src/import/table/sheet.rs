@@ -2,13 +2,14 @@
 //!
 //! Invariant: a cell becomes a number or a time only on request, so identifiers keep each digit.
 
-use std::io::BufReader;
+use std::{collections::BTreeSet, io::BufReader};
 
 use jiff::tz::Offset;
 use unicode_normalization::UnicodeNormalization as _;
 use weft_core::time::Time;
 
 use super::{
+    cell::is_error,
     columns::Marks,
     head,
     layout::{Layout, SEPARATORS},
@@ -25,10 +26,15 @@ use crate::{
     },
 };
 
+/// The marks of an empty cell.
+const EMPTY: [&str; 11] = ["-", "--", "–", "—", "NA", "N/A", "n/a", "NULL", "null", "NaN", "None"];
+
 /// A table in memory.
 pub(crate) struct Sheet<'a> {
     layout: Layout,
     rows: Vec<Record>,
+    /// Line and column of each cell that had a mark such as `NULL`, and counts as empty.
+    placeholders: BTreeSet<(u64, usize)>,
     options: &'a FormatOptions,
 }
 
@@ -45,10 +51,13 @@ impl<'a> Sheet<'a> {
             rows(BufReader::new(file.text()?), &layout)?.collect::<Result<_, _>>()?;
         rows.retain(|row| !layout.is_repeated_by(row));
         rows.iter().try_for_each(|row| layout.check(row))?;
+        let mut placeholders = BTreeSet::new();
         for row in &mut rows {
+            let marks = row.fields.iter().enumerate().filter(|(_, cell)| EMPTY.contains(cell));
+            placeholders.extend(marks.map(|(column, _)| (row.line, column)));
             row.fields = row.fields.iter().map(|cell| normal_form(plain(cell))).collect();
         }
-        Ok(Self { layout, rows, options })
+        Ok(Self { layout, rows, placeholders, options })
     }
 
     /// The column names as written.
@@ -59,6 +68,18 @@ impl<'a> Sheet<'a> {
     /// The line number and the cells of each row.
     pub(crate) fn rows(&self) -> impl Iterator<Item = (u64, Vec<&str>)> {
         self.rows.iter().map(|row| (row.line, row.fields.iter().collect()))
+    }
+
+    /// Line and text of the first error value of a formula in `column`.
+    pub(crate) fn first_error(&self, column: usize) -> Option<(u64, &str)> {
+        let mut cells =
+            self.rows.iter().filter_map(|row| Some((row.line, row.fields.get(column)?)));
+        cells.find(|(_, cell)| is_error(cell))
+    }
+
+    /// Whether an empty cell had a mark such as `NULL`.
+    pub(crate) fn is_placeholder(&self, line: u64, column: usize) -> bool {
+        self.placeholders.contains(&(line, column))
     }
 
     /// The number in `column` of each row; `None` for an empty cell.
@@ -140,8 +161,6 @@ fn normal_form(cell: &str) -> String {
 /// Removes the marks that keep digits as text in a spreadsheet (`="007"`, `'007`), and the marks
 /// of an empty cell. `#12` and `Na` can be codes, so they stay.
 fn plain(cell: &str) -> &str {
-    const EMPTY: [&str; 12] =
-        ["-", "--", "–", "—", "NA", "N/A", "n/a", "#N/A", "NULL", "null", "NaN", "None"];
     let formula = cell.strip_prefix("=\"").and_then(|rest| rest.strip_suffix('"'));
     let digits = || cell.strip_prefix('\'').filter(|rest| rest.starts_with(char::is_numeric));
     if EMPTY.contains(&cell) { "" } else { formula.or_else(digits).unwrap_or(cell) }

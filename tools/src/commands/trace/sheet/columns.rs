@@ -130,6 +130,11 @@ impl Columns {
         all.filter(|(_, cell)| !cell.is_empty()).collect()
     }
 
+    /// The columns that have a meaning, with their positions.
+    pub(super) fn used(&self) -> impl Iterator<Item = (Column, usize)> {
+        self.positions.iter().map(|(column, at)| (*column, *at))
+    }
+
     /// A note on the ignored columns.
     pub(super) fn note(&self) -> Option<String> {
         let advice = "see --column, and undo a capture with --withdraw before you change it";

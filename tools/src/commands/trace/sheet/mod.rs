@@ -96,6 +96,14 @@ impl<'a> EventSheet<'a> {
         if sheet.rows().next().is_none() {
             return Err(Failure::usage("the table has no rows").next("select another file"));
         }
+        for (column, at) in columns.used() {
+            if let Some((line, error)) = sheet.first_error(at) {
+                let cause = format!(
+                    "line {line}: a spreadsheet has changed the {column} to the error {error:?}"
+                );
+                return Err(Failure::usage(cause).next("repair the formula, or enter the value"));
+            }
+        }
         Ok(Self { sheet, columns, default_step: args.step.as_deref() })
     }
 
@@ -119,13 +127,24 @@ impl<'a> EventSheet<'a> {
         let quantities =
             numbers(Column::Quantity)?.into_iter().zip(numbers(Column::InputQuantity)?);
         let mut records = Vec::new();
+        let goods =
+            self.columns.positions(&[Column::Gtin, Column::Item, Column::Lot, Column::Serial]);
         let mut seen = Seen::default();
         let mut remarks = BTreeMap::new();
         for (((line, cells), time), (quantity, used)) in
             self.sheet.rows().zip(times).zip(quantities)
         {
             let cells = self.columns.assign(&cells);
-            let mut row = Row { cells, time, quantity, address, loggers, remarks: Vec::new() };
+            let has_unknown_goods = goods.iter().any(|at| self.sheet.is_placeholder(line, *at));
+            let mut row = Row {
+                cells,
+                has_unknown_goods,
+                time,
+                quantity,
+                address,
+                loggers,
+                remarks: Vec::new(),
+            };
             let converted = self.convert(&mut row, used, &mut seen);
             records.extend(converted.map_err(|failure| failure.during(format!("line {line}")))?);
             for remark in row.remarks {

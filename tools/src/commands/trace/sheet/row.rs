@@ -23,6 +23,8 @@ const GLN: Gs1Key = Gs1Key { application: "414", digits: 13 };
 pub(super) struct Row<'a> {
     /// The cells that are not empty and not yet used.
     pub(super) cells: BTreeMap<Column, &'a str>,
+    /// Whether a column of the goods has a mark such as `NULL`, which a failed lookup can leave.
+    pub(super) has_unknown_goods: bool,
     pub(super) time: Option<(Time, Offset)>,
     pub(super) quantity: Option<f64>,
     /// Address of the company.
@@ -130,8 +132,7 @@ impl<'a> Row<'a> {
         let is_rounded = code.contains(['+', '.', ','])
             && code.contains(['E', 'e'])
             && code.replace(',', ".").parse::<f64>().is_ok();
-        let is_error = code.starts_with('#') && code.ends_with(['!', '?', '#']);
-        if is_rounded || is_error {
+        if is_rounded {
             return Err(Failure::usage(format!(
                 "a spreadsheet has changed the {column} to {code}"
             ))

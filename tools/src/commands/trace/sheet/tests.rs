@@ -92,6 +92,23 @@ fn a_refusal_names_line_and_cause() {
 }
 
 #[test]
+fn a_failed_lookup_never_empties_a_container_silently() {
+    let unload = |lot: &str, place: &str| {
+        let row = format!("2026-11-20 06:30Z,unloading,{lot},VAN-2,{place}");
+        read(format!("time,step,lot,container,location\n{row}\n").as_bytes(), &SheetArgs::default())
+    };
+    for error in ["#N/A", "#NV", "#Н/Д", "#¡VALOR!", "#NAME?", "####", "#Error", "Err:502"] {
+        for result in [unload(error, "Kiosk"), unload("Y88", error)] {
+            assert!(result.unwrap_err().cause().contains(error), "{error}");
+        }
+    }
+    for (lot, notes) in [("NULL", 1), ("N/A", 1), ("", 0), ("#12", 0), ("#A", 0)] {
+        let text = unload(lot, "Kiosk").unwrap().1.concat();
+        assert_eq!(text.matches("placeholder").count(), notes, "{lot}");
+    }
+}
+
+#[test]
 fn cells_without_effect_get_a_note() {
     let text = DELIVERY.replace("packing", "storing").replace(",to", ",driver");
     let (_, notes) = read(text.as_bytes(), &SheetArgs::default()).unwrap();
