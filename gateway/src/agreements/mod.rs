@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! reports.toml, consent -> reported -> writer: derived readings, also of waiting messages
-//!                                   -> sender: those of the agreed period, as payload 27
+//!                                   -> sender: those of the agreed period, sorted, as payload 27
 //! node: steps -> follower -> dn/DEVICE/agree/ID, and the start and end of a report
 //! ```
 //!
@@ -17,7 +17,12 @@ mod deriver;
 mod follower;
 mod report;
 mod reported;
+mod sorter;
 
 pub(crate) use self::{
-    deriver::Deriver, follower::follow, report::ActiveReport, reported::ReportedStreams,
+    deriver::Deriver,
+    follower::follow,
+    report::ActiveReport,
+    reported::ReportedStreams,
+    sorter::{BacklogSorter, GapTerms, WaitingReading},
 };

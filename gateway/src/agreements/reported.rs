@@ -141,7 +141,7 @@ impl ReportedStreams {
         Some((version, reports.collect()))
     }
 
-    /// Returns the agreements that receive a derived stream of `device`.
+    /// Returns the agreements that receive a stream of `device`.
     pub(crate) fn agreements_of(&self, device: &DeviceName) -> BTreeSet<BodyId> {
         let state = lock(&self.state);
         let prefix = format!("{device}/");
@@ -149,7 +149,7 @@ impl ReportedStreams {
             let later = reports.range::<str, _>((Bound::Included(&*prefix), Bound::Unbounded));
             later.map(|(definition, _)| definition).take_while(|it| it.starts_with(&prefix))
         });
-        let reports = definitions.filter(|it| is_derived(it)).flat_map(|it| state.reports(it));
+        let reports = definitions.flat_map(|it| state.reports(it));
         reports.map(|report| report.agreement).collect()
     }
 

@@ -94,6 +94,8 @@ struct Waiting {
     bytes: u64,
     /// Length in a bundle, in bytes; `None` if the message cannot be a member.
     member_bytes: Option<u16>,
+    /// Until this time, the message starts no batch, and later messages pass it.
+    held_until: Time,
 }
 
 #[derive(Debug, Default)]
@@ -116,6 +118,11 @@ impl DeviceQueue {
         if self.is_fleet { FLEET_READINGS_MAX } else { limits.batch }
     }
 
+    /// The waiting messages that are not held.
+    fn due(&self, now: Time) -> impl Iterator<Item = &Waiting> {
+        self.waiting.iter().filter(move |one| one.held_until <= now)
+    }
+
     fn is_free(&self, now: Time) -> bool {
         !self.is_sending && now >= self.not_before
     }
@@ -129,9 +136,9 @@ enum Class {
 }
 
 impl Class {
-    /// Returns the class of a device; `None` if no message waits.
+    /// Returns the class of a device; `None` if no message is due.
     fn of(queue: &DeviceQueue, now: Time) -> Option<Self> {
-        let is_live = age(queue.waiting.front()?, now) < LIVE_BELOW_MS;
+        let is_live = age(queue.due(now).next()?, now) < LIVE_BELOW_MS;
         Some(if is_live { Self::Live } else { Self::Lagging })
     }
 }
@@ -226,7 +233,13 @@ impl Backlog {
             Some(_) => self.traffic.add(entry.received),
             None => queue.singles += 1,
         }
-        let waiting = Waiting { id: entry.id, received: entry.received, bytes, member_bytes };
+        let waiting = Waiting {
+            id: entry.id,
+            received: entry.received,
+            bytes,
+            member_bytes,
+            held_until: Time::ZERO,
+        };
         let at = queue.waiting.partition_point(|other| other.id < entry.id);
         queue.waiting.insert(at, waiting);
     }
@@ -280,11 +293,10 @@ impl Backlog {
             Class::Live => LIVE_BODIES_MAX,
             Class::Lagging => LAGGING_BODIES_MAX,
         };
-        let count = most.min(queue.waiting.len());
-        let messages = queue.waiting.iter().take(count).map(|one| (one.id, one.received)).collect();
+        let messages = Vec::from_iter(queue.due(now).take(most).map(|one| (one.id, one.received)));
         self.was_lagging = class == Class::Lagging;
         if self.was_lagging && has_tokens {
-            let sent = i64::try_from(count).unwrap_or(i64::MAX);
+            let sent = i64::try_from(messages.len()).unwrap_or(i64::MAX);
             self.lagging_tokens = self.lagging_tokens.saturating_sub(sent.saturating_mul(1_000));
         }
         if let Some(last) = self.last.get_mut(class as usize) {
@@ -293,16 +305,28 @@ impl Backlog {
         Some(ScheduledBatch { device, messages, is_batched })
     }
 
-    /// Returns up to `count` waiting messages that follow `batch`, with their time of arrival.
-    pub(crate) fn waiting_after(
+    /// Returns up to `count` further messages of the device of `batch`, with their time of arrival.
+    pub(crate) fn waiting_beside(
         &self,
         batch: &ScheduledBatch,
         count: usize,
     ) -> Vec<(MessageId, Time)> {
-        let last = batch.messages.last().map(|(id, _)| *id);
         let waiting = self.queues.get(&batch.device).into_iter().flat_map(|queue| &queue.waiting);
-        let later = waiting.skip_while(|one| Some(one.id) <= last);
-        later.take(count).map(|one| (one.id, one.received)).collect()
+        let others = waiting
+            .filter(|one| batch.messages.binary_search_by_key(&one.id, |(id, _)| *id).is_err());
+        others.take(count).map(|one| (one.id, one.received)).collect()
+    }
+
+    /// Keeps waiting messages out of batches before `until`. An earlier time ends their wait.
+    pub(crate) fn delay(&mut self, entries: &[Entry], until: Time) {
+        for entry in entries {
+            if let Some(queue) = self.queues.get_mut(entry.flow())
+                && let Ok(at) = queue.waiting.binary_search_by_key(&entry.id, |one| one.id)
+                && let Some(waiting) = queue.waiting.get_mut(at)
+            {
+                waiting.held_until = until;
+            }
+        }
     }
 
     /// Returns the next ready device of a class in round-robin order.
@@ -318,7 +342,7 @@ impl Backlog {
     }
 
     fn is_ready(&self, queue: &DeviceQueue, now: Time) -> bool {
-        let Some(oldest) = queue.waiting.front() else { return false };
+        let Some(oldest) = queue.due(now).next() else { return false };
         if !queue.is_free(now) || (self.traffic.is_gathering(now) && queue.has_members()) {
             return false;
         }

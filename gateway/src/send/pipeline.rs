@@ -55,6 +55,7 @@ use super::{
     outcomes::{OutcomeTracker, PendingOutcome},
 };
 use crate::{
+    agreements::BacklogSorter,
     device::DeviceName,
     lock::lock,
     metrics::Flight,
@@ -97,6 +98,7 @@ pub(super) struct DeliveryPipeline {
     beacon: Mutex<CommitRef>,
     /// The ledger time before which the reports have each start.
     starts_known_until: Mutex<Time>,
+    sorter: Mutex<BacklogSorter>,
     /// Whether a bundle took the last submission slot.
     was_bundle: AtomicBool,
     /// Cleared when the node turns out to be of a version without batch submission.
@@ -185,6 +187,7 @@ impl DeliveryPipeline {
             next,
             beacon: Mutex::new(tips.anchor),
             starts_known_until: Mutex::new(Time::ZERO),
+            sorter: Mutex::new(BacklogSorter::new(sender.clock.date(sender.clock.now()))),
             was_bundle: AtomicBool::new(false),
             has_batch_route: AtomicBool::new(true),
             outgoing: Arc::new(Semaphore::new(OUTGOING_MAX)),

@@ -22,6 +22,7 @@ impl Backlog {
         self.gathered.not_before = Time::ZERO;
         let queued = self.queues.values_mut().flat_map(|queue| &mut queue.waiting);
         for waiting in queued.chain(self.gathered.messages_mut()) {
+            waiting.held_until = Time::ZERO;
             if !after.contains(&waiting.received) {
                 let shifted = waiting.received.as_millis().saturating_add_signed(step_ms);
                 waiting.received = Time::from_millis(shifted);

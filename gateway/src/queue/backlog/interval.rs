@@ -61,7 +61,16 @@ impl Gathered {
         let queue = &mut self.streams.entry(stream.clone()).or_insert_with(new).waiting;
         let Entry { id, received, .. } = *entry;
         let at = queue.partition_point(|other| other.id < id);
-        queue.insert(at, Waiting { id, received, bytes: entry.bytes(), member_bytes: None });
+        queue.insert(
+            at,
+            Waiting {
+                id,
+                received,
+                bytes: entry.bytes(),
+                member_bytes: None,
+                held_until: Time::ZERO,
+            },
+        );
         if packing == Packing::Prompt || queue.len() >= CHUNK_MESSAGES_MAX {
             let last = self.due.entry(stream.clone()).or_insert(id);
             *last = id.max(*last);

@@ -42,6 +42,21 @@ fn name(backlog: &mut Backlog, ms: u64) -> Option<(String, u64, u64)> {
 }
 
 #[test]
+fn held_messages_delay_no_others() {
+    let mut backlog = Backlog::new(LIMITS);
+    let entries = Vec::from_iter((0..101).map(|id| entry(id, "a", 0)));
+    entries.iter().for_each(|entry| backlog.add(entry, Packing::Single));
+    backlog.delay(&entries[..100], at(50));
+    let batch = backlog.next_batch(at(1), true).unwrap();
+    assert_eq!(batch.messages, [(MessageId(100), at(0))]);
+    assert_eq!(backlog.waiting_beside(&batch, 1_000).len(), 100);
+    backlog.remove(&entries[100..]);
+    backlog.release(&batch.device, Time::ZERO);
+    assert_eq!(name(&mut backlog, 49), None);
+    assert_eq!(name(&mut backlog, 50), Some(("a".into(), 0, 63)));
+}
+
+#[test]
 fn devices_are_served_round_robin_with_one_batch_at_a_time() {
     let mut backlog = Backlog::new(LIMITS);
     let devices = ["a", "b", "c"].into_iter().cycle();

@@ -23,11 +23,11 @@ use weft_core::{
     tx::{AgreementCall, Bundle, BundleMember, CallInput, Data, Payload, SealedBody, StreamName},
     units::Sequence,
 };
-use weft_templates::Period;
+use weft_templates::{Period, SourceRules, Template};
 
 use super::{DeliveryPipeline, InFlightBody, PAUSE_MIN};
 use crate::{
-    agreements::ActiveReport,
+    agreements::{ActiveReport, GapTerms, WaitingReading},
     device::DeviceName,
     lock::lock,
     queue::{
@@ -62,7 +62,7 @@ impl From<StoreError> for SealFailure {
     }
 }
 
-/// The agreements that receive derived streams of one device.
+/// The agreements that receive streams of one device.
 pub(super) struct Periods {
     stages: BTreeMap<BodyId, Stage>,
     /// The stages and the reports have each start and each loading before this ledger time.
@@ -72,11 +72,24 @@ pub(super) struct Periods {
 /// An agreement as the node shows it.
 #[derive(Clone, Copy, Debug)]
 enum Stage {
-    Running(Period),
+    Running {
+        period: Period,
+        /// `None` if the module takes readings in any order.
+        gaps: Option<GapTerms>,
+        limits: Option<ValueLimits>,
+    },
     /// The period has not begun, or the agreement has ended.
     Idle,
     /// The node needs a reader token, so the operator decides with `weft device report`.
     Hidden,
+}
+
+/// The limits of a template for its readings, in thousandths.
+#[derive(Clone, Copy, Debug)]
+struct ValueLimits {
+    rules: SourceRules,
+    min: Option<i64>,
+    max: Option<i64>,
 }
 
 /// The next step for a message.
@@ -147,7 +160,8 @@ impl DeliveryPipeline {
         let last = match reported.filter(|(index, _)| !batch.is_batched || *index == 0) {
             Some((index, report)) => {
                 let backlog = self.with_backlog(entries.split_off(index), batch, periods)?;
-                Some((report.select(backlog), Some(report)))
+                let released = self.delay_after_gap(backlog, &report, periods);
+                Some((report.select(released), Some(report)))
             }
             None => None,
         };
@@ -164,20 +178,58 @@ impl DeliveryPipeline {
         batch: &ScheduledBatch,
         periods: &Periods,
     ) -> Result<Vec<Entry>, StoreError> {
-        let later = self.backlog().waiting_after(batch, SORTED_MAX);
-        let messages = Vec::from_iter(later.iter().map(|(id, _)| *id));
+        let others = self.backlog().waiting_beside(batch, SORTED_MAX);
+        let messages = Vec::from_iter(others.iter().map(|(id, _)| *id));
         entries.extend(self.sender.store.entries(&batch.device, &messages)?);
         let mut entries = ActiveReport::candidates(entries);
-        let dated =
-            entries.partition_point(|entry| messages.first().is_none_or(|id| entry.id < *id));
+        let dated = entries.partition_point(|entry| messages.binary_search(&entry.id).is_err());
         let mut added = entries.split_off(dated);
-        self.sender.date(&mut added, &later);
+        self.sender.date(&mut added, &others);
         for entry in added {
             if self.check_period(&entry, periods)? == Verdict::Send {
                 entries.push(entry);
             }
         }
+        entries.sort_by_key(|entry| entry.id);
         Ok(entries)
+    }
+
+    /// Holds those readings of one stream that wait for a backlog, and returns the others.
+    fn delay_after_gap(
+        &self,
+        mut entries: Vec<Entry>,
+        report: &ActiveReport,
+        periods: &Periods,
+    ) -> Vec<Entry> {
+        let (terms, limits) = match periods.stages.get(&report.agreement) {
+            Some(Stage::Running { gaps: Some(terms), limits, .. }) => (*terms, *limits),
+            Some(Stage::Hidden) | None => (GapTerms::default(), None),
+            Some(Stage::Running { gaps: None, .. } | Stage::Idle) => return entries,
+        };
+        let Some(Content::Reading { stream, .. }) = entries.first().map(|it| &it.content) else {
+            return entries;
+        };
+        let clock = &self.sender.clock;
+        let reading = |entry: &Entry| {
+            let arrived = clock.date(entry.received);
+            let measured =
+                if let Content::Reading { time, .. } = entry.content { time } else { arrived };
+            let is_outside_limits = limits.is_some_and(|limits| limits.exclude(&entry.content));
+            WaitingReading { measured, arrived, is_outside_limits }
+        };
+        let waiting = Vec::from_iter(entries.iter().map(reading));
+        let now = clock.date(self.now());
+        let delay = lock(&self.sorter).release(stream, report, terms, waiting, now);
+        if let Some(delay) = delay
+            && entries.len() < SORTED_MAX
+        {
+            let held =
+                Vec::from_iter(entries.extract_if(.., |it| reading(it).measured >= delay.from));
+            self.backlog().delay(&held, self.now() + delay.until.since(now));
+        }
+        // The body may lack the fuel for some of the released readings.
+        self.backlog().delay(&entries, Time::ZERO);
+        entries
     }
 
     /// Seals the next body of `entries`, unless the device sealed it. `None` if `entries` is empty.
@@ -446,8 +498,10 @@ impl DeliveryPipeline {
         let agreement = self.sender.reported.agreement_at(stream, earliest);
         Ok(match agreement.map_or(Some(&Stage::Idle), |id| periods.stages.get(&id)) {
             Some(Stage::Hidden) => Verdict::Send,
-            Some(Stage::Running(period)) if period.contains(time.as_millis()) => Verdict::Send,
-            Some(Stage::Running(_)) => Verdict::Discard,
+            Some(Stage::Running { period, .. }) if period.contains(time.as_millis()) => {
+                Verdict::Send
+            }
+            Some(Stage::Running { .. }) => Verdict::Discard,
             // A further agreement can take over the name of the stream.
             Some(Stage::Idle) if earliest < periods.known_until => Verdict::Discard,
             Some(Stage::Idle) | None => Verdict::Wait,
@@ -528,6 +582,25 @@ impl Stage {
         let Agreement { spec, state, start, .. } = agreement;
         let start = start.filter(|_| !agreement.has_ended()).map(Time::as_millis);
         let period = Period::of(spec.module.as_bytes(), &spec.terms, state, start);
-        period.from.map_or(Self::Idle, |_| Self::Running(period))
+        let Some(from) = period.from else { return Self::Idle };
+        let template = Template::from_module(spec.module.as_bytes());
+        let rules = template.and_then(|template| template.source_rules(&spec.terms, 0));
+        let terms = GapTerms {
+            start: Some(Time::from_millis(from)),
+            permitted_ms: rules.map(|rules| rules.trace.max_gap_ms()),
+        };
+        let needs_order =
+            template.is_none_or(|template| !template.reorders(spec.module.as_bytes()));
+        let (min, max) = template.map(|template| template.limits(&spec.terms)).unwrap_or_default();
+        let limits = rules.map(|rules| ValueLimits { rules, min, max });
+        Self::Running { period, gaps: needs_order.then_some(terms), limits }
+    }
+}
+
+impl ValueLimits {
+    fn exclude(&self, content: &Content) -> bool {
+        let Content::Reading { content_type, bytes, .. } = content else { return false };
+        let Some(number) = self.rules.number(content_type.0, bytes) else { return false };
+        self.min.is_some_and(|min| number < min) || self.max.is_some_and(|max| number > max)
     }
 }
