@@ -34,6 +34,10 @@ class InputSettings:
     """For a new device: whether the stream of a long topic keeps the levels of that topic."""
     merge_points: bool | None = None
     """Whether InfluxQL merges points with one series and time. By default only at a site."""
+    tag_fields: Sequence[str] | None = None
+    """Paths of members that are tags in later readings."""
+    name_fields: Sequence[str] | None = None
+    """Members that name the records of a list in later readings."""
 
 
 @dataclass(frozen=True)

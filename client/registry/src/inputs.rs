@@ -13,6 +13,7 @@ use jiff::{
     tz::TimeZone,
 };
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
+use weft_client::host::content::series::Declaration;
 
 use crate::{
     ChangeError, DeviceName, RegistryError, TopicPattern, TopicRule, registry::load_or_default,
@@ -66,6 +67,13 @@ pub struct InputSettings {
     /// this setting, so that no stream changes its name. Written only if set.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub keep_levels: Option<bool>,
+    /// Paths of members that are tags in later readings. An empty list removes the setting.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tag_fields: Option<Vec<String>>,
+    /// Members that name the records of a list in later readings. An empty list removes the
+    /// setting.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub name_fields: Option<Vec<String>>,
 }
 
 /// The messages of a device that MQTT retains for later subscribers.
@@ -118,6 +126,15 @@ impl InputSettings {
         Some(self.topics.iter().find_map(|rule| rule.apply(topic)).map_or(topic.into(), Cow::Owned))
     }
 
+    /// The members that tell the series of the device apart.
+    #[doc(hidden)]
+    pub fn declaration(&self) -> Declaration<'_> {
+        Declaration {
+            tags: self.tag_fields.as_deref().unwrap_or_default(),
+            names: self.name_fields.as_deref().unwrap_or_default(),
+        }
+    }
+
     /// Fills each setting without a value from `old`.
     pub(crate) fn or(self, old: Self) -> Self {
         Self {
@@ -131,6 +148,8 @@ impl InputSettings {
             deduplicate: self.deduplicate.or(old.deduplicate).filter(|is_set| *is_set),
             retain: self.retain.or(old.retain),
             keep_levels: self.keep_levels.or(old.keep_levels).filter(|is_set| *is_set),
+            tag_fields: self.tag_fields.or(old.tag_fields).filter(|paths| !paths.is_empty()),
+            name_fields: self.name_fields.or(old.name_fields).filter(|paths| !paths.is_empty()),
         }
     }
 
@@ -151,7 +170,7 @@ impl InputSettings {
         if self.reply.as_ref().is_some_and(|reply| reply.len() > REPLY_BYTES_MAX) {
             return Err(format!("the reply of {name} exceeds {REPLY_BYTES_MAX} bytes; shorten it"));
         }
-        Ok(())
+        self.declaration().check().map_err(|error| format!("{name} has {error}"))
     }
 }
 

@@ -10,6 +10,7 @@ use weft_client::{
             Decoded,
             check::{TimeError, check_content, check_time},
             decode, detect_content_type,
+            series::{Declaration, DeclarationError},
         },
     },
 };
@@ -33,6 +34,7 @@ pub struct Destination<'a> {
     /// `None`: detected for each reading.
     pub content_type: Option<ContentType>,
     pub clock: CorrectedClock,
+    pub declaration: Declaration<'a>,
 }
 
 impl Destination<'_> {
@@ -44,7 +46,8 @@ impl Destination<'_> {
     /// Converts an item. `now` dates an item without a time.
     pub fn reading(&self, item: &Item, now: Time) -> NewReading {
         let stream = self.stream.to_owned();
-        let bytes = item.bytes.clone();
+        // The check has refused an item that cannot be marked.
+        let bytes = self.marked(item).unwrap_or_else(|_| item.bytes.clone());
         NewReading {
             stream,
             content_type: self.type_of(item),
@@ -78,7 +81,7 @@ impl Destination<'_> {
 
     fn check_reading(&self, item: &Item) -> Result<(), Error> {
         let content_type = self.type_of(item);
-        let bytes = &item.bytes;
+        let bytes = &self.marked(item).map_err(Error::usage)?;
         let now = self.now();
         let actual = Reading { stream: self.stream, content_type, bytes }.content_bytes();
         if actual > PAYLOAD_BYTES_MAX {
@@ -93,6 +96,22 @@ impl Destination<'_> {
                 .map_err(|error| implausible(row.time, error))?;
         }
         Ok(())
+    }
+
+    /// The declared paths that an item has.
+    pub fn declared_in(&self, item: &Item) -> Vec<&str> {
+        let rows = decode(self.stream, self.type_of(item), &item.bytes, self.now().as_millis());
+        rows.iter().flat_map(|row| self.declaration.found_in(row)).collect()
+    }
+
+    /// The content with its series mark. An input can have rows without the declared members.
+    fn marked(&self, item: &Item) -> Result<Vec<u8>, DeclarationError> {
+        let mut bytes = item.bytes.clone();
+        match self.declaration.mark(self.stream, self.type_of(item), &mut bytes, PAYLOAD_BYTES_MAX)
+        {
+            Ok(()) | Err(DeclarationError::Absent) => Ok(bytes),
+            Err(error) => Err(error),
+        }
     }
 
     fn type_of(&self, item: &Item) -> ContentType {

@@ -36,6 +36,11 @@ impl Point<'_> {
     pub fn to_line(&self) -> String {
         self.time_ns.map_or_else(|| self.untimed.to_owned(), |ns| format!("{} {ns}", self.untimed))
     }
+
+    /// The offset after the last field in `text`, from which the point was parsed.
+    pub(crate) fn fields_end(&self, text: &str) -> usize {
+        self.untimed.as_ptr().addr() - text.as_ptr().addr() + self.untimed.len()
+    }
 }
 
 /// Unit of the times of a request: `ns`, `us`, `ms`, `s`, `m` or `h`.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use weft_core::tx::ContentType;
 
-use crate::{Decoded, NamedValue, unit};
+use crate::{Decoded, NamedValue, series::mark, unit};
 
 impl Decoded {
     /// Finds a value by its name or [label](Self::label). Further spellings are `a[0].b`, `$.a` and
@@ -30,7 +30,8 @@ impl Decoded {
         })
     }
 
-    /// The values without the texts of arrays, forms and points whose parts are values too.
+    /// The values without the texts of arrays, forms and points whose parts are values too, and
+    /// without a series mark.
     pub fn leaves(&self) -> impl Iterator<Item = &NamedValue> {
         // `collect` would add a sort to the WebAssembly of the npm package.
         let mut names = BTreeSet::new();
@@ -44,7 +45,7 @@ impl Decoded {
         self.values
             .iter()
             .skip(self.whole().is_some().into())
-            .filter(move |value| !is_expanded(value))
+            .filter(move |value| !is_expanded(value) && mark::text_of(value).is_none())
     }
 
     /// Name of the column of a value: its name, and its [separate unit](Self::separate_unit).

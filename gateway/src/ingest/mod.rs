@@ -26,6 +26,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 use weft_core::{digest::BodyId, tx::NetworkId};
+use weft_formats::series::DeclarationError;
 
 use self::privacy::PrivacyFilter;
 use crate::{
@@ -81,6 +82,8 @@ pub(crate) struct Ingest {
     masked_streams: Mutex<BTreeMap<DeviceName, BTreeSet<String>>>,
     /// For each device, the streams whose short form was logged.
     short_streams: Mutex<BTreeMap<DeviceName, BTreeSet<String>>>,
+    /// For each device, the streams and causes of the logged declarations without effect.
+    unmarked_streams: Mutex<BTreeMap<DeviceName, BTreeSet<(String, DeclarationError)>>>,
     /// For each device, its last body that a node refused with `unknown_key`.
     unknown_keys: Mutex<BTreeMap<DeviceName, BodyId>>,
     lookup: Arc<Lookup>,
@@ -171,6 +174,7 @@ impl Ingest {
             bridges: Mutex::default(),
             masked_streams: Mutex::default(),
             short_streams: Mutex::default(),
+            unmarked_streams: Mutex::default(),
             unknown_keys: Mutex::default(),
             lookup: Arc::new(lookup),
             metrics,

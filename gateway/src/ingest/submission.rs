@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use tokio::sync::oneshot;
 use weft_core::{digest::BodyId, time::Time, tx::SealedBody};
+use weft_formats::series::DeclarationError;
 use weft_influxql::stream_name;
 
 use super::{Ingest, Pending, Submission, bridge_topics, secrets, time_field};
 use crate::{
-    decode::{Decoded, FormatError, decode, is_identity},
+    decode::{Decoded, FormatError, PAYLOAD_BYTES_MAX, decode, is_identity},
     device::{DeviceName, InputSettings, NAME_BYTES_MAX},
     lock::lock,
     queue::{Content, Incoming, Packing, has_derived_name},
@@ -22,6 +23,8 @@ const MASKED_STREAMS_MAX: usize = 32;
 const SHORT_STREAMS_MAX: usize = 256;
 
 const _: () = assert!(NAME_BYTES_MAX <= stream_name::DEVICE_BYTES_MAX);
+/// Maximum warnings for a device about declarations without effect. Further ones are not logged.
+const UNMARKED_STREAMS_MAX: usize = 32;
 
 impl Ingest {
     /// Validates and decodes a message, independently of the queue. `None` if its topic is ignored.
@@ -139,6 +142,14 @@ impl Ingest {
         }
     }
 
+    fn note_unmarked(&self, device: &DeviceName, stream: &str, error: DeclarationError) {
+        let mut devices = lock(&self.unmarked_streams);
+        let streams = devices.entry(device.clone()).or_default();
+        if streams.len() < UNMARKED_STREAMS_MAX && streams.insert((stream.to_owned(), error)) {
+            tracing::warn!(%device, stream, "--tag-field or --name-field has no effect: {error}");
+        }
+    }
+
     /// Returns the kind of body that a message of `device` may share with others.
     pub(crate) fn packing(&self, device: &DeviceName, content: &Content) -> Packing {
         let Some(settings) = self.devices.device(device) else { return Packing::Single };
@@ -224,6 +235,11 @@ impl Ingest {
             stated => stated?,
         };
         let delivery = identify(upload, &stream, &bytes, time, now, input);
+        // After the key of repeats, which a changed declaration must not change.
+        let declaration = input.map(InputSettings::declaration).unwrap_or_default();
+        if let Err(error) = declaration.mark(&stream, content_type, &mut bytes, PAYLOAD_BYTES_MAX) {
+            self.note_unmarked(&upload.device, &stream, error);
+        }
         // A reading without a time is dated by the sender, with its current clock offset.
         let time = time.unwrap_or(Time::ZERO);
         Ok((Content::Reading { stream, content_type, time, bytes }, delivery, None))

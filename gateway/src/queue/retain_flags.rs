@@ -26,9 +26,10 @@ const FINGERPRINT_BYTES: usize = 16;
 
 type Fingerprint = [u8; FINGERPRINT_BYTES];
 
-/// Returns the payload with which MQTT readers get a reading.
-pub(crate) fn reader_payload(Decoded { text, data, .. }: Decoded) -> Vec<u8> {
-    let binary = || HEXLOWER.decode(data?.as_bytes()).ok();
+/// Returns the payload with which MQTT readers get a reading. It has no series mark.
+pub(crate) fn reader_payload(reading: Decoded) -> Vec<u8> {
+    let text = reading.unmarked_text().or(reading.text);
+    let binary = || HEXLOWER.decode(reading.data?.as_bytes()).ok();
     text.map(String::into_bytes).or_else(binary).unwrap_or_default()
 }
 

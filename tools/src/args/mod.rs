@@ -1,5 +1,6 @@
 //! Parsers of arguments that several commands share.
 
+pub(crate) mod declaration;
 pub(crate) mod market;
 pub(crate) mod once;
 pub(crate) mod query;

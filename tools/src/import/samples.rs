@@ -35,6 +35,7 @@ fn import(text: &str, options: &FormatOptions) -> Result<Vec<Decoded>, Failure> 
         stream: "s",
         content_type: None,
         clock: weft_sdk::clock::CorrectedClock::default(),
+        declaration: Default::default(),
     };
     let (file, _) = ReadingFile::open(file, form, options, |item| Ok(destination.check(item)?))?;
     let readings = file.items()?.map(|item| destination.reading(&item.unwrap(), destination.now()));

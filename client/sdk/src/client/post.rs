@@ -50,7 +50,12 @@ impl Measurement {
     }
 
     fn check(&self, place: String, stream: &str, clock: CorrectedClock) -> Result<Member, Error> {
-        let destination = Destination { stream, content_type: self.content_type, clock };
+        let destination = Destination {
+            stream,
+            content_type: self.content_type,
+            clock,
+            declaration: Default::default(),
+        };
         let now = destination.now();
         let time = self.time.as_ref().map(|text| time_text::parse_past(text, now, &TimeZone::UTC));
         let time = time.transpose().map_err(|error| Error::usage(error).during(&place))?;

@@ -1,7 +1,7 @@
 //! Series: one quantity of one sensor, named by stream, field and tags.
 //!
-//! Tags and fields are derived from a decoded reading, so they need no stored bytes of their own
-//! (`docs/reference/series.md`).
+//! Tags and fields are derived from a decoded reading: by lists of common names, and by the mark
+//! in which a reading declares further members (`docs/reference/series.md`).
 //!
 //! Invariant: each value is a tag, a field, or a part of the structure, such as the text of a list.
 //!
@@ -15,6 +15,8 @@
 //! assert_eq!((&*series.fields[0].name, series.fields[0].value.value), ("t", Some(-18.5)));
 //! ```
 
+mod declaration;
+pub(crate) mod mark;
 mod names;
 mod records;
 mod selector;
@@ -23,12 +25,14 @@ mod tags;
 
 use weft_core::tx::ContentType;
 
+#[doc(hidden)]
+pub use self::declaration::{Declaration, DeclarationError};
+use self::{mark::Mark, records::RecordNames, sender::Sender};
 pub use self::{
     names::find_field,
     selector::Selector,
     tags::{Tags, TagsError},
 };
-use self::{records::RecordNames, sender::Sender};
 use crate::{
     Decoded, NamedValue,
     line_protocol::{self, Point},
@@ -59,10 +63,21 @@ impl Decoded {
     /// Divides the values into tags and fields.
     pub fn series(&self) -> SeriesValues<'_> {
         let Some((point, fields)) = self.point() else { return self.member_series() };
-        SeriesValues {
+        let mut series = SeriesValues {
             tags: point.tags.iter().map(|(name, value)| (&**name, &**value)).collect(),
-            fields: fields.iter().map(|value| Field { name: value.name.clone(), value }).collect(),
+            fields: Vec::with_capacity(fields.len()),
+        };
+        let mark = Mark::of(fields);
+        let values = || fields.iter().filter(|value| mark::text_of(value).is_none());
+        let has_field = values().any(|value| !mark.is_tag(value));
+        for value in values() {
+            if has_field && mark.is_tag(value) {
+                series.tags.insert(&value.name, &value.to_string());
+            } else {
+                series.fields.push(Field { name: value.name.clone(), value });
+            }
         }
+        series
     }
 
     /// The fields that have the own name of a record in place of a position.
@@ -94,10 +109,13 @@ impl Decoded {
         let labelled = |value| Field { name: self.label(value), value };
         let mut series = SeriesValues::default();
         if !self.is_senml() {
-            let records = RecordNames::of(self);
+            let mark = Mark::of(&self.values);
+            let records = RecordNames::of(self, &mark);
             let sender = Sender::of(&self.values);
             for value in self.leaves().filter(|value| !records.is_name(value)) {
-                if sender.is_identified_by(value) {
+                if mark.is_tag(value) {
+                    series.tags.insert(&records.rename(value.name.clone()), &value.to_string());
+                } else if sender.is_identified_by(value) {
                     series.tags.insert(&value.name, &value.to_string());
                 } else {
                     series.fields.push(Field { name: records.rename(self.label(value)), value });

@@ -6,7 +6,10 @@
 
 use std::collections::BTreeMap;
 
-use super::sender::{IDS, is_message_id, is_one_of, is_short, is_word};
+use super::{
+    mark::Mark,
+    sender::{IDS, is_message_id, is_one_of, is_short, is_word},
+};
 use crate::{Decoded, NamedValue};
 
 /// Members beside [`IDS`] that name the origin of a record.
@@ -27,9 +30,14 @@ const QUANTITIES: [&str; 11] = [
     "type",
 ];
 
+/// Maximum length of a declared name, in bytes. A record with a longer one keeps its position.
+const DECLARED_BYTES_MAX: usize = 160;
+
 /// The members that name one record.
 #[derive(Default)]
 struct Record<'a> {
+    /// The members that the mark declares, by their rank. They replace origin and quantity.
+    declared: Vec<(usize, &'a NamedValue)>,
     origin: Option<&'a NamedValue>,
     /// With its rank in [`QUANTITIES`].
     quantity: Option<(usize, &'a NamedValue)>,
@@ -38,8 +46,15 @@ struct Record<'a> {
 }
 
 impl<'a> Record<'a> {
+    fn declare(&mut self, rank: usize, value: &'a NamedValue) {
+        self.origin = None;
+        self.quantity = None;
+        let at = self.declared.partition_point(|(other, _)| *other <= rank);
+        self.declared.insert(at, (rank, value));
+    }
+
     fn offer(&mut self, member: &str, value: &'a NamedValue) {
-        if !is_short(value) {
+        if !is_short(value) || !self.declared.is_empty() {
             return;
         }
         if is_one_of(member, &IDS) || (is_one_of(member, &ORIGINS) && is_word(value)) {
@@ -54,16 +69,20 @@ impl<'a> Record<'a> {
     }
 
     fn naming(&self) -> impl Iterator<Item = &'a NamedValue> {
-        self.origin.into_iter().chain(self.quantity.map(|(_, value)| value))
+        let ranked = self.quantity.iter().chain(&self.declared);
+        self.origin.into_iter().chain(ranked.map(|(_, value)| *value))
     }
 
-    /// `None` also if the record has nothing but its name.
+    /// `None` also if the record has nothing but an undeclared name.
     fn name(&self) -> Option<String> {
         let part = |value: &NamedValue| match value.to_string() {
             text if !is_position(&text) => text,
             digits => format!("{}={digits}", value.name.rsplit('.').next().unwrap_or_default()),
         };
         let parts = Vec::from_iter(self.naming().map(part));
+        if !self.declared.is_empty() {
+            return Some(parts.join(".")).filter(|name| name.len() <= DECLARED_BYTES_MAX);
+        }
         (1..self.values).contains(&parts.len()).then(|| parts.join("."))
     }
 }
@@ -72,13 +91,17 @@ impl<'a> Record<'a> {
 pub(super) struct RecordNames<'a>(BTreeMap<&'a str, (String, Record<'a>)>);
 
 impl<'a> RecordNames<'a> {
-    pub(super) fn of(decoded: &'a Decoded) -> Self {
+    pub(super) fn of(decoded: &'a Decoded, mark: &Mark<'_>) -> Self {
         let mut records = BTreeMap::<_, Record<'_>>::new();
         for value in &decoded.values {
             let Some((path, member)) = split_record(&value.name) else { continue };
             let record = records.entry(path).or_default();
             record.values += 1;
-            record.offer(member, value);
+            match mark.name_rank(value) {
+                _ if mark.is_tag(value) => {}
+                Some(rank) => record.declare(rank, value),
+                None => record.offer(member, value),
+            }
         }
         let mut by_name = BTreeMap::<_, Vec<_>>::new();
         for (path, record) in records {
@@ -131,7 +154,7 @@ pub(super) fn is_in_list(path: &str) -> bool {
     split_record(path).is_some()
 }
 
-fn is_position(part: &str) -> bool {
+pub(super) fn is_position(part: &str) -> bool {
     let has_leading_zero = part.len() > 1 && part.starts_with('0');
     !part.is_empty() && !has_leading_zero && part.bytes().all(|byte| byte.is_ascii_digit())
 }

@@ -114,7 +114,114 @@ fn a_selector_needs_each_of_its_tags() {
     }
 }
 
+/// Marks `bytes`. The paths are separated by spaces.
+fn mark(
+    tags: &str,
+    names: &str,
+    content_type: ContentType,
+    bytes: &mut Vec<u8>,
+) -> Result<Vec<Decoded>, DeclarationError> {
+    let paths = |list: &str| Vec::from_iter(list.split_whitespace().map(str::to_owned));
+    let declaration = Declaration { tags: &paths(tags), names: &paths(names) };
+    declaration.mark("shop/air", content_type, bytes, 400)?;
+    Ok(crate::decode("shop/air", content_type, bytes, 0))
+}
+
+#[test]
+fn stored_marks_keep_their_bytes_and_their_meaning() {
+    let stored = include_str!("../../../../testing/compat/files/series-marks.txt");
+    let expected = [
+        "Message.ID=7 | Message.kWh",
+        " | all.E.phase=1.v all.E.v",
+        " | air.E.v",
+        "ID=7,room=a | t",
+        "ID=7 | t",
+        "ID=7 | t",
+    ];
+    assert_eq!(stored.lines().count(), expected.len());
+    for (line, expected) in stored.lines().zip(expected) {
+        let content_type = crate::detect_content_type(line.as_bytes());
+        let decoded = decode(content_type, line);
+        assert_eq!(describe(&decoded), expected);
+        let mut sent = decoded.unmarked_text().unwrap().into_bytes();
+        for _ in 0..2 {
+            mark("ID", "kind phase", content_type, &mut sent).unwrap();
+            assert_eq!(str::from_utf8(&sent), Ok(line));
+        }
+    }
+}
+
+#[test]
+fn any_member_can_be_declared() {
+    for (tags, names, sent, expected) in [
+        ("/a/b", "", r#"{"a":{"b":1.5},"room":"x","t":nan}"#, "a.b=1.5,room=x | t"),
+        ("a", "", r#"{"a":null,"t":1}"#, " | a t"),
+        ("rx[0].mac", "", r#"{"rx":[{"mac":"A","snr":6}]}"#, "rx.0.mac=A | rx.0.snr"),
+        ("", "k", r#"{"l":[{"type":"float","k":"t","v":1}]}"#, " | l.t.type l.t.v"),
+        ("", "b a", r#"{"l":[{"a":"x","b":"y","v":1}]}"#, " | l.y.x.v"),
+        ("", "l[*].k", r#"{"l":[{"k":"t","v":1}],"m":[{"k":"h"}]}"#, " | l.t.v m.0.k"),
+        ("", "a k", r#"{"l":[{"a":4,"m":[{"k":"t","v":1}]}]}"#, " | l.a=4.m.t.v"),
+        ("", "0", r#"{"l":[["t",1],["h",2]]}"#, " | l.t.1 l.h.1"),
+        (
+            "n",
+            "",
+            "air n=1,t=2\nair t=3\r\ncpu n=4,t=5 1795154400\n",
+            "n=1 | t; | t;cpu.n=4 | cpu.t",
+        ),
+        ("no", "", r#"{"l":[{"name":"no","v":5}],"t":1}"#, "l.no.v=5 | t"),
+        ("n", "", "air n=1", " | n"),
+        ("n", "", "online", " | air"),
+    ] {
+        let content_type = crate::detect_content_type(sent.as_bytes());
+        let readings = mark(tags, names, content_type, &mut sent.into()).unwrap();
+        assert_eq!(Vec::from_iter(readings.iter().map(describe)).join(";"), expected, "{sent}");
+    }
+    for (sent, expected) in [
+        (&b"\xa2\x61k\x07\x61t\x01"[..], "k=7 | t"),
+        (b"\xd9\xd9\xf7\xbf\x61k\x07\x61t\x01\xff", "k=7 | t"),
+        (b"\x81\xa2\x61k\x07\x61t\x01", " | air.k=7.t"),
+    ] {
+        let readings = mark("k", "k", ContentType::CBOR, &mut sent.into()).unwrap();
+        assert_eq!(describe(&readings[0]), expected);
+    }
+}
+
+#[test]
+fn a_declaration_without_its_effect_names_the_cause() {
+    for (sent, expected) in [
+        (r#"{"K":1,"t":2}"#, DeclarationError::Absent),
+        (r#"{"l":[{"k":"a","v":1},{"k":"a","v":2}]}"#, DeclarationError::UnnamedRecords),
+        (r#"{"k":1,"t":2,"_weft":"tag:t"}"#, DeclarationError::Conflict),
+        (r#"[{"n":"k","v":1},{"n":"t","v":2}]"#, DeclarationError::Format),
+        (&format!(r#"{{"k":1,"t":"{:380}"}}"#, ""), DeclarationError::TooLong),
+    ] {
+        let mut bytes = sent.into();
+        assert_eq!(mark("k", "k", ContentType::JSON, &mut bytes), Err(expected));
+        assert_eq!(bytes == sent.as_bytes(), expected != DeclarationError::UnnamedRecords);
+    }
+}
+
 proptest! {
+    #[test]
+    fn a_mark_changes_no_value(
+        sent in prop_oneof![
+            "(air )?k=[1a\"é]{1,3}([,;& \n](air )?[kt]=[1a%+\"]{1,3}){0,3}[ \n&,]?",
+            r#" ?\{"k":(1|"a=b c=1"|null|\[1\])(,"[tu]":(2\.50|nan|"C"|\[\{"k":1\}\])){0,3} ?\} ?"#,
+        ],
+    ) {
+        let content_type = crate::detect_content_type(sent.as_bytes());
+        let mut bytes = sent.into_bytes();
+        let before = crate::decode("shop/air", content_type, &bytes, 0);
+        // The invariant also holds after an error.
+        let _ = mark("k", "k", content_type, &mut bytes);
+        let after = crate::decode("shop/air", content_type, &bytes, 0);
+        prop_assert_eq!(before.len(), after.len());
+        for (before, after) in before.iter().zip(&after) {
+            prop_assert_eq!(Vec::from_iter(before.leaves()), Vec::from_iter(after.leaves()));
+            prop_assert_eq!(&before.text, &after.unmarked_text().or(after.text.clone()));
+        }
+    }
+
     #[test]
     fn tags_survive_their_text(
         pairs in prop::collection::vec(("[a,= \\\\é]{1,4}", "[a,= \\\\é]{0,4}"), 0..4),

@@ -27,6 +27,7 @@ use super::{
     parse_name,
 };
 use crate::{
+    args::declaration::DeclarationArgs,
     devices::{ManageArgs, SignerArgs},
     failure::Failure,
     files::platform::canonical_path,
@@ -280,6 +281,8 @@ pub(super) struct InputArgs {
     /// Time zone of times without one, such as Europe/Berlin, UTC or +01:00
     #[arg(long, value_name = "ZONE", allow_hyphen_values = true, value_parser = parse_zone)]
     zone: Option<TimeZone>,
+    #[command(flatten)]
+    declaration: DeclarationArgs,
     /// Body of each HTTP and CoAP response, such as `[]` or `success` [default: the delivery
     /// receipt]
     #[arg(long, value_name = "TEXT")]
@@ -350,6 +353,7 @@ impl InputArgs {
     fn into_settings(self) -> InputSettings {
         let mut settings = InputSettings::default();
         settings.time_field = self.time_field;
+        self.declaration.apply(&mut settings);
         settings.zone = self.zone;
         settings.reply = self.reply;
         settings.topics = self.topic;

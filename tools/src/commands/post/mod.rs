@@ -45,6 +45,7 @@ use self::{
     journal::{Import, Journal},
 };
 use crate::{
+    args::declaration::DeclarationArgs,
     failure::Failure,
     files::digest::{FileDigest, hash_all},
     import::{
@@ -117,6 +118,8 @@ pub(crate) struct Args {
     /// bond once
     #[arg(long)]
     counted: bool,
+    #[command(flatten)]
+    declaration: DeclarationArgs,
 
     #[command(flatten)]
     target: Target,
@@ -136,8 +139,14 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     StreamName::parse(&args.stream).map_err(Failure::usage)?;
     let node = args.target.client()?;
     let clock = clock_correction(&node, output.notes()).await;
-    let destination = Destination { stream: &args.stream, content_type: args.content_type, clock };
+    let destination = Destination {
+        stream: &args.stream,
+        content_type: args.content_type,
+        clock,
+        declaration: args.declaration.declaration()?,
+    };
     let source = open_source(&args, destination, output)?;
+    let source = check_declared(source, destination, output).await?;
     if args.counted {
         start_count(&args, output).await?;
     }
@@ -242,6 +251,52 @@ fn open_source(
         _ => return Ok(Source::Stream(source::standard_input())),
     };
     source::readings(path, form, &args.options, |item| Ok(destination.check(item)?), output)
+}
+
+/// Refuses a declared member that no row of a file has. Of any other input, only the first reading
+/// is known, which gives a warning.
+async fn check_declared(
+    source: Source,
+    destination: Destination<'_>,
+    output: Output,
+) -> Result<Source, Failure> {
+    let declaration = destination.declaration;
+    if declaration.is_empty() {
+        return Ok(source);
+    }
+    let mut absent = Vec::from_iter(declaration.tags.iter().chain(declaration.names));
+    let mut examine = |item: &Item| {
+        let found = destination.declared_in(item);
+        absent.retain(|path| !found.contains(&path.as_str()));
+        absent.first().copied()
+    };
+    let next = "check the spelling; a member in a list needs --name-field, any other --tag-field";
+    match source {
+        Source::File(file) => {
+            let mut lacking = None;
+            for item in file.items()? {
+                lacking = examine(&item?);
+                if lacking.is_none() {
+                    break;
+                }
+            }
+            match lacking {
+                Some(path) => {
+                    Err(Failure::usage(format!("no row has the member {path:?}")).next(next))
+                }
+                None => Ok(Source::File(file)),
+            }
+        }
+        Source::Stream(mut items) => {
+            let Some(first) = items.next().await.transpose()? else {
+                return Ok(Source::Stream(stream::empty().boxed()));
+            };
+            if let Some(path) = examine(&first) {
+                output.note(&format!("warning: {} has no member {path:?}; {next}", first.place));
+            }
+            Ok(Source::Stream(stream::iter([Ok(first)]).chain(items).boxed()))
+        }
+    }
 }
 
 fn import_name(args: &Args, poster: &Poster) -> Import {
