@@ -23,6 +23,7 @@ const MASKED_STREAMS_MAX: usize = 32;
 const SHORT_STREAMS_MAX: usize = 256;
 
 const _: () = assert!(NAME_BYTES_MAX <= stream_name::DEVICE_BYTES_MAX);
+
 /// Maximum warnings for a device about declarations without effect. Further ones are not logged.
 const UNMARKED_STREAMS_MAX: usize = 32;
 

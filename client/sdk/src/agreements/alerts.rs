@@ -34,7 +34,7 @@ const WATCHED_MAX: u32 = 50;
 #[non_exhaustive]
 pub struct Alert {
     /// `disabled`, `sold`, `gap_near`, `gap`, `unknown_time`, `limit_near`, `limit`, `unreported`,
-    /// `new_sensor`, `deadline_near` or `deposit_low`.
+    /// `new_sensor`, `mixed`, `deadline_near` or `deposit_low`.
     pub kind: &'static str,
     /// The number of the source that the alert concerns.
     pub source: Option<usize>,
@@ -73,6 +73,7 @@ pub(super) fn alerts(overview: &Overview<'_>, tally: Option<&Tally>, now: Time) 
             found.extend(check.value().filter(|_| is_open));
             found.extend(check.unreported());
             found.extend(check.successor());
+            found.extend(check.mix());
         }
         let name = source.derived().map_or(source.stream.to_string(), |derived| derived.origin);
         all.extend(found.into_iter().map(|(kind, text)| Alert {
@@ -145,6 +146,11 @@ impl SourceCheck<'_> {
              sent nothing since; check whether its tags have changed"
         );
         Some(("new_sensor", text))
+    }
+
+    fn mix(&self) -> Found {
+        let cause = &self.readings.mix.as_ref()?.cause;
+        Some(("mixed", format!("{cause}; check the payments, and settle with the other party")))
     }
 
     fn unreported(&self) -> Found {

@@ -3,6 +3,7 @@
 use weft_client::host::{
     content::{self, Decoded, unit},
     derived::{DerivedStream, Field, FieldError},
+    machine_time,
     series::Tags,
 };
 use weft_core::{agreement::Spec, tx::ContentType};
@@ -47,8 +48,7 @@ impl Fields<'_> {
     pub fn field(&self, index: usize, count: usize, unit: Option<&str>) -> Result<Field, Error> {
         let path = select(FIELD, self.paths, index, count)?.unwrap_or_default();
         let named = select(FIELD_UNIT, self.units, index, count)?;
-        let known = KNOWN_UNITS.iter().find(|(end, _)| path.replace('/', ".").ends_with(end));
-        let sent = named.or(known.map(|(_, unit)| *unit));
+        let sent = named.or(known_unit(path));
         if let Some((from, to)) = sent.zip(unit) {
             unit::convert(0.0, from, to).map_err(|error| {
                 Error::usage(error).next(format!("check {FIELD}, {FIELD_UNIT} and {UNIT}"))
@@ -89,6 +89,17 @@ impl Selection {
         Ok(self.field.number(origin, row.ok_or(FieldError::Missing)?)?.to_string())
     }
 
+    /// The unit in which a payload counts, if that unit is known.
+    pub fn unit(&self, payload: &str) -> Option<String> {
+        self.field.unit.clone().or_else(|| {
+            let stream = self.origin.as_deref().unwrap_or("value");
+            let now_ms = machine_time().as_millis();
+            let rows =
+                content::decode(stream, guess(payload.as_bytes()), payload.as_bytes(), now_ms);
+            rows.iter().find_map(|row| counted_unit(&self.field, stream, row))
+        })
+    }
+
     /// The number that a reading of the sensor in `stream` gives to a template with `rules`.
     pub(super) fn number(
         &self,
@@ -115,6 +126,17 @@ impl Selection {
         field.path = path.to_owned();
         Self { field, origin: Some("value".to_owned()) }
     }
+}
+
+/// The unit of the number that `field` takes from a reading, if the terms or the reading tell it.
+pub(super) fn counted_unit(field: &Field, stream: &str, reading: &Decoded) -> Option<String> {
+    let stated = || field.find(stream, reading)?.unit.as_deref();
+    field.unit.as_deref().or_else(stated).or_else(|| known_unit(&field.path)).map(str::to_owned)
+}
+
+fn known_unit(path: &str) -> Option<&'static str> {
+    let path = path.replace('/', ".");
+    KNOWN_UNITS.iter().find(|(end, _)| path.ends_with(end)).map(|(_, unit)| *unit)
 }
 
 pub(super) fn in_units(thousandths: i64) -> f64 {

@@ -12,6 +12,7 @@ mod partner;
 mod probe;
 pub(crate) mod propose;
 mod recent;
+mod register;
 pub(crate) mod report;
 pub mod rules;
 pub mod sensors;

@@ -3,7 +3,7 @@
 //! Invariant: only a source that would never count, would mix sensors or quantities, or is a
 //! misspelling of another stream of its device, is refused. Doubt gives a warning.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, mem, time::Duration};
 
 use tokio::time::timeout;
 use weft_client::host::{
@@ -23,7 +23,7 @@ use super::{
     field::{Selection, in_units},
     recent::{TESTED_MAX, newest_readings},
     rules::{Rules, clean},
-    sensors::Sensors,
+    sensors::{Examined, Mix, Sensors, SourceKind, declare_at_sender},
     source::{DefinedSource, GatewaySensor},
 };
 use crate::{
@@ -44,6 +44,7 @@ struct Probe<'a> {
     index: usize,
     source: &'a DefinedSource,
     selection: Selection,
+    sensors: Sensors,
     ledger: &'a Ledger,
     warnings: Vec<String>,
 }
@@ -58,11 +59,19 @@ pub(super) async fn probe_sources(
     is_unchecked: bool,
 ) -> Result<Vec<String>, Error> {
     let mut all = Vec::new();
+    let mut examined = Vec::new();
     for (index, source) in sources.iter().enumerate() {
         let selection = Selection::of(rules, &agreement.spec, sources, index);
+        let sensors = Sensors::new(SourceKind::of(rules, &agreement.spec, index), &selection.field);
         let warnings = Vec::new();
-        let mut probe = Probe { rules, agreement, index, source, selection, ledger, warnings };
-        for result in [probe.check_device().await, probe.check_readings().await] {
+        let mut probe =
+            Probe { rules, agreement, index, source, selection, sensors, ledger, warnings };
+        let device = probe.check_device().await;
+        let readings = probe.check_readings().await;
+        examined.push(mem::take(&mut probe.sensors));
+        let units =
+            Mix::between(&examined).map_or(Ok(()), |mix| Err(refusal(&mix.cause, &mix.next)));
+        for result in [device, readings, units] {
             match result {
                 Err(failure) if is_unchecked => probe.warn(failure.cause()),
                 result => result?,
@@ -246,8 +255,9 @@ impl Probe<'_> {
             let advice = advice(&self.selection, readings);
             self.refuse(&format!("in its newest readings, {cause}"), &advice)
         })?;
-        let has_tickets = self.rules.template.is_some_and(|template| template.name == "haul");
-        if let Some(mix) = Sensors::of(&self.selection.field, stream, readings).mix(has_tickets) {
+        let kind = SourceKind::of(self.rules, &self.agreement.spec, self.index);
+        self.sensors = Sensors::of(kind, &self.selection.field, stream, readings);
+        if let Some(mix) = self.sensors.mix(Examined::Stream) {
             return Err(refusal(&format!("in {stream}, {}", mix.cause), &mix.next));
         }
         if self.selection.origin.is_none() && has_mixed_objects(readings) {
@@ -320,6 +330,14 @@ fn advice(selection: &Selection, readings: &[Decoded]) -> String {
     let sensors = BTreeSet::from_iter(readings.iter().map(|reading| reading.series().tags));
     if sensors.iter().any(|tags| selection.field.selects(tags)) {
         return field_advice(readings);
+    }
+    let is_field = |name: &&str| {
+        let member = readings.iter().rev().find_map(|reading| reading.member(name));
+        member.is_some_and(|member| sensors.iter().all(|tags| tags.get(&member.name).is_none()))
+    };
+    if let Some(name) = selection.field.tags.iter().map(|(name, _)| name).find(is_field) {
+        let declare = declare_at_sender(&format!("--tag-field {name}"));
+        return format!("{name} is no tag yet: {declare}, and propose again");
     }
     let sensors = Vec::from_iter(sensors.iter().take(LISTED_MAX).map(|tags| format!("[{tags}]")));
     format!("propose with {TAG} and the tags of one sensor: {}", sensors.join(", "))

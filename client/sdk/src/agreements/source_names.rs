@@ -14,7 +14,11 @@ use weft_core::{
 };
 
 use super::{
-    draft::Draft, field::Fields, propose::Proposal, recent::newest_readings, sensors::Sensors,
+    draft::Draft,
+    field::Fields,
+    propose::Proposal,
+    recent::newest_readings,
+    sensors::{Sensors, SourceKind},
     source::DefinedSource,
 };
 use crate::{
@@ -85,7 +89,8 @@ pub(super) async fn missing_selectors(
 /// Adds the tags of the only sensor in the stream, so that a later sensor does not count.
 async fn of_present_sensor(origin: &Source, field: Field, ledger: &Ledger) -> Result<Field, Error> {
     let (stream, readings) = newest_readings(&DefinedSource::named(origin), ledger).await?;
-    let Some(tags) = Sensors::of(&field, &stream, &readings).only() else { return Ok(field) };
+    let sensors = Sensors::of(SourceKind::Measurements, &field, &stream, &readings);
+    let Some(tags) = sensors.only() else { return Ok(field) };
     let tagged = field.clone().with_tags(tags);
     // The highest copy that a name must hold.
     let fits = tagged.stream(&stream, 99).is_some()

@@ -20,6 +20,7 @@ use super::{
     field::{Selection, in_units},
     recent::successor,
     rules::{Rules, clean},
+    sensors::{Examined, Mix, Sensors, SourceKind},
     session::{STEP_PATIENCE, missing_step},
     source::LastOf,
     step_text::measured,
@@ -90,6 +91,9 @@ pub struct SourceTally {
     /// Tags and newest number of a sensor that began after the newest reading of the agreed one.
     #[serde(skip)]
     pub(super) successor: Option<(Tags, f64)>,
+    /// Evidence that the readings are of several meters, quantities or units.
+    #[serde(skip)]
+    pub(super) mix: Option<Mix>,
 }
 
 impl Tally {
@@ -112,6 +116,7 @@ impl Tally {
                 newest: None,
                 unreported: Vec::new(),
                 successor: None,
+                mix: None,
             })
         });
         let period = Period { start, arrival: None };
@@ -148,6 +153,7 @@ impl Tally {
         let since = tally.since;
         let limit = u16::try_from(count.min(PAGE)).ok();
         let query = TimeQuery { since, until, limit, descending: true, ..TimeQuery::default() };
+        let mut examined = Vec::new();
         for (index, (one, source)) in tally.sources.iter_mut().zip(sources).enumerate() {
             let stream = source.origin(ledger).await?;
             let sent = source.sent_readings(
@@ -158,7 +164,20 @@ impl Tally {
                 ledger,
             );
             let selection = Selection::of(rules, spec, sources, index);
-            one.add_sent(&selection, &stream, &sent.await?, tally.period);
+            let sent = sent.await?;
+            one.add_sent(&selection, &stream, &sent, tally.period);
+            let kind = SourceKind::of(rules, spec, index);
+            let mut sensors = Sensors::of(kind, &selection.field, &stream, &sent);
+            // Only the steps show the numbers of a private stream.
+            if sensors.is_empty() {
+                for (time, number) in one.seen.iter().filter_map(|(time, it)| Some((time, (*it)?)))
+                {
+                    sensors.add_number(time.as_millis(), in_units(number), None);
+                }
+            }
+            let doubt = sensors.doubt(Examined::Stream);
+            examined.push(sensors);
+            one.mix = doubt.or_else(|| Mix::between(&examined));
             if let Some(last) =
                 one.newest.map(|(time, _)| time).or(since).filter(|_| until.is_none())
             {

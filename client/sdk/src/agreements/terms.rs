@@ -54,8 +54,8 @@ const HELP: &str = "`weft agree new TEMPLATE --help` lists the terms";
 #[derive(Clone, Debug, Deserialize)]
 #[serde(from = "JsonTerms")]
 pub struct Terms {
-    template: String,
-    values: BTreeMap<String, Vec<String>>,
+    pub(super) template: String,
+    pub(super) values: BTreeMap<String, Vec<String>>,
 }
 
 /// Terms whose values are scalars or lists. `null` and `false` stand for a missing term.

@@ -30,18 +30,17 @@ use weft_core::{
     tx::{Body, CallInput, ContentType, Data, StreamName},
 };
 use weft_sdk::{
-    agreements::session::{AGREEMENTS, AgreementSession},
+    agreements::{
+        sensors::SourceKind,
+        session::{AGREEMENTS, AgreementSession},
+    },
     devices::PAGE,
     ids::IdKind,
     query::retry,
 };
 use weft_text::{ids::ShortId, parse::parse_content_type};
 
-use super::{
-    AgreementId,
-    change::show_change,
-    reading_file::{FileFormat, has_tickets},
-};
+use super::{AgreementId, change::show_change, reading_file::FileFormat};
 use crate::{
     devices::SignerArgs,
     failure::{Exit, Failure},
@@ -86,7 +85,10 @@ pub(super) async fn report(
     };
     let mut open = open(id, signer, output).await?;
     let (stream, selection) = open.own_source(args.stream.as_ref())?;
-    let mut readings = args.format.read(file, &selection, has_tickets(&open.rules), output)?;
+    let spec = &open.agreement.spec;
+    let index = spec.sources.iter().position(|source| source.stream == stream).unwrap_or_default();
+    let kind = SourceKind::of(&open.rules, spec, index);
+    let (mut readings, _) = args.format.read(file, &selection, kind, output)?;
     if let Some(text) = &args.since {
         let since = time_text::parse_past(text, open.now(), &TimeZone::UTC);
         let since = since.map_err(|error| Failure::usage(error).during("--since"))?;

@@ -22,6 +22,7 @@ use weft_sdk::{
         draft::{Accounts, Draft},
         field::Selection,
         rules::{LocalStep, Rules},
+        sensors::SourceKind,
         session::{AGREEMENTS, find, require_open},
         source::DefinedSource,
         view::table,
@@ -31,8 +32,8 @@ use weft_templates::IgnoreCause;
 use weft_text::ids::parse_prefix;
 
 use super::{
-    reading_file::{FileFormat, has_tickets},
-    terms::{FieldArgs, TemplateArgs, TermsArgs},
+    reading_file::FileFormat,
+    terms::{FieldArgs, TermsArgs},
 };
 use crate::{devices::SignerArgs, failure::Failure, output::Output};
 
@@ -99,7 +100,8 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
             require_open(&rules, &agreement)?;
             let sources = DefinedSource::all(&agreement.spec, &ledger.node).await?;
             let selection = |index| Selection::of(&rules, &agreement.spec, &sources, index);
-            let files = args.read(selection, has_tickets(&rules), output)?;
+            let source_kind = |index| SourceKind::of(&rules, &agreement.spec, index);
+            let files = args.read(selection, source_kind, output)?;
             (rules, agreement, ledger.time, files)
         }
         (None, Some(terms)) => {
@@ -109,9 +111,11 @@ pub(super) async fn run(args: &Args, signer: &SignerArgs, output: Output) -> Res
                 TermsArgs::Module(_) => None,
             };
             let field = |index| Field::new("", None, named.as_ref().and_then(|it| it.unit(index)));
-            let is_haul = matches!(terms, TermsArgs::Template(TemplateArgs::Haul(_)));
+            let source_kind = |index| {
+                named.as_ref().map(|it| SourceKind::of_terms(it, index)).unwrap_or_default()
+            };
             let selection = |index| Selection { field: field(index), origin: None };
-            let files = args.read(selection, is_haul, output)?;
+            let files = args.read(selection, source_kind, output)?;
             let now = first(&files).unwrap_or_else(machine_time);
             let devices = args.device.len();
             let draft = match terms {
@@ -149,7 +153,7 @@ impl Args {
     fn read(
         &self,
         of_terms: impl Fn(usize) -> Selection,
-        has_tickets: bool,
+        kind: impl Fn(usize) -> SourceKind,
         output: Output,
     ) -> Result<Vec<Vec<Reading>>, Failure> {
         let read = |(index, file): (usize, &PathBuf)| {
@@ -167,9 +171,12 @@ impl Args {
                     selection.origin.get_or_insert_with(|| "value".to_owned());
                 }
             }
-            self.format.read(file, &selection, has_tickets, output)
+            self.format.read(file, &selection, kind(index), output)
         };
-        self.readings.iter().enumerate().map(read).collect()
+        let files = self.readings.iter().enumerate().map(read);
+        let (readings, sensors): (Vec<_>, Vec<_>) = files.collect::<Result<_, Failure>>()?;
+        self.format.compare(&sensors)?;
+        Ok(readings)
     }
 }
 

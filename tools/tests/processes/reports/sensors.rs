@@ -78,6 +78,39 @@ fn only_the_accepted_field_of_a_sensor_decides() {
     select_sensor(&dev, &sensor);
     change_tag(&dev, &sensor);
     stop_and_warn(&dev, &sensor);
+    declare_tag(&dev);
+}
+
+/// Two meters that no common name tells apart are refused, until their member is a tag.
+fn declare_tag(dev: &Dev) {
+    let sensor = Sensor::claim(dev, "radio", "--claim");
+    let post = |meter: u32, total: u32| {
+        sensor.post("scm", &format!(r#"{{"Message":{{"ID":{meter},"Total":{total}}}}}"#));
+    };
+    for (meter, total) in [(11, 3100), (12, 3240), (11, 3110)] {
+        post(meter, total);
+    }
+    until(|| dev.run("export radio/scm --jsonl").out.lines().count() == 3);
+    let terms = "metered --price 30 --rated 14 --deposit 900 --until 4d --sensor radio/scm \
+                 --field Message.Total";
+    for tag in ["", " --tag Message.ID=11"] {
+        dev.run(&format!("agree new {terms}{tag} --to {} {ANN}", dev.address(BOB)))
+            .fails(4, &["--tag-field Message.ID"]);
+    }
+    dev.run("device set radio --tag-field Message.ID").ok();
+    until(|| {
+        post(11, 3110);
+        dev.run("export radio/scm --jsonl --tag ID=11").out.contains("Total")
+    });
+    let id = start(dev, &format!("{terms} --tag ID=11"), BOB);
+    until(|| {
+        post(11, 3110);
+        tally(dev, &id)["counted"].as_u64() > Some(0)
+    });
+    post(12, 3245);
+    post(11, 3111);
+    until(|| show(dev, &id)["parties"][0]["remaining"] == "870");
+    assert_eq!(tally(dev, &id)["jumps"], 0);
 }
 
 /// A sensor whose tags change no longer counts, and is named.

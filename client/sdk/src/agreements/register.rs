@@ -1,0 +1,199 @@
+//! Register check: finds the readings of several meters in one source, without a list of names.
+//!
+//! One register never falls, except at a reset or a fault. The readings of several meters fall
+//! again and again, while those of each meter rise.
+
+use std::collections::BTreeMap;
+
+use weft_client::host::content::NamedValue;
+
+/// Most members that are compared, and most values of each. A member with more values is a
+/// measurement or a time.
+const COMPARED_MAX: usize = 64;
+
+/// A member explains the falls if less than one of this many falls is left for each of its values.
+const FALLS_PER_FAULT: usize = 4;
+
+/// The readings of a source that should be one register.
+#[derive(Debug, Default)]
+pub(super) struct RegisterLog {
+    /// Time and number, in the order of addition.
+    readings: Vec<(u64, f64)>,
+    /// `None` for a member with too many values.
+    members: BTreeMap<String, Option<Member>>,
+}
+
+/// Evidence of several meters.
+#[derive(Debug, PartialEq)]
+pub(super) struct Alternation<'a> {
+    /// The numbers before and after the first fall.
+    pub(super) fall: [f64; 2],
+    /// The member that tells the meters apart, and its values.
+    pub(super) member: Option<(&'a str, &'a [String])>,
+}
+
+#[derive(Debug, Default)]
+struct Member {
+    values: Vec<String>,
+    /// For each reading, the index of its value.
+    indexes: Vec<Option<u8>>,
+}
+
+/// A reading in the order of time.
+#[derive(Clone, Copy)]
+struct Sample {
+    added: usize,
+    time: u64,
+    number: f64,
+}
+
+impl RegisterLog {
+    /// Adds a reading with the other members of its payload.
+    pub(super) fn add<'a>(
+        &mut self,
+        time: u64,
+        number: f64,
+        members: impl Iterator<Item = &'a NamedValue>,
+    ) {
+        // Meters send 0 while they start.
+        if number <= 0.0 {
+            return;
+        }
+        for value in members.filter(|it| it.value.is_none_or(|number| number.fract() == 0.0)) {
+            if self.members.len() < COMPARED_MAX && !self.members.contains_key(&value.name) {
+                self.members.insert(value.name.clone(), Some(Member::default()));
+            }
+            if let Some(slot) = self.members.get_mut(&value.name) {
+                *slot = slot.take().and_then(|member| member.with(self.readings.len(), value));
+            }
+        }
+        self.readings.push((time, number));
+    }
+
+    /// `None` if the readings can be those of one meter.
+    pub(super) fn alternation(&self) -> Option<Alternation<'_>> {
+        let numbered = self.readings.iter().enumerate();
+        let mut samples =
+            Vec::from_iter(numbered.map(|(added, &(time, number))| Sample { added, time, number }));
+        samples.sort_by_key(|sample| sample.time);
+        let numbers = Vec::from_iter(samples.iter().map(|sample| sample.number));
+        let fall = falls(&numbers).next()?;
+        let count = falls(&numbers).count();
+        let members = self.members.iter().filter_map(|(name, it)| Some((name, it.as_ref()?)));
+        let member = members
+            .filter(|(_, member)| member.explains(&samples, count))
+            .min_by_key(|(_, member)| member.values.len())
+            .map(|(name, member)| (name.as_str(), member.values.as_slice()));
+        (member.is_some() || has_two_levels(&numbers)).then_some(Alternation { fall, member })
+    }
+}
+
+impl Member {
+    /// Notes the value in the reading `added`. `None` beyond the limit.
+    fn with(mut self, added: usize, value: &NamedValue) -> Option<Self> {
+        let text = value.to_string();
+        let index = self.values.iter().position(|known| *known == text).unwrap_or_else(|| {
+            self.values.push(text);
+            self.values.len() - 1
+        });
+        self.indexes.resize(added, None);
+        self.indexes.push(index.try_into().ok());
+        (self.values.len() <= COMPARED_MAX).then_some(self)
+    }
+
+    /// Whether the values take turns, and the register rises for each of them.
+    fn explains(&self, samples: &[Sample], all_falls: usize) -> bool {
+        let index = |sample: &Sample| self.indexes.get(sample.added).copied().flatten();
+        let mut meters = BTreeMap::<_, Vec<_>>::new();
+        for sample in samples {
+            meters.entry(index(sample)).or_default().push(sample.number);
+        }
+        // A replaced meter does not return.
+        let take_turns =
+            samples.chunk_by(|one, next| index(one) == index(next)).count() > meters.len();
+        // A measurement, such as the power, has another value in most readings.
+        let is_repeated = meters.len() <= samples.len().div_ceil(2);
+        // The register, or a copy in another unit, is constant for each of its own values.
+        let rises = meters.values().any(|numbers| numbers.first() < numbers.last());
+        let falls_left: usize = meters.values().map(|numbers| falls(numbers).count()).sum();
+        take_turns && is_repeated && rises && falls_left * FALLS_PER_FAULT < all_falls
+    }
+}
+
+fn falls(numbers: &[f64]) -> impl Iterator<Item = [f64; 2]> {
+    let pairs = numbers.iter().zip(numbers.iter().skip(1));
+    pairs.filter(|(one, next)| next < one).map(|(one, next)| [*one, *next])
+}
+
+/// Whether the numbers keep changing between the two sides of their widest gap, and one side is a
+/// rising register. A constant side is a code for "not available".
+fn has_two_levels(numbers: &[f64]) -> bool {
+    let mut sorted = numbers.to_vec();
+    sorted.sort_by(|one, other| other.total_cmp(one));
+    let width = |[upper, lower]: &[f64; 2]| upper - lower;
+    let widest = falls(&sorted).max_by(|one, other| width(one).total_cmp(&width(other)));
+    let Some([upper, _]) = widest else { return false };
+    let is_high = |number: &f64| *number >= upper;
+    let turns = numbers.chunk_by(|one, next| is_high(one) == is_high(next)).count();
+    let (high, low): (Vec<_>, Vec<_>) = numbers.iter().copied().partition(is_high);
+    let sides = [high, low];
+    // Each side has at least two turns.
+    turns >= 4
+        && sides.iter().all(|side| side.first() != side.last())
+        && sides.iter().any(|side| side.is_sorted())
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// Each reading has its register in `total`, and a further member `x`.
+    fn log(readings: impl IntoIterator<Item = (u32, u32)>) -> RegisterLog {
+        let mut log = RegisterLog::default();
+        for (time, (total, x)) in (0..).zip(readings) {
+            let members = [("total", total), ("x", x)].map(|(name, number)| NamedValue {
+                name: name.to_owned(),
+                value: Some(number.into()),
+                ..NamedValue::default()
+            });
+            log.add(time, total.into(), members.iter());
+        }
+        log
+    }
+
+    #[test]
+    fn faults_of_one_meter_are_no_alternation() {
+        for (kind, totals, expected) in [
+            ("two meters", &[3100, 3240, 3110, 3245][..], true),
+            ("three meters", &[10, 500, 9000, 11, 505, 9001], true),
+            ("reset", &[3100, 3110, 2, 12], false),
+            ("daily reset", &[1, 2, 8, 9, 1, 3, 8, 10], false),
+            ("zeros", &[3100, 0, 3110, 0, 3120], false),
+            ("not available", &[3100, 65535, 3110, 65535, 3120], false),
+            ("spike", &[3100, 9000, 3110, 3120], false),
+            ("jitter", &[3100, 3101, 3100, 3101, 3100], false),
+        ] {
+            let log = log(totals.iter().map(|total| (*total, 0)));
+            assert_eq!(log.alternation().is_some(), expected, "{kind}");
+        }
+        assert_eq!(log([(3100, 1), (3110, 1), (2, 2), (12, 2)]).alternation(), None);
+    }
+
+    proptest! {
+        #[test]
+        fn the_member_of_meters_that_take_turns_is_found(
+            meters in prop::collection::vec((1..200_u32, 1..20_u32), 2..6),
+            rounds in 2..20_u32,
+        ) {
+            let round =
+                |at| (0..).zip(&meters).map(move |(x, (first, step))| (first + at * step, x));
+            let readings = Vec::from_iter((0..rounds).flat_map(round));
+            let falls = !readings.is_sorted_by_key(|(total, _)| *total);
+            let log = log(readings);
+            let member = log.alternation().and_then(|found| found.member).map(|(name, _)| name);
+            prop_assert_eq!(member, falls.then_some("x"));
+        }
+    }
+}
