@@ -73,8 +73,8 @@ pub enum Finding {
     Queue { cause: String },
     /// A site has dropped so many reports from the full outbox of a receiver.
     Dropped { count: u64 },
-    /// A receiver has refused so many reports for their content.
-    Refused { count: usize },
+    /// A receiver has refused a report with this event.
+    Refused { refused: Event },
     /// The rules of a site get no private readings.
     Feed,
     /// The owner of a site tests a rule.
@@ -260,10 +260,11 @@ impl Report {
                 );
                 (subject.into(), text)
             }
-            Finding::Refused { count } => {
+            Finding::Refused { refused } => {
                 let text = format!(
-                    "this receiver has refused {count} of the reports; `weft alarm list` shows \
-                     the open alarms"
+                    "this receiver has refused the text of one {}; `weft alarm list` shows the \
+                     open alarms",
+                    refused.name()
                 );
                 (subject.into(), text)
             }

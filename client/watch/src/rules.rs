@@ -102,8 +102,13 @@ impl Rules {
     pub(crate) fn accepts(&self, value: &NamedValue) -> bool {
         let takes_text = |text: &str| {
             let is_placeholder = PLACEHOLDERS.iter().any(|word| text.eq_ignore_ascii_case(word));
+            if is_placeholder {
+                // It ends no alarm, unless the user has named it as a good state.
+                let is_bad = self.has_states() && self.is_bad_state(value);
+                return is_bad || !self.is_not.is_empty();
+            }
             // An empty message clears a retained one.
-            !text.is_empty() && (self.has_states() || (self.checks() == 0 && !is_placeholder))
+            !text.is_empty() && (self.has_states() || self.checks() == 0)
         };
         value.value.is_some() || value.text.as_deref().map(str::trim).is_some_and(takes_text)
     }

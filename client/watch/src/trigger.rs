@@ -66,7 +66,8 @@ impl Trigger {
     pub(crate) fn handle_newest(&mut self, point: Point, now: u64, rules: &Rules) -> Vec<Point> {
         let rank = point.rank;
         // A reading from the future ranks at its arrival, when the next one can be on its way.
-        self.newest = if point.time > rank { rank.saturating_sub(AHEAD_MAX_MS) } else { rank };
+        let earliest = if point.time > rank { rank.saturating_sub(AHEAD_MAX_MS) } else { rank };
+        self.newest = self.newest.clamp(earliest, rank);
         let mut changes = Vec::from_iter(self.confirm_at(rank, rules));
         if point.is_beyond == self.is_raised {
             self.pending = None;

@@ -1,7 +1,7 @@
 //! Delivery: sends the waiting reports of one receiver, with retries.
 //!
-//! Invariants: reports arrive in order. A refused report is given up only after its receiver has
-//! accepted another message, so a receiver that refuses everything loses nothing.
+//! Invariants: reports arrive in order. An alarm or a recovery is dropped only if its receiver has
+//! accepted a notice of it and then refuses it again, so a receiver that is down loses none.
 
 use std::{slice, time::Duration};
 
@@ -14,10 +14,7 @@ use super::{AlarmStore, outbox::Entry, receiver::Receiver};
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(300));
 
 /// Number of refusals in a row from which later reports can pass the refused ones.
-const REFUSALS_MAX: u32 = 5;
-
-/// Number of reports that are then tried one by one.
-const SINGLE_REPORTS_MAX: usize = 40;
+const REFUSALS_MAX: usize = 5;
 
 /// The way from an outbox to its receiver. `send` makes one attempt.
 pub(super) struct Delivery<'a, S> {
@@ -34,22 +31,24 @@ where
     /// Returns once no released report waits.
     pub(super) async fn run(&self) {
         let mut backoff = BACKOFF;
-        let mut refusals = 0_u32;
+        let mut refusals = 0_usize;
+        let mut size = self.receiver.reports_max();
         while !self.oldest(1).is_empty() {
             let allowed_at = self.store.state().outboxes.allowed_at(self.receiver);
             sleep_until(allowed_at.unwrap_or_else(Instant::now)).await;
-            let result = if refusals < REFUSALS_MAX {
-                self.attempt(&self.oldest(self.receiver.reports_max())).await
-            } else {
-                self.send_singly().await
-            };
-            let Err(failed) = result else {
-                self.store.state().outboxes.charge(self.receiver, Instant::now());
+            let entries = self.oldest(size);
+            let Err(failed) = self.attempt(&entries).await else {
+                size = self.receiver.reports_max();
                 refusals = 0;
                 backoff.reset();
                 continue;
             };
             refusals = if failed.is_refusal { refusals.saturating_add(1) } else { 0 };
+            if failed.is_refusal && entries.len() > 1 {
+                size = entries.len() / 2;
+            } else if refusals >= REFUSALS_MAX && self.pass_refused().await {
+                backoff.reset();
+            }
             sleep(backoff.next_pause().max(failed.pause)).await;
         }
     }
@@ -57,41 +56,39 @@ where
     /// Sends one message, and records the outcome.
     pub(super) async fn attempt(&self, entries: &[Entry]) -> Result<(), FailedAttempt> {
         let result = (self.send)(entries.to_vec()).await;
+        if result.is_ok() {
+            self.store.state().outboxes.charge(self.receiver, Instant::now());
+        }
         self.record(entries, result.as_ref().err());
         result
     }
 
-    /// Finds the reports that the receiver refuses for their content, and sends a notice for them.
-    async fn send_singly(&self) -> Result<(), FailedAttempt> {
-        let mut refused = Vec::new();
-        for entry in self.oldest(SINGLE_REPORTS_MAX) {
-            match self.attempt(slice::from_ref(&entry)).await {
-                Ok(()) => {
-                    // A program that refuses unknown kinds of report refuses the notice too.
-                    let _ = self.send_notice(&refused).await;
-                    self.give_up(&mut refused);
-                }
-                Err(failed) if failed.is_refusal => refused.push(entry),
-                Err(failed) => return Err(failed),
+    /// Drops the oldest report if it cannot arrive. Returns whether it has left the outbox.
+    async fn pass_refused(&self) -> bool {
+        let waiting = self.oldest(2);
+        let Some((first, later)) = waiting.split_first() else { return false };
+        let refused = slice::from_ref(first);
+        if first.is_notice() {
+            // A program can refuse each kind of notice that it does not know.
+            if later.is_empty() {
+                return false;
+            }
+        } else {
+            if self.attempt(&[first.refusal_notice()]).await.is_err() {
+                return false;
+            }
+            // The rule can have been removed meanwhile, or the receiver repaired.
+            if self.oldest(1).iter().all(|oldest| oldest.id != first.id) {
+                return true;
+            }
+            let Err(failed) = self.attempt(refused).await else { return true };
+            if !failed.is_refusal {
+                return false;
             }
         }
-        self.send_notice(&refused).await?;
-        self.give_up(&mut refused);
-        Ok(())
-    }
-
-    async fn send_notice(&self, refused: &[Entry]) -> Result<(), FailedAttempt> {
-        let Some(first) = refused.first() else { return Ok(()) };
-        (self.send)(vec![first.refusal_notice(refused.len())]).await
-    }
-
-    fn give_up(&self, refused: &mut Vec<Entry>) {
-        if !refused.is_empty() {
-            let receiver = self.receiver.name();
-            tracing::warn!(receiver, count = refused.len(), "dropped reports that were refused");
-            self.record(refused, None);
-            refused.clear();
-        }
+        tracing::warn!(receiver = self.receiver.name(), "dropped a report that was refused");
+        self.record(refused, None);
+        true
     }
 
     fn oldest(&self, count: usize) -> Vec<Entry> {
@@ -113,7 +110,11 @@ where
 
 #[cfg(test)]
 mod tests {
-    use std::{cell::RefCell, future::ready, sync::Arc};
+    use std::{
+        cell::{Cell, RefCell},
+        future::ready,
+        sync::Arc,
+    };
 
     use serde_json::json;
     use tokio::time::timeout;
@@ -136,48 +137,62 @@ mod tests {
         store
     }
 
-    fn report(store: &AlarmStore, time: u64) {
+    fn report(store: &AlarmStore, event: Event, time: u64) {
         let mut state = store.state();
-        state.report_to_all(Report { event: Event::Alarm, time, finding: Finding::Standstill });
+        state.report_to_all(Report { event, time, finding: Finding::Standstill });
         state.outboxes.released = state.outboxes.reported;
     }
 
-    #[tokio::test(start_paused = true)]
-    async fn each_acceptable_report_arrives_in_order_whatever_else_is_refused() {
-        let cases = (0..32_u32).flat_map(|bits| [(bits, true), (bits, false)]);
-        for (refused_bits, takes_notices) in cases {
-            for receiver in [mailbox(), Receiver::Slack { url: String::new() }] {
-                let store = store_for(&receiver);
-                (0..6).for_each(|time| report(&store, time));
-                let is_acceptable = |time: &u64| refused_bits & (1 << time) == 0;
-                // Until then, the receiver refuses everything.
-                let repaired_at = Instant::now() + DAY / 24;
-                let accepted = RefCell::new(Vec::new());
-                let send = |entries: Vec<Entry>| {
-                    let is_taken = entries.iter().all(|entry| match entry.is_alarm() {
-                        true => is_acceptable(&entry.content().time_ms),
-                        false => takes_notices,
-                    });
-                    if !is_taken || Instant::now() < repaired_at {
-                        let failed = FailedAttempt::new("refused".to_owned());
-                        return ready(Err(FailedAttempt { is_refusal: true, ..failed }));
-                    }
-                    accepted.borrow_mut().extend(entries);
-                    ready(Ok(()))
-                };
-                let delivery = Delivery { store: &store, receiver: &receiver, send };
-                timeout(DAY, delivery.run()).await.unwrap();
+    /// Delivers all reports to a receiver that refuses its first `outage` messages.
+    async fn deliver(
+        store: &AlarmStore,
+        receiver: &Receiver,
+        outage: u32,
+        is_taken: impl Fn(&Entry) -> bool,
+    ) -> Vec<Entry> {
+        let attempts = Cell::new(0);
+        let accepted = RefCell::new(Vec::new());
+        let send = |entries: Vec<Entry>| {
+            if attempts.replace(attempts.get() + 1) < outage || !entries.iter().all(&is_taken) {
+                let failed = FailedAttempt::new("refused".to_owned());
+                return ready(Err(FailedAttempt { is_refusal: true, ..failed }));
+            }
+            accepted.borrow_mut().extend(entries);
+            ready(Ok(()))
+        };
+        timeout(DAY, Delivery { store, receiver, send }.run()).await.unwrap();
+        assert_eq!(store.warnings(), [""; 0]);
+        accepted.take()
+    }
 
-                let (alarms, notices): (Vec<_>, Vec<_>) =
-                    accepted.take().into_iter().partition(Entry::is_alarm);
-                let times = alarms.iter().map(|entry| entry.content().time_ms);
-                assert_eq!(Vec::from_iter(times), Vec::from_iter((0..6).filter(is_acceptable)));
-                let counts = notices.iter().map(|it| it.content().data["count"].as_u64().unwrap());
-                let expected = if takes_notices { refused_bits.count_ones() } else { 0 };
-                assert_eq!(counts.sum::<u64>(), u64::from(expected));
-                assert_eq!(store.warnings(), [""; 0]);
+    #[tokio::test(start_paused = true)]
+    async fn each_alarm_arrives_in_order_or_has_a_notice_whenever_an_outage_ends() {
+        for receiver in [mailbox(), Receiver::Slack { url: String::new() }] {
+            let store = store_for(&receiver);
+            for (refused_bits, outage) in (0..32).flat_map(|bits| (0..9).map(move |it| (bits, it)))
+            {
+                (0..5).for_each(|time| report(&store, Event::Alarm, time));
+                let is_acceptable = |time: &u64| refused_bits & (1_u32 << time) == 0;
+                let time_of = |entry: &Entry| entry.content().time_ms;
+                let is_taken = |entry: &Entry| entry.is_notice() || is_acceptable(&time_of(entry));
+                let accepted = deliver(&store, &receiver, outage, is_taken).await;
+
+                let alarms = accepted.iter().filter(|entry| entry.is_alarm()).map(time_of);
+                assert_eq!(Vec::from_iter(alarms), Vec::from_iter((0..5).filter(is_acceptable)));
+                let mut times = Vec::from_iter(accepted.iter().map(time_of));
+                times.dedup();
+                assert_eq!(times, [0, 1, 2, 3, 4]);
             }
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn refused_notices_block_no_alarm() {
+        let receiver = mailbox();
+        let store = store_for(&receiver);
+        (0..150).for_each(|time| report(&store, Event::Notice, time));
+        report(&store, Event::Alarm, 150);
+        assert_eq!(deliver(&store, &receiver, 0, Entry::is_alarm).await.len(), 1);
     }
 
     #[tokio::test(start_paused = true)]
@@ -188,10 +203,10 @@ mod tests {
         let sent = RefCell::new(Vec::new());
         let send = |_| {
             sent.borrow_mut().push(start.elapsed().as_secs());
-            report(&store, 0);
+            report(&store, Event::Alarm, 0);
             ready(Ok(()))
         };
-        report(&store, 0);
+        report(&store, Event::Alarm, 0);
         let delivery = Delivery { store: &store, receiver: &receiver, send };
         timeout(DAY, delivery.run()).await.unwrap_err();
         assert_eq!(sent.borrow()[19..22], [0, 300, 600]);

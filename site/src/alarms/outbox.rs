@@ -208,11 +208,15 @@ impl Entry {
         self.report.content(&self.id, self.rule.as_deref(), &self.subject)
     }
 
-    /// The notice in place of `count` refused reports, of which this is the first.
-    pub(super) fn refusal_notice(&self, count: usize) -> Self {
-        let finding = Finding::Refused { count };
+    /// The notice that the receiver has refused this report.
+    pub(super) fn refusal_notice(&self) -> Self {
+        let finding = Finding::Refused { refused: self.report.event };
         let report = Report { event: Event::Notice, time: self.report.time, finding };
         Self { id: format!("{}_refused", self.id), report, ..self.clone() }
+    }
+
+    pub(super) fn is_notice(&self) -> bool {
+        self.report.event == Event::Notice
     }
 
     pub(super) fn is_alarm(&self) -> bool {

@@ -235,6 +235,8 @@ fn a_placeholder_is_no_sign_of_life_and_an_empty_message_is_no_state() {
     }
     let rules = Rules { is_not: vec!["online".into()], ..Rules::default() };
     assert_eq!(watch(&rules, &[], &["online", "", "online"]), ["Notice a/t: skipped"]);
+    let rules = Rules { is: vec!["on".into()], recover_after_ms: 0, ..Rules::default() };
+    assert_eq!(watch(&rules, &[], &["ON", "unavailable"])[1..], ["Notice a/t: skipped"]);
 }
 
 #[test]
