@@ -28,6 +28,8 @@ mod recent;
 mod stop;
 mod supervise;
 
+#[doc(hidden)]
+pub use api::routes::explorer::report_verifier;
 pub use api::services::market::FaucetRequest;
 pub use clock::Clock;
 #[doc(hidden)]

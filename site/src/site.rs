@@ -82,6 +82,8 @@ pub struct Site {
     listed_peers: Vec<NodeId>,
     pub(crate) counter: Arc<Counter>,
     pub(crate) sales: Arc<Sales>,
+    /// One permit, because a report can take some hundred megabytes of memory.
+    pub(crate) reports: tokio::sync::Semaphore,
     parts: OnceLock<GatewayParts>,
 }
 
@@ -139,6 +141,7 @@ impl Site {
             local_login: open_local_login(&plan.folder)?,
             listed_peers,
             sales: Arc::new(Sales::open(&plan.folder)?),
+            reports: tokio::sync::Semaphore::new(1),
             parts: OnceLock::new(),
             plan,
         };

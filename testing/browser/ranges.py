@@ -7,6 +7,7 @@ import tempfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+import reports
 from playwright.sync_api import expect
 from program import Weft, ask, poll
 from quiet import Screen, expect_text, press, rows
@@ -34,8 +35,11 @@ def check(program: Path, screens: Callable[[str], Iterator[Screen]]) -> None:
             key = dev.ready["accounts"][0]["key"]
             member = upload(weft, key, dev.ready["gateway"]["http"], url)
             digests = post_digests(weft, key)
+            report = reports.write(weft, key)
             for screen in screens(url):
                 check_file(screen, check_stream(screen))
+                reports.check_file(screen, report)
+                reports.check_page(screen, report)
                 check_bundle(screen, member)
                 check_content(screen, weft.folder / "report.txt", digests)
 
@@ -88,9 +92,9 @@ def check_stream(screen: Screen) -> bytes:
     page = screen.page
     screen.open("stream/freezer%2Ftemp")
     press(page, "Prove the selected range")
-    expect(page.locator(".verdict.good")).to_contain_text(VERIFIED)
+    expect(page.locator(".verdict")).to_contain_text(VERIFIED)
     expect(rows(page, "Proven readings").first).to_contain_text(MARKUP)
-    expect_text(page, "Lowest -18.6, highest 4.5.")
+    expect(page.locator(".report .figures dd")).to_contain_text(["-18.6", "4.5"])
     screen.done("range-of-stream", statuses=(503,))
     with page.expect_download() as download:
         page.get_by_role("button", name="Download proof").click()
@@ -103,7 +107,7 @@ def check_file(screen: Screen, file: bytes) -> None:
     screen.open("range")
     expect_text(page, "No range proof")
     page.evaluate(DROP, ["freezer.range", list(file)])
-    expect(page.locator(".verdict.good")).to_contain_text(VERIFIED)
+    expect(page.locator(".verdict")).to_contain_text(VERIFIED)
     press(page, "Later")
     press(page, "Later")
     expect(rows(page, "Proven readings").last).to_contain_text("4.5")

@@ -8,8 +8,11 @@ import { bind } from "../../node/explorer/verify/wasm.js";
 import { client, eventually, listen, root, take, wasm, weft } from "./installed.mjs";
 
 const { Client, Key, ProofError, verify, verifyRange } = client;
-const served = await WebAssembly.instantiate(readFileSync(`${root}/node/explorer/verifier.wasm`));
-const explorer = bind(served.instance);
+/** @param {string} name */
+const load = async (name) =>
+  bind((await WebAssembly.instantiate(readFileSync(`${root}/node/explorer/${name}`))).instance);
+const explorer = await load("verifier.wasm");
+const rangePage = await load("report.wasm");
 
 /** @type {(value: number, bytes: number) => Buffer} */
 const little = (value, bytes) => Buffer.from(BigUint64Array.of(BigInt(value)).buffer, 0, bytes);
@@ -123,11 +126,11 @@ async function checkRange(api, reader, check) {
   const parts = [{ until: split }, { since: split, until }];
   const [first, next] = await Promise.all(parts.map((span) => reader.rangeProof(stream, span)));
   assert.deepEqual((await verifyRange(first, genesis)).readings[0], readings[0]);
-  const [appended] = explorer.call("weft_range_append", [first, next]).proven;
-  const { proven } = explorer.call("weft_range", [genesis, Buffer.from(appended, "base64")]);
-  assert.deepEqual([proven.span, proven.leaves.length], [[+since, +until], 3]);
+  const [appended] = rangePage.call("weft_range_append", [first, next]).proven;
+  const { proven } = rangePage.call("weft_range", [genesis, Buffer.from(appended, "base64")]);
+  assert.deepEqual([proven.span, proven.readings.length], [[+since, +until], readings.length]);
   const at = Buffer.from(file).lastIndexOf("\x01\x003") + 2;
   const changed = file.with(at, "4".charCodeAt(0));
   await assert.rejects(verifyRange(changed, genesis), /missing, added or altered/);
-  assert.equal(explorer.call("weft_range", [genesis, changed]).code, "range");
+  assert.equal(rangePage.call("weft_range", [genesis, changed]).code, "range");
 }

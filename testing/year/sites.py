@@ -164,6 +164,7 @@ class Year:
         rows = self.require_readings(self.laptop, STREAM, "--live")
         if not all(row["proved"] for row in rows):
             raise StepError(f"readings are not proved: {rows}")
+        self.check_reports()
         self.check_share()
         self.check_sale()
         poll("only the alarm of the state", lambda: self.open_alarms() == ["state"], PATIENCE)
@@ -179,6 +180,14 @@ class Year:
             self.require_expired("login", secrets.login_code)
         if self.day() > TICKET_DAYS:
             self.require_expired("up", "--join", secrets.ticket)
+
+    def check_reports(self) -> None:
+        """A new report has each reading, and all earlier reports stay valid."""
+        report = self.laptop.value("proof", STREAM, "--out", f"{len(self.sent)}.html")
+        if not report["complete"] or report["figures"]["readings"] != len(self.sent):
+            raise StepError(f"the report lacks readings: {report}")
+        for file in self.laptop.folder.glob("*.html"):
+            self.laptop.run("verify", file.name).ok()
 
     def check_retained(self) -> None:
         """A new subscriber gets the state of the first day, and not the event after it."""

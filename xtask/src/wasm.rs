@@ -37,9 +37,13 @@ const VECTORS: &str = "node client/verifier/tests/vectors.mjs";
 /// Longest that a page should load for one check, in bytes.
 const BYTES_MAX: usize = 512 * 1024;
 /// Each feature of the verifier with its file and its limit in bytes. The module for traces also
-/// parses and traverses events, and loads only when a person opens a trace file.
-const MODULES: [(&str, &str, usize); 2] =
-    [("ledger", SERVED, BYTES_MAX), ("trace", "node/explorer/trace.wasm", 1024 * 1024)];
+/// parses and traverses events, and loads only when a person opens a trace file. The module for
+/// reports also decodes readings and draws them; in Base64, it adds up to 1 MiB to each report.
+const MODULES: [(&str, &str, usize); 3] = [
+    ("ledger", SERVED, BYTES_MAX),
+    ("report", "node/explorer/report.wasm", 768 * 1024),
+    ("trace", "node/explorer/trace.wasm", 1024 * 1024),
+];
 
 const BUNDLE: &str = "target/tools/javascript/node_modules/.bin/esbuild \
     client/js/src/page/index.ts --bundle --minify --format=esm --log-level=warning \
@@ -86,7 +90,7 @@ fn compare(shell: &Shell) -> Result<String> {
     if !copies.is_empty() {
         bail!("the served files are not what the sources make; please type{copies}");
     }
-    Ok(format!("{templates} templates; verifier {}, as served", sizes.join(" and ")))
+    Ok(format!("{templates} templates; verifier {}, as served", sizes.join(", ")))
 }
 
 /// The files of the TypeScript client for the market page.

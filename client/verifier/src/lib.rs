@@ -4,9 +4,9 @@
 //! page passes two byte strings, the genesis and a proof, and gets JSON: the identity of the
 //! genesis, and the verified statements of the proof or the reason why it is invalid. Only the
 //! genesis is trusted; the result contains its id, which a person can compare with one from another
-//! source. A committee file can take the place of the genesis. State proofs, range proofs, access
+//! source. A committee file can take the place of the genesis. State proofs, access
 //! checks and agreements work in the same way. The module also draws the QR code of a device label.
-//! A second module verifies trace files.
+//! A second module verifies range proofs and reports, and a third one trace files.
 //!
 //! Invariant: verification needs no external input. The module imports no functions, so it has no
 //! access to a clock, a network or storage.
@@ -17,17 +17,17 @@
 mod agreement;
 mod body_view;
 mod check;
-#[cfg(any(feature = "ledger", feature = "trace"))]
+#[cfg(any(feature = "ledger", feature = "report", feature = "trace"))]
 mod exports;
 #[cfg(feature = "ledger")]
 mod qr;
-#[cfg(feature = "ledger")]
+#[cfg(feature = "report")]
 mod range;
 #[cfg(feature = "ledger")]
 mod state;
 #[cfg(feature = "trace")]
 mod trace;
-#[cfg(any(feature = "ledger", feature = "trace"))]
+#[cfg(any(feature = "ledger", feature = "report", feature = "trace"))]
 mod verdict;
 
 #[doc(hidden)]

@@ -1,18 +1,15 @@
-//! Range proofs against a trusted committee, with the result as JSON for the explorer.
-//!
-//! Left out on purpose: fields and units of readings. `weft-formats` would add 160 kB.
+//! Range proofs and reports against a trusted committee, with the result as JSON for web pages.
 
 use data_encoding::BASE64;
 use serde::Serialize;
 use weft_core::{
     codec::{Decode as _, Encode as _},
-    count::{CountedReading, RangeProof},
+    count::RangeProof,
     keys::DeviceVerifier,
-    time::Time,
 };
+use weft_report::{Element, Evidence, Report, ReportError, STYLE, file, log::Row};
 
 use crate::{
-    agreement::ReadingView,
     check::read_trust,
     verdict::{Refusal, to_json},
 };
@@ -20,28 +17,34 @@ use crate::{
 /// The verified statements. Times are milliseconds since the Unix epoch.
 #[derive(Serialize)]
 struct RangeView {
-    genesis: String,
-    label: String,
     issuer: String,
     stream: String,
     /// The first ledger time of the span, and the first after it.
     span: (u64, u64),
-    /// The commit whose state the proof has.
-    commit: u64,
-    /// Number of readings and batches that follow the span, up to that commit.
-    later: u64,
-    unopened: u64,
-    longest_gap: (u64, u64),
-    largest_delay_ms: u64,
-    halts: Vec<(u64, u64)>,
-    halts_since: u64,
-    /// Time of the commit and readings of each leaf. An unopened batch has no readings.
-    leaves: Vec<(u64, Vec<ReadingView>)>,
+    /// The id of a report; `None` for a bare range proof.
+    id: Option<String>,
+    document: Element,
+    style: &'static str,
+    readings: Vec<RowView>,
 }
 
-/// Verifies a range proof against a genesis or a committee file.
+#[derive(Serialize)]
+struct RowView {
+    /// The times of measurement and commit, by the clock of the document.
+    time: String,
+    committed: String,
+    /// The content; binary content in hexadecimal.
+    text: Option<String>,
+}
+
+/// Verifies a range proof or a report against a genesis or a committee file.
 pub(crate) fn verify([trusted, file]: [&[u8]; 2]) -> String {
     to_json(view(trusted, file))
+}
+
+/// Returns the page that the attachments of a report give.
+pub(crate) fn self_check([html]: [&[u8]; 1]) -> String {
+    to_json(file::self_check(&String::from_utf8_lossy(html), &DeviceVerifier).map_err(Into::into))
 }
 
 /// Appends the proof of the next span to a file, which can be empty. Verifies nothing. The result
@@ -56,38 +59,27 @@ pub(crate) fn append([file, next]: [&[u8]; 2]) -> String {
     }))
 }
 
-fn view(trusted: &[u8], file: &[u8]) -> Result<RangeView, Refusal> {
+fn view(trusted: &[u8], bytes: &[u8]) -> Result<RangeView, Refusal> {
     let trust = read_trust(trusted).map_err(Refusal::argument)?;
-    let proof = decode(file)?;
-    let range = proof.verify(&trust, &DeviceVerifier)?;
-    let summary = range.summary();
-    Ok(RangeView {
-        genesis: trust.genesis.to_string(),
-        issuer: range.issuer.text(trust.kind),
-        stream: range.stream.to_string(),
-        span: millis((range.since, range.until)),
-        commit: range.commit.0,
-        later: range.later,
-        unopened: summary.unopened,
-        longest_gap: millis(summary.longest_gap),
-        largest_delay_ms: summary.largest_delay.as_millis(),
-        halts: range.halts.iter().map(|halt| millis((halt.from, halt.to))).collect(),
-        halts_since: range.halts_since.as_millis(),
-        leaves: range.readings.iter().copied().map(leaf).collect(),
-        label: trust.label,
-    })
+    let report = if file::is_html(bytes) {
+        file::verify(bytes, &trust, &DeviceVerifier)?
+    } else {
+        let (evidence, log) = Evidence::verify(bytes, &trust, &DeviceVerifier)?;
+        Report::of_range(evidence, log)
+    };
+    let clock = &report.settings.clock;
+    let row = |Row { decoded, committed }| RowView {
+        time: clock.time(decoded.time),
+        committed: clock.time(committed),
+        text: decoded.text.or(decoded.data.map(|digits| format!("0x{digits}"))),
+    };
+    let readings = report.rows().map(row).collect();
+    let document = report.document();
+    let Evidence { issuer, stream, span, .. } = report.evidence;
+    let span = (span.from, span.to);
+    Ok(RangeView { issuer, stream, span, id: report.id, document, style: STYLE, readings })
 }
 
 fn decode(file: &[u8]) -> Result<RangeProof, Refusal> {
-    RangeProof::from_bytes(file)
-        .map_err(|error| Refusal::argument(format_args!("no valid range proof: {error}")))
-}
-
-fn leaf(counted: &CountedReading) -> (u64, Vec<ReadingView>) {
-    let readings = counted.opened().unwrap_or_default();
-    (counted.committed.as_millis(), readings.iter().map(ReadingView::of).collect())
-}
-
-const fn millis((from, to): (Time, Time)) -> (u64, u64) {
-    (from.as_millis(), to.as_millis())
+    Ok(RangeProof::from_bytes(file).map_err(ReportError::from)?)
 }

@@ -5,7 +5,9 @@
 
 use serde::Serialize;
 use weft_client::offline::OfflineError;
-use weft_core::{agreement::ReplayError, count::RangeError};
+use weft_core::agreement::ReplayError;
+#[cfg(feature = "report")]
+use weft_report::ReportError;
 
 #[derive(Serialize)]
 #[serde(untagged)]
@@ -42,9 +44,13 @@ impl From<OfflineError> for Refusal {
     }
 }
 
-impl From<RangeError> for Refusal {
-    fn from(error: RangeError) -> Self {
-        Self { refused: error.to_string(), code: "range" }
+#[cfg(feature = "report")]
+impl From<ReportError> for Refusal {
+    fn from(error: ReportError) -> Self {
+        match error {
+            ReportError::Encoding(_) => Self::argument(error),
+            _ => Self { refused: error.to_string(), code: "range" },
+        }
     }
 }
 

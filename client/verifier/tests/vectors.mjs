@@ -1,4 +1,4 @@
-// Runs the access cases of core/tests/data/grants.txt and a trace file through the served modules.
+// Runs the access cases of core/tests/data/grants.txt, reports and a trace in the served modules.
 //
 //     node client/verifier/tests/vectors.mjs
 
@@ -29,8 +29,21 @@ for (const [, name, expected, handovers, proof, device, requester, grant, ...res
   assert.equal(verdict.proven ? "ok" : verdict.code, expected, name);
 }
 assert.ok(cases.length > 0);
-for (const name of ["weft_state", "weft_access", "weft_range", "weft_range_append"]) {
+for (const name of ["weft_state", "weft_access"]) {
   assert.equal(call(name, []).code, "argument");
+}
+
+const reporter = bind((await WebAssembly.instantiate(read("node/explorer/report.wasm"))).instance);
+for (const name of ["weft_range", "weft_range_append"]) {
+  assert.equal(reporter.call(name, []).code, "argument");
+}
+for (const name of ["report.html", "report-series.html"]) {
+  const report = read(`testing/compat/files/${name}`).toString();
+  const trusted = read("testing/compat/files/report.toml");
+  assert.equal(reporter.call("weft_range", [trusted, report]).refused, undefined);
+  assert.ok(report.startsWith(reporter.call("weft_self_check", [report]).proven));
+  const forged = report.replace("<dd>-", "<dd>");
+  assert.match(reporter.call("weft_range", [trusted, forged]).refused, /was changed/);
 }
 
 const tracer = bind((await WebAssembly.instantiate(read("node/explorer/trace.wasm"))).instance);

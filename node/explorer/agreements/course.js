@@ -81,7 +81,7 @@ export class Course {
  * The points of a chart in the order of time: all, or the extremes of many.
  * @param {Point[]} points
  */
-export function outline(points) {
+function outline(points) {
   const sorted = points.toSorted(byTime);
   return sorted.length > POINTS_MAX ? extremes(sorted) : sorted;
 }

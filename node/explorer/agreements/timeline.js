@@ -165,7 +165,7 @@ const quote = (text) => el("code", {}, untrusted(text.trim().slice(0, TEXT_CHARS
   text.trim().length > TEXT_CHARS_MAX && "…");
 
 /** @param {Reading} reading */
-export function readingText({ thousandths, text, bytes: length }) {
+function readingText({ thousandths, text, bytes: length }) {
   if (thousandths !== null) return el("b", {}, `${thousandths / 1000}`);
   return text === null ? `${bytes(length)} of binary data` : quote(text);
 }

@@ -1,40 +1,33 @@
-// Range proof: verifies a file with all readings of a stream in a span, and shows these readings.
+// Range proof: verifies a report or a bare proof, and shows its document and its readings.
 //
 // Invariant: the page shows only the result of the verifier, and never parses the file itself.
 
-import { Chart } from "../charts/chart.js";
+import { announce, el, empty, replace, svg, table } from "../shared/dom.js";
+import { bytes, untrusted, whole } from "../shared/words.js";
 import { contentForm } from "../verify/content.js";
-import { outline } from "../agreements/course.js";
-import { announce, el, empty, facts, replace, table } from "../shared/dom.js";
-import { counted } from "../trace/journey.js";
-import { readingText } from "../agreements/timeline.js";
 import { trustPanel } from "../verify/trust.js";
 import { readTrust, verifier } from "../verify/verifier.js";
-import { accountLink, bytes, moment, span, untrusted, whole } from "../shared/words.js";
 
-/** @import { Reading } from "../agreements/replay.js" */
-/** @typedef {[from: number, to: number]} Interval */
+/** @typedef {{time: string, committed: string, text: string}} Row */
+/** @typedef {{tag: string, attributes: string[][], children: (Tree | string)[]}} Tree */
 /**
  * @typedef {object} ProvenRange
- * @property {string} genesis
- * @property {string} label
  * @property {string} issuer
  * @property {string} stream
- * @property {Interval} span
- * @property {number} commit
- * @property {number} later
- * @property {number} unopened
- * @property {Interval} longest_gap
- * @property {number} largest_delay_ms
- * @property {Interval[]} halts
- * @property {number} halts_since
- * @property {[committed: number, readings: Reading[]][]} leaves
+ * @property {[from: number, to: number]} span
+ * @property {string | null} id of a report
+ * @property {Tree} document
+ * @property {string} style
+ * @property {Row[]} readings
  */
 
-/** The page keeps all readings of a file in memory. */
-export const FILE_BYTES_MAX = 32 << 20;
+/** The verifier takes 64 MiB, with the committee. Each report is smaller. */
+export const FILE_BYTES_MAX = 62 << 20;
 const PAGE = 25;
+const TEXT_CHARS_MAX = 200;
 const COLUMNS = [["Time stated by the device", ""], ["Reading", "wide"], ["Committed", ""]];
+
+export const rangeVerifier = () => verifier("/explorer/report.wasm");
 
 /** @param {HTMLElement} page */
 export function completeness(page) {
@@ -65,7 +58,7 @@ export function completeness(page) {
   });
   replace(page,
     el("div", { class: "title" }, el("h1", {}, "Range proof"),
-      el("span", { class: "lead" }, "All readings that an account committed to a stream")),
+      el("span", { class: "lead" }, "Verify a report, or the proof of a complete log")),
     el("section", { class: "panel" }, el("div", { class: "inside" },
       el("label", { class: "note" }, "Select or drop the file; it stays in this browser", file))),
     result,
@@ -74,7 +67,7 @@ export function completeness(page) {
 }
 
 const help = () => empty("No range proof", "The page of a counted stream offers such a file.",
-  el("p", {}, "So does ", el("code", {}, "weft proof STREAM --since TIME --until TIME")));
+  el("p", {}, "So does ", el("code", {}, "weft proof STREAM --out report.html")));
 
 /**
  * @param {File} file
@@ -94,7 +87,7 @@ async function verifyFile(file, committee) {
  * @returns {Promise<ProvenRange>}
  */
 export async function verifyRange(trusted, file) {
-  const { proven, refused } = (await verifier()).call("weft_range", [trusted, file]);
+  const { proven, refused } = (await rangeVerifier()).call("weft_range", [trusted, file]);
   if (refused) throw new Error(`${refused[0].toUpperCase()}${refused.slice(1)}.`);
   return proven;
 }
@@ -109,54 +102,41 @@ export const notVerified = (error) =>
  * @param {string} [source] of the trusted committee
  */
 export function report(proven, source = "this node") {
-  const { issuer, stream, span: [since], halts, halts_since: haltsSince, unopened } = proven;
-  const readings = proven.leaves.flatMap(([committed, own]) =>
-    own.map((reading) => ({ ...reading, committed })));
-  const verdict = el("div", { class: "verdict good" },
-    el("h3", {}, `✓ ${counted(readings.length, "reading")} verified in this browser`),
-    el("p", {}, "The file has all that ", accountLink(issuer, 18, 10), " committed to ",
-      el("code", {}, untrusted(stream)), ` ${interval(proven.span)}. The issuer can have dropped or`
-      + " delayed a reading before it committed the others."),
-    facts([
-      ["Longest gap", lasting(proven.longest_gap), "Without a reading, by the device's clock."],
-      ["Largest delay", span(proven.largest_delay_ms),
-        "From a reading to its commit, without times inside of SenML."],
-      unopened > 0 && ["Unopened batches", whole(unopened),
-        "The file lacks their plaintext, so their readings and gaps are unknown."],
-      ["Halts of the ledger", halts.map(lasting).join("; ") || "none",
-        haltsSince > since && `The ledger lists only the halts since ${dated(haltsSince)}.`],
-      ["Later readings and batches", `${whole(proven.later)}, up to commit ${whole(proven.commit)}`,
-        "A delayed reading of this span can be among them."],
-      ["Trusted genesis", el("code", {}, proven.genesis), `${proven.label}, from ${source}`],
-    ]));
-  return [verdict, readings.length > 0 && el("section", { class: "panel" },
-    el("header", {}, el("h2", {}, "Proven readings")), contentForm(readings), curve(readings),
+  const { readings, id } = proven;
+  const count = `${whole(readings.length)} ${readings.length === 1 ? "reading" : "readings"}`;
+  // Not green, because a genuine record can still show a failure.
+  const verdict = el("div", { class: "verdict panel" },
+    el("h3", {}, `${count} verified in this browser`),
+    el("p", {}, id && "The report is unchanged. ",
+      `The document below is computed from the proof, under the committee from ${source}.`));
+  const sheet = el("div", {});
+  const root = sheet.attachShadow({ mode: "open" });
+  const style = new CSSStyleSheet();
+  style.replaceSync(proven.style);
+  root.adoptedStyleSheets = [style];
+  root.append(build(proven.document, el));
+  return [verdict, sheet, readings.length > 0 && el("section", { class: "panel" },
+    el("header", {}, el("h2", {}, "Proven readings")), contentForm(readings),
     ...pagedTable(readings))];
 }
 
-/** @param {number} time */
-export const dated = (time) => moment(time, { withDay: true });
-/** @param {Interval} times */
-const interval = ([from, to]) => `from ${dated(from)} until ${dated(to)}`;
-/** @param {Interval} times */
-const lasting = ([from, to]) => `${span(to - from)}, ${interval([from, to])}`;
-
 /**
- * The chart of the readings that are one number.
- * @param {Reading[]} readings
+ * @param {Tree | string} node
+ * @param {typeof el} inherited makes an element in the namespace of the parent
+ * @returns {Element | string}
  */
-function curve(readings) {
-  const points = outline(readings.flatMap(({ time, thousandths }) => (thousandths === null ? []
-    : [{ time, value: thousandths / 1000, text: `${thousandths / 1000}` }])));
-  if (!points.length) return null;
-  const chart = new Chart({ height: 240 });
-  chart.show(points, "Proven readings over time");
-  const values = points.map(({ value }) => value);
-  return el("div", { class: "inside" }, chart.element,
-    el("p", { class: "note" }, `Lowest ${Math.min(...values)}, highest ${Math.max(...values)}.`));
+function build(node, inherited) {
+  if (typeof node === "string") return node;
+  const make = node.tag === "svg" ? svg : inherited;
+  return make(node.tag, Object.fromEntries(node.attributes),
+    node.children.map((child) => build(child, make)));
 }
 
-/** @param {(Reading & {committed: number})[]} readings */
+/** @param {string} text */
+const excerpt = (text) =>
+  el("code", {}, untrusted(text.slice(0, TEXT_CHARS_MAX)), text.length > TEXT_CHARS_MAX && "…");
+
+/** @param {Row[]} readings */
 function pagedTable(readings) {
   const [rows, place] = [el("div", {}), el("span", { class: "note" })];
   let first = 0;
@@ -169,7 +149,7 @@ function pagedTable(readings) {
     first = from;
     const shown = readings.slice(first, first + PAGE);
     replace(rows, table("Proven readings", COLUMNS,
-      shown.map((one) => [moment(one.time), readingText(one), moment(one.committed)])));
+      shown.map((one) => [one.time, excerpt(one.text), one.committed])));
     const end = first + shown.length;
     replace(place, `${whole(first + 1)} to ${whole(end)} of ${whole(readings.length)}`);
     earlier.disabled = first === 0;

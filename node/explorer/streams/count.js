@@ -1,13 +1,15 @@
 // Count of a stream on its page: fetches the range proof of the selected time, and verifies it.
 
 import { fromBase64 } from "../shared/bytes.js";
-import { dated, FILE_BYTES_MAX, notVerified, report, verifyRange } from "../range/completeness.js";
+import {
+  FILE_BYTES_MAX, notVerified, rangeVerifier, report, verifyRange,
+} from "../range/completeness.js";
 import { announce, el, panel, replace } from "../shared/dom.js";
 import { saveFile } from "../shared/download.js";
 import { json, status } from "../shared/node.js";
 import { parametersOf } from "./readings.js";
-import { fetchProof, readTrust, verifier } from "../verify/verifier.js";
-import { bytes } from "../shared/words.js";
+import { fetchProof, readTrust } from "../verify/verifier.js";
+import { bytes, moment } from "../shared/words.js";
 
 /** @typedef {{since?: number, until?: number}} TimeRange */
 /** @typedef {{issuer: string, stream: string, since: number, until: number}} Wanted */
@@ -19,6 +21,9 @@ import { bytes } from "../shared/words.js";
  * @property {number | null} [end]
  * @property {number} provable_since
  */
+
+/** @param {number} time */
+const dated = (time) => moment(time, { withDay: true });
 
 /**
  * The panel for range proofs; nothing if the node knows no count of the stream.
@@ -87,8 +92,8 @@ async function prove(wanted, committee) {
   const save = el("button", { class: "button", type: "button",
     onclick: () => saveFile(name, new Blob([/** @type {BlobPart} */ (file)])) },
   `Download proof (${bytes(file.length)})`);
-  const [verdict, readings] = report(proven, committee?.name);
-  return [verdict, el("div", {}, save), readings];
+  const [verdict, ...details] = report(proven, committee?.name);
+  return [verdict, el("div", {}, save), ...details];
 }
 
 /**
@@ -97,7 +102,7 @@ async function prove(wanted, committee) {
  * @param {number} trust the epoch of the trusted committee
  */
 async function fetchRange(wanted, trust) {
-  const { call } = await verifier();
+  const { call } = await rangeVerifier();
   let file = new Uint8Array();
   for (let since = wanted.since; since < wanted.until;) {
     const part = await fetchProof(`/v1/ranges?${parametersOf({ ...wanted, since, trust })}`);

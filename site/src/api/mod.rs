@@ -15,6 +15,7 @@ mod logins;
 mod overview;
 mod partners;
 pub(crate) mod readings;
+mod reports;
 mod sales;
 mod shares;
 pub(crate) mod status;
@@ -101,6 +102,7 @@ fn table() -> Vec<Route> {
         Route::new(Method::POST, "/readings/search", Owner, readings::search),
         Route::new(Method::GET, "/readings/feed", Owner, readings::feed),
         Route::new(Method::POST, "/flush", Owner, readings::flush),
+        Route::new(Method::POST, "/reports", Owner, reports::make),
         Route::new(Method::POST, "/alarms", Owner, alarms::add),
         Route::new(Method::GET, "/alarms", Owner, alarms::list),
         Route::new(Method::DELETE, "/alarms/{name}", Owner, alarms::remove),

@@ -62,7 +62,7 @@ fn parse_limit(text: &str) -> Result<f64, &'static str> {
     limit.ok_or("write a number without a unit, such as 8 or -15.5")
 }
 
-fn parse_span(text: &str) -> Result<u64, &'static str> {
+pub(crate) fn parse_span(text: &str) -> Result<u64, &'static str> {
     let span = time_text::parse_span(text).ok_or("write a span with a unit, such as 90s or 30m")?;
     Ok(span.as_millis())
 }

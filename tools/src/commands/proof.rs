@@ -1,18 +1,21 @@
-//! `weft proof`: downloads the proof of a transaction, or of all readings of a span.
+//! `weft proof`: downloads the proof of a transaction or of a span, or writes a report.
 
 use std::{fs, path::PathBuf, time::Duration};
 
 use serde::Serialize;
 use weft_client::host::{content::history::HistoryPosition, series::Selector};
 use weft_job::{Options, ProofQuery, Task};
+use weft_report::{Choices, Report, ReportOptions};
 use weft_sdk::{ReadOptions, Share, VerifiedRange};
 use weft_site::SiteClient;
 use weft_text::{format::date, ids::ShortId, labels::labelled};
 
 use crate::{
+    args::{rules::parse_span, series::SeriesArgs},
     data::{self, RemoteArgs},
     failure::{Exit, Failure},
     output::Output,
+    print::report::summary,
     target::Target,
 };
 
@@ -26,7 +29,8 @@ pub(crate) struct Args {
         conflicts_with = "history"
     )]
     id: Option<String>,
-    /// File for the proof; `-` = standard output
+    /// File for the proof; `-` = standard output. A name that ends with .html gives a report of the
+    /// stream, with chart and figures, which opens in a browser
     #[arg(long, value_name = "FILE")]
     out: PathBuf,
     /// Genesis or committee file that the verifier trusts; a newer committee gives a shorter proof
@@ -61,22 +65,28 @@ pub(crate) struct Args {
     remote: RemoteArgs,
     #[command(flatten)]
     target: Target,
+    #[command(flatten, next_help_heading = "Options for a report")]
+    report: Box<ReportArgs>,
 }
 
 /// Arguments that select the readings of a stream. With one of them, the name is never an id.
 #[derive(Clone, Debug, clap::Args)]
 #[group(conflicts_with_all = ["history", "trust"])]
 struct RangeArgs {
-    /// Start of the span in ledger time, inclusive: 2026-12-15, "2026-12-15 14:00", or a span
-    /// before now such as 30d [default: the earliest that the node can prove]
+    /// Start, inclusive: 2026-12-15, "2026-12-15 14:00", or a span before now such as 30d. A report
+    /// selects by measurement time, a bare proof by ledger time [default: the earliest that the
+    /// node can prove]
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     since: Option<String>,
-    /// End of the span in ledger time, exclusive [default: the newest certified state]
+    /// End, exclusive [default: the newest certified state]
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     until: Option<String>,
     /// Read times in the time zone of TZ or of this machine [default: UTC]
     #[arg(long)]
     local: bool,
+    /// Read times in this time zone, such as Europe/Berlin; a report also shows them in it
+    #[arg(long, value_name = "ZONE", conflicts_with = "local")]
+    zone: Option<String>,
     /// Address, label or device that posts the stream [default: as for `weft read`]
     #[arg(long, value_name = "ADDRESS")]
     issuer: Option<String>,
@@ -88,17 +98,53 @@ struct RangeArgs {
     sealed: bool,
 }
 
+/// Arguments that only a report takes.
+#[derive(Clone, Debug, clap::Args)]
+struct ReportArgs {
+    /// Lowest permitted value
+    #[arg(long, value_name = "NUMBER", allow_hyphen_values = true, alias = "below")]
+    min: Option<f64>,
+    /// Highest permitted value
+    #[arg(long, value_name = "NUMBER", allow_hyphen_values = true, alias = "above")]
+    max: Option<f64>,
+    /// Longest permitted time without a reading, such as 30m [default: 2.5 times the median
+    /// interval, and at least 1m]
+    #[arg(long, value_name = "SPAN", value_parser = parse_span)]
+    max_gap: Option<u64>,
+    /// Ledger time at which the proof ends [default: an hour after the period, or after the last
+    /// late reading of it]
+    #[arg(long, value_name = "TIME")]
+    cut_off: Option<String>,
+    /// Unit of readings that state none, such as °C
+    #[arg(long, value_name = "UNIT")]
+    unit: Option<String>,
+    /// Description of the sensor, such as "Freezer 2, Harbour Street"
+    #[arg(long, value_name = "TEXT")]
+    title: Option<String>,
+    #[command(flatten)]
+    series: SeriesArgs,
+}
+
+/// The content of a written file.
+#[derive(Clone, Copy, Serialize)]
+#[serde(untagged)]
+enum Content<'a> {
+    Range(&'a VerifiedRange),
+    Report(&'a Report),
+}
+
 #[derive(Serialize)]
 struct Written<'a> {
     file: &'a str,
     bytes: usize,
     #[serde(flatten)]
-    range: Option<&'a VerifiedRange>,
+    content: Option<Content<'a>>,
 }
 
 impl RangeArgs {
     fn is_used(&self) -> bool {
-        let has_value = [&self.since, &self.until, &self.issuer].into_iter().any(Option::is_some);
+        let has_value =
+            [&self.since, &self.until, &self.zone, &self.issuer].into_iter().any(Option::is_some);
         has_value || self.share.is_some() || self.local || self.sealed
     }
 
@@ -108,6 +154,7 @@ impl RangeArgs {
         options.until.clone_from(&self.until);
         options.issuer.clone_from(&self.issuer);
         options.share.clone_from(&self.share);
+        options.zone.clone_from(&self.zone);
         options.local = self.local;
         options.sealed = self.sealed;
         options
@@ -120,7 +167,7 @@ impl Args {
         &self,
         bytes: &[u8],
         trust: u32,
-        range: Option<&VerifiedRange>,
+        content: Option<Content<'_>>,
         output: Output,
     ) -> Result<(), Failure> {
         if self.out.as_os_str() == "-" {
@@ -138,30 +185,52 @@ impl Args {
             ),
             false => format!("`weft verify {file} --committee {known}`"),
         };
-        let written = Written { file: &file, bytes: bytes.len(), range };
+        let written = Written { file: &file, bytes: bytes.len(), content };
         output.show(&written, || {
-            let content =
-                range.map(|VerifiedRange { count, stream, issuer, since, until, .. }| {
-                    let span = format!("{} until {}", date(*since), date(*until));
-                    format!("{count} readings of {stream} by {}, {span}\n", labelled(issuer))
-                });
-            format!(
-                "{}wrote {} bytes to {file}; verify it with {verify}",
-                content.unwrap_or_default(),
-                bytes.len()
-            )
+            let content = content.map(Content::text).unwrap_or_default();
+            format!("{content}wrote {} bytes to {file}; verify it with {verify}", bytes.len())
         })
+    }
+
+    fn wants_report(&self) -> bool {
+        let ending = self.out.extension().unwrap_or_default();
+        ending.eq_ignore_ascii_case("html") || ending.eq_ignore_ascii_case("htm")
+    }
+}
+
+impl ReportArgs {
+    fn choices(&self) -> Result<Choices, Failure> {
+        let Selector { tags, fields, .. } = self.series.selector()?;
+        let Self { min, max, max_gap, unit, title, .. } = self.clone();
+        Ok(Choices { title, fields, tags, unit, min, max, max_gap_ms: max_gap })
+    }
+}
+
+impl Content<'_> {
+    fn text(self) -> String {
+        match self {
+            Self::Range(VerifiedRange { count, stream, issuer, since, until, .. }) => {
+                let span = format!("{} until {}", date(*since), date(*until));
+                format!("{count} readings of {stream} by {}, {span}\n", labelled(issuer))
+            }
+            Self::Report(report) => summary(report),
+        }
     }
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
+    let has_choices = args.report.choices()? != Choices::default() || args.report.cut_off.is_some();
+    if has_choices && (!args.wants_report() || args.id.is_none() || args.trust.is_some()) {
+        return Err(Failure::usage("only a report has limits, title, cut-off and selected series")
+            .next("write `weft proof STREAM --out FILE.html`, without --trust and --history"));
+    }
     let Some(name) = &args.id else { return from_history(args, output) };
     let id = match name.parse::<ShortId>() {
-        Ok(id) if !args.range.is_used() => id,
+        Ok(id) if !args.range.is_used() && !has_choices => id,
         Err(cause) if args.trust.is_some() => {
             return Err(Failure::usage(cause).next("for a stream, replace --trust by --committee"));
         }
-        Err(cause) if !args.range.is_used() => {
+        Err(cause) if !args.range.is_used() && !args.wants_report() => {
             return prove_range(name, &args, output).await.map_err(|failure| {
                 if failure.exit() != Exit::NotFound || failure.code().is_some() {
                     return failure;
@@ -199,6 +268,27 @@ async fn prove_range(stream: &str, args: &Args, output: Output) -> Result<(), Fa
     let options = args.range.options();
     let committee = args.committee.as_deref();
     let patience = Duration::from_secs(args.patience);
+    if args.wants_report() {
+        if args.range.sealed {
+            return Err(Failure::usage("a report shows the readings, so they cannot stay sealed")
+                .next("omit --sealed, or write a bare proof with --out FILE.range"));
+        }
+        let choices = args.report.choices()?;
+        let wishes = ReportOptions {
+            choices,
+            cut_off: args.report.cut_off.clone(),
+            verifier: weft_node::report_verifier(),
+            patience,
+        };
+        let file = client.internal().report(stream, &options, committee, wishes).await?;
+        file.notes.iter().for_each(|note| output.note(note));
+        return args.write(
+            file.html.as_bytes(),
+            file.epoch,
+            Some(Content::Report(&file.report)),
+            output,
+        );
+    }
     let file = client.internal().range_proof(stream, &options, committee, patience).await?;
     if file.range.unopened > 0 && !args.range.sealed {
         output.note(&format!(
@@ -207,5 +297,5 @@ async fn prove_range(stream: &str, args: &Args, output: Output) -> Result<(), Fa
             file.range.unopened
         ));
     }
-    args.write(&file.bytes, file.epoch, Some(&file.range), output)
+    args.write(&file.bytes, file.epoch, Some(Content::Range(&file.range)), output)
 }

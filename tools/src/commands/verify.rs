@@ -11,6 +11,7 @@ mod batch_reading;
 mod content;
 mod matching;
 mod range_file;
+mod report_file;
 mod saved_agreement;
 mod trace_file;
 
@@ -47,7 +48,7 @@ use crate::{
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Proof file, created by `weft proof`, `weft agree save` or `weft trace --out`
+    /// Proof file or report, created by `weft proof`, `weft agree save` or `weft trace --out`
     file: PathBuf,
     /// Trusted committee: the genesis file of the network, or a file of `weft committee save`
     /// [default: that of `weft committee trust`, or else that of your site]
@@ -63,21 +64,29 @@ pub(crate) struct Args {
     /// name each missing, changed and extra file
     #[arg(long, value_name = "FILE|FOLDER", conflicts_with_all = ["reading", "path"])]
     content: Option<PathBuf>,
-    /// For a range proof: require that its span begins at or before this ledger time
+    /// For a range proof: require that its span begins at or before this ledger time; for a
+    /// report, the same of its period, with complete evidence
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     since: Option<String>,
-    /// For a range proof: require that its span lasts until this ledger time
+    /// For a range proof: require that its span lasts until this ledger time; for a report, the
+    /// same of its period
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     until: Option<String>,
-    /// For a range proof: require this address or label as the issuer
+    /// For a range proof or a report: require this address or label as the issuer
     #[arg(long, value_name = "ADDRESS")]
     issuer: Option<String>,
-    /// For a range proof: require this stream
+    /// For a range proof or a report: require this stream
     #[arg(long, value_name = "NAME")]
     stream: Option<String>,
     /// For a range proof: omit the readings
     #[arg(long)]
     summary: bool,
+    /// For a report: require that its proof has each entry up to this ledger time
+    #[arg(long, value_name = "TIME")]
+    cut_off: Option<String>,
+    /// For a report: also print the readings of its period
+    #[arg(long, conflicts_with = "summary")]
+    list: bool,
 }
 
 pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
@@ -85,6 +94,13 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let trust = committee_file::require(args.committee.as_deref())?;
     let bytes = weft_durable::read_file(&args.file)
         .map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
+    if weft_report::file::is_html(&bytes) {
+        return report_file::verify(&bytes, &trust, args, output);
+    }
+    if args.cut_off.is_some() {
+        return Err(Failure::new(Exit::NotProven, format!("{name} is no report"))
+            .next("for a range proof, replace --cut-off by --until"));
+    }
     if bytes.starts_with(&RangeProof::HEADER) {
         args.check_no_reading("a range proof")?;
         return range_file::verify(

@@ -34,6 +34,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("data/formats", &["weft-core"]),
     ("data/series", &["weft-core", "weft-formats"]),
     ("data/influxql", &["weft-series"]),
+    ("data/report", &["weft-core", "weft-formats"]),
     ("data/trace", &["weft-core"]),
     ("client/delivery", &["weft-core"]),
     ("client/keys", &["weft-core", "weft-durable"]),
@@ -55,7 +56,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         ],
     ),
     // Only the module `offline` of the client, which devices run too, and the numbers of modules.
-    ("client/verifier", &["weft-core", "weft-client", "weft-module", "weft-trace"]),
+    ("client/verifier", &["weft-core", "weft-client", "weft-module", "weft-report", "weft-trace"]),
     // No server: an application links neither node nor gateway.
     (
         "client/sdk",
@@ -67,6 +68,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "weft-keys",
             "weft-market",
             "weft-registry",
+            "weft-report",
             "weft-templates",
             "weft-text",
             "weft-vm",
@@ -140,6 +142,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "weft-keys",
             "weft-node",
             "weft-registry",
+            "weft-report",
             "weft-sdk",
             "weft-text",
             "weft-tls",

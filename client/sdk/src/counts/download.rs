@@ -30,7 +30,7 @@ use crate::{
 };
 
 /// Default time to wait for a certified state that covers the span.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+pub const PATIENCE: Duration = Duration::from_secs(30);
 
 /// Maximum size of a file, in bytes. `weft verify` reads no file above 256 MiB.
 const FILE_BYTES_MAX: usize = 255 << 20;

@@ -18,11 +18,11 @@ use weft_core::{
     time::Time,
     tx::StreamName,
 };
+use weft_report::log::decode;
 
 use super::{
     download::{PATIENCE, RangeParts},
     manage::list,
-    verified::decode,
 };
 use crate::{
     Error, Notes,

@@ -5,6 +5,7 @@
 //! manage     starts, ends and lists counts
 //! download   fetches and verifies the parts of a range proof, and adds private chunks
 //! verified   the statement and the readings of a file
+//! report     finds the proof of a period of measurement time, and writes its report
 //! expected   the rows that a query must return, by a range proof
 //! included   the rows of one inclusion proof
 //! prover     checks each page of a query against proofs
@@ -16,9 +17,11 @@ mod fleet;
 mod included;
 mod manage;
 mod prover;
+pub(crate) mod report;
 mod verified;
 
 pub use self::{
+    download::PATIENCE,
     fleet::record_sealing,
     manage::CountOptions,
     verified::{Period, RangeCheck, RangeReading, VerifiedRange, verify_range},

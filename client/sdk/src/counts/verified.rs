@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 use weft_client::{
     host::{
-        content::{CommitClock, Decoded, Rules},
+        content::{Decoded, foreign},
         machine_time,
         time_text::{self, TimeZone},
     },
@@ -13,18 +13,20 @@ use weft_client::{
 };
 use weft_core::{
     codec::Decode as _,
-    count::{CountedReading, ProvenRange, RangeProof},
+    count::{ProvenRange, RangeProof},
     epoch::Trust,
-    halt::Halt,
     keys::HostVerifier,
     time::Time,
-    tx::{Data, StreamName},
+};
+use weft_report::{
+    Figures, Report, ReportError,
+    log::{Log, Row},
 };
 use weft_text::format::date;
 
 use crate::{
     Error, ErrorKind,
-    argument::{Argument, SINCE, UNTIL},
+    argument::{Argument, COMMITTEE, SINCE, UNTIL},
     devices::names::resolve_offline,
     files::committee_file,
 };
@@ -87,11 +89,7 @@ pub struct VerifiedRange {
     /// The ledger time of that commit.
     pub commit_time: u64,
     #[serde(skip)]
-    name: StreamName,
-    #[serde(skip)]
-    entries: Vec<CountedReading>,
-    #[serde(skip)]
-    listed_halts: Vec<Halt>,
+    log: Log,
 }
 
 /// The time from `from` to `to`, in ms since the Unix epoch.
@@ -113,6 +111,14 @@ pub struct RangeReading {
     pub decoded: Decoded,
     /// The ledger time of the commit, in ms since the Unix epoch.
     pub committed: u64,
+}
+
+/// The statement of a valid file, which a [`RangeCheck`] compares.
+struct Claim<'a> {
+    issuer: &'a str,
+    stream: &'a str,
+    since: u64,
+    until: u64,
 }
 
 /// Verifies a file of [`Client::range_proof`](crate::Client::range_proof), without a node.
@@ -141,11 +147,44 @@ impl RangeCheck {
         }
         let proof = RangeProof::from_bytes(file).map_err(|error| invalid(error, trust))?;
         let range = VerifiedRange::new(&verify(&proof, trust)?, trust);
-        self.compare(&range)?;
+        let VerifiedRange { issuer, stream, since, until, .. } = &range;
+        self.compare(&Claim { issuer, stream, since: *since, until: *until })?;
         Ok(range)
     }
 
-    fn compare(&self, range: &VerifiedRange) -> Result<(), Error> {
+    /// Verifies a report. The required times are measurement times, and need complete evidence.
+    #[doc(hidden)]
+    pub fn verify_report(&self, file: &[u8], trust: &Trust) -> Result<Report, Error> {
+        let report =
+            weft_report::file::verify(file, trust, &HostVerifier).map_err(|error| {
+                let next = match error {
+                ReportError::Proof(_) => committee_file::advice_for_invalid_proof(trust),
+                ReportError::Format => "verify it with a newer release".to_owned(),
+                ReportError::OtherNetwork { .. } => {
+                    format!("if you trust that network, pass its file with {COMMITTEE:#}")
+                }
+                _ => "do not rely on it; ask for the original file, which no editor or browser has \
+                      saved again"
+                    .to_owned(),
+            };
+                Error::new(ErrorKind::NotProven, foreign::line(&error.to_string())).next(next)
+            })?;
+        self.compare(&Claim {
+            issuer: &report.evidence.issuer,
+            stream: &report.evidence.stream,
+            since: report.settings.period.from,
+            until: report.settings.period.to,
+        })?;
+        if !report.complete && (self.since.is_some() || self.until.is_some()) {
+            let cause = "the report leaves out entries that can belong to its period";
+            return Err(Error::new(ErrorKind::NotProven, cause).next(format!(
+                "omit {SINCE} and {UNTIL} to see which; ask for a complete report"
+            )));
+        }
+        Ok(report)
+    }
+
+    fn compare(&self, range: &Claim<'_>) -> Result<(), Error> {
         let now = machine_time();
         let parse = |argument: Argument, text: &Option<String>| {
             let time = text.as_ref().map(|text| time_text::parse_past(text, now, &TimeZone::UTC));
@@ -155,7 +194,7 @@ impl RangeCheck {
         let since = parse(SINCE, &self.since)?;
         let until = parse(UNTIL, &self.until)?;
         let issuer = self.issuer.as_deref().map(resolve_offline).transpose()?;
-        let cause = if issuer.is_some_and(|issuer| !issuer.eq_ignore_ascii_case(&range.issuer)) {
+        let cause = if issuer.is_some_and(|issuer| !issuer.eq_ignore_ascii_case(range.issuer)) {
             format!(
                 "the proof is of another issuer: {}; a gateway signs for its sensors",
                 range.issuer
@@ -176,8 +215,9 @@ impl RangeCheck {
 
 impl VerifiedRange {
     pub(super) fn new(range: &ProvenRange<'_>, trust: &Trust) -> Self {
-        let rows = rows_of(range.readings.iter().copied(), range.stream, &range.halts);
-        let times = rows.map(|row| [row.decoded.time, row.committed].map(Time::from_millis).into());
+        let log = Log::new(range);
+        let times =
+            log.rows().map(|row| [row.decoded.time, row.committed].map(Time::from_millis).into());
         let summary = RangeFigures::new(range, times);
         let period =
             |(from, to): (Time, Time)| Period { from: from.as_millis(), to: to.as_millis() };
@@ -196,52 +236,19 @@ impl VerifiedRange {
             later: range.later,
             commit: range.commit.0,
             commit_time: range.time.as_millis(),
-            name: range.stream.clone(),
-            entries: range.readings.iter().copied().cloned().collect(),
-            listed_halts: range.halts.clone(),
+            log,
         }
     }
 
     /// Decodes the readings, in ledger order, as a query by time would. A SenML pack gives one
     /// result per time, and a sealed batch without its plaintext gives none.
     pub fn readings(&self) -> impl Iterator<Item = RangeReading> {
-        rows_of(self.entries.iter(), &self.name, &self.listed_halts)
+        self.log.rows().map(|Row { decoded, committed }| RangeReading { decoded, committed })
     }
-}
 
-fn rows_of<'a>(
-    entries: impl Iterator<Item = &'a CountedReading>,
-    stream: &'a StreamName,
-    halts: &'a [Halt],
-) -> impl Iterator<Item = RangeReading> {
-    entries.filter(|one| one.chunk.is_some() || one.sealed_batch().is_none()).flat_map(|entry| {
-        // The first commits after a halt have the time before it.
-        let halt = halts.iter().find(|halt| halt.from == entry.committed);
-        let confirmed = halt.map_or(entry.committed, |halt| halt.to);
-        let rows = decode(Rules::LATEST, entry, stream, Some(confirmed)).unwrap_or_default();
-        let committed = entry.committed.as_millis();
-        rows.into_iter().map(move |decoded| RangeReading { decoded, committed })
-    })
-}
-
-/// The rows of an entry, or of its chunk. `None` if they need a missing confirmation time.
-pub(super) fn decode(
-    rules: Rules,
-    entry: &CountedReading,
-    stream: &StreamName,
-    confirmed: Option<Time>,
-) -> Option<Vec<Decoded>> {
-    if entry.chunk.is_some() {
-        let readings = (0..).zip(entry.opened().unwrap_or_default());
-        let rows = readings.flat_map(|(item, one)| {
-            let time = one.time.as_millis();
-            let rows = rules.decode(stream.as_str(), one.content_type, &one.bytes, time);
-            rows.into_iter().map(move |row| Decoded { item, ..row })
-        });
-        return Some(rows.collect());
+    /// The figures that a report of all readings shows.
+    #[doc(hidden)]
+    pub fn figures(&self) -> Figures {
+        Figures::of_whole(&self.log)
     }
-    let content_type = entry.content_type;
-    let data = Data { stream: stream.clone(), content_type, bytes: entry.bytes.clone() };
-    let clock = CommitClock { committed: entry.committed, confirmed: &|| confirmed };
-    rules.decode_final(&data, entry.time, clock)
 }

@@ -31,7 +31,6 @@ use weft_core::{
     time::Time,
 };
 
-pub(crate) use self::step_view::ReadingView;
 use self::{object_view::AgreementView, step_view::StepView};
 use crate::{
     state::read_evidence,

@@ -47,7 +47,7 @@ pub(super) struct StepView {
 
 /// A reading.
 #[derive(Serialize)]
-pub(crate) struct ReadingView {
+struct ReadingView {
     /// The device's clock.
     time: u64,
     bytes: usize,
@@ -143,7 +143,7 @@ impl StepView {
 }
 
 impl ReadingView {
-    pub(crate) fn of(Reading { time, content_type, bytes }: &Reading) -> Self {
+    fn of(Reading { time, content_type, bytes }: &Reading) -> Self {
         let time = time.as_millis();
         let content_type = content_type.0;
         let thousandths = weft_module::Reading { time, content_type, bytes }.thousandths();

@@ -1,7 +1,7 @@
-//! Exported functions for transactions, ranges, devices, Grants and agreements.
+//! Exported functions for transactions, devices, Grants and agreements.
 
 use super::{INPUT, call, lock, publish};
-use crate::{agreement, check::check_proof, qr, range, state};
+use crate::{agreement, check::check_proof, qr, state};
 
 /// Verifies the written data: the first `genesis` bytes are the genesis, the rest is the proof.
 /// Returns the length of the result in bytes.
@@ -11,20 +11,6 @@ extern "C" fn weft_check(genesis: usize) -> usize {
     let input = lock(&INPUT);
     let (genesis, proof) = input.split_at_checked(genesis).unwrap_or((&input, &[]));
     publish(check_proof(genesis, proof))
-}
-
-/// Verifies a range proof with the arguments of [`range::verify`].
-#[expect(unsafe_code, reason = "a browser finds the function by its name")]
-#[unsafe(no_mangle)]
-extern "C" fn weft_range() -> usize {
-    call(range::verify)
-}
-
-/// Joins range proofs with the arguments of [`range::append`].
-#[expect(unsafe_code, reason = "a browser finds the function by its name")]
-#[unsafe(no_mangle)]
-extern "C" fn weft_range_append() -> usize {
-    call(range::append)
 }
 
 /// Verifies a state proof with the arguments of [`state::verify`].

@@ -14,6 +14,8 @@
 
 #[cfg(feature = "ledger")]
 mod ledger;
+#[cfg(feature = "report")]
+mod report;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

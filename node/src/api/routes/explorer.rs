@@ -59,7 +59,7 @@ const PAGE: Asset =
 
 const MARKET_PAGE: Asset = Asset { path: "/market", ..PAGE };
 
-const ASSETS: &[Asset] = &assets![
+static ASSETS: &[Asset] = &assets![
     "account/account.js" SCRIPT,
     "account/owned.js" SCRIPT,
     "account/statement.js" SCRIPT,
@@ -165,6 +165,7 @@ const ASSETS: &[Asset] = &assets![
     "streams/streams.js" SCRIPT,
     "streams/summaries.css" STYLES,
     "streams/tiles.js" SCRIPT,
+    "report.wasm" WASM,
     "trace.wasm" WASM,
     "trace/journey.js" SCRIPT,
     "trace/trace.css" STYLES,
@@ -183,6 +184,12 @@ pub(crate) fn routes<S: Clone + Send + Sync + 'static>() -> Router<S> {
         let tag = tag(asset.bytes);
         router.route(asset.path, get(async move |request: Request| serve(asset, tag, &request)))
     })
+}
+
+/// The WebAssembly module that verifies range proofs and reports. Each report has a copy.
+pub fn report_verifier() -> &'static [u8] {
+    let asset = ASSETS.iter().find(|asset| asset.path == "/explorer/report.wasm");
+    asset.expect("the list has the module").bytes
 }
 
 /// An `ETag`: digest of the file.

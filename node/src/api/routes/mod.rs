@@ -9,7 +9,7 @@ pub(super) mod dag;
 mod devices;
 mod events;
 mod evidence;
-pub(super) mod explorer;
+pub(crate) mod explorer;
 mod genesis;
 pub(crate) mod history_feed;
 mod ids;

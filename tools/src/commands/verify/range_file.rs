@@ -3,8 +3,12 @@
 use std::path::Path;
 
 use serde::Serialize;
-use weft_client::host::time_text::{self, TimeZone};
+use weft_client::host::{
+    content::Decoded,
+    time_text::{self, TimeZone},
+};
 use weft_core::time::Time;
+use weft_report::{Figures, text::Clock};
 use weft_sdk::{Period, RangeCheck, RangeReading, VerifiedRange};
 use weft_text::{
     format::{date, span, values},
@@ -12,7 +16,7 @@ use weft_text::{
 };
 
 use super::content::Comparison;
-use crate::{failure::Failure, output::Output};
+use crate::{failure::Failure, output::Output, print::report::figure_lines};
 
 /// Size of the lines that are printed together, in bytes.
 const PRINTED_BYTES: usize = 1 << 16;
@@ -23,6 +27,7 @@ struct Verdict<'a> {
     statement: String,
     #[serde(flatten)]
     range: &'a VerifiedRange,
+    figures: Figures,
     #[serde(skip_serializing_if = "Option::is_none")]
     readings: Option<Vec<RangeReading>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -43,6 +48,23 @@ pub(super) fn verify(
     files.iter().try_for_each(Comparison::require)
 }
 
+/// Prints a line for each reading.
+pub(super) fn print_readings(
+    readings: impl Iterator<Item = Decoded>,
+    output: Output,
+) -> Result<(), Failure> {
+    let mut readings = readings.peekable();
+    let mut lines = String::new();
+    while let Some(reading) = readings.next() {
+        let time = time_text::format(Time::from_millis(reading.time), &TimeZone::UTC);
+        lines += &format!("{time}  {}\n", values(&reading));
+        if lines.len() > PRINTED_BYTES || readings.peek().is_none() {
+            output.line(&std::mem::take(&mut lines))?;
+        }
+    }
+    Ok(())
+}
+
 fn print(
     range: &VerifiedRange,
     is_summary: bool,
@@ -56,23 +78,19 @@ fn print(
         let statement = statement(range.issuer.clone());
         let ok = files.is_none_or(Comparison::is_ok);
         let content = files.map(Comparison::value);
-        return output.value(&Verdict { ok, statement, range, readings, content });
+        let figures = range.figures();
+        return output.value(&Verdict { ok, statement, range, figures, readings, content });
     }
-    let mut lines = String::new();
-    for reading in range.readings().take_while(|_| !is_summary) {
-        let time = time_text::format(Time::from_millis(reading.decoded.time), &TimeZone::UTC);
-        lines += &format!("{time}  {}\n", values(&reading.decoded));
-        if lines.len() > PRINTED_BYTES {
-            output.line(&std::mem::take(&mut lines))?;
-        }
+    if !is_summary {
+        print_readings(range.readings().map(|reading| reading.decoded), output)?;
     }
     let files = files.map(Comparison::text).unwrap_or_default();
     let statement = statement(labelled(&range.issuer));
-    output.line(&format!("{lines}proved       {statement}\n{}{files}", figures(range)))
+    output.line(&format!("proved       {statement}\n{}{files}", figures(range)))
 }
 
 fn figures(range: &VerifiedRange) -> String {
-    let VerifiedRange { count, unopened, later, commit, .. } = range;
+    let VerifiedRange { unopened, later, commit, .. } = range;
     let period = |Period { from, to, .. }: &Period| {
         format!("{}, from {} to {}", span(to.saturating_sub(*from)), date(*from), date(*to))
     };
@@ -81,22 +99,16 @@ fn figures(range: &VerifiedRange) -> String {
         halts.insert(0, format!("unknown before {}", date(range.halts_since)));
     }
     let halts = if halts.is_empty() { "none".to_owned() } else { halts.join("; ") };
-    let pause = range.longest_pause.map(|it| format!("{}, between two readings", period(&it)));
     format!(
         "span         {} until {}, in ledger time\n\
-         readings     {count}\n\
-         longest gap  {}, by the clock of the device\n\
-         pause        {}\n\
-         delay        at most {} from a reading to its commit\n\
+         {}\
          unopened     {unopened} sealed batches\n\
          halts        {halts}\n\
          later        {later} readings or batches after the span, as of commit {commit} at {}\n\
          not proved   that the issuer has committed each reading of its sensor\n",
         date(range.since),
         date(range.until),
-        period(&range.longest_gap),
-        pause.unwrap_or_else(|| "none, with fewer than two readings".to_owned()),
-        span(range.largest_delay_ms),
+        figure_lines(&range.figures(), &Clock::default()),
         date(range.commit_time),
     )
 }

@@ -6,6 +6,7 @@ mod kills;
 mod owner;
 mod partners;
 mod readings;
+mod reports;
 mod sales;
 
 use std::{

@@ -5,13 +5,16 @@
 use std::{path::Path, time::Duration};
 
 use weft_client::host::{FinalReading, StreamFilter, StreamPage, TimeQuery, series::SeriesPage};
+use weft_core::epoch::Trust;
+use weft_report::ReportOptions;
 use weft_text::parse::wildcard_filter;
 
 use super::Internal;
+pub use crate::counts::report::ReportFile;
 use crate::{
     Error, ErrorKind, Notes, ReadOptions, VerifiedRange,
     argument::{SINCE, parse_positional},
-    counts::download,
+    counts::{download, report},
     files::committee_file,
     query::{MergedQuery, Query, Selector},
 };
@@ -107,6 +110,30 @@ impl Internal<'_> {
         committee: Option<&Path>,
         patience: Duration,
     ) -> Result<RangeFile, Error> {
+        let (query, trust) = self.proof_query(stream, options, committee).await?;
+        let (bytes, range) = download::file(&query, &trust, patience, self.client.notes).await?;
+        Ok(RangeFile { bytes, range, epoch: trust.config.number })
+    }
+
+    /// The report of a stream. The bounds in `selection` are measurement times.
+    pub async fn report(
+        &self,
+        stream: &str,
+        selection: &ReadOptions,
+        committee: Option<&Path>,
+        options: ReportOptions,
+    ) -> Result<ReportFile, Error> {
+        let (query, trust) = self.proof_query(stream, selection, committee).await?;
+        Box::pin(report::make(&query, trust, options, self.client.notes)).await
+    }
+
+    /// Sends the readings that wait at a site. Returns the query and the trusted committee.
+    async fn proof_query(
+        &self,
+        stream: &str,
+        options: &ReadOptions,
+        committee: Option<&Path>,
+    ) -> Result<(Query, Trust), Error> {
         self.flush_site().await;
         let mut client = self.client.clone();
         if let Some(file) = committee {
@@ -114,8 +141,7 @@ impl Internal<'_> {
         }
         let query = client.query(stream, options).await?;
         let trust = committee_file::select_or_genesis(&client.node, None).await?;
-        let (bytes, range) = download::file(&query, &trust, patience, client.notes).await?;
-        Ok(RangeFile { bytes, range, epoch: trust.config.number })
+        Ok((query, trust))
     }
 }
 

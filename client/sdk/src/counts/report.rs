@@ -1,0 +1,330 @@
+//! Making of a report: finds the part of the ledger that has the readings of a period.
+//!
+//! A reading can reach the ledger at any time after its measurement. So the search runs up to the
+//! newest certified state, and the proof then ends after the last entry of the period.
+//!
+//! Invariant: the file has the plaintext of a sealed batch only if that batch concerns the period.
+
+use std::time::Duration;
+
+use weft_client::host::{
+    StreamCount, codes,
+    content::{CLOCK_AHEAD_MAX, foreign},
+    machine_time,
+    time_text::{TimeZone, parse_past},
+};
+use weft_core::{
+    codec::Encode as _, count::RangeProof, epoch::Trust, keys::HostVerifier, time::Time,
+};
+use weft_report::{
+    Figures, Period, Report, ReportError, ReportOptions, Settings,
+    file::{Draft, PROOF_BYTES_MAX},
+    log::{HALT_LEAD_MS, LATE_MS, Log},
+    text::{Clock, counted},
+};
+use weft_text::format::{date, quote};
+
+use super::{download::RangeParts, manage::list, verified::verify};
+use crate::{
+    Error, ErrorKind, Notes,
+    argument::{CUT_OFF, FIELD, SHARE, SINCE, TAG, UNTIL},
+    query::Query,
+};
+
+/// A report with its file.
+pub struct ReportFile {
+    pub report: Report,
+    pub html: String,
+    /// The epoch of the committee that a verifier must trust.
+    pub epoch: u32,
+    /// The facts that the author must know before handing the file over.
+    pub notes: Vec<String>,
+}
+
+/// The search for the entries of a period.
+struct Search<'a> {
+    query: &'a Query,
+    trust: &'a Trust,
+    issuer: &'a str,
+    period: Period,
+    cut_off: Option<u64>,
+    patience: Duration,
+    notes: Notes,
+}
+
+/// The result of a search through a span of one count.
+#[derive(Default)]
+struct Scan {
+    span: Period,
+    /// The first parts, until their size exceeds [`PROOF_BYTES_MAX`].
+    parts: Vec<RangeProof>,
+    /// Number of the entries that concern the period.
+    matches: usize,
+    /// The ledger times of the last such entry, and of the last one of all.
+    last_match: u64,
+    last_entry: u64,
+    /// The start of a halt during which the span begins.
+    halted_since: Option<u64>,
+}
+
+/// The requested period. A missing bound follows from the readings.
+struct Bounds {
+    since: Option<u64>,
+    until: Option<u64>,
+    zone: TimeZone,
+}
+
+pub(crate) async fn make(
+    query: &Query,
+    trust: Trust,
+    options: ReportOptions,
+    notes: Notes,
+) -> Result<ReportFile, Error> {
+    options.choices.check().map_err(refusal)?;
+    let now = machine_time().as_millis();
+    let since = query.selection.since.map(Time::as_millis);
+    if let Some(since) = since.filter(|since| *since >= now) {
+        let cause = format!("the period begins in the future, at {}", date(since));
+        return Err(Error::usage(cause).next(format!("set an earlier {SINCE}")));
+    }
+    let mut remarks = Vec::new();
+    let mut until = query.selection.until.map(Time::as_millis);
+    if until.is_some_and(|until| until > now) {
+        until = None;
+        remarks.push("note: the period is not over, so the report ends now".to_owned());
+    }
+    let cut_off =
+        options.cut_off.as_ref().map(|text| parse_past(text, machine_time(), &query.zone));
+    let cut_off = cut_off.transpose().map_err(|error| Error::usage(error).during(CUT_OFF))?;
+    let cut_off = cut_off.map(Time::as_millis);
+    let issuer = &query.only_issuer(notes).await?;
+    let period = Period { from: since.unwrap_or(0), to: until.unwrap_or(u64::MAX) };
+    let search =
+        Search { query, trust: &trust, issuer, period, cut_off, patience: options.patience, notes };
+    let scan = search.scan_counts(&mut remarks).await?;
+    let proof = search.cut(scan).await?;
+
+    let bounds = Bounds { since, until, zone: query.zone.clone() };
+    let writing = tokio::task::spawn_blocking(move || write(proof, &trust, &bounds, options));
+    let mut file = writing.await.map_err(Error::failed)??;
+    file.notes.extend(remarks);
+    Ok(file)
+}
+
+impl Search<'_> {
+    /// A proof is of one count. Selects the count with the most entries of the period.
+    async fn scan_counts(&self, remarks: &mut Vec<String>) -> Result<Scan, Error> {
+        let stream = self.query.stream.as_str();
+        let counts = list(&self.query.selector.node, self.issuer, Some(stream)).await?;
+        let is_relevant = |count: &&StreamCount| {
+            self.end(count).is_none_or(|end| end > self.period.from.max(count.provable_since))
+        };
+        let mut best: Option<Scan> = None;
+        for count in counts.iter().filter(is_relevant) {
+            let scan = self.scan_count(count).await?;
+            let is_better = best.as_ref().is_none_or(|best| scan.matches > best.matches);
+            let omitted = if is_better { best.replace(scan) } else { Some(scan) };
+            if let Some(Scan { span, matches: 1.., .. }) = omitted {
+                remarks.push(format!(
+                    "warning: the report omits the readings of another count of this stream, from \
+                     {} until {}; make a report for each count",
+                    date(span.from),
+                    date(span.to)
+                ));
+            }
+        }
+        best.ok_or_else(|| {
+            let cause = format!("{stream} is not counted in this period, so no proof is complete");
+            Error::new(ErrorKind::NotFound, cause).with_code(codes::NOT_COUNTED).next(format!(
+                "`weft count start {}` makes later readings and imports provable",
+                quote(stream)
+            ))
+        })
+    }
+
+    fn end(&self, count: &StreamCount) -> Option<u64> {
+        count.end.into_iter().chain(self.cut_off).min()
+    }
+
+    async fn scan_count(&self, count: &StreamCount) -> Result<Scan, Error> {
+        let end = self.period.to.min(machine_time().as_millis());
+        if self.end(count).is_none() && end > count.provable_since {
+            // Awaits a state that covers the period. Without one, the report shows its earlier end.
+            let _ = self.scan(end - 1, Some(end)).await;
+        }
+        let start = self.period.from.saturating_sub(CLOCK_AHEAD_MAX.as_millis());
+        let scan = self.scan(start.max(count.provable_since), self.end(count)).await?;
+        // The readings of a halt have the ledger time of its start.
+        match scan.halted_since.map(|time| time.max(count.provable_since)) {
+            Some(earlier) if earlier < scan.span.from => self.scan(earlier, self.end(count)).await,
+            _ => Ok(scan),
+        }
+    }
+
+    async fn scan(&self, since: u64, until: Option<u64>) -> Result<Scan, Error> {
+        let Self { query, trust, issuer, patience, notes, .. } = *self;
+        let rest = Some((Some(Time::from_millis(since)), until.map(Time::from_millis)));
+        let mut parts = RangeParts { query, trust, issuer, rest, patience, notes };
+        let mut scan = Scan::default();
+        let mut kept_bytes = 0;
+        while let Some((mut part, _)) = parts.next().await? {
+            let log = Log::new(&verify(&part, trust)?);
+            scan.span = Period { from: since, to: log.span.to };
+            let mut halts =
+                log.halts.iter().map(|halt| halt.from.as_millis().saturating_sub(HALT_LEAD_MS));
+            scan.halted_since = scan.halted_since.or(halts.find(|start| *start < since));
+            for entry in part.readings_mut() {
+                scan.last_entry = entry.committed.as_millis();
+                if log.concerns(entry, self.period) {
+                    scan.matches += 1;
+                    scan.last_match = scan.last_entry;
+                } else {
+                    entry.chunk = None;
+                }
+            }
+            if kept_bytes <= PROOF_BYTES_MAX {
+                kept_bytes += part.to_bytes().len();
+                scan.parts.push(part);
+            } else if scan.last_match >= log.span.from {
+                return Err(too_large());
+            }
+        }
+        Ok(scan)
+    }
+
+    /// The proof without the entries that follow the period and its last reading.
+    async fn cut(&self, scan: Scan) -> Result<Vec<u8>, Error> {
+        let needed =
+            self.period.to.saturating_add(LATE_MS).max(scan.last_match + 1).max(scan.span.from + 1);
+        let is_whole = self.cut_off.is_some() || scan.last_entry < needed;
+        let cut_off = if is_whole { scan.span.to } else { needed };
+        let end_of = |part: &RangeProof| part.claimed_span().1.as_millis();
+        let mut parts = scan.parts;
+        parts.retain(|part| end_of(part) <= cut_off);
+        let reached = parts.last().map_or(scan.span.from, end_of);
+        if reached < cut_off {
+            parts.extend(self.scan(reached, Some(cut_off)).await?.parts);
+        }
+        let mut parts = parts.into_iter();
+        let mut whole = parts.next().expect("a span has a first part");
+        parts.for_each(|part| whole.append(part));
+        let bytes = whole.to_bytes();
+        if bytes.len() > PROOF_BYTES_MAX || end_of(&whole) < cut_off {
+            return Err(too_large());
+        }
+        Ok(bytes)
+    }
+}
+
+fn write(
+    proof: Vec<u8>,
+    trust: &Trust,
+    bounds: &Bounds,
+    options: ReportOptions,
+) -> Result<ReportFile, Error> {
+    let draft = Draft::new(proof, trust, &HostVerifier).map_err(refusal)?;
+    let whole = draft.log.whole_period();
+    let span = draft.log.span;
+    // A period with only a start lasts until now, also after an import.
+    let end = if bounds.since.is_some() { span.to } else { whole.to.min(span.to) };
+    let to = bounds.until.unwrap_or(end);
+    let period = Period { from: bounds.since.unwrap_or(whole.from).min(to), to };
+    let shown = Period { from: period.from, to: to.max(span.to) };
+    let settings = Settings::new(period, Clock::of(&bounds.zone, shown), options.choices);
+    let (report, html) = draft.write(settings, options.verifier).map_err(refusal)?;
+    require_readings(&report)?;
+    Ok(ReportFile { notes: notes(&report), report, html, epoch: trust.config.number })
+}
+
+/// An empty report is nearly always a mistake in a name or a date.
+fn require_readings(report: &Report) -> Result<(), Error> {
+    let Report { figures, evidence, settings, .. } = report;
+    let stream = &evidence.stream;
+    let show_readings = format!("`weft read {}` shows times, fields and tags", quote(stream));
+    let (cause, next) = if figures.readings > 0 {
+        if !(figures.series.is_empty() && settings.choices.has_limits()) {
+            return Ok(());
+        }
+        ("has no number to compare with the limits".to_owned(), show_readings)
+    } else if figures.unopened > 0 {
+        let next = format!("use the key of the owner, or {SHARE}; erased readings stay sealed");
+        ("has only sealed readings".to_owned(), next)
+    } else if let Some(selection) = settings.choices.selection()
+        && figures.revealed_others > 0
+    {
+        (format!("has no reading with {selection}"), show_readings)
+    } else if evidence.omits_start(figures.period) {
+        (
+            "has no reading whose proof this node still stores".to_owned(),
+            "ask an archive node".into(),
+        )
+    } else {
+        let next = format!("{show_readings}, and `weft count list` the start of the count");
+        ("has no counted reading".to_owned(), next)
+    };
+    let cause = format!("in this period, {stream} {cause}");
+    Err(Error::new(ErrorKind::NotFound, foreign::line(&cause)).next(next))
+}
+
+fn notes(report: &Report) -> Vec<String> {
+    let Figures { period, revealed_before, revealed_after, revealed_others, unopened, .. } =
+        report.figures;
+    let clock = &report.settings.clock;
+    let mut notes = Vec::new();
+    for (revealed, side) in [(revealed_before, "before"), (revealed_after, "after")] {
+        if let Some(times) = revealed.times {
+            notes.push(format!(
+                "note: the proof in the file also reveals {} {side} the period, from {}",
+                counted(revealed.readings, "reading", "readings"),
+                clock.period(times)
+            ));
+        }
+    }
+    if revealed_others > 0 {
+        notes.push(format!(
+            "note: the proof in the file also reveals content of {} that no chart shows, such as \
+                 texts and other fields",
+            counted(revealed_others, "reading", "readings")
+        ));
+    }
+    if unopened > 0 {
+        notes.push(format!(
+            "warning: the report is incomplete, because the gateway does not release {}; they are \
+             erased, or outside of your share",
+            counted(unopened, "sealed batch", "sealed batches")
+        ));
+    }
+    if report.evidence.omits_start(period) {
+        notes.push(format!(
+            "warning: the report is incomplete, because this node has deleted the proofs before \
+             {}; ask an archive node, or set {SINCE} an hour after that time",
+            clock.time(report.evidence.span.from)
+        ));
+    }
+    if report.evidence.omits_end(period) {
+        notes.push(format!(
+            "warning: the report is incomplete, because its proof ends at {}; set {UNTIL} an hour \
+             before that time",
+            clock.time(report.evidence.span.to)
+        ));
+    }
+    notes
+}
+
+fn refusal(error: ReportError) -> Error {
+    let cause = foreign::line(&error.to_string()).into_owned();
+    match error {
+        ReportError::Setting(_) => Error::usage(cause),
+        ReportError::SeveralSeries(_) => {
+            Error::usage(cause).next(format!("select one with {FIELD} and {TAG}"))
+        }
+        _ => Error::new(ErrorKind::NotProven, cause).next("ask another node"),
+    }
+}
+
+fn too_large() -> Error {
+    let cause = format!("the proof of this period exceeds {} MiB", PROOF_BYTES_MAX >> 20);
+    Error::usage(cause).next(format!(
+        "split the period with {SINCE} and {UNTIL}, or leave out late readings with {CUT_OFF}"
+    ))
+}

@@ -1,0 +1,120 @@
+//! Evidence of a report: the part of the ledger that its proof covers, and the signers.
+
+use serde::Serialize;
+use weft_core::{
+    address::NetworkKind,
+    codec::{Decode as _, DecodeError, Reader},
+    commit::Certificate,
+    count::{RangeError, RangeProof, Tally},
+    epoch::{Handover, Trust},
+    keys::Verify,
+    state_proof::StateProof,
+    time::Time,
+};
+use weft_formats::CLOCK_AHEAD_MAX;
+
+use crate::{
+    Period, ReportError,
+    log::{HALT_LEAD_MS, LATE_MS, Log},
+};
+
+/// The verified statements of a range proof. Times are ledger times, in ms since the Unix epoch.
+#[derive(Clone, Debug, Serialize)]
+pub struct Evidence {
+    /// Id and label of the genesis.
+    pub genesis: String,
+    pub network: String,
+    pub is_test_network: bool,
+    pub issuer: String,
+    pub stream: String,
+    /// The proof has each entry of this span. Its end is the cut-off.
+    pub span: Period,
+    /// The latest measurement time that a counted entry before the span can have.
+    pub earlier_until: Option<u64>,
+    /// Number of entries after the cut-off, up to `commit`.
+    pub later: u64,
+    pub commit: u64,
+    pub commit_time: u64,
+    /// The node ids of the committee that has certified the first part of the proof.
+    pub validators: Vec<String>,
+    pub halts: Vec<Period>,
+    /// The time from which the ledger lists all halts.
+    pub halts_since: u64,
+}
+
+/// The fields at the start of a range proof that its verification checks, but does not return.
+struct ProofHead {
+    handovers: Vec<Handover>,
+    certificate: Certificate,
+    before: Tally,
+}
+
+impl Evidence {
+    /// Verifies the bytes of a range proof.
+    pub fn verify(
+        bytes: &[u8],
+        trust: &Trust,
+        verify: &dyn Verify,
+    ) -> Result<(Self, Log), ReportError> {
+        let proof = RangeProof::from_bytes(bytes)?;
+        let range = proof.verify(trust, verify)?;
+        let log = Log::new(&range);
+        let head = ProofHead::read(bytes)?;
+        let earlier = head.before.last_time().map(|time| {
+            let halt =
+                range.halts.iter().find(|it| it.from.since(time).as_millis() <= HALT_LEAD_MS);
+            halt.map_or(time, |halt| halt.to) + CLOCK_AHEAD_MAX
+        });
+        let halts = range.halts.iter();
+        let halts =
+            halts.map(|halt| Period { from: halt.from.as_millis(), to: halt.to.as_millis() });
+        let evidence = Self {
+            genesis: trust.genesis.to_string(),
+            network: trust.label.clone(),
+            is_test_network: trust.kind == NetworkKind::Test,
+            issuer: range.issuer.text(trust.kind),
+            stream: range.stream.to_string(),
+            span: log.span,
+            earlier_until: earlier.map(Time::as_millis),
+            later: range.later,
+            commit: range.commit.0,
+            commit_time: range.time.as_millis(),
+            validators: head.validators(trust)?,
+            halts: halts.collect(),
+            halts_since: range.halts_since.as_millis(),
+        };
+        Ok((evidence, log))
+    }
+
+    /// Whether an entry before the span can have a reading of `period`.
+    pub fn omits_start(&self, period: Period) -> bool {
+        self.earlier_until.is_some_and(|time| time >= period.from)
+    }
+
+    /// Whether the span ends within `period`, or leaves out entries of the hour after it.
+    pub const fn omits_end(&self, period: Period) -> bool {
+        let margin_ms = if self.later > 0 { LATE_MS } else { 0 };
+        self.span.to < period.to.saturating_add(margin_ms)
+    }
+}
+
+impl ProofHead {
+    fn read(proof: &[u8]) -> Result<Self, DecodeError> {
+        let reader = &mut Reader::new(proof);
+        reader.take("header", RangeProof::HEADER.len())?;
+        let handovers = reader.list("handovers", u16::MAX.into())?;
+        let certificate = StateProof::decode(reader)?.certificate().clone();
+        reader.take("span", 2 * size_of::<Time>())?;
+        Ok(Self { handovers, certificate, before: Tally::decode(reader)? })
+    }
+
+    fn validators(&self, trust: &Trust) -> Result<Vec<String>, RangeError> {
+        let trusted = trust.config_for(&self.certificate)?;
+        let configs = self.handovers.iter().map(|handover| &handover.config);
+        let verified = configs
+            .take_while(|config| config.number <= self.certificate.epoch())
+            .filter(|config| config.number > trusted.number);
+        let committee = &verified.last().unwrap_or(trusted).committee;
+        Ok(committee.nodes().iter().map(ToString::to_string).collect())
+    }
+}

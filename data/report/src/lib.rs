@@ -1,0 +1,43 @@
+//! Report: one HTML file that shows a range proof to an auditor (docs/spec/report.md).
+//!
+//! ```text
+//! settings   the choices of the author: period, series and limits
+//! log        decodes the entries of a proof to readings
+//! figures    extremes, excursions, gaps and delays
+//! evidence   the part of the ledger that a proof covers, and its signers
+//! report     joins these, and states the findings
+//! document   the page, as a tree of `element`s with a `chart`
+//! file       writes the page with its attachments, and verifies such a file
+//! ```
+//!
+//! Invariant: each byte of a file follows from its attachments, on each machine and in each later
+//! release. A verifier writes the file again and compares. So a change of any figure, word or style
+//! needs a new format, beside which the released ones stay.
+//!
+//! Left out on purpose: I/O and clocks, so that a browser runs the same code.
+
+#![doc(hidden)]
+
+mod chart;
+mod document;
+mod element;
+mod error;
+mod evidence;
+mod figures;
+pub mod file;
+pub mod log;
+mod report;
+mod settings;
+#[cfg(test)]
+mod tests;
+pub mod text;
+
+pub use self::{
+    document::STYLE,
+    element::Element,
+    error::ReportError,
+    evidence::Evidence,
+    figures::Figures,
+    report::Report,
+    settings::{Choices, Period, ReportOptions, Settings},
+};

@@ -1,0 +1,155 @@
+//! Settings of a report: the choices of its author, which no proof covers.
+//!
+//! Invariant: the document shows each setting that selects or assesses readings.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use weft_formats::{
+    Rules,
+    series::{Selector, Tags},
+};
+
+use crate::{
+    ReportError,
+    text::{Clock, duration},
+};
+
+/// Maximum lengths, in characters.
+const TITLE_CHARS_MAX: usize = 120;
+const SELECTION_CHARS_MAX: usize = 300;
+const UNIT_CHARS_MAX: usize = 16;
+
+/// The time from `from` up to, but without, `to`, in ms since the Unix epoch.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Period {
+    pub from: u64,
+    pub to: u64,
+}
+
+/// The series of a report, and its requirements.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Choices {
+    /// A description of the sensor.
+    pub title: Option<String>,
+    /// Empty for all fields.
+    pub fields: Vec<String>,
+    pub tags: Tags,
+    /// The unit of values that state none.
+    pub unit: Option<String>,
+    /// The lowest and the highest permitted value.
+    pub min: Option<f64>,
+    pub max: Option<f64>,
+    /// The longest time without a reading that is no gap. The default follows from the readings.
+    pub max_gap_ms: Option<u64>,
+}
+
+/// The wishes for a report, besides the stream and the times of its query.
+#[derive(Clone, Debug)]
+pub struct ReportOptions {
+    pub choices: Choices,
+    /// The ledger time at which the proof ends. The default follows the last entry of the period.
+    pub cut_off: Option<String>,
+    /// The WebAssembly module with which the file checks itself.
+    pub verifier: &'static [u8],
+    /// The time to wait for a certified state.
+    pub patience: Duration,
+}
+
+/// All that a report depends on besides its proof.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Settings {
+    /// In measurement time.
+    pub period: Period,
+    pub clock: Clock,
+    pub choices: Choices,
+    /// The version of the decoding rules.
+    rules: u16,
+}
+
+impl Period {
+    pub const fn length_ms(self) -> u64 {
+        self.to.saturating_sub(self.from)
+    }
+
+    pub const fn contains(self, time: u64) -> bool {
+        self.from <= time && time < self.to
+    }
+
+    /// The shortest period that contains `earlier` and `time`.
+    pub(crate) fn including(earlier: Option<Self>, time: u64) -> Self {
+        let own = Self { from: time, to: time.saturating_add(1) };
+        let earlier = earlier.unwrap_or(own);
+        Self { from: earlier.from.min(own.from), to: earlier.to.max(own.to) }
+    }
+}
+
+impl Choices {
+    pub fn check(&self) -> Result<(), ReportError> {
+        let chars = |text: &Option<String>| text.as_ref().map_or(0, |text| text.chars().count());
+        let cause = if self.min.iter().chain(&self.max).any(|limit| !limit.is_finite()) {
+            "a limit is no finite number".to_owned()
+        } else if let Some((min, max)) = self.min.zip(self.max).filter(|(min, max)| min > max) {
+            format!("the lower limit {min} is above the upper limit {max}; swap them")
+        } else if chars(&self.title) > TITLE_CHARS_MAX {
+            format!("the title has more than {TITLE_CHARS_MAX} characters; shorten it")
+        } else if chars(&self.unit) > UNIT_CHARS_MAX {
+            format!("the unit has more than {UNIT_CHARS_MAX} characters; use its symbol")
+        } else if chars(&self.selection()) > SELECTION_CHARS_MAX {
+            format!("fields and tags have more than {SELECTION_CHARS_MAX} characters; select fewer")
+        } else if self.has_limits() && self.fields.len() > 1 {
+            "limits apply to one field; make a report for each".to_owned()
+        } else if self.max_gap_ms == Some(0) {
+            "the longest permitted gap is 0; use a span such as 30m".to_owned()
+        } else {
+            return Ok(());
+        };
+        Err(ReportError::Setting(cause))
+    }
+
+    pub const fn has_limits(&self) -> bool {
+        self.min.is_some() || self.max.is_some()
+    }
+
+    /// The selected fields and tags as text, unless the report has all.
+    pub fn selection(&self) -> Option<String> {
+        let mut parts = Vec::from_iter(self.fields.iter().map(|field| format!("field {field}")));
+        parts.extend(self.tags.iter().map(|(name, value)| format!("tag {name}={value}")));
+        (!parts.is_empty()).then(|| parts.join(", "))
+    }
+
+    pub fn selector(&self) -> Selector {
+        Selector::new(self.tags.clone(), self.fields.clone())
+    }
+
+    /// The distance from `value` to the limit that it exceeds. A limit itself is permitted.
+    pub(crate) fn excess(&self, value: f64) -> Option<f64> {
+        let below = self.min.filter(|min| value < *min).map(|min| min - value);
+        below.or(self.max.filter(|max| value > *max).map(|max| value - max))
+    }
+}
+
+impl Settings {
+    pub const fn new(period: Period, clock: Clock, choices: Choices) -> Self {
+        Self { period, clock, choices, rules: Rules::LATEST.number() }
+    }
+
+    /// The period with its length and its offsets from UTC.
+    pub fn period_text(&self) -> String {
+        let Self { period, clock, .. } = self;
+        format!("{} ({}; {})", clock.period(*period), duration(period.length_ms()), clock.name())
+    }
+
+    /// Checks the values, and returns the decoding rules.
+    pub(crate) fn check(&self) -> Result<Rules, ReportError> {
+        self.choices.check()?;
+        self.clock.check()?;
+        if self.period.to < self.period.from {
+            return Err(ReportError::Setting("the period ends before its start".to_owned()));
+        }
+        // Earlier rules overlook units and numbers, and no report was written with them.
+        Rules::from_number(self.rules)
+            .filter(|rules| *rules >= Rules::V3)
+            .ok_or(ReportError::Format)
+    }
+}

@@ -1,0 +1,64 @@
+//! Verification of a report: computes the whole file again from its proof, and prints the result.
+
+use serde::Serialize;
+use weft_client::host::{
+    content::Decoded,
+    machine_time,
+    time_text::{TimeZone, parse_past},
+};
+use weft_core::epoch::Trust;
+use weft_report::Report;
+use weft_text::format::date;
+
+use super::{Args, range_file::print_readings};
+use crate::{
+    failure::{Exit, Failure},
+    output::Output,
+    print::report::{line, summary},
+};
+
+#[derive(Serialize)]
+struct Verdict<'a> {
+    ok: bool,
+    #[serde(flatten)]
+    report: &'a Report,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    readings: Option<Vec<Decoded>>,
+}
+
+pub(super) fn verify(
+    bytes: &[u8],
+    trust: &Trust,
+    args: &Args,
+    output: Output,
+) -> Result<(), Failure> {
+    args.check_no_reading("a report")?;
+    if args.content.is_some() {
+        return Err(Failure::usage("--content does not work with a report")
+            .next("ask for a file of `weft proof STREAM --out FILE.range`"));
+    }
+    let report = &args.range_check().verify_report(bytes, trust)?;
+    if let Some(text) = &args.cut_off {
+        let required = parse_past(text, machine_time(), &TimeZone::UTC);
+        let required = required.map_err(|error| Failure::usage(error).during("--cut-off"))?;
+        if report.evidence.span.to < required.as_millis() {
+            let cause = format!("the proof ends at {}", date(report.evidence.span.to));
+            return Err(Failure::new(Exit::NotProven, cause)
+                .next("ask for a report that `weft proof` has written with this --cut-off"));
+        }
+    }
+    let readings = args.list.then(|| report.rows().map(|row| row.decoded));
+    if output.is_json() {
+        return output.value(&Verdict { ok: true, report, readings: readings.map(Vec::from_iter) });
+    }
+    print_readings(readings.into_iter().flatten(), output)?;
+    let lines = [
+        line("verified", "all that the file shows follows from its proof and its stated settings"),
+        summary(report),
+        line("covers", &report.coverage()),
+        line("certified by", &report.certifiers()),
+        line("genesis", &report.evidence.genesis),
+        line("report id", report.id.as_deref().unwrap_or_default()),
+    ];
+    output.line(&lines.concat())
+}
