@@ -4,7 +4,7 @@
 //! newest reading first, and that reading shows nothing but the gap.
 //!
 //! Invariants: a reading waits at most [`WAIT_MAX`] after its arrival. A reading without a gap
-//! before it never waits.
+//! before it never waits, and one outside of the limits waits only while the agreement cannot pay.
 //!
 //! Left out on purpose: the disk. After a restart, the gap counts from the start of the period.
 
@@ -20,8 +20,7 @@ use super::ActiveReport;
 /// Wait for an older reading. It is short, because the parties can settle in the meantime.
 const PAUSE: Span = Span::from_secs(15);
 
-/// The same once a backlog has begun, for a gap that the terms do not permit. Such a gap prevents
-/// the payment anyway.
+/// The same once a backlog has begun, for a gap that the terms do not permit.
 const LONG_PAUSE: Span = Span::from_secs(120);
 
 /// Longest wait of a reading. A slower backlog is sorted in parts.
@@ -37,8 +36,9 @@ const INTERVALS_KEPT: usize = 9;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct WaitingReading {
     pub(crate) measured: Time,
-    /// Equals `measured` if the device states no time.
     pub(crate) arrived: Time,
+    /// Whether the device states times, without which it cannot send a backlog.
+    pub(crate) has_clock: bool,
     pub(crate) is_outside_limits: bool,
 }
 
@@ -49,6 +49,8 @@ pub(crate) struct GapTerms {
     pub(crate) start: Option<Time>,
     /// Longest permitted interval.
     pub(crate) permitted_ms: Option<u64>,
+    /// A longer time without a report prevents the payment. `None` while the agreement can pay.
+    pub(crate) tolerated_ms: Option<u64>,
 }
 
 /// The readings that wait.
@@ -155,18 +157,24 @@ impl Progress {
         usual_ms: Option<u64>,
         started: Time,
     ) -> Option<Time> {
-        // A device that states no times cannot send a backlog.
-        let next = sorted.first().filter(|next| next.measured != next.arrived)?;
-        let gap_ms = next.measured.since(self.newest.or(terms.start)?).as_millis();
+        let next = sorted.first().filter(|next| next.has_clock)?;
+        let reported = self.newest.or(terms.start)?;
+        let gap_ms = next.measured.since(reported).as_millis();
         let breaks_terms = terms.permitted_ms.is_some_and(|permitted| gap_ms > permitted);
         let lacks_reading = usual_ms.is_some_and(|usual| gap_ms > JITTER_MS.max(usual + usual / 2));
-        if !breaks_terms && !lacks_reading {
+        // The first reading can follow the start at once.
+        let lacks_first = self.newest.is_none()
+            && self.backlog_arrived.is_some()
+            && usual_ms.is_some_and(|usual| gap_ms >= usual);
+        if !breaks_terms && !lacks_reading && !lacks_first {
             return None;
         }
         let opened = sorted.iter().map(|reading| reading.arrived).min()?;
         let backlog = self.backlog_arrived.filter(|arrived| *arrived >= opened);
+        let unreported_ms = sorted.last()?.measured.since(reported).as_millis();
+        let can_pay = terms.tolerated_ms.is_none_or(|tolerated| unreported_ms <= tolerated);
         // The buyer could pay while the reading waits.
-        if !breaks_terms && backlog.is_none() && sorted.iter().any(|it| it.is_outside_limits) {
+        if can_pay && sorted.iter().any(|it| it.is_outside_limits) {
             return None;
         }
         let pause = if breaks_terms && backlog.is_some() { LONG_PAUSE } else { PAUSE };
@@ -199,7 +207,11 @@ mod tests {
     fn report(numbers: &[u64], pause_s: u64) -> Vec<(u64, u64)> {
         let at = |seconds: u64| Time::from_millis(seconds * 1_000);
         let report = ActiveReport::new(BodyId::ZERO, Time::ZERO, at(2 * BEGIN_S));
-        let terms = GapTerms { start: Some(Time::ZERO), permitted_ms: Some(1_800_000) };
+        let terms = GapTerms {
+            start: Some(Time::ZERO),
+            permitted_ms: Some(1_800_000),
+            tolerated_ms: Some(3_600_000),
+        };
         let mut sorter = BacklogSorter::new(Time::ZERO);
         let mut unsent = numbers.iter();
         let mut waiting = Vec::new();
@@ -210,6 +222,7 @@ mod tests {
                 let reading = |number| WaitingReading {
                     measured: at(number * 600),
                     arrived: now,
+                    has_clock: true,
                     is_outside_limits: number == ALARMING,
                 };
                 waiting.extend(unsent.next().copied().map(reading));
@@ -231,12 +244,13 @@ mod tests {
         assert_eq!(report(&[0, 1, 3, 2, 4], 1), [(0, 0), (1, 0), (2, 0), (3, 1), (4, 0)]);
         assert_eq!(report(&[0, 1, 9, 10], 1), [(0, 0), (1, 0), (9, 15), (10, 14)]);
         assert_eq!(report(&[0, 1, 9, 8], 1), [(0, 0), (1, 0), (8, 120), (9, 121)]);
-        assert!(report(&[5, 4, 3, 2, 1], 1).is_sorted());
+        assert!(report(&[5, 4, 3, 2, 1, 0], 1).is_sorted());
     }
 
     #[test]
     fn a_reading_outside_of_the_limits_waits_only_if_the_gap_prevents_the_payment() {
         assert_eq!(report(&[1_000, 1_001, ALARMING], 20).pop(), Some((ALARMING, 0)));
+        assert_eq!(report(&[997, 998, ALARMING], 20).pop(), Some((ALARMING, 0)));
         assert_eq!(report(&[990, 991, ALARMING], 20).pop(), Some((ALARMING, 15)));
     }
 

@@ -206,16 +206,20 @@ impl DeliveryPipeline {
             Some(Stage::Hidden) | None => (GapTerms::default(), None),
             Some(Stage::Running { gaps: None, .. } | Stage::Idle) => return entries,
         };
-        let Some(Content::Reading { stream, .. }) = entries.first().map(|it| &it.content) else {
+        let Some(Entry { device, content: Content::Reading { stream, .. }, .. }) = entries.first()
+        else {
             return entries;
         };
+        let input = self.sender.ingest.devices.input(device);
+        let has_time_field = input.is_some_and(|input| input.time_field.is_some());
         let clock = &self.sender.clock;
         let reading = |entry: &Entry| {
             let arrived = clock.date(entry.received);
             let measured =
                 if let Content::Reading { time, .. } = entry.content { time } else { arrived };
             let is_outside_limits = limits.is_some_and(|limits| limits.exclude(&entry.content));
-            WaitingReading { measured, arrived, is_outside_limits }
+            let has_clock = has_time_field || measured != arrived;
+            WaitingReading { measured, arrived, has_clock, is_outside_limits }
         };
         let waiting = Vec::from_iter(entries.iter().map(reading));
         let now = clock.date(self.now());
@@ -468,7 +472,10 @@ impl DeliveryPipeline {
         for id in self.sender.reported.agreements_of(device) {
             let stage = loop {
                 match self.sender.node.agreement(&id).await {
-                    Ok(agreement) => break Some(agreement.as_ref().map_or(Stage::Idle, Stage::of)),
+                    Ok(agreement) => {
+                        let now = self.sender.clock.date(self.now());
+                        break Some(agreement.map_or(Stage::Idle, |it| Stage::of(&it, now)));
+                    }
                     Err(error) if error.is_transient() => sleep(PAUSE_MIN).await,
                     Err(error) => break error.is_withheld().then_some(Stage::Hidden),
                 }
@@ -578,16 +585,23 @@ fn next_payload(failed: &Payload) -> Option<Payload> {
 }
 
 impl Stage {
-    fn of(agreement: &Agreement) -> Self {
+    fn of(agreement: &Agreement, now: Time) -> Self {
         let Agreement { spec, state, start, .. } = agreement;
         let start = start.filter(|_| !agreement.has_ended()).map(Time::as_millis);
         let period = Period::of(spec.module.as_bytes(), &spec.terms, state, start);
         let Some(from) = period.from else { return Self::Idle };
         let template = Template::from_module(spec.module.as_bytes());
         let rules = template.and_then(|template| template.source_rules(&spec.terms, 0));
+        let permitted_ms = rules.map(|rules| rules.trace.max_gap_ms());
+        let exceeded = template
+            .and_then(|it| {
+                it.unknown_time(spec.module.as_bytes(), &spec.terms, state, now.as_millis())
+            })
+            .filter(|unknown| unknown.total_ms > unknown.tolerated_ms);
         let terms = GapTerms {
             start: Some(Time::from_millis(from)),
-            permitted_ms: rules.map(|rules| rules.trace.max_gap_ms()),
+            permitted_ms,
+            tolerated_ms: exceeded.zip(permitted_ms).map(|(it, gap_ms)| it.tolerated_ms + gap_ms),
         };
         let needs_order =
             template.is_none_or(|template| !template.reorders(spec.module.as_bytes()));
