@@ -134,6 +134,11 @@ impl Args {
             }
         };
         let sheet = EventSheet::read(&table, &self.sheet)?;
+        if !self.withdraw {
+            for warning in sheet.check_cells()? {
+                output.note(&format!("warning: {}: {warning}", file.display()));
+            }
+        }
         let mut loggers = BTreeMap::new();
         for name in sheet.loggers() {
             let uri = logger_uri(own, name).await;

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a cell becomes a number or a time only on request, so identifiers keep each digit.
 
-use std::{collections::BTreeSet, io::BufReader};
+use std::{collections::BTreeMap, io::BufReader};
 
 use jiff::tz::Offset;
 use unicode_normalization::UnicodeNormalization as _;
@@ -26,15 +26,19 @@ use crate::{
     },
 };
 
-/// The marks of an empty cell.
-const EMPTY: [&str; 11] = ["-", "--", "–", "—", "NA", "N/A", "n/a", "NULL", "null", "NaN", "None"];
+/// The marks of an empty cell. `#N/A` is also an error, but a withdrawal must read a file as the
+/// capture of an earlier release did.
+const EMPTY: [&str; 12] =
+    ["-", "--", "–", "—", "NA", "N/A", "n/a", "#N/A", "NULL", "null", "NaN", "None"];
 
 /// A table in memory.
 pub(crate) struct Sheet<'a> {
     layout: Layout,
     rows: Vec<Record>,
-    /// Line and column of each cell that had a mark such as `NULL`, and counts as empty.
-    placeholders: BTreeSet<(u64, usize)>,
+    /// Line and text of the first error value of each column.
+    errors: BTreeMap<usize, (u64, String)>,
+    /// The same for marks such as `NULL`.
+    placeholders: BTreeMap<usize, (u64, String)>,
     options: &'a FormatOptions,
 }
 
@@ -51,13 +55,12 @@ impl<'a> Sheet<'a> {
             rows(BufReader::new(file.text()?), &layout)?.collect::<Result<_, _>>()?;
         rows.retain(|row| !layout.is_repeated_by(row));
         rows.iter().try_for_each(|row| layout.check(row))?;
-        let mut placeholders = BTreeSet::new();
+        let errors = first_cells(&rows, is_error);
+        let placeholders = first_cells(&rows, is_placeholder);
         for row in &mut rows {
-            let marks = row.fields.iter().enumerate().filter(|(_, cell)| EMPTY.contains(cell));
-            placeholders.extend(marks.map(|(column, _)| (row.line, column)));
             row.fields = row.fields.iter().map(|cell| normal_form(plain(cell))).collect();
         }
-        Ok(Self { layout, rows, placeholders, options })
+        Ok(Self { layout, rows, errors, placeholders, options })
     }
 
     /// The column names as written.
@@ -71,15 +74,13 @@ impl<'a> Sheet<'a> {
     }
 
     /// Line and text of the first error value of a formula in `column`.
-    pub(crate) fn first_error(&self, column: usize) -> Option<(u64, &str)> {
-        let mut cells =
-            self.rows.iter().filter_map(|row| Some((row.line, row.fields.get(column)?)));
-        cells.find(|(_, cell)| is_error(cell))
+    pub(crate) fn first_error(&self, column: usize) -> Option<&(u64, String)> {
+        self.errors.get(&column)
     }
 
-    /// Whether an empty cell had a mark such as `NULL`.
-    pub(crate) fn is_placeholder(&self, line: u64, column: usize) -> bool {
-        self.placeholders.contains(&(line, column))
+    /// Line and text of the first mark of a missing value in `column`.
+    pub(crate) fn first_placeholder(&self, column: usize) -> Option<&(u64, String)> {
+        self.placeholders.get(&column)
     }
 
     /// The number in `column` of each row; `None` for an empty cell.
@@ -125,6 +126,24 @@ impl<'a> Sheet<'a> {
             (row.line, Vec::from_iter(cells.filter(|cell| !cell.is_empty())).join(" "))
         })
     }
+}
+
+/// Whether a cell has what people and programs write for a missing value.
+fn is_placeholder(cell: &str) -> bool {
+    const FURTHER: [&str; 9] =
+        ["<NA>", "NaT", "\\N", "(null)", "(blank)", "undefined", "unknown", "Loading...", "?"];
+    EMPTY.iter().chain(&FURTHER).any(|mark| mark.eq_ignore_ascii_case(cell))
+}
+
+/// Line and text of the first matching cell of each column.
+fn first_cells(rows: &[Record], matches: impl Fn(&str) -> bool) -> BTreeMap<usize, (u64, String)> {
+    let mut found = BTreeMap::new();
+    for row in rows {
+        for (column, cell) in row.fields.iter().enumerate().filter(|(_, cell)| matches(cell)) {
+            found.entry(column).or_insert_with(|| (row.line, cell.to_owned()));
+        }
+    }
+    found
 }
 
 /// Sets the separator and the first line that give the most known names, if those are several.

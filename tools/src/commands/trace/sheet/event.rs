@@ -178,14 +178,7 @@ impl EventBuilder<'_, '_> {
         self.set("parentID", parent.uri());
         match child {
             Some(child) => self.add_goods(&child, CHILDREN),
-            None if action == "DELETE" && self.row.quantity.is_none() => {
-                if self.row.has_unknown_goods {
-                    let remark = "the goods are a placeholder, so the row empties the whole \
-                                  container; if only a part left, --withdraw the file and name it";
-                    self.row.remarks.push(remark.to_owned());
-                }
-                Ok(())
-            }
+            None if action == "DELETE" && self.row.quantity.is_none() => Ok(()),
             None => Err(missing(GOODS)),
         }
     }

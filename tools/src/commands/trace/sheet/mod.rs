@@ -96,15 +96,34 @@ impl<'a> EventSheet<'a> {
         if sheet.rows().next().is_none() {
             return Err(Failure::usage("the table has no rows").next("select another file"));
         }
-        for (column, at) in columns.used() {
-            if let Some((line, error)) = sheet.first_error(at) {
-                let cause = format!(
-                    "line {line}: a spreadsheet has changed the {column} to the error {error:?}"
-                );
-                return Err(Failure::usage(cause).next("repair the formula, or enter the value"));
+        Ok(Self { sheet, columns, default_step: args.step.as_deref() })
+    }
+
+    /// Refuses the error values of formulas. Returns warnings for the other traces that a failed
+    /// lookup can leave in the columns that a recall follows.
+    pub(super) fn check_cells(&self) -> Result<Vec<String>, Failure> {
+        use Column::{Container, From, Gtin, InputItem, InputLot, Item, Location, Lot, Serial, To};
+        let followed =
+            [Gtin, Item, Lot, Serial, InputItem, InputLot, Container, Location, From, To];
+        let mut warnings = Vec::new();
+        for (column, at) in self.columns.used() {
+            if let Some((line, error)) = self.sheet.first_error(at) {
+                let cause =
+                    format!("a spreadsheet has changed the {column} to the error {error:?}");
+                let next = "enter the value; if this row was captured before, first undo that \
+                            capture with --withdraw";
+                return Err(Failure::usage(cause).during(format!("line {line}")).next(next));
+            }
+            if followed.contains(&column)
+                && let Some((line, mark)) = self.sheet.first_placeholder(at)
+            {
+                warnings.push(format!(
+                    "line {line}: the column {column} has the placeholder {mark:?}; if a lookup \
+                     has failed in this row or a later one, a recall can miss goods"
+                ));
             }
         }
-        Ok(Self { sheet, columns, default_step: args.step.as_deref() })
+        Ok(warnings)
     }
 
     /// The cells of the column `logger`.
@@ -127,24 +146,13 @@ impl<'a> EventSheet<'a> {
         let quantities =
             numbers(Column::Quantity)?.into_iter().zip(numbers(Column::InputQuantity)?);
         let mut records = Vec::new();
-        let goods =
-            self.columns.positions(&[Column::Gtin, Column::Item, Column::Lot, Column::Serial]);
         let mut seen = Seen::default();
         let mut remarks = BTreeMap::new();
         for (((line, cells), time), (quantity, used)) in
             self.sheet.rows().zip(times).zip(quantities)
         {
             let cells = self.columns.assign(&cells);
-            let has_unknown_goods = goods.iter().any(|at| self.sheet.is_placeholder(line, *at));
-            let mut row = Row {
-                cells,
-                has_unknown_goods,
-                time,
-                quantity,
-                address,
-                loggers,
-                remarks: Vec::new(),
-            };
+            let mut row = Row { cells, time, quantity, address, loggers, remarks: Vec::new() };
             let converted = self.convert(&mut row, used, &mut seen);
             records.extend(converted.map_err(|failure| failure.during(format!("line {line}")))?);
             for remark in row.remarks {

@@ -23,8 +23,6 @@ const GLN: Gs1Key = Gs1Key { application: "414", digits: 13 };
 pub(super) struct Row<'a> {
     /// The cells that are not empty and not yet used.
     pub(super) cells: BTreeMap<Column, &'a str>,
-    /// Whether a column of the goods has a mark such as `NULL`, which a failed lookup can leave.
-    pub(super) has_unknown_goods: bool,
     pub(super) time: Option<(Time, Offset)>,
     pub(super) quantity: Option<f64>,
     /// Address of the company.

@@ -13,7 +13,10 @@ time,step,gtin,lot,quantity,unit,container,to
 
 fn read(bytes: &[u8], args: &SheetArgs) -> Result<(Vec<Value>, Vec<String>), Failure> {
     let (file, _) = TextFile::open(copy(bytes).unwrap(), None)?;
-    let (records, notes) = EventSheet::read(&file, args)?.records("tweft1a", &BTreeMap::new())?;
+    let sheet = EventSheet::read(&file, args)?;
+    let warnings = sheet.check_cells()?;
+    let (records, mut notes) = sheet.records("tweft1a", &BTreeMap::new())?;
+    notes.extend(warnings);
     Ok((records.iter().filter_map(|one| Some(one.record.event()?.json().clone())).collect(), notes))
 }
 
@@ -102,7 +105,7 @@ fn a_failed_lookup_never_empties_a_container_silently() {
             assert!(result.unwrap_err().cause().contains(error), "{error}");
         }
     }
-    for (lot, notes) in [("NULL", 1), ("N/A", 1), ("", 0), ("#12", 0), ("#A", 0)] {
+    for (lot, notes) in [("NULL", 1), ("nan", 1), ("", 0), ("#12", 0), ("#A", 0)] {
         let text = unload(lot, "Kiosk").unwrap().1.concat();
         assert_eq!(text.matches("placeholder").count(), notes, "{lot}");
     }
