@@ -49,6 +49,12 @@ pub enum DeclarationError {
          each member that tells them apart as a name field"
     )]
     UnnamedRecords,
+    /// The reading is marked, but without a tag whose member is in a list.
+    #[error(
+        "a tag field is in a list; write its position, as in 3.connectorId, or declare it as a \
+         name field"
+    )]
+    TagInList,
     /// The reading has another mark.
     #[error("the reading declares other members in {MEMBER}; remove one of the two declarations")]
     Conflict,
@@ -121,7 +127,16 @@ impl<'a> Declaration<'a> {
         if results.iter().any(has_unnamed_records) {
             return Err(DeclarationError::UnnamedRecords);
         }
+        if readings.iter().any(|reading| self.has_tag_in_list(reading)) {
+            return Err(DeclarationError::TagInList);
+        }
         Ok(())
+    }
+
+    fn has_tag_in_list(&self, reading: &Decoded) -> bool {
+        let mut unused =
+            self.tags.iter().filter(|it| !self.names.contains(it) && reading.member(it).is_none());
+        unused.any(|path| reading.values.iter().any(|value| mark::is_record_member(path, value)))
     }
 
     fn names_in(&self, reading: &Decoded) -> impl Iterator<Item = &'a str> {

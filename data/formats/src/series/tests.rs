@@ -188,6 +188,11 @@ fn any_member_can_be_declared() {
 
 #[test]
 fn a_declaration_without_its_effect_names_the_cause() {
+    let frame = |tags| {
+        mark(tags, "k", ContentType::JSON, &mut r#"[2,{"c":1,"l":[{"k":"t","v":1}]}]"#.into())
+    };
+    assert_eq!(frame("c"), Err(DeclarationError::TagInList));
+    assert_eq!(describe(&frame("1.c").unwrap()[0]), "air.1.c=1 | air.0 air.1.l.t.v");
     for (sent, expected) in [
         (r#"{"K":1,"t":2}"#, DeclarationError::Absent),
         (r#"{"l":[{"k":"a","v":1},{"k":"a","v":2}]}"#, DeclarationError::UnnamedRecords),

@@ -377,7 +377,7 @@ pub(super) async fn set_with_privacy(
     let client = args.signer.managing(gateway, output)?;
     let input = args.input.into_settings();
     if args.reset || input != InputSettings::default() {
-        client.internal().set_device_input(&name, input, args.reset).await?;
+        set_input(&client, &name, input, args.reset, output).await?;
     }
     set_privacy(&client, &name, privacy, output).await
 }
@@ -386,11 +386,32 @@ pub(super) async fn set_with_privacy(
 pub(super) async fn set(client: &Client, args: SetArgs, output: Output) -> Result<(), Failure> {
     let SetArgs { name, reset, input, .. } = args;
     let name = parse_name(&name)?;
-    let settings = client.internal().set_device_input(&name, input.into_settings(), reset).await?;
+    let settings = set_input(client, &name, input.into_settings(), reset, output).await?;
     let settings = json!(settings);
     output.show(&json!({ "device": name, "settings": settings }), || {
         let set = settings.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
         let lines = set.map(|(key, value)| format!("\n{key:<12}{value}"));
         format!("{:<12}{name}{}", "device", String::from_iter(lines))
     })
+}
+
+/// Changes the settings, and warns of the effect of a declaration on existing selectors.
+async fn set_input(
+    client: &Client,
+    name: &DeviceName,
+    input: InputSettings,
+    resets: bool,
+    output: Output,
+) -> Result<InputSettings, Failure> {
+    let declares = input.tag_fields.is_some() || input.name_fields.is_some();
+    let settings = client.internal().set_device_input(name, input, resets).await?;
+    if declares {
+        output.note(
+            "warning: this list replaces the earlier one, and later readings can form new series; \
+             an agreement or alarm rule that selects an earlier tag or record name then gets no \
+             readings, and an open alarm stays until its rule is replaced; check \
+             `weft agree list` and `weft alarm list`",
+        );
+    }
+    Ok(settings)
 }
