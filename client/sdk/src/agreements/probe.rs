@@ -28,7 +28,7 @@ use super::{
 };
 use crate::{
     Error, ErrorKind,
-    argument::{FIELD, SENSOR, START_AT_LOADING, TAG, UNCHECKED},
+    argument::{FIELD, SENSOR, START_AT_LOADING, TAG, UNCHECKED, UNIT},
     devices::Ledger,
     private::page::PrivateAccess,
 };
@@ -68,6 +68,7 @@ pub(super) async fn probe_sources(
             Probe { rules, agreement, index, source, selection, sensors, ledger, warnings };
         let device = probe.check_device().await;
         let readings = probe.check_readings().await;
+        probe.check_unit();
         examined.push(mem::take(&mut probe.sensors));
         let units =
             Mix::between(&examined).map_or(Ok(()), |mix| Err(refusal(&mix.cause, &mix.next)));
@@ -184,7 +185,21 @@ impl Probe<'_> {
             return Ok(());
         };
         self.warn(&format!("{stream} is private; the values of the field become public"));
-        self.check_values(stream, &readings)
+        self.check_values(stream, &readings)?;
+        self.require_declared_tags(stream, &readings)
+    }
+
+    /// A declaration announces further sensors. The tags of a private stream are not added by
+    /// themselves, because a source publishes them.
+    fn require_declared_tags(&self, stream: &str, readings: &[Decoded]) -> Result<(), Error> {
+        let kind = SourceKind::of(self.rules, &self.agreement.spec, self.index);
+        let is_declared = readings.iter().any(|reading| reading.unmarked_text().is_some());
+        if !is_declared || kind == SourceKind::Tickets || !self.selection.field.tags.is_empty() {
+            return Ok(());
+        }
+        let Some(tags) = self.sensors.only().filter(|tags| !tags.is_empty()) else { return Ok(()) };
+        let cause = format!("each further sensor that sends to {stream} would count");
+        Err(refusal(&cause, &format!("propose with {TAG} {tags}, which becomes public")))
     }
 
     /// The newest readings of a private stream, if its gateway releases them to the user.
@@ -277,6 +292,23 @@ impl Probe<'_> {
         }
         self.check_limits(number);
         Ok(())
+    }
+
+    fn check_unit(&mut self) {
+        let kind = SourceKind::of(self.rules, &self.agreement.spec, self.index);
+        if let (None, Some(unit)) = (&self.selection.field.unit, self.sensors.unit())
+            && kind != SourceKind::Measurements
+        {
+            self.warn(&format!(
+                "without {UNIT} {unit}, a reading in another unit is not converted"
+            ));
+        }
+        if kind == SourceKind::Tickets && self.sensors.is_empty() && self.sensors.unit().is_none() {
+            let source = &self.source.definition;
+            self.warn(&format!(
+                "the unit of {source} is not known, and without {UNIT} no number is converted"
+            ));
+        }
     }
 
     fn check_limits(&mut self, number: f64) {

@@ -14,6 +14,9 @@ const COMPARED_MAX: usize = 64;
 /// A member explains the falls if less than one of this many falls is left for each of its values.
 const FALLS_PER_FAULT: usize = 4;
 
+/// Relative error of a converted number.
+const RATIO_TOLERANCE: f64 = 1e-12;
+
 /// The readings of a source that should be one register.
 #[derive(Debug, Default)]
 pub(super) struct RegisterLog {
@@ -37,6 +40,10 @@ struct Member {
     values: Vec<String>,
     /// For each reading, the index of its value.
     indexes: Vec<Option<u8>>,
+    /// The first value, divided by the register.
+    ratio: Option<f64>,
+    /// Whether the member is neither the register nor a copy in another unit.
+    is_independent: bool,
 }
 
 /// A reading in the order of time.
@@ -64,7 +71,8 @@ impl RegisterLog {
                 self.members.insert(value.name.clone(), Some(Member::default()));
             }
             if let Some(slot) = self.members.get_mut(&value.name) {
-                *slot = slot.take().and_then(|member| member.with(self.readings.len(), value));
+                *slot =
+                    slot.take().and_then(|member| member.with(self.readings.len(), number, value));
             }
         }
         self.readings.push((time, number));
@@ -90,7 +98,11 @@ impl RegisterLog {
 
 impl Member {
     /// Notes the value in the reading `added`. `None` beyond the limit.
-    fn with(mut self, added: usize, value: &NamedValue) -> Option<Self> {
+    fn with(mut self, added: usize, register: f64, value: &NamedValue) -> Option<Self> {
+        self.is_independent |= value.value.is_none_or(|number| {
+            let first = *self.ratio.get_or_insert(number / register);
+            (number / register - first).abs() > first.abs() * RATIO_TOLERANCE
+        });
         let text = value.to_string();
         let index = self.values.iter().position(|known| *known == text).unwrap_or_else(|| {
             self.values.push(text);
@@ -101,7 +113,7 @@ impl Member {
         (self.values.len() <= COMPARED_MAX).then_some(self)
     }
 
-    /// Whether the values take turns, and the register rises for each of them.
+    /// Whether the values take turns, and the register falls for none of them.
     fn explains(&self, samples: &[Sample], all_falls: usize) -> bool {
         let index = |sample: &Sample| self.indexes.get(sample.added).copied().flatten();
         let mut meters = BTreeMap::<_, Vec<_>>::new();
@@ -113,10 +125,8 @@ impl Member {
             samples.chunk_by(|one, next| index(one) == index(next)).count() > meters.len();
         // A measurement, such as the power, has another value in most readings.
         let is_repeated = meters.len() <= samples.len().div_ceil(2);
-        // The register, or a copy in another unit, is constant for each of its own values.
-        let rises = meters.values().any(|numbers| numbers.first() < numbers.last());
         let falls_left: usize = meters.values().map(|numbers| falls(numbers).count()).sum();
-        take_turns && is_repeated && rises && falls_left * FALLS_PER_FAULT < all_falls
+        self.is_independent && take_turns && is_repeated && falls_left * FALLS_PER_FAULT < all_falls
     }
 }
 
@@ -126,21 +136,26 @@ fn falls(numbers: &[f64]) -> impl Iterator<Item = [f64; 2]> {
 }
 
 /// Whether the numbers keep changing between the two sides of their widest gap, and one side is a
-/// rising register. A constant side is a code for "not available".
+/// rising register. A constant side is an idle meter if it is near the other one, and else a code
+/// for "not available".
 fn has_two_levels(numbers: &[f64]) -> bool {
     let mut sorted = numbers.to_vec();
     sorted.sort_by(|one, other| other.total_cmp(one));
     let width = |[upper, lower]: &[f64; 2]| upper - lower;
     let widest = falls(&sorted).max_by(|one, other| width(one).total_cmp(&width(other)));
-    let Some([upper, _]) = widest else { return false };
+    let Some([upper, lower]) = widest else { return false };
     let is_high = |number: &f64| *number >= upper;
     let turns = numbers.chunk_by(|one, next| is_high(one) == is_high(next)).count();
     let (high, low): (Vec<_>, Vec<_>) = numbers.iter().copied().partition(is_high);
     let sides = [high, low];
+    let rise = |side: &Vec<f64>| side.first().zip(side.last()).map_or(0.0, |(from, to)| to - from);
+    let both_move = sides.iter().all(|side| side.first() != side.last());
+    // Jitter is smaller than the rise.
+    let one_idles = upper < 2.0 * lower
+        && sides.iter().all(|side| side.is_sorted())
+        && sides.iter().map(rise).any(|rise| 0.0 < rise && rise < upper - lower);
     // Each side has at least two turns.
-    turns >= 4
-        && sides.iter().all(|side| side.first() != side.last())
-        && sides.iter().any(|side| side.is_sorted())
+    turns >= 4 && (both_move || one_idles) && sides.iter().any(|side| side.is_sorted())
 }
 
 #[cfg(test)]
@@ -168,6 +183,7 @@ mod tests {
         for (kind, totals, expected) in [
             ("two meters", &[3100, 3240, 3110, 3245][..], true),
             ("three meters", &[10, 500, 9000, 11, 505, 9001], true),
+            ("idle meter", &[100, 150, 101, 150], true),
             ("reset", &[3100, 3110, 2, 12], false),
             ("daily reset", &[1, 2, 8, 9, 1, 3, 8, 10], false),
             ("zeros", &[3100, 0, 3110, 0, 3120], false),
@@ -184,7 +200,7 @@ mod tests {
     proptest! {
         #[test]
         fn the_member_of_meters_that_take_turns_is_found(
-            meters in prop::collection::vec((1..200_u32, 1..20_u32), 2..6),
+            meters in prop::collection::vec((1..200_u32, 0..3_u32), 2..6),
             rounds in 2..20_u32,
         ) {
             let round =

@@ -13,11 +13,13 @@ use weft_client::host::{
     series::Tags,
 };
 use weft_core::agreement::Spec;
+use weft_templates::{Record as _, ValidRange, metered};
 
 use super::{
-    field::counted_unit,
+    field::{counted_unit, in_units},
     register::{Alternation, RegisterLog},
     rules::{Rules, clean},
+    term_values::parse_thousandths,
     terms::Terms,
 };
 use crate::argument::{FIELD, TAG, UNIT};
@@ -36,8 +38,8 @@ pub enum SourceKind {
     /// Any number is possible.
     #[default]
     Measurements,
-    /// The numbers rise.
-    Register,
+    /// The numbers rise, apart from those outside of the valid range, which is in thousandths.
+    Register { min: i64, max: i64 },
     /// The loads of a haul, which can have numbers, and are compared with those of another source.
     Tickets,
 }
@@ -75,6 +77,9 @@ struct RecordLabels {
     elsewhere: BTreeSet<String>,
     /// Whether all records of a list had the same text, as for a status.
     was_uniform: bool,
+    has_numbers: bool,
+    /// Length of the longest list.
+    records: usize,
 }
 
 /// The cause for which a source is not one quantity of one sensor, and the next step.
@@ -87,22 +92,33 @@ pub struct Mix {
 impl SourceKind {
     /// The kind of the source `index` of an agreement.
     pub fn of(rules: &Rules, spec: &Spec, index: usize) -> Self {
-        let name = rules.template.map_or("", |template| template.name);
-        Self::of_template(name, index + 1 == spec.sources.len())
+        let options = spec.terms.get(metered::Terms::BYTES..);
+        let range = options.and_then(ValidRange::from_bytes).filter(|it| it.min < it.max);
+        let (min, max) = range.map(|range| (range.min, range.max)).unzip();
+        match rules.template.map(|template| template.name) {
+            Some("haul") => Self::Tickets,
+            // The engine hours beside a torque.
+            Some("metered") if index > 0 => Self::register(None, None),
+            Some("metered") if spec.sources.len() == 1 => Self::register(min, max),
+            _ => Self::Measurements,
+        }
     }
 
     /// The same for terms that are not encoded yet.
     pub fn of_terms(terms: &Terms, index: usize) -> Self {
-        Self::of_template(&terms.template, index > 0 || !terms.values.contains_key("band"))
-    }
-
-    /// The last source of `metered` is a meter, or the engine hours beside a torque.
-    fn of_template(name: &str, is_last: bool) -> Self {
-        match name {
+        let limit = |name: &str| parse_thousandths(terms.values.get(name)?.first()?).ok();
+        match terms.template.as_str() {
             "haul" => Self::Tickets,
-            "metered" if is_last => Self::Register,
+            "metered" if index > 0 => Self::register(None, None),
+            "metered" if !terms.values.contains_key("band") => {
+                Self::register(limit("min"), limit("max"))
+            }
             _ => Self::Measurements,
         }
+    }
+
+    fn register(min: Option<i64>, max: Option<i64>) -> Self {
+        Self::Register { min: min.unwrap_or(0), max: max.unwrap_or(i64::MAX) }
     }
 }
 
@@ -149,6 +165,11 @@ impl Sensors {
         self.count == 0
     }
 
+    /// The unit in which the readings count, if that unit is known.
+    pub fn unit(&self) -> Option<&str> {
+        self.unit.as_deref()
+    }
+
     /// Adds the unit in which one reading counts.
     pub fn add_unit(&mut self, unit: Option<String>) {
         match &self.unit {
@@ -162,7 +183,9 @@ impl Sensors {
 
     /// Adds the number that counts at `time`, with the payload from which it comes.
     pub fn add_number(&mut self, time: u64, number: f64, payload: Option<&Decoded>) {
-        if self.kind == SourceKind::Register {
+        if let SourceKind::Register { min, max } = self.kind
+            && (in_units(min)..=in_units(max)).contains(&number)
+        {
             self.register.add(time, number, payload.into_iter().flat_map(Decoded::leaves));
         }
     }
@@ -186,13 +209,15 @@ impl Sensors {
 
     /// Notes whether `field` selects a record of a list by its position, which can shift.
     pub fn add_position(&mut self, field: &Field, stream: &str, reading: &Decoded) {
-        if !field.path.split(['.', '/', '[', ']']).any(|part| part.parse::<u32>().is_ok()) {
+        let parts = field.path.split(['.', '/', '[', ']', '$', '\'', '"']);
+        let parts = Vec::from_iter(parts.filter(|part| !part.is_empty()));
+        if !parts.iter().any(|part| part.parse::<u32>().is_ok()) {
             return;
         }
         let Some(found) = field.find(stream, reading) else { return };
         let named = reading.series().fields.into_iter().find(|one| ptr::eq(one.value, found));
         match named.filter(|one| one.name != reading.label(found)) {
-            Some(named) if found.name == field.path => {
+            Some(named) if found.name == field.path || found.name.contains(&parts.join(".")) => {
                 self.position = Some((field.path.clone(), named.name));
             }
             Some(_) => {}
@@ -202,14 +227,15 @@ impl Sensors {
 
     /// Adds the texts of the records beside the unnamed one that has the value `counted`.
     fn add_labels(&mut self, counted: &NamedValue, reading: &Decoded) {
-        let Some((list, position, _)) = split_position(&counted.name) else { return };
+        let Some((list, position, counted)) = split_position(&counted.name) else { return };
         let mut members = BTreeMap::<_, Vec<_>>::new();
-        for value in reading.leaves().filter(|value| value.value.is_none()) {
+        for value in reading.leaves() {
             if let Some((own_list, at, member)) = split_position(&value.name)
-                && let Some(text) = value.text.as_ref().filter(|text| !is_date(text))
+                && !value.text.as_deref().is_some_and(is_date)
+                && member != counted
                 && own_list == list
             {
-                members.entry(member).or_default().push((at, text));
+                members.entry(member).or_default().push((at, value.to_string()));
             }
         }
         for (member, texts) in members {
@@ -217,13 +243,15 @@ impl Sensors {
                 continue;
             }
             let labels = self.labels.entry(member.to_owned()).or_default();
-            let distinct = BTreeSet::from_iter(texts.iter().map(|(_, text)| *text));
+            let distinct = BTreeSet::from_iter(texts.iter().map(|(_, text)| text));
             labels.was_uniform |= texts.len() > 1 && distinct.len() == 1;
+            labels.records = labels.records.max(texts.len());
             for (at, text) in texts {
+                labels.has_numbers |= text.parse::<f64>().is_ok();
                 let seen =
                     if at == position { &mut labels.at_position } else { &mut labels.elsewhere };
                 if seen.len() < COMPARED_MAX {
-                    seen.insert(text.clone());
+                    seen.insert(text);
                 }
             }
         }
@@ -250,8 +278,13 @@ impl Sensors {
 
     fn shifted_records(&self, examined: Examined) -> Option<Mix> {
         let (member, labels) = self.labels.iter().find(|(_, labels)| {
-            let RecordLabels { at_position, elsewhere, was_uniform } = labels;
-            !was_uniform && at_position.len() > 1 && !at_position.is_disjoint(elsewhere)
+            let RecordLabels { at_position, elsewhere, was_uniform, has_numbers, records } = labels;
+            // Numbers that name records only change their places. Measurements get new values.
+            let is_measured = *has_numbers && at_position.union(elsewhere).count() > *records;
+            !is_measured
+                && !was_uniform
+                && at_position.len() > 1
+                && !at_position.is_disjoint(elsewhere)
         })?;
         let values = listed(labels.at_position.iter());
         let option = format!("--name-field {member}");
@@ -356,7 +389,7 @@ mod tests {
         let decoded =
             texts.iter().flat_map(|it| decode("a/b", guess(it.as_bytes()), it.as_bytes(), 0));
         Sensors::of(
-            SourceKind::Register,
+            SourceKind::Register { min: 0, max: 60_000_000 },
             &Field::new(path, None, None),
             "a/b",
             &Vec::from_iter(decoded),
@@ -383,6 +416,10 @@ mod tests {
         let [usual, swapped, uniform] = [["E", "P"], ["P", "E"], ["E", "E"]].map(list);
         for (path, texts, option) in [
             ("v", &["no=1&v=10", "no=2&v=90", "no=1&v=11"][..], Some("--tag-field no")),
+            ("v", &["no=1&v=10", "no=2&v=90", "no=1&v=10"], Some("--tag-field no")),
+            ("v", &["is=ok&v=10", "is=error&v=65535", "is=ok&v=11"], None),
+            ("all.0.v", &[&list(["1", "2"]), &list(["2", "1"])], Some("--name-field kind")),
+            ("all.0.v", &[&list(["2", "1"]), &list(["3", "2"])], None),
             ("v", &["v=1&u=kWh", "v=2000&u=Wh"], Some("converted")),
             ("v", &["v=1&u=l", "v=2&u=L", "v=3"], None),
             ("all[0].v", &[&usual, &swapped], Some("--name-field kind")),
@@ -423,6 +460,9 @@ mod tests {
         let text = r#"{"all":[{"value_type":"dust","value":9},{"value_type":"temp","value":4}]}"#;
         let next = sensors("all.1.value", &[text]).mix(Examined::Stream).unwrap().next;
         assert!(next.ends_with("all.temp.value"), "{next}");
+        for path in ["all[1].value", "/all/1/value", "$.all.1"] {
+            assert!(sensors(path, &[text]).mix(Examined::Stream).is_some(), "{path}");
+        }
         assert_eq!(sensors("temp", &[text]).mix(Examined::Stream), None);
         assert_eq!(sensors("t.1", &[r#"{"t":[3,4]}"#]).mix(Examined::Stream), None);
     }

@@ -175,7 +175,11 @@ impl Tally {
                     sensors.add_number(time.as_millis(), in_units(number), None);
                 }
             }
-            let doubt = sensors.doubt(Examined::Stream);
+            let doubt = match kind {
+                // The loads of a haul can come from each truck.
+                SourceKind::Tickets => sensors.doubt(Examined::Stream),
+                _ => sensors.mix(Examined::Stream),
+            };
             examined.push(sensors);
             one.mix = doubt.or_else(|| Mix::between(&examined));
             if let Some(last) =

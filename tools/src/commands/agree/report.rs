@@ -88,7 +88,13 @@ pub(super) async fn report(
     let spec = &open.agreement.spec;
     let index = spec.sources.iter().position(|source| source.stream == stream).unwrap_or_default();
     let kind = SourceKind::of(&open.rules, spec, index);
-    let (mut readings, _) = args.format.read(file, &selection, kind, output)?;
+    let (mut readings, sensors) = args.format.read(file, &selection, kind, output)?;
+    if let (SourceKind::Tickets, None, Some(unit)) = (kind, &selection.field.unit, sensors.unit()) {
+        output.note(&format!(
+            "warning: the file counts in {unit:?}, but the terms have no unit; check that the \
+             other source and the price have the same one"
+        ));
+    }
     if let Some(text) = &args.since {
         let since = time_text::parse_past(text, open.now(), &TimeZone::UTC);
         let since = since.map_err(|error| Failure::usage(error).during("--since"))?;
