@@ -58,9 +58,19 @@ fn result(report: &Report) -> Element {
     };
     let findings = findings.iter().map(|finding| {
         let topic = element("b").text(finding.topic).text(": ");
-        element("p").child(topic).text(&finding.text)
+        finding.text.split_inclusive(' ').fold(element("p").child(topic), add_word)
     });
     element("section").class(class).child(element("h2").text(&report.verdict)).children(findings)
+}
+
+/// Keeps a browser from breaking a date at its hyphens.
+fn add_word(paragraph: Element, word: &str) -> Element {
+    match word.as_bytes() {
+        [b'0'..=b'9', _, _, _, b'-', _, _, b'-', _, _, b' '] => {
+            paragraph.child(element("span").class("date").text(word.trim_end())).text(" ")
+        }
+        _ => paragraph.text(word),
+    }
 }
 
 fn key_figures(report: &Report) -> Element {

@@ -277,7 +277,7 @@ impl Continuity {
 impl Series {
     /// The field with its unit and tags, such as `temp in °C (room=a)`.
     pub fn name(&self) -> String {
-        let mut name = self.field.clone();
+        let mut name = self.field.replace("(Cel)", "(°C)");
         if let Some(unit) = &self.unit
             && !name.ends_with([')', ']'])
         {

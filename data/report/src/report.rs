@@ -191,14 +191,26 @@ impl Report {
         let total = duration(series.outside_ms);
         let when = self.settings.clock.period(longest.period);
         let peak = self.quantity(Some(series), longest.peak);
-        Some(match series.excursions.len() {
+        let mut text = match series.excursions.len() {
             1 => format!("{total} outside the limits, from {when}, reaching {peak}."),
             count => format!(
                 "{total} outside the limits in {} excursions. The longest lasted from {when}, \
                  reaching {peak}.",
                 grouped(count)
             ),
-        })
+        };
+        let Settings { period, clock, choices, .. } = &self.settings;
+        let is_worse = |a, b| choices.excess(a) > choices.excess(b);
+        let Series { minimum, maximum, .. } = series;
+        let worst = if is_worse(minimum.value, maximum.value) { minimum } else { maximum };
+        if is_worse(worst.value, longest.peak) {
+            let value = self.quantity(Some(series), worst.value);
+            text += &format!(" The worst value was {value}, at {}.", clock.time(worst.time));
+        }
+        if series.excursions.last()?.period.to == period.to {
+            text += " The last reading of the period was still outside.";
+        }
+        Some(text)
     }
 
     fn gaps(&self) -> Option<String> {
@@ -251,9 +263,8 @@ impl Report {
             clock.time(late.times?.to - 1),
         );
         // A new count and an import could replace the readings of an ended count.
-        let start = self.evidence.span.from;
-        if start > self.settings.period.from {
-            text += &format!(" Any record made before {} is not covered.", clock.time(start));
+        if self.evidence.span.from > self.settings.period.from {
+            text += " The proof does not rule out an earlier version of them.";
         }
         Some(text)
     }

@@ -112,6 +112,13 @@ fn an_imported_month_shows_its_hole_its_thaw_and_its_import() {
 }
 
 #[test]
+fn the_finding_names_the_worst_value_and_an_open_end() {
+    let proof = imported([(START, 5), (START + 1, -18), (START + DAY_MS, -2)]);
+    let text = &december(proof, at_most(-15.0)).unwrap().findings()[0].text;
+    assert!(text.contains("reaching -2. The worst value was 5,") && text.ends_with("outside."));
+}
+
+#[test]
 fn a_silent_span_after_an_import_is_a_gap() {
     let (_, mut log) = freezer();
     log.span.to += DAY_MS;

@@ -193,8 +193,12 @@ impl Args {
     }
 
     fn wants_report(&self) -> bool {
-        let ending = self.out.extension().unwrap_or_default();
-        ending.eq_ignore_ascii_case("html") || ending.eq_ignore_ascii_case("htm")
+        self.has_ending(&["html", "htm"])
+    }
+
+    fn has_ending(&self, endings: &[&str]) -> bool {
+        let own = self.out.extension().unwrap_or_default();
+        endings.iter().any(|ending| own.eq_ignore_ascii_case(ending))
     }
 }
 
@@ -287,6 +291,12 @@ async fn prove_range(stream: &str, args: &Args, output: Output) -> Result<(), Fa
             file.epoch,
             Some(Content::Report(&file.report)),
             output,
+        );
+    }
+    if args.has_ending(&["pdf", "csv", "docx", "xlsx"]) {
+        output.note(
+            "warning: this writes a binary proof with the readings, and no document; --out \
+             FILE.html writes a report, which a browser prints as PDF",
         );
     }
     let file = client.internal().range_proof(stream, &options, committee, patience).await?;

@@ -18,6 +18,7 @@ mod trace_file;
 use std::path::{Path, PathBuf};
 
 use serde_json::json;
+use weft_client::host::{series::Intervals, time_text::TimeZone};
 use weft_core::{
     address::NetworkKind,
     authenticity::Authentic,
@@ -84,6 +85,9 @@ pub(crate) struct Args {
     /// For a report: require that its proof has each entry up to this ledger time
     #[arg(long, value_name = "TIME")]
     cut_off: Option<String>,
+    /// Read the required times in this time zone, such as Europe/Berlin [default: UTC]
+    #[arg(long, value_name = "ZONE", value_parser = Intervals::parse_zone)]
+    zone: Option<TimeZone>,
     /// For a report: also print the readings of its period
     #[arg(long, conflicts_with = "summary")]
     list: bool,
@@ -171,6 +175,7 @@ impl Args {
         check.committee.clone_from(&self.committee);
         check.since.clone_from(&self.since);
         check.until.clone_from(&self.until);
+        check.zone.clone_from(&self.zone);
         check.issuer.clone_from(&self.issuer);
         check.stream.clone_from(&self.stream);
         check

@@ -232,12 +232,12 @@ fn write(
     let shown = Period { from: period.from, to: to.max(span.to) };
     let settings = Settings::new(period, Clock::of(&bounds.zone, shown), options.choices);
     let (report, html) = draft.write(settings, options.verifier).map_err(refusal)?;
-    require_readings(&report)?;
+    require_readings(&report, bounds)?;
     Ok(ReportFile { notes: notes(&report), report, html, epoch: trust.config.number })
 }
 
-/// An empty report is nearly always a mistake in a name or a date.
-fn require_readings(report: &Report) -> Result<(), Error> {
+/// An empty report is a mistake, unless it documents an outage in a stated period.
+fn require_readings(report: &Report, bounds: &Bounds) -> Result<(), Error> {
     let Report { figures, evidence, settings, .. } = report;
     let stream = &evidence.stream;
     let show_readings = format!("`weft read {}` shows times, fields and tags", quote(stream));
@@ -258,6 +258,8 @@ fn require_readings(report: &Report) -> Result<(), Error> {
             "has no reading whose proof this node still stores".to_owned(),
             "ask an archive node".into(),
         )
+    } else if bounds.since.is_some() && bounds.until.is_some() {
+        return Ok(());
     } else {
         let next = format!("{show_readings}, and `weft count list` the start of the count");
         ("has no counted reading".to_owned(), next)
@@ -286,6 +288,9 @@ fn notes(report: &Report) -> Vec<String> {
                  texts and other fields",
             counted(revealed_others, "reading", "readings")
         ));
+    }
+    if report.figures.readings == 0 {
+        notes.push("warning: the period has no counted reading; check its dates".to_owned());
     }
     if unopened > 0 {
         notes.push(format!(

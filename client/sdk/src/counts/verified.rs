@@ -13,7 +13,7 @@ use weft_client::{
 };
 use weft_core::{
     codec::Decode as _,
-    count::{ProvenRange, RangeProof},
+    count::{ProvenRange, RangeError, RangeProof},
     epoch::Trust,
     keys::HostVerifier,
     time::Time,
@@ -50,6 +50,10 @@ pub struct RangeCheck {
     pub issuer: Option<String>,
     /// The name that the stream must have.
     pub stream: Option<String>,
+    /// The time zone of `since` and `until`. The default is UTC.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub zone: Option<TimeZone>,
 }
 
 /// A verified statement: the file has all that `issuer` committed to `stream` in the span.
@@ -158,7 +162,10 @@ impl RangeCheck {
         let report =
             weft_report::file::verify(file, trust, &HostVerifier).map_err(|error| {
                 let next = match error {
-                ReportError::Proof(_) => committee_file::advice_for_invalid_proof(trust),
+                ReportError::Proof(RangeError::Epoch(_) | RangeError::State(_)) => format!(
+                    "pass the genesis, or the committee file of the report's time, with \
+                     {COMMITTEE:#}; if that fails too, do not rely on the report"
+                ),
                 ReportError::Format => "verify it with a newer release".to_owned(),
                 ReportError::OtherNetwork { .. } => {
                     format!("if you trust that network, pass its file with {COMMITTEE:#}")
@@ -186,8 +193,9 @@ impl RangeCheck {
 
     fn compare(&self, range: &Claim<'_>) -> Result<(), Error> {
         let now = machine_time();
+        let zone = self.zone.clone().unwrap_or(TimeZone::UTC);
         let parse = |argument: Argument, text: &Option<String>| {
-            let time = text.as_ref().map(|text| time_text::parse_past(text, now, &TimeZone::UTC));
+            let time = text.as_ref().map(|text| time_text::parse_past(text, now, &zone));
             let time = time.transpose().map_err(|error| Error::usage(error).during(argument))?;
             Ok::<_, Error>(time.map(Time::as_millis))
         };
@@ -208,8 +216,9 @@ impl RangeCheck {
         } else {
             return Ok(());
         };
-        Err(Error::new(ErrorKind::NotProven, cause)
-            .next("ask for a proof of the required issuer, stream and span"))
+        Err(Error::new(ErrorKind::NotProven, cause).next(
+            "check the time zone, or ask for a proof of the required issuer, stream and span",
+        ))
     }
 }
 

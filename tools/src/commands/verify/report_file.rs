@@ -39,7 +39,8 @@ pub(super) fn verify(
     }
     let report = &args.range_check().verify_report(bytes, trust)?;
     if let Some(text) = &args.cut_off {
-        let required = parse_past(text, machine_time(), &TimeZone::UTC);
+        let required =
+            parse_past(text, machine_time(), &args.zone.clone().unwrap_or(TimeZone::UTC));
         let required = required.map_err(|error| Failure::usage(error).during("--cut-off"))?;
         if report.evidence.span.to < required.as_millis() {
             let cause = format!("the proof ends at {}", date(report.evidence.span.to));

@@ -33,6 +33,7 @@ fn a_report_has_each_late_reading_of_its_period_and_no_other_chunk() {
     assert_eq!(figures["series"][0]["outside_ms"], 3_600_000);
     site.run("verify day.html --until 2025-12-03").fails(6, &["covers only"]);
     site.run("verify day.html --cut-off 2999-01-01").fails(6, &["the proof ends at"]);
+    site.run("verify day.html --until 2025-12-02T01:00 --zone Europe/Berlin").ok();
 
     let request = r#"{"stream":"freezer/t","since":"2025-12-01","until":"2025-12-02","max":-15}"#;
     let (status, body) = site.http("POST", "/site/v1/reports", &site.login(), request).unwrap();
