@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import json
 import secrets
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from console_site import MARKUP, Site, Tab, other_server
-from playwright.sync_api import expect
+from playwright.sync_api import Route, expect
 from program import ask
 
 # A name of this machine that the browser does not take for loopback.
 OTHER_NAME = "site.test"
-# Status, currency, overview and alarms.
-HOME_ROUTES = 4
+# Status, currency and overview.
+HOME_ROUTES = 3
 PAGE_DEVICES = 24
 
 FOREIGN_REQUESTS = """async (site) => {
@@ -119,3 +120,39 @@ def check_fleet(tab: Tab, site: Site, count: int) -> None:
     tab.sees(f"probe-{PAGE_DEVICES:04}")
     tab.fill("Find a device", "COLD R")
     expect(tiles).to_have_count(1)
+
+
+def check_rooms(tab: Tab, site: Site) -> None:
+    """An alarm watches only the chosen one of the sensors that share a stream."""
+    token = site.call("POST", "devices", {"name": "rooms"})["token"]
+    for room, temp in (("freezer", -18), ("kitchen", 21)):
+        site.send(token, "rooms/air", {"room": room, "temp": temp})
+    tab.open("device/rooms")
+    tab.sees("temp · kitchen")
+    tab.click("Set an alarm")
+    tab.choose("Value", "temp · freezer")
+    tab.fill("Above", "-15")
+    tab.click("Set alarm")
+    tab.sees("freezer is above -15")
+    device = site.call("GET", "devices/rooms")
+    assert [series["limits"][0]["max"] for series in device["streams"]] == [-15, None]
+    assert not device["has_alarm"]
+
+
+def check_lost_answer(tab: Tab, site: Site, token: str) -> None:
+    """A second press after a lost answer does not switch again."""
+
+    def lose_answer(route: Route) -> None:
+        route.fetch()
+        route.abort()
+
+    tab.open("device/heater")
+    tab.page.route("**/site/v1/commands", lose_answer, times=1)
+    with ThreadPoolExecutor() as relay:
+        taken = relay.submit(site.take_command, "heater", token)
+        tab.click("On")
+        tab.sees("may have arrived")
+        assert taken.result() == "on"
+    tab.click("On")
+    tab.sees("on: sent at")
+    assert site.take_command("heater", token, wait_s=0) == ""

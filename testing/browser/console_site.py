@@ -147,7 +147,7 @@ class Tab:
 
     def region(self, name: str) -> Locator:
         """The panel with this heading."""
-        return self.page.get_by_role("region", name=name)
+        return self.page.get_by_role("region", name=name, exact=True)
 
     def reach(self, control: Locator) -> None:
         """Presses Tab until the control has the focus."""

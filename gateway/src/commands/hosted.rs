@@ -87,6 +87,6 @@ impl CommandHandle {
 
 impl From<HostedSender> for Sender {
     fn from(HostedSender { account, grant }: HostedSender) -> Self {
-        Self { account, key: account.first_key(), grant: Some(grant) }
+        Self { account, key: account.first_key(), grant: Some(grant), is_hosted: true }
     }
 }

@@ -31,7 +31,8 @@ impl Commands {
             SignedCommandRequest::from_bytes(bytes).map_err(|it| invalid(it.to_string()))?;
         let (request, key) = signed.open(&HostVerifier).map_err(invalid)?;
         let stamp = self.challenges.redeem(&request.challenge).ok_or(CommandRefusal::Challenge)?;
-        let sender = Sender { account: Address::of(request.account), key, grant: None };
+        let sender =
+            Sender { account: Address::of(request.account), key, grant: None, is_hosted: false };
         Ok(match request.query {
             CommandQuery::Send(command) => {
                 json!(self.accept_at(sender, command, stamp).await.report.await)

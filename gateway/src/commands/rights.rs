@@ -38,6 +38,8 @@ pub(crate) struct Sender {
     pub(super) key: KeyId,
     /// The only Grant that counts, for a token.
     pub(super) grant: Option<BodyId>,
+    /// Whether other senders use the account too, so that each Grant needs a limit of its own.
+    pub(super) is_hosted: bool,
 }
 
 /// The command that a sender asks for.
@@ -108,8 +110,8 @@ impl Rights {
         // The own Grant comes first, because all users of a Grant to anyone share one limit.
         match allowed.min_by_key(|grant| grant.rights.receiver == Receiver::Anyone) {
             Some(Grant { id, rights, .. }) => {
-                let limit =
-                    if rights.receiver == Receiver::Anyone { (device.id, id.0) } else { limit };
+                let is_per_grant = sender.is_hosted || rights.receiver == Receiver::Anyone;
+                let limit = if is_per_grant { (device.id, id.0) } else { limit };
                 Ok(Permit { grant: Some(*id), purpose: rights.purpose, limit, ..permit })
             }
             None if covering.is_empty() => Err(CommandRefusal::NoGrant),

@@ -57,7 +57,12 @@ impl Commands {
             hmac::verify(&secret, claims, tag).ok()?;
             let ([account, key, grant], []) = claims.as_chunks::<32>() else { return None };
             let account = Address::of(KeyId(*account));
-            Some(Sender { account, key: KeyId(*key), grant: Some(BodyId(*grant)) })
+            Some(Sender {
+                account,
+                key: KeyId(*key),
+                grant: Some(BodyId(*grant)),
+                is_hosted: false,
+            })
         };
         open().ok_or(CommandRefusal::Token)
     }

@@ -14,18 +14,18 @@ import { counted, deviceHref, deviceOf, plainName, sentence, topicOf } from "./w
  * @typedef {{above: number | null, below: number | null, is?: string[], is_not?: string[],
  *   silence_ms: number | null, raise_after_ms: number, recover_after_ms: number}} Conditions
  * @typedef {{stream: string, tags: Record<string, string>}} Sensor
+ * @typedef {Sensor & {field: string | null, cause: string, when: Conditions}} Alarm
+ * @typedef {{first: Alarm[], count: number}} OpenAlarms
  */
 /**
  * @typedef {object} Rule
  * @property {Sensor & {name: string, fields: string[], when: Conditions}} rule
- * @property {(Sensor & {field: string | null, cause: string})[]} open
  * @property {number} open_count
  * @property {string[]} problems
  * @property {{name: string, problem: string | null}[]} receivers
  */
 
 const MINUTE_MS = 60_000;
-const OPEN_SHOWN = 12;
 const RECEIVERS = [["", "Only in this console"], ["ntfy", "Push message with ntfy"],
   ["email", "E-mail"], ["slack", "Slack"], ["discord", "Discord"], ["webhook", "Webhook"]];
 
@@ -48,12 +48,10 @@ const subjectOf = ({ stream, tags }, fields) => [topicOf(stream),
   ...fields.filter((name) => name && !stream.endsWith(`/${name}`)), ...Object.values(tags),
 ].join(" · ");
 
-/** @param {{rules: Rule[], titles: Record<string, string>}} state with the names of devices */
-export function openAlarms({ rules, titles }) {
-  const count = rules.reduce((sum, rule) => sum + rule.open_count, 0);
+/** @param {OpenAlarms & {titles: Record<string, string>}} alarms with the names of devices */
+export function openAlarms({ first, count, titles }) {
   if (count === 0) return null;
-  const open = rules.flatMap(({ rule, open }) => open.map((alarm) => ({ alarm, when: rule.when })));
-  const items = open.slice(0, OPEN_SHOWN).map(({ alarm, when }) => {
+  const items = first.map(({ when, ...alarm }) => {
     const device = deviceOf(alarm.stream);
     const title = Object.hasOwn(titles, device) ? titles[device] : device;
     const text = `${subjectOf(alarm, [alarm.field])} ${alarm.cause === "silence" ? "is" : "was"}`
@@ -61,7 +59,8 @@ export function openAlarms({ rules, titles }) {
     const isHeld = alarm.cause !== "silence" && when.recover_after_ms > 0;
     const link = el("a", { href: deviceHref(device, alarm.stream) }, untrusted(title));
     return item([link, ": ", untrusted(text)],
-      [isHeld && `The alarm ends after ${duration(when.recover_after_ms)} of good readings.`]);
+      [isHeld && count === 1
+        && `The alarm ends after ${duration(when.recover_after_ms)} of good readings.`]);
   });
   if (count > items.length) items.push(item(`and ${whole(count - items.length)} more`, []));
   return el("div", { class: "open-alarms", role: "alert" },
@@ -97,23 +96,6 @@ const failuresOf = ({ receivers }) =>
   receivers.flatMap(({ name, problem }) => (problem ? `${name}: ${problem}` : []));
 
 /**
- * The narrowest limits that the rules set for all series of a field.
- * @type {(rules: Rule[], stream: string, field: string) => {min?: number, max?: number}}
- */
-export function limitsOf(rules, stream, field) {
-  const conditions = rules.map(({ rule }) => rule)
-    .filter((rule) => rule.stream === stream && Object.keys(rule.tags).length === 0)
-    .filter(({ fields }) => (fields.length
-      ? fields.some((name) => field === name || field.startsWith(`${name} (`))
-      : stream.endsWith(`/${field}`)))
-    .map(({ when }) => when);
-  return {
-    min: conditions.flatMap(({ below }) => below ?? []).sort((a, b) => b - a)[0],
-    max: conditions.flatMap(({ above }) => above ?? []).sort((a, b) => a - b)[0],
-  };
-}
-
-/**
  * @param {string} device
  * @param {import("./quantities.js").Quantity[]} quantities the first one is proposed
  */
@@ -144,7 +126,7 @@ export function askForAlarm(device, quantities) {
         raise_after_ms: toMs(values.delay),
       };
       const fields = quantity?.value.name ? [quantity.value.name] : [];
-      const rule = { name: await freeName(stream), stream, fields, when };
+      const rule = { name: await freeName(stream), stream, tags: quantity?.tags, fields, when };
       await post("alarms", { rule, receivers: values.kind ? [receiverOf(values)] : [] });
     },
   });

@@ -6,7 +6,8 @@ import { parametersOf } from "../streams/readings.js";
 
 /**
  * @typedef {{stream: string, issuer?: string | null, time: number, age_ms: number,
- *   tags: Record<string, string>, values: import("../shared/values.js").Value[]}} Newest
+ *   tags: Record<string, string>, values: import("../shared/values.js").Value[],
+ *   limits?: import("../charts/chart.js").Limits[]}} Newest
  * @typedef {{values?: string[], range?: string, step?: string}} Command
  */
 /**
@@ -19,10 +20,14 @@ import { parametersOf } from "../streams/readings.js";
  * @property {Record<string, Command>} commands
  * @property {Newest[]} streams
  * @property {boolean} has_more_streams
+ * @property {boolean} has_alarm
+ * @property {import("./alarms.js").OpenAlarms} alarms not in the overview
+ * @property {import("./alarms.js").Rule[]} rules not in the overview
  */
 /**
  * @typedef {object} Status
  * @property {string} name
+ * @property {number} now
  * @property {string[]} hosts
  * @property {Record<string, number>} ports
  * @property {number | null} balance

@@ -2,7 +2,7 @@
 
 import { el, empty, refresh } from "../shared/dom.js";
 import { pill, short, untrusted } from "../shared/words.js";
-import { askForAlarm, limitsOf, openAlarms, ruleList } from "./alarms.js";
+import { askForAlarm, openAlarms, ruleList } from "./alarms.js";
 import { changeDevice, devicePath, findDevice, get, post, remove } from "./api.js";
 import { connectionSettings } from "./connection.js";
 import { askForReport, saveCsv } from "./downloads.js";
@@ -42,8 +42,6 @@ class DevicePage {
   #device;
   /** @type {History} */
   #history;
-  /** @type {Rule[]} */
-  #rules = [];
   #title = el("div", { class: "title" });
   #search = el("input",
     { type: "search", "aria-label": "Find a stream", placeholder: "Find a stream", hidden: true });
@@ -71,9 +69,9 @@ class DevicePage {
         if (status.demo_node && !issuer) return get("series", selection);
         return get("/v1/series", { ...selection, issuer: issuer ?? undefined });
       },
-      newestTime: (stream) => newest(stream)?.time ?? 0,
-      limits: (stream, field) => limitsOf(this.#rules, stream, field),
-      handleSelection: () => history.replaceState(null, "", `${deviceHref(name)}?${query}`),
+      handleSelection: () => {
+        if (!page.hasEnded) history.replaceState(null, "", `${deviceHref(name)}?${query}`);
+      },
     }, [button("Download CSV", () => saveCsv(this.#chart().selection)),
       button("Save a report", () => this.#askForReport())]);
   }
@@ -106,8 +104,7 @@ class DevicePage {
           page.list(`${devicePath(name)}/accesses`, accessList)),
         section("Settings", null, this.#settings.element)));
     const reload = page.poll(POLL_MS, async () => {
-      [this.#device, this.#rules] = await Promise.all(
-        [get(devicePath(name), { filter: this.#search.value.trim() }), get("alarms")]);
+      this.#device = await get(devicePath(name), { filter: this.#search.value.trim() });
       this.#render();
     });
     this.#search.addEventListener("input", reload);
@@ -122,14 +119,8 @@ class DevicePage {
     if (device.has_more_streams) this.#search.hidden = false;
     this.#silence.hidden = device.streams.length > 0;
     this.#history.show(quantitiesOf(device.streams));
-    const rules = this.#rules.flatMap((rule) => {
-      if (deviceOf(rule.rule.stream) === name) return rule;
-      // A rule for several devices appears while it has an alarm of this one.
-      const open = rule.open.filter(({ stream }) => deviceOf(stream) === name);
-      return open.length ? { ...rule, open, open_count: open.length } : [];
-    });
-    this.#alarms.show({ rules, titles: { [name]: device.shown_name ?? name } });
-    this.#ruleList.show(rules);
+    this.#alarms.show({ ...device.alarms, titles: { [name]: device.shown_name ?? name } });
+    this.#ruleList.show(device.rules);
     this.#switches.show(device.commands);
     this.#settings.show({ ...device, streams: [] });
   }
@@ -144,14 +135,12 @@ class DevicePage {
   }
 
   #chart() {
-    if (!this.#history.shown) throw new Error("the chart has no period yet; choose one above it");
+    if (!this.#history.shown) throw new Error("the chart has not loaded; retry when it appears");
     return this.#history.shown;
   }
 
   #askForReport() {
-    const chart = this.#chart();
-    const limits = limitsOf(this.#rules, chart.selection.stream, chart.plot?.field ?? "");
-    askForReport(this.#device.shown_name ?? this.#device.name, chart, limits);
+    askForReport(this.#device.shown_name ?? this.#device.name, this.#chart());
   }
 }
 

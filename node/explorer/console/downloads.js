@@ -24,9 +24,8 @@ export async function saveCsv(selection) {
  * Proposes the period of the chart, and the limits of the alarms.
  * @param {string} title
  * @param {import("./history.js").Shown} chart
- * @param {{min?: number, max?: number}} limits
  */
-export function askForReport(title, { selection, plot, isNewest }, limits) {
+export function askForReport(title, { selection, plot, isNewest, limits }) {
   const drawn = plot?.drawn ?? [];
   const lines = plot?.lines.map(({ name }, at) => [String(at), name]) ?? [];
   /** @type {(label: string, name: string, ms: number | undefined, hint: string) => HTMLElement} */
@@ -36,7 +35,8 @@ export function askForReport(title, { selection, plot, isNewest }, limits) {
   const first = plot && Math.min(...plot.totals.map((total) => total.first_time));
   ask("Save a report", {
     fields: [
-      note("One file for an auditor, with chart, gaps and proof. It opens without a network."),
+      note(`One file for an auditor, with chart, gaps and proof of ${selection.stream}. It opens`
+        + " without a network."),
       field("Title", { name: "title", value: title }),
       lines.length > 1 && menu("Series", "line", lines),
       sideBySide(

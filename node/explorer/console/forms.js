@@ -40,6 +40,13 @@ export const field = (label, attributes, hint) =>
 export const numberField = (label, name, attributes) =>
   field(label, { name, type: "number", step: "any", ...attributes });
 
+/** A name that commands use too. @type {(attributes: object, hint?: string) => HTMLElement} */
+export function nameField(attributes, hint = "") {
+  const title = "Use the letters a to z, digits and spaces.";
+  const rules = { required: true, maxlength: 28, pattern: "[A-Za-z][\\w \\-]*", title };
+  return field("Name", { name: "name", ...rules, ...attributes }, `${title} ${hint}`);
+}
+
 /** @param {string | undefined} text */
 export const optionalNumber = (text) => (text ? Number(text) : undefined);
 

@@ -5,7 +5,7 @@
 import { el, empty, refresh } from "../shared/dom.js";
 import { colours } from "../shared/theme.js";
 import { get } from "./api.js";
-import { note, section } from "./forms.js";
+import { list, note, section } from "./forms.js";
 import { History } from "./history.js";
 import { showInsecure, showNotice } from "./login.js";
 import { LivePage, byId, slot } from "./page.js";
@@ -17,6 +17,7 @@ import { titleOf, when } from "./wording.js";
 
 const POLL_MS = 5000;
 const READINGS_POLL_MS = 10_000;
+const RECENT_MS = 6 * 3_600_000;
 
 const secret = location.hash.slice(1);
 const page = new LivePage(() => {
@@ -28,15 +29,12 @@ const page = new LivePage(() => {
 async function show() {
   let share = await page.require(() => get("guest/share", {}, secret));
   byId("name").textContent = share.site;
-  /** @type {Series[]} */
-  let series = [];
-  const history = new History(page, new URLSearchParams(), {
-    load: (selection) => get("guest/series", selection, secret),
-    newestTime: (stream) => Math.max(...series.filter((it) => it.stream === stream).map(lastTime)),
-  });
+  const history = new History(page, new URLSearchParams(),
+    { load: (selection) => get("guest/series", selection, secret) });
   const controls = slot((/** @type {import("./api.js").Device["commands"]} */ commands) => {
     const rows = switches(share.device, commands, secret);
-    return rows.length > 0 && section("Switches", null, rows);
+    return share.may_switch && section("Switches", null,
+      rows.length ? rows : list([], "No switch works now. The device may be disabled."));
   });
   const waiting = el("div", { class: "view" });
   page.show(
@@ -49,35 +47,29 @@ async function show() {
     share = await get("guest/share", {}, secret);
     controls.show(share.commands);
   });
+  /** @type {Map<string, Series>} */
+  const newest = new Map();
+  /** Only the first request covers the whole history. @type {number | undefined} */
+  let since;
   page.poll(READINGS_POLL_MS, async () => {
-    const answer = await get("guest/series", { stream: `${share.device}/*` }, secret);
-    series = answer.series;
-    history.show(newestQuantities(series, share.now));
-    refresh(waiting, series.length === 0 && el("section", { class: "panel" },
-      empty("No measurements yet", "They appear here by themselves.")));
+    const answer = await get("guest/series", { stream: `${share.device}/*`, since }, secret);
+    for (const one of answer.series) {
+      newest.set(JSON.stringify([one.stream, one.field, one.unit, one.tags]), one);
+    }
+    if (newest.size > 0) since = share.now - RECENT_MS;
+    history.show(quantitiesOf([...newest.values()].map((one) => newestOf(one, share.now))));
+    refresh(waiting, newest.size === 0 && el("section", { class: "panel" }, empty("No numbers yet",
+      "This page shows the numbers that the device sends, and no texts.")));
   });
 }
 
-/** @param {Series} series with one interval */
-const lastTime = ({ intervals }) => intervals[0].last_time;
-
 /**
- * The newest value of each field, with the tags of its series.
- * @param {Series[]} series with one interval each
+ * @param {Series} series with one interval
  * @param {number} now by the clock of the site, because that of a guest can be wrong
  */
-function newestQuantities(series, now) {
-  /** @type {Map<string, Series>} */
-  const newest = new Map();
-  for (const one of series) {
-    const key = JSON.stringify([one.stream, one.field, one.unit]);
-    if (lastTime(one) >= lastTime(newest.get(key) ?? one)) newest.set(key, one);
-  }
-  return quantitiesOf([...newest.values()].map(({ stream, field, unit, tags, intervals }) => {
-    const [{ last, last_time: time }] = intervals;
-    const values = [{ name: field, value: last, unit: unit ?? undefined }];
-    return { stream, tags, values, time, age_ms: Math.max(0, now - time) };
-  }));
+function newestOf({ stream, field, unit, tags, intervals: [{ last, last_time: time }] }, now) {
+  const values = [{ name: field, value: last, unit: unit ?? undefined }];
+  return { stream, tags, values, time, age_ms: Math.max(0, now - time) };
 }
 
 colours();

@@ -1,30 +1,28 @@
 // History of a device: its newest values as buttons, and the chart of the chosen one.
 
 import { el, empty, refresh, replace } from "../shared/dom.js";
-import { fieldName } from "../shared/values.js";
 import { PlotView } from "../streams/plot.js";
 import { parseRange, rangePicker } from "../streams/range.js";
 import { loadPlot } from "../streams/readings.js";
 import { statusOf } from "./api.js";
 import { button } from "./forms.js";
-import { isNumber, keyOf, quantityParts } from "./quantities.js";
+import { isNumber, quantityParts, selectorOf, withoutNoise } from "./quantities.js";
 import { counted, explain, when } from "./wording.js";
 
+/** @import { Limits } from "../charts/chart.js" */
 /** @import { Quantity } from "./quantities.js" */
 /** @import { Plot, Selection, loadSeries } from "../streams/readings.js" */
-/** @typedef {{selection: Selection, isNewest: boolean, plot?: Plot}} Shown */
+/** @typedef {{selection: Selection, isNewest: boolean, limits: Limits, plot?: Plot}} Shown */
 /**
  * @typedef {object} Source
  * @property {typeof loadSeries} load
- * @property {(stream: string) => number} newestTime
- * @property {(stream: string, field: string) => {min?: number, max?: number}} [limits]
  * @property {() => void} [handleSelection] called after a change of the query
  */
 
 const POLL_MS = 30_000;
 /** The range "Newest" ends with the newest reading, so that a silent sensor has a chart. */
 const NEWEST_MS = 86_400_000;
-const VALUES_SHOWN = 12;
+const VALUES_SHOWN = 11;
 
 export class History {
   /** @type {Quantity[]} */
@@ -67,10 +65,9 @@ export class History {
 
   /** The quantities, with the chosen one first. */
   get quantities() {
-    const stream = this.#query.get("stream");
-    const ofStream = this.#quantities.filter((it) => it.stream === stream);
-    const chosen = ofStream.filter(({ value }) => fieldName(value) === this.#query.get("field"));
-    return [...new Set([...chosen, ...ofStream, ...this.#quantities])];
+    const ofStream = this.#quantities.filter((it) => it.stream === this.#query.get("stream"));
+    return [...new Set([...ofStream.filter((it) => this.#isChosen(it)), ...ofStream,
+      ...this.#quantities])];
   }
 
   /** @param {Quantity[]} quantities */
@@ -78,33 +75,35 @@ export class History {
     this.#quantities = quantities;
     this.element.hidden = quantities.length === 0;
     if (quantities.length === 0) return;
-    const [{ stream, value }] = this.quantities;
+    const [first] = this.quantities;
     // The chart stays while readings with other fields arrive.
-    if (this.#query.get("stream") !== stream || !this.#query.has("field")) {
-      this.#query.set("stream", stream);
-      this.#query.set("field", fieldName(value));
+    if (this.#query.get("stream") !== first.stream || !this.#query.has("field")) {
+      this.#select(selectorOf(first));
     }
     this.#showButtons();
-    const { newestTime, limits } = this.#source;
-    const version = JSON.stringify([stream, newestTime(stream), limits?.(stream, value.name)]);
+    const version = JSON.stringify([first.time, first.limits]);
     if (version !== this.#version) this.#reload();
     this.#version = version;
   }
 
+  /** @param {Quantity} quantity */
+  #isChosen(quantity) {
+    return Object.entries(selectorOf(quantity)).every(([name, it]) => this.#query.get(name) === it);
+  }
+
   #showButtons() {
     const shown = this.#quantities.slice(0, this.#showsAll ? undefined : VALUES_SHOWN);
-    const byKey = new Map(shown.map((quantity) => [keyOf(quantity), quantity]));
+    const byKey = new Map(shown.map((it) => [JSON.stringify(selectorOf(it)), it]));
     if (String([...byKey.keys()]) !== String([...this.#buttons.keys()])) {
-      this.#buttons = new Map([...byKey].map(([key, { stream, value }]) => {
-        const onclick = () => this.#select({ stream, field: fieldName(value), series: undefined });
+      this.#buttons = new Map([...byKey].map(([key, quantity]) => {
+        const onclick = () => this.#select(selectorOf(quantity));
         return [key, el("button", { class: "panel quantity", type: "button", onclick })];
       }));
       replace(this.#values, [...this.#buttons.values()], this.#more);
     }
     this.#more.hidden = shown.length === this.#quantities.length;
-    const chosen = JSON.stringify([this.#query.get("stream"), this.#query.get("field")]);
     for (const [key, quantity] of byKey) {
-      this.#buttons.get(key)?.setAttribute("aria-pressed", String(key === chosen));
+      this.#buttons.get(key)?.setAttribute("aria-pressed", String(this.#isChosen(quantity)));
       refresh(this.#buttons.get(key), quantityParts(quantity));
     }
   }
@@ -116,6 +115,9 @@ export class History {
       else this.#query.delete(name);
     }
     this.#source.handleSelection?.();
+    this.shown = undefined;
+    this.element.classList.add("loading");
+    refresh(this.#caption, "Loading …");
     this.#showButtons();
     this.#reload();
   }
@@ -123,38 +125,45 @@ export class History {
   async #load() {
     const [chosen] = this.quantities;
     if (!chosen) return;
-    const { stream } = chosen;
+    const asked = String(this.#query);
     const field = this.#query.get("field") ?? "";
+    const series = this.#query.get("series") ?? "";
     try {
       const { preset, since, until } = parseRange(this.#query);
-      const start = Math.max(0, this.#source.newestTime(stream) - NEWEST_MS);
       const isNewest = preset === "newest";
-      const selection = { stream, since: isNewest ? start : since, until };
-      const wanted = { field, series: this.#query.get("series") ?? "" };
-      const plot = await loadPlot(selection, wanted, [], this.#source.load);
-      this.shown = { selection, isNewest, plot: plot.field === field ? plot : undefined };
+      const start = isNewest ? Math.max(0, chosen.time - NEWEST_MS) : since;
+      const selection = { stream: chosen.stream, since: start, until };
+      const plot = await loadPlot(selection, { field, series }, [], this.#source.load);
+      if (asked !== String(this.#query)) return;
+      // Without the wanted series, a plot has others.
+      const isWanted = plot.field === field && plot.chosen === series;
+      const limits = this.#isChosen(chosen) ? chosen.limits : {};
+      this.shown = { selection, isNewest, limits, plot: isWanted ? plot : undefined };
+      this.#showPlot(chosen, this.shown);
     } catch (error) {
-      // The page itself reports a lost site and an ended login, and keeps the chart.
+      // The page itself reports a lost site and an ended login.
       if (![undefined, 400].includes(statusOf(error))) throw error;
       this.shown = undefined;
       this.#view.show(undefined);
-      return refresh(this.#caption, empty("No chart", explain(error)));
+      refresh(this.#caption, empty("No chart", explain(error)));
     }
-    this.#showPlot(chosen, this.shown.plot);
+    this.element.classList.remove("loading");
   }
 
-  /** @type {(chosen: Quantity, plot?: Plot) => void} */
-  #showPlot({ stream, value }, plot) {
+  /** @type {(chosen: Quantity, shown: Shown) => void} */
+  #showPlot({ stream, value }, { plot, limits }) {
     if (!plot) {
       this.#view.show(undefined);
       return refresh(this.#caption, isNumber(value)
         ? empty("No readings in this period", "Choose another period above.")
         : empty("No chart", "This value is a text, and a chart needs numbers."));
     }
-    // The chart offers the fields only if the newest reading lacks some of them.
-    const hasAll = plot.fields.every((name) => this.#buttons.has(JSON.stringify([stream, name])));
-    const fields = hasAll ? [] : plot.fields;
-    this.#view.show({ ...plot, fields }, this.#source.limits?.(stream, plot.field));
+    // The chart offers fields and series only if the newest readings lack some of them.
+    const known = this.#quantities.filter((it) => it.stream === stream).map(selectorOf);
+    const hasFields = plot.fields.every((name) => known.some((it) => it.field === name));
+    const hasSeries = plot.choices.every(({ key }) => known.some((it) => it.series === key));
+    const fields = hasFields ? [] : plot.fields;
+    this.#view.show({ ...plot, fields, choices: hasSeries ? [] : plot.choices }, limits);
     refresh(this.#caption, caption(plot));
   }
 }
@@ -163,8 +172,8 @@ export class History {
 function caption({ totals, choices, chosen }) {
   const count = totals.reduce((sum, total) => sum + total.count, 0);
   const first = Math.min(...totals.map((total) => total.first_time));
-  const lowest = Math.min(...totals.map(({ min }) => min));
-  const highest = Math.max(...totals.map(({ max }) => max));
+  const lowest = withoutNoise(Math.min(...totals.map(({ min }) => min)));
+  const highest = withoutNoise(Math.max(...totals.map(({ max }) => max)));
   return [
     `${counted(count, "reading")} from ${when(first)} on.`,
     !chosen && totals.length < choices.length

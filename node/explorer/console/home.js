@@ -10,9 +10,9 @@ import { note } from "./forms.js";
 import { slot } from "./page.js";
 import { quantitiesOf, quantityParts } from "./quantities.js";
 import { switches } from "./switches.js";
-import { counted, deviceHref, deviceOf, sentence, titleOf, when } from "./wording.js";
+import { counted, deviceHref, sentence, titleOf, when } from "./wording.js";
 
-/** @import { Rule } from "./alarms.js" */
+/** @import { OpenAlarms } from "./alarms.js" */
 /** @import { Device, Status } from "./api.js" */
 
 const POLL_MS = 3000;
@@ -43,17 +43,15 @@ export function showHome({ page, query }) {
   page.poll(STATUS_POLL_MS, async () => attention.show(await get("status")));
   const reload = page.poll(POLL_MS, async () => {
     const asked = { ...selection };
-    /** @type {[{devices: Device[], total: number, next: string | null}, Rule[]]} */
-    const [{ devices, total, next }, rules] =
-      await Promise.all([get("overview", asked), get("alarms")]);
+    /** @type {{devices: Device[], total: number, next: string | null, alarms: OpenAlarms}} */
+    const { devices, total, next, alarms: open } = await get("overview", asked);
     const titles = Object.fromEntries(devices.map((it) => [it.name, it.shown_name ?? it.name]));
-    alarms.show({ rules, titles });
-    const alarmed = new Set(rules.flatMap(({ open }) => open.map((it) => deviceOf(it.stream))));
+    alarms.show({ ...open, titles });
     if (String([...tiles.keys()]) !== String(devices.map(({ name }) => name))) {
       tiles = new Map(devices.map(({ name }) => [name, tiles.get(name) ?? tile(name)]));
       replace(grid, [...tiles.values()].map(({ element }) => element));
     }
-    devices.forEach((device) => tiles.get(device.name)?.show(device, alarmed.has(device.name)));
+    devices.forEach((device) => tiles.get(device.name)?.show(device));
     refresh(count, total > 0 && counted(total, "device"));
     if (total > SEARCHED_MIN || asked.filter) search.hidden = false;
     foot.show({ ...asked, total, next });
@@ -75,11 +73,11 @@ function tile(name) {
   const values = el("div", { class: "quantities" });
   const controls = slot((/** @type {Device["commands"]} */ commands) => switches(name, commands));
   const element = el("article", { class: "panel device" }, head, values, controls.element);
-  /** @type {(device: Device, hasAlarm: boolean) => void} */
-  const show = (device, hasAlarm) => {
-    element.classList.toggle("alarmed", hasAlarm);
+  /** @param {Device} device */
+  const show = (device) => {
+    element.classList.toggle("alarmed", device.has_alarm);
     refresh(head, el("h2", {}, el("a", { href: deviceHref(name) }, titleOf(device))),
-      hasAlarm && pill("bad", "Alarm"), !device.enabled && pill("warn", "Disabled"),
+      device.has_alarm && pill("bad", "Alarm"), !device.enabled && pill("warn", "Disabled"),
       !device.private && pill("", "Public"));
     const quantities = quantitiesOf(device.streams).slice(0, TILE_VALUES);
     refresh(values, quantities.map((it) => el("div", { class: "quantity" }, quantityParts(it))),

@@ -2,13 +2,15 @@
 //
 // Invariant: nothing that a page has started continues after its end.
 
-import { el, replace } from "../shared/dom.js";
+import { el, refresh, replace } from "../shared/dom.js";
 import { get, statusOf } from "./api.js";
 import { explain, when } from "./wording.js";
 
 /** Longest pause after a failure. */
 const RETRY_MS = 3000;
 const LIST_POLL_MS = 10_000;
+/** Time without an update after which a page says so, as after the sleep of a phone. */
+const STALE_MS = 12_000;
 
 /** @param {string} id of an element that each page has */
 export const byId = (id) => /** @type {HTMLElement} */ (document.getElementById(id));
@@ -16,8 +18,10 @@ export const byId = (id) => /** @type {HTMLElement} */ (document.getElementById(
 export class LivePage {
   /** Ends the pause of each poll. @type {Set<() => void>} */
   #wakers = new Set();
-  /** @type {Map<object, {error: unknown, since: number}>} */
+  /** @type {Map<object, unknown>} */
   #failures = new Map();
+  /** Time of the last update that left no part of the page behind. */
+  #updated = Date.now();
   #ending = new AbortController();
   #handleDenial;
   element = el("div", { class: "view" }, el("h1", { class: "empty" }, "Loading …"));
@@ -29,7 +33,12 @@ export class LivePage {
     replace(byId("trouble"));
     replace(byId("announce"));
     const { signal } = this.#ending;
-    document.addEventListener("visibilitychange", () => this.reload(), { signal });
+    const timer = setInterval(() => this.#showFailure(), RETRY_MS);
+    signal.addEventListener("abort", () => clearInterval(timer));
+    document.addEventListener("visibilitychange", () => {
+      this.#showFailure();
+      this.reload();
+    }, { signal });
     document.addEventListener("site-changed", () => this.reload(), { signal });
   }
 
@@ -52,6 +61,7 @@ export class LivePage {
   poll(pauseMs, update) {
     let endPause = () => {};
     const wake = () => endPause();
+    if (this.#wakers.size === 0) this.#updated = Date.now();
     this.#wakers.add(wake);
     const repeat = async () => {
       for (let isFirst = true; !this.hasEnded; isFirst = false) {
@@ -62,6 +72,7 @@ export class LivePage {
         await pause;
         clearTimeout(timer);
       }
+      this.#wakers.delete(wake);
     };
     repeat();
     return wake;
@@ -106,11 +117,13 @@ export class LivePage {
   async #attempt(update) {
     try {
       const isDone = await update();
-      if (this.#failures.delete(update)) this.#showFailure();
+      this.#failures.delete(update);
+      if (this.#failures.size === 0) this.#updated = Date.now();
+      this.#showFailure();
       return isDone;
     } catch (error) {
       if (statusOf(error) === 401 && !this.hasEnded) this.#handleDenial();
-      this.#failures.set(update, { since: Date.now(), ...this.#failures.get(update), error });
+      this.#failures.set(update, error);
       this.#showFailure();
     }
   }
@@ -118,9 +131,10 @@ export class LivePage {
   #showFailure() {
     if (this.hasEnded) return;
     const [first] = this.#failures.values();
-    const text = first && el("span", {}, el("b", {}, `Not up to date since ${when(first.since)}. `),
-      explain(first.error), " This page keeps trying.");
-    if (text?.textContent !== byId("trouble").textContent) replace(byId("trouble"), text);
+    const isStale = this.#wakers.size > 0 && Date.now() - this.#updated > STALE_MS;
+    refresh(byId("trouble"), (first !== undefined || isStale) && [
+      el("b", {}, `Not up to date since ${when(this.#updated)}. `),
+      first !== undefined && explain(first), " This page keeps trying."]);
   }
 }
 

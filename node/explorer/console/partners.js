@@ -4,7 +4,9 @@ import { money } from "../market/currency.js";
 import { el } from "../shared/dom.js";
 import { pill } from "../shared/words.js";
 import { post, remove } from "./api.js";
-import { ask, button, confirm, copyable, field, item, list, note, notices } from "./forms.js";
+import {
+  ask, button, confirm, copyable, field, item, list, nameField, note, notices,
+} from "./forms.js";
 import { plainName, when } from "./wording.js";
 
 /**
@@ -29,7 +31,7 @@ export const partnerList = (partners) => list(partners.map((partner) => {
 
 export const askToInvite = () => ask("Invite a partner", {
   fields: [
-    field("Name", { name: "name", required: true, placeholder: "carrier" }),
+    nameField({ placeholder: "carrier" }),
     field("Public address of your site", { name: "host", placeholder: "acme.example.org" },
       "Only for a partner outside of your network."),
     note("A partner sees the names of your devices, and when they send. It gets private readings"

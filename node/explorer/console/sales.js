@@ -5,13 +5,13 @@ import { el } from "../shared/dom.js";
 import { pill, untrusted } from "../shared/words.js";
 import { get, post, remove } from "./api.js";
 import {
-  ask, button, confirm, field, item, list, menu, note, notices, numberField,
+  ask, button, confirm, field, item, list, menu, note, notices, numberField, optionalNumber,
 } from "./forms.js";
 import { counted, sentence, topicOf } from "./wording.js";
 
 /**
  * @typedef {object} Sale
- * @property {{stream: string, price: number}} terms
+ * @property {{stream: string, price: number, per?: string, title?: string, sample?: number}} terms
  * @property {boolean} suspended
  * @property {{stream: string, offer: string | null, unit: string | null, buyers: number,
  *   problem: string | null}[]} streams
@@ -34,31 +34,45 @@ export const saleList = (sales) => list(sales.map(({ terms, suspended, streams }
 }), "Nothing is for sale. Buyers pay for each reading, in the money of your network.");
 
 /** @param {import("./api.js").Device} device */
-export function askToSell({ name, streams }) {
-  const options = streams.map(({ stream }) => [stream, topicOf(stream)]);
+export async function askToSell({ name, streams }) {
+  /** @type {Sale[]} */
+  const sales = await get("sales");
+  /** @param {string} stream */
+  const termsOf = (stream) => sales.find(({ terms }) => terms.stream === stream)?.terms;
+  const all = `${name}/#`;
+  /** @param {string} stream */
+  const fieldsOf = (stream) => {
+    const { price = 1, per, title, sample = 0 } = termsOf(stream) ?? {};
+    const samples = [["0", "None"], [String(sample || ""), "Some older readings"]];
+    return [
+      numberField(`Price per ${unitName(per ?? "reading")} (${currencyName})`, "price",
+        { required: true, min: 1, step: 1, value: price }),
+      field("Title of the offer", { name: "title", value: title }, "Optional."),
+      menu("Free sample", "sample", sample === 0 ? samples : samples.toReversed()),
+      stream === all && menu("Streams that you stopped selling", "relist",
+        [["", "Leave them out"], [all, "Sell them again"]]),
+    ];
+  };
+  const options = new Map(streams.map(({ stream }) => [stream, topicOf(stream)]));
   ask("Sell readings", {
     fields: [
-      menu("Stream", "stream", [...options, [`${name}/#`, "All streams, also later ones"]]),
-      numberField(`Price per reading (${currencyName})`, "price",
-        { required: true, min: 1, step: 1, value: 1 }),
-      field("Title of the offer", { name: "title" }, "Optional."),
-      menu("Free sample", "sample", [["0", "None"], ["", "Some older readings"]]),
+      menu("Stream", "stream", [...options, [all, "All streams, also later ones"]], fieldsOf),
       note("Anybody who reaches your site and pays gets the stored readings and the new ones."),
     ],
     action: "Start selling",
-    submit: async ({ stream, price, title, sample }) => {
-      /** @type {Sale[]} */
-      const sales = await get("sales");
-      // A running sale keeps the terms that this form lacks. A new one includes ended streams.
-      const earlier = sales.find(({ terms }) => terms.stream === stream)?.terms;
-      const { notes } = await post("sales", {
-        ...earlier ?? { stream, relist: [stream] },
-        ...title && { title },
+    submit: async ({ stream, price, title, sample, relist }) => {
+      // A running sale keeps the terms that this form lacks.
+      const { notes, streams: sold } = await post("sales", {
+        ...termsOf(stream),
+        stream,
         price: Number(price),
-        sample: sample ? 0 : undefined,
+        title: title || null,
+        sample: optionalNumber(sample),
+        relist: relist ? [relist] : [],
       });
       const { ports } = await get("status");
-      return [el("p", {}, "The readings are for sale. Your earnings appear under Site."),
+      return [
+        el("p", {}, `For sale now: ${counted(sold.length, "stream")}. Site shows your earnings.`),
         note(`For buyers outside of your network, forward TCP port ${ports.http}, and TCP and UDP`
           + ` port ${ports.buyers}.`),
         notices(notes)];

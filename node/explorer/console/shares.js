@@ -59,8 +59,9 @@ export async function askToShare(device, status) {
   const commands = Object.keys(device.commands).map((name) => [name, `Only ${name}`]);
   ask("Share this device", {
     fields: [
-      menu("With", "partner", [["", "A guest, by link"], ...receivers], (partner) => partner === ""
-        && field("Name of the guest", { name: "guest", maxlength: 64 }, "Only you see it.")),
+      menu("With", "partner", [["", "A guest, by link"], ...receivers], (partner) => (partner
+        ? note("This replaces an earlier share of the device with this partner.")
+        : field("Name of the guest", { name: "guest", maxlength: 64 }, "Only you see it."))),
       menu("Ends", "days", DURATIONS, (days) => days === "date"
         && field("Date and time", { name: "date", type: "datetime-local", required: true })),
       menu("Readings", "history", HISTORIES),
@@ -69,10 +70,12 @@ export async function askToShare(device, status) {
     ],
     action: "Share",
     submit: async ({ partner, guest, days, date, history, commands }) => {
+      const { now } = await get("status");
       /** @type {Record<string, unknown>} */
       const terms = { device: device.name, commands: commands || undefined };
-      if (days) terms.until = date ? Date.parse(date) : Date.now() + Number(days) * DAY_MS;
-      if (history) terms.since = history === "all" ? 0 : Date.now() - Number(history) * DAY_MS;
+      if (days) terms.until = date ? Date.parse(date) : now + Number(days) * DAY_MS;
+      // Without a start, a partner would keep that of its earlier share.
+      terms.since = history === "all" ? 0 : now - Number(history) * DAY_MS;
       if (partner) return notices((await post("shares", { ...terms, with: partner })).notes);
       const { url } = await post("links", { ...terms, guest: guest || undefined });
       return [

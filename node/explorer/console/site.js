@@ -3,11 +3,11 @@
 import { currencyName } from "../market/currency.js";
 import { el, figure } from "../shared/dom.js";
 import { storeLogin, storedLogin } from "../shared/token.js";
-import { age, amount, bytes, pill } from "../shared/words.js";
+import { age, amount, pill } from "../shared/words.js";
 import { ruleList } from "./alarms.js";
 import { get, post, remove } from "./api.js";
 import { saveBackup } from "./downloads.js";
-import { ask, button, confirm, field, item, linkToPass, list, note, section } from "./forms.js";
+import { ask, button, confirm, item, linkToPass, list, nameField, note, section } from "./forms.js";
 import { slot } from "./page.js";
 import { askToInvite, partnerList } from "./partners.js";
 import { saleList } from "./sales.js";
@@ -55,8 +55,8 @@ function health(page, { demo_node }) {
     const status = await get("status");
     warnings.show(status.warnings);
     if (status.balance !== null) balance.set(amount(status.balance), currencyName);
-    if (status.disk_total) disk.set(bytes(status.disk_free), `of ${bytes(status.disk_total)}`);
-    backup.set(status.last_backup ? age(Math.max(0, Date.now() - status.last_backup)) : "None");
+    disk.set(gigabytes(status.disk_free), `of ${gigabytes(status.disk_total)}`);
+    backup.set(status.last_backup ? age(Math.max(0, status.now - status.last_backup)) : "None");
   });
   page.poll(BILL_POLL_MS, async () => {
     /** @type {{side: string, amount: string, lapsed: string}[]} */
@@ -68,6 +68,9 @@ function health(page, { demo_node }) {
   return [warnings.element,
     el("dl", { class: "figures amounts" }, figures.map(({ element }) => element))];
 }
+
+/** In the unit of the warnings. @param {number | null} bytes */
+const gigabytes = (bytes) => (bytes === null ? "–" : `${(bytes / 1e9).toFixed(1)} GB`);
 
 /**
  * The button that ends the suspension after a restore.
@@ -94,8 +97,7 @@ const loginList = (logins) => list(logins.map(({ name, created }) => {
 
 /** @param {Status} status */
 const askForLogin = (status) => ask("Log in another browser", {
-  fields: [field("Name", { name: "name", required: true, placeholder: "phone" },
-    "It replaces a login of the same name.")],
+  fields: [nameField({ placeholder: "phone" }, "It replaces a login of the same name.")],
   action: "Create link",
   submit: async ({ name }) => {
     const { links, until } = await post("login-codes", { name: plainName(name) });

@@ -4,16 +4,20 @@
 
 import { el, replace } from "../shared/dom.js";
 import { untrusted } from "../shared/words.js";
-import { call, changeDevice } from "./api.js";
-import { ask, field, menu, note, numberField, sideBySide, whileBusy } from "./forms.js";
+import { call, changeDevice, statusOf } from "./api.js";
+import { ask, field, menu, nameField, note, numberField, sideBySide, whileBusy } from "./forms.js";
 import { capitalized, explain, plainName, when } from "./wording.js";
 
 /** @import { Command, Device } from "./api.js" */
+/** @typedef {{value: unknown, id: string, until: number}} Press */
 
 /** More values than this get a menu instead of buttons. */
 const BUTTONS_MAX = 4;
 /** The expiry of a command and the wait for its answer. A request never leaves later. */
 const COMMAND_MS = 15_000;
+/** Times within which an equal press is a repeat: after any press, and after a lost answer. */
+const DOUBLE_CLICK_MS = 500;
+const RETRY_MS = 60_000;
 
 /** @type {Record<string, string>} */
 export const RESULTS = {
@@ -50,27 +54,39 @@ const RELAYS = {
  * @param {Record<string, Command>} commands
  * @param {string} [secret] of a guest's link
  */
-export function switches(device, commands, secret) {
+export const switches = (device, commands, secret) =>
+  Object.entries(commands).map(([name, command]) => switchRow(device, name, command, secret));
+
+/** @type {(device: string, name: string, command: Command, secret?: string) => HTMLElement} */
+function switchRow(device, name, command, secret) {
   const path = secret === undefined ? "commands" : "guest/commands";
-  return Object.entries(commands).map(([name, command]) => {
-    const result = el("small", { class: "hint", role: "status" });
-    const row = el("form", { class: "switch", "aria-label": `${name} of ${device}` },
-      el("span", {}, name), el("div", { class: "row" }, controlsOf(name, command)), result);
-    row.addEventListener("submit", (/** @type {SubmitEvent} */ event) => {
-      event.preventDefault();
-      const value = new FormData(row, event.submitter).get("value");
-      // With an id, a request that the browser repeats switches nothing.
-      const body = { device, name, value, id: crypto.randomUUID() };
-      whileBusy(event.submitter ?? row, async () => {
-        replace(result, "Sending …");
-        const signal = AbortSignal.timeout(COMMAND_MS);
-        const report = await call("POST", path, { body, secret, signal });
-        replace(result, `${value ?? name}: ${RESULTS[report.result]} at ${when(Date.now())} `,
-          report.answer && untrusted(report.answer));
-      }, (error) => replace(result, el("span", { class: "wrong" }, explain(error))));
+  const status = el("small", { class: "hint", role: "status" });
+  const row = el("form", { class: "switch", "aria-label": `${name} of ${device}` },
+    el("span", {}, name), el("div", { class: "row" }, controlsOf(name, command)), status);
+  /** The last press. A repeat before `until` has its id. @type {Press | undefined} */
+  let last;
+  row.addEventListener("submit", (/** @type {SubmitEvent} */ event) => {
+    event.preventDefault();
+    const value = new FormData(row, event.submitter).get("value");
+    // With the same id, neither a double click nor a retry after a lost answer switches twice.
+    const id = last?.value === value && Date.now() < last.until ? last.id : crypto.randomUUID();
+    const press = { value, id, until: Date.now() + DOUBLE_CLICK_MS };
+    // Each press has its own text, so that a late result cannot replace a newer one.
+    const result = el("span", {}, "Sending …");
+    whileBusy(event.submitter ?? row, async () => {
+      last = press;
+      replace(status, result);
+      const signal = AbortSignal.timeout(COMMAND_MS);
+      const body = { device, name, value, id };
+      const report = await call("POST", path, { body, secret, signal });
+      replace(result, `${value ?? name}: ${RESULTS[report.result]} at ${when(Date.now())} `,
+        report.answer && untrusted(report.answer));
+    }, (error) => {
+      if (statusOf(error) === 0) press.until = Date.now() + RETRY_MS;
+      replace(result, el("span", { class: "wrong" }, explain(error)));
     });
-    return row;
   });
+  return row;
 }
 
 /** @type {(name: string, command: Command) => HTMLElement[]} */
@@ -109,10 +125,10 @@ export function askForSwitch(device) {
     ];
   };
   ask("Add a switch", {
-    fields: [field("Name", { name: "title", required: true, value: "power" }),
+    fields: [nameField({ value: "power" }),
       menu("Kind", "kind", kinds, fieldsOf)],
     action: "Add switch",
-    submit: async ({ title, kind, id, words = "", min, max, topic, payload }) => {
+    submit: async ({ name: title, kind, id, words = "", min, max, topic, payload }) => {
       const name = plainName(title);
       if (Object.hasOwn(device.commands, name)) {
         throw new Error(`the device has a switch ${name}; choose another name, or remove it first`);

@@ -21,7 +21,8 @@ export const capitalized = (text) => text.charAt(0).toUpperCase() + text.slice(1
 
 /** A message of the site as a sentence, with its commands as code. @param {string} text */
 export function sentence(text) {
-  const plain = text.replace(/^(note|warning): /, "").replace(/\.?$/, ".");
+  const plain = text.replace(/^(note|warning): /, "").replace(/; see `[^`]* --help`$/, "")
+    .replace(/\.?$/, ".");
   // The name of a stream keeps its spelling.
   const parts = (/^[a-z]+ /.test(plain) ? capitalized(plain) : plain).split("`");
   return el("span", {}, parts.map((part, at) => (at % 2 ? el("code", {}, part) : part)));

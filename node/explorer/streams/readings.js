@@ -136,7 +136,7 @@ export async function loadPlot(selection, wanted, values, load = loadSeries) {
     : sent.find((name) => !BOOKKEEPING.test(name)) ?? sent[0] ?? "";
   const all = fields.get(field) ?? [];
   const names = distinctNames(all);
-  const choices = all.map(({ tags }, at) => ({ key: tagText(tags) || "none", name: names[at] }));
+  const choices = all.map(({ tags }, at) => ({ key: seriesKey(tags), name: names[at] }));
   const chosen = choices.findIndex(({ key }) => key === wanted.series);
   const drawn = chosen < 0 ? mostExtreme(all) : [all[chosen]];
   const totals = drawn.map(({ intervals }) => intervals[0]);
@@ -201,6 +201,9 @@ function exactSelector(tags, names) {
 /** @param {Tags} tags */
 const tagText = (tags) => Object.entries(tags)
   .map((tag) => tag.map((text) => text.replace(/[\\,= ]/g, "\\$&")).join("=")).join(",");
+
+/** The name of a series in a URL. @param {Tags} tags */
+export const seriesKey = (tags) => tagText(tags) || "none";
 
 /**
  * Names each series by the tags in which the series differ. A single series gets no name.

@@ -18,6 +18,7 @@ mod store;
 mod tasks;
 #[cfg(test)]
 mod tests;
+pub(crate) mod views;
 
 use std::slice;
 

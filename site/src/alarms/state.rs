@@ -62,7 +62,7 @@ pub(super) struct LedgerPosition {
 pub(super) struct Rule {
     pub(super) definition: Definition,
     pub(super) receivers: Vec<Receiver>,
-    monitor: Monitor,
+    pub(super) monitor: Monitor,
     /// Whether the monitor has had the newest readings from before the rule.
     is_started: bool,
     /// The named fields that no reading has had.

@@ -8,6 +8,7 @@ use axum::{
 };
 use serde::Deserialize;
 use tokio::task::spawn_blocking;
+use weft_core::device::DeviceState;
 use weft_registry::{CommandChange, CommandDefinition, CommandName, DeviceFiles, DeviceRecord};
 use weft_sdk::{
     Command, CommandReport, CountOptions, DeviceToken, DisableReason, Error, ErrorKind,
@@ -69,14 +70,8 @@ pub(super) async fn change(
 ) -> Answer<()> {
     let record = find_record(&site, &name).await?;
     match update {
-        DeviceUpdate::Enabled(true) => {
-            site.require_progress().await?;
-            site.client.enable_device(&name).await?;
-        }
-        // Needs no progress: the gateway refuses the device before the ledger does.
-        DeviceUpdate::Enabled(false) => {
-            site.client.disable_device(&name, DisableReason::Unspecified).await?;
-        }
+        DeviceUpdate::Enabled(true) => enable(&site, &record).await?,
+        DeviceUpdate::Enabled(false) => disable(&site, &record).await?,
         DeviceUpdate::ShownName(shown) => {
             site.client.internal().rename_device(&record.name, &shown).await?;
         }
@@ -87,6 +82,29 @@ pub(super) async fn change(
         }
     }
     Ok(Json(()))
+}
+
+/// Needs the ledger only for a device that is disabled there.
+async fn enable(site: &Site, record: &DeviceRecord) -> Result<(), Error> {
+    if let Some(claim) = &record.claim
+        && site.node_client().device(&claim.address).await?.state != DeviceState::Enabled
+    {
+        site.require_progress().await?;
+        return site.client.enable_device(record.name.as_str()).await.map(drop);
+    }
+    site.client.internal().set_entry_enabled(&record.name, true).await
+}
+
+/// The gateway refuses the device at once. During a standstill, the ledger stays as it is.
+async fn disable(site: &Site, record: &DeviceRecord) -> Result<(), Error> {
+    if record.entry.is_some() {
+        site.client.internal().set_entry_enabled(&record.name, false).await?;
+        if site.require_progress().await.is_err() {
+            return Ok(());
+        }
+    }
+    site.require_progress().await?;
+    site.client.disable_device(record.name.as_str(), DisableReason::Unspecified).await.map(drop)
 }
 
 /// Disables and hides the device. Its readings and shares stay.

@@ -11,7 +11,7 @@ use axum::{
     http::{HeaderMap, header::AUTHORIZATION},
     response::Response,
 };
-use weft_client::host::machine_time;
+use weft_client::host::{commands::EXPIRY_DEFAULT, machine_time};
 use weft_core::{
     device::{Grant, Scope},
     time::Time,
@@ -35,8 +35,9 @@ pub(super) async fn share(State(site): State<Arc<Site>>, headers: HeaderMap) -> 
     let grant = find_grant(&site, &headers).await?;
     let device = device_of(&grant);
     let record = find_record(&site, &device).await?;
+    let sender = sender_of(&site, &grant)?;
     let mut commands = BTreeMap::new();
-    if let Some((sender, set)) = sender_of(&site, &grant)?.zip(record.commands) {
+    if let Some((sender, set)) = sender.zip(record.commands) {
         let allowed = site.parts()?.commands.allowed(sender, &device).await;
         let all = set.commands.into_iter().map(|(name, it)| (name.to_string(), only_values(it)));
         commands.extend(all.filter(|(name, _)| allowed.contains(name)));
@@ -46,6 +47,7 @@ pub(super) async fn share(State(site): State<Arc<Site>>, headers: HeaderMap) -> 
         device,
         shown_name: record.shown_name,
         commands,
+        may_switch: sender.is_some(),
         since: start_of(&grant.rights).map_or(0, Time::as_millis),
         until: grant.expiry.map(Time::as_millis),
         now: machine_time().as_millis(),
@@ -89,6 +91,7 @@ pub(super) async fn send_command(
     }
     // All guests have one account, and must not get the results of each other.
     command.id = command.id.map(|id| format!("{:.16}-{id}", grant.id.to_string()));
+    command.expires_ms = command.expires_ms.map(|ms| ms.min(EXPIRY_DEFAULT.as_millis()));
     let report = site.parts()?.commands.send(sender, command).await.map_err(Error::failed)?;
     Ok(Json(require_success(report)?))
 }

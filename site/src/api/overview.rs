@@ -16,7 +16,13 @@ use weft_registry::{CommandDefinition, CommandName, DeviceFiles, DeviceRecord};
 use weft_sdk::{Decoded, Error, Tags, query::is_sealed};
 
 use super::{Answer, devices::find_record, readings::failure};
-use crate::site::Site;
+use crate::{
+    alarms::{
+        ListedRule,
+        views::{self, Limits, OpenAlarms},
+    },
+    site::Site,
+};
 
 /// Devices of a page.
 const PAGE_DEVICES: usize = 24;
@@ -24,7 +30,7 @@ const PAGE_DEVICES: usize = 24;
 /// Streams and commands of a device in a page: the first ones by name.
 const PAGE_ITEMS: usize = 8;
 
-/// Streams of a single device. A filter finds the others.
+/// Streams of a single device, where each set of tags counts. A filter finds the others.
 const STREAMS_MAX: usize = 100;
 
 /// Values of a reading, and characters of each text. The rest is cut off.
@@ -46,16 +52,27 @@ pub(super) struct Overview {
     /// Number of the devices that match the filter, on all pages.
     total: usize,
     next: Option<String>,
+    /// Of all devices.
+    alarms: OpenAlarms,
 }
 
 #[derive(Serialize)]
-pub(super) struct DeviceSummary {
+pub(super) struct DeviceDetails {
+    #[serde(flatten)]
+    summary: DeviceSummary,
+    alarms: OpenAlarms,
+    rules: Vec<ListedRule>,
+}
+
+#[derive(Serialize)]
+struct DeviceSummary {
     name: String,
     shown_name: Option<String>,
     /// Whether the gateway's registry admits the device.
     enabled: bool,
     removed: bool,
     private: bool,
+    has_alarm: bool,
     commands: BTreeMap<CommandName, CommandDefinition>,
     streams: Vec<NewestReading>,
     has_more_streams: bool,
@@ -72,6 +89,8 @@ struct NewestReading {
     tags: Tags,
     /// The fields, under the names that series and alarms have.
     values: Vec<NamedValue>,
+    /// For a single device: the limits of each value, in the same order.
+    limits: Vec<Limits>,
 }
 
 pub(super) async fn list(
@@ -91,14 +110,16 @@ pub(super) async fn list(
     records.retain(|record| selection.is_later(record.name.as_str()));
     let has_more = records.len() > PAGE_DEVICES;
 
+    let alarms = views::open_alarms(&site, "");
     let mut devices = Vec::new();
     for record in records.into_iter().take(PAGE_DEVICES) {
         let mut device = summarize(&site, record, &Selection::default(), PAGE_ITEMS).await?;
         device.commands = device.commands.into_iter().take(PAGE_ITEMS).collect();
+        device.has_alarm = alarms.devices.contains(&device.name);
         devices.push(device);
     }
     let next = if has_more { devices.last().map(|last| last.name.clone()) } else { None };
-    Ok(Json(Overview { devices, total, next }))
+    Ok(Json(Overview { devices, total, next, alarms }))
 }
 
 /// The selection applies to the streams of the device.
@@ -106,10 +127,19 @@ pub(super) async fn show(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
     selection: Result<Query<Selection>, QueryRejection>,
-) -> Answer<DeviceSummary> {
+) -> Answer<DeviceDetails> {
     let Query(selection) = selection.map_err(Error::usage)?;
     let record = find_record(&site, &name).await?;
-    Ok(Json(summarize(&site, record, &selection, STREAMS_MAX).await?))
+    let mut summary = summarize(&site, record, &selection, STREAMS_MAX).await?;
+    let prefix = format!("{name}/");
+    let alarms = views::open_alarms(&site, &prefix);
+    summary.has_alarm = !alarms.devices.is_empty();
+    let streams = Vec::from_iter(summary.streams.iter().map(|it| it.stream.as_str()));
+    let rules = views::rules_of(&site, &prefix, &streams);
+    for NewestReading { stream, tags, values, limits, .. } in &mut summary.streams {
+        limits.extend(values.iter().map(|it| views::limits_of(&rules, stream, tags, &it.name)));
+    }
+    Ok(Json(DeviceDetails { summary, alarms, rules }))
 }
 
 async fn summarize(
@@ -126,8 +156,10 @@ async fn summarize(
         streams.extend(newest_public(site, &record, selection).await?);
     }
     // A stream can have both kinds, of which the newer reading stays.
-    streams.sort_by(|a, b| a.stream.cmp(&b.stream).then(b.time.cmp(&a.time)));
-    streams.dedup_by(|a, b| a.stream == b.stream);
+    streams.sort_by(|a, b| {
+        a.stream.cmp(&b.stream).then(a.tags.cmp(&b.tags)).then(b.time.cmp(&a.time))
+    });
+    streams.dedup_by(|a, b| a.stream == b.stream && a.tags == b.tags);
     let has_more_streams = streams.len() > streams_max;
     streams.truncate(streams_max);
     Ok(DeviceSummary {
@@ -136,6 +168,7 @@ async fn summarize(
         enabled: record.entry.is_none_or(|entry| entry.enabled),
         removed: record.removed,
         private: record.private,
+        has_alarm: false,
         commands: record.commands.map(|set| set.commands).unwrap_or_default(),
         streams,
         has_more_streams,
@@ -154,8 +187,16 @@ async fn newest_private(
     let mut newest = Vec::new();
     for name in names.into_iter().take(count) {
         let query = LiveQuery { last: Some(1), ..LiveQuery::default() };
-        let row = live.read(&name, query).await.map_err(failure)?.rows.pop();
-        newest.extend(row.map(|row| NewestReading::new(name, None, &row.decoded)));
+        let mut rows = live.read(&name, query.clone()).await.map_err(failure)?.rows;
+        // Beyond the limits of such a query, the stream keeps its one newest reading.
+        if rows.iter().any(|row| !row.decoded.series().tags.is_empty())
+            && let Ok(page) = live
+                .read(&name, LiveQuery { per_series: true, rows_max: STREAMS_MAX, ..query })
+                .await
+        {
+            rows = page.rows;
+        }
+        newest.extend(rows.iter().map(|row| NewestReading::new(name.clone(), None, &row.decoded)));
     }
     Ok(newest)
 }
@@ -211,6 +252,7 @@ impl NewestReading {
             age_ms: machine_time().as_millis().saturating_sub(decoded.time),
             tags: series.tags,
             values: values.collect(),
+            limits: Vec::new(),
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use weft_client::host::machine_time;
 use weft_durable::DiskSpace;
 use weft_sdk::{
     Error,
@@ -59,6 +60,7 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
         waiting: waiting as u64,
         stalled_since,
         warnings,
+        now: machine_time().as_millis(),
         last_backup: backup::last_time(&site.plan.folder),
         disk_free: disk.as_ref().map(|disk| disk.free),
         disk_total: disk.as_ref().map(|disk| disk.total),

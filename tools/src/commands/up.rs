@@ -4,7 +4,6 @@ mod banner;
 mod service;
 
 use std::{
-    env,
     io::{IsTerminal as _, stdout},
     path::PathBuf,
     pin::pin,
@@ -148,9 +147,9 @@ async fn serve(
     ended
 }
 
-/// The journal of systemd gets no link, because others can read it.
+/// Text that goes to no terminal gets no link, because others may read that log.
 fn console_links(site: &Site, output: Output) -> Vec<String> {
-    if env::var_os("JOURNAL_STREAM").is_some() && !stdout().is_terminal() {
+    if !output.is_json() && !stdout().is_terminal() {
         return Vec::new();
     }
     site.issue_console_links().unwrap_or_else(|error| {

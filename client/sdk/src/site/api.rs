@@ -46,6 +46,8 @@ pub struct SiteStatus {
     pub stalled_since: Option<u64>,
     /// Problems that need the owner, each with its next step.
     pub warnings: Vec<String>,
+    /// The time of the site.
+    pub now: u64,
     /// Time of the newest backup.
     pub last_backup: Option<u64>,
     /// Free bytes and all bytes of the disk.
@@ -320,6 +322,8 @@ pub struct GuestShare {
     pub since: u64,
     pub until: Option<u64>,
     pub shown_name: Option<String>,
+    /// Whether the link has a Grant for commands.
+    pub may_switch: bool,
     /// The commands that the link may send now, each with only its values.
     pub commands: BTreeMap<String, CommandDefinition>,
     /// The time of the site.

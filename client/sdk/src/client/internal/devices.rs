@@ -97,6 +97,12 @@ impl Internal<'_> {
         self.manager()?.make_public(name).await
     }
 
+    /// Enables or disables only the entry at the gateway. Waits for no change of the ledger.
+    pub async fn set_entry_enabled(&self, name: &DeviceName, enabled: bool) -> Result<(), Error> {
+        let change = DeviceChange { enabled: Some(enabled), ..DeviceChange::default() };
+        self.registry()?.change(name, change).await
+    }
+
     /// `grant` allows the change of a device of another owner.
     pub async fn enable_device(
         &self,
