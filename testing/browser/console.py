@@ -25,6 +25,7 @@ def check_site(run: Run, program: Path, folder: Path) -> None:
     site = Site(program, folder / "acme")
     with site.start("--name", "acme") as server:
         tab = Tab(run, server.ready["console"])
+        tab.sees("Your site is running")
         for route, text in (("", "first sensor"), ("add", "Add a device"), ("site", "No partners")):
             tab.open(route)
             tab.sees(text)
@@ -48,6 +49,7 @@ def check_site(run: Run, program: Path, folder: Path) -> None:
         guards.check_guests(site)
         guards.check_markup(tab, site)
         guards.check_rooms(tab, site)
+        jobs.find_gap(tab, site)
         guards.check_fleet(tab, site, 1000 if run.is_full else 30)
     tab.sees("The site does not answer")
     tab.look("stopped")

@@ -53,7 +53,7 @@ def set_alarm(tab: Tab, site: Site, token: str) -> None:
         site.send(token, "cold-room/temp", 26.5)
         assert "26.5" in str(poll("the alarm", lambda: messages))
         tab.click("Home")
-        expect(tab.region("1 open alarm")).to_contain_text("Cold room: temp was above 25")
+        expect(tab.region("1 open alarm")).to_contain_text("Cold room: temp went above 25")
 
 
 def switch_relay(tab: Tab, site: Site) -> str:
@@ -80,12 +80,13 @@ def host_guest(tab: Tab, site: Site, token: str) -> None:
         tab.click("Heater")
         tab.click("Share")
         tab.fill("Name of the guest", "Weekend guest")
-        tab.choose("Switches", "Only power")
+        tab.click("Allow switching")
         tab.click("Share")
         link = tab.copy("Link")
         expect(tab.page.get_by_role("img", name="QR code")).to_be_visible()
         tab.look("link")
-        tab.click("Done")
+        tab.click("Copy and close")
+        tab.sees("The link is copied")
         for watts in (1180, 1240, 1210):
             site.send(token, "heater/watts", watts)
         site.call("POST", "flush")
@@ -128,6 +129,19 @@ def zoom_and_export(tab: Tab, site: Site, token: str) -> None:
     tab.sees(f"{len(rows)} readings from")
     tab.click("Reset zoom")
     tab.sees(f"{HISTORY_READINGS + 3} readings")
+
+
+def find_gap(tab: Tab, site: Site) -> None:
+    """The chart of a month shows an outage of six hours."""
+    token = site.call("POST", "devices", {"name": "month"})["token"]
+    now = int(time.time())
+    steps = [step for step in range(1400, 0, -1) if not 700 < step < 712]
+    for first in range(0, len(steps), 100):
+        pack = [{"n": "t", "t": now - 1800 * step, "v": step % 7} for step in steps[first:][:100]]
+        site.send(token, "month/t", pack)
+    tab.open("device/month?range=30d")
+    tab.sees("Longest gap 6 h 0 min")
+    expect(tab.page.locator(".chart .line")).to_have_attribute("d", re.compile("^M[^M]+M[^M]+$"))
 
 
 def sell_stream(tab: Tab, site: Site) -> None:

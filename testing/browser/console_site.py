@@ -158,10 +158,11 @@ class Tab:
         raise AssertionError(f"the keyboard does not reach {control}")
 
     def click(self, name: str, within: Locator | None = None) -> None:
-        """Presses a button or follows a link."""
+        """Presses a button or a checkbox, or follows a link."""
         scope = within or self.front()
         link = scope.get_by_role("link", name=name, exact=True)
-        control = scope.get_by_role("button", name=name, exact=True).or_(link).last
+        box = scope.get_by_role("checkbox", name=name, exact=True)
+        control = scope.get_by_role("button", name=name, exact=True).or_(link).or_(box).last
         self.clicks += 1
         if self.uses_keyboard:
             self.reach(control)

@@ -19,7 +19,8 @@ export async function findFaults() {
   const faults = lines.flatMap((line, index) => [
     ...lines.slice(index + 1).filter((other) => intersect(line.box, other.box))
       .map((other) => `overlap: "${line.text}" and "${other.text}"`),
-    coversCurve(line) ? `overlap: "${line.text}" and the curve` : "",
+    !line.element.closest(":modal") && coversCurve(line)
+      ? `overlap: "${line.text}" and the curve` : "",
     isCut(line) ? `cut: "${line.text}"` : "",
     contrast(line) < CONTRAST_MIN ? `contrast: "${line.text}" ${contrast(line).toFixed(2)}` : "",
   ]);
@@ -49,7 +50,9 @@ function* documentLines() {
 
 /** @returns {TextLine[]} */
 function fieldLines() {
-  return [...document.querySelectorAll("input")].filter(isChecked).map((element) => {
+  const fields = [...document.querySelectorAll("input")].filter(isChecked)
+    .filter(({ type }) => type !== "checkbox");
+  return fields.map((element) => {
     const text = element.value || element.placeholder;
     const { fontSize, fontFamily, paddingLeft } = getComputedStyle(element);
     pen.font = `${fontSize} ${fontFamily}`;

@@ -8,7 +8,11 @@ import { el, replace, svg } from "../shared/dom.js";
 import { moment, whole } from "../shared/words.js";
 
 /** @typedef {{count: number, min: number, max: number, minText: string, maxText: string}} Band */
-/** @typedef {{time: number, value: number, text: string, band?: Band}} Point mean of its band */
+/**
+ * @typedef {{time: number, value: number, text: string, band?: Band, gapMs?: number}} Point
+ * the mean of its band; `gapMs` is the length of an outage that follows
+ */
+/** @typedef {{since?: number, until?: number}} Period */
 /** @typedef {{name: string, points: Point[]}} Line ascending by time */
 /** @typedef {{x: number, y: number, top: number, bottom: number}} Position with its band */
 /** @typedef {{min?: number | null, max?: number | null}} Limits of the permitted values */
@@ -37,6 +41,8 @@ export class Chart {
   #selected = null;
   /** @type {Limits} */
   #limits = {};
+  /** Times that the axis includes, also without a point. @type {Period} */
+  #period = {};
   #options;
   /** The time at a horizontal position. @type {(x: number) => number} */
   #timeAt = () => 0;
@@ -91,8 +97,10 @@ export class Chart {
    * @param {Line[]} lines
    * @param {string} label for screen readers
    * @param {Limits} limits
+   * @param {Period} period
    */
-  showLines(lines, label, limits = {}) {
+  showLines(lines, label, limits = {}, period = {}) {
+    this.#period = period;
     const earlier = this.#lines;
     this.#limits = limits;
     this.#lines = lines.filter(({ points }) => points.length);
@@ -151,13 +159,14 @@ export class Chart {
     const [low, high] = [levels[0].at, levels[levels.length - 1].at];
     const left = 12 + CHAR_WIDTH * Math.max(...levels.map(({ label }) => label.length));
     const [wide, tall] = [width - left - RIGHT, height - TOP - BOTTOM];
-    const last = Math.max(...points.map(({ time }) => time));
-    const first = Math.min(...points.map(({ time }) => time), last - 1);
+    const last = Math.max(...points.map(({ time }) => time), this.#period.until ?? 0);
+    const first = Math.min(...points.map(({ time }) => time), last - 1, this.#period.since ?? last);
     const x = (/** @type {number} */ time) => left + ((time - first) / (last - first)) * wide;
     this.#timeAt = (at) => first + Math.max(0, Math.min(1, (at - left) / wide)) * (last - first);
     const y = (/** @type {number} */ at) => TOP + ((high - drawable(at)) / (high - low)) * tall;
-    this.#positions = lines.map((line) => line.points.map(({ time, value, band }) =>
-      ({ x: x(time), y: y(value), top: y(band?.max ?? value), bottom: y(band?.min ?? value) })));
+    this.#positions = lines.map((line) => line.points.map(({ time, value, band, gapMs }) => ({
+      x: x(time), y: y(value), top: y(band?.max ?? value), bottom: y(band?.min ?? value), gapMs,
+    })));
     const times = timeTicks(first, last, Math.max(1, wide / TIME_LABEL_WIDTH))
       .filter(({ at }) => x(at) > TIME_LABEL_WIDTH / 2 && x(at) < width - TIME_LABEL_WIDTH / 2);
     const [top, bottom] = [y(Math.min(max, high)), y(Math.max(min, low))];
@@ -265,14 +274,15 @@ const nearest = (positions, x, y = Infinity) => indexOfLeast(positions.map((posi
 
 /**
  * Whether a line joins each point to the next. An outage has no line: a distance of more than 10
- * times the median, and of more than 2 % of the width.
- * @param {{x: number, y: number}[]} positions
+ * times the median, and of more than 2 % of the width; or a gap that a point states.
+ * @param {{x: number, y: number, gapMs?: number}[]} positions
  * @param {number} width
  */
 function joints(positions, width) {
   const distances = positions.slice(1).map(({ x }, index) => x - positions[index].x);
   const median = distances.toSorted((a, b) => a - b)[distances.length >> 1];
-  return distances.map((distance) => distance <= Math.max(10 * median, width / 50));
+  return distances.map((distance, at) =>
+    !positions[at].gapMs && distance <= Math.max(10 * median, width / 50));
 }
 
 /** @type {(positions: {x: number, y: number}[], width: number) => string} */

@@ -2,12 +2,13 @@
 
 import { el } from "../shared/dom.js";
 import { pill, span, untrusted, whole } from "../shared/words.js";
+import { seriesKey } from "../streams/readings.js";
 import { get, post, remove } from "./api.js";
 import {
   ask, button, confirm, field, item, list, menu, note, numberField, optionalNumber, section,
   sideBySide, toast,
 } from "./forms.js";
-import { isNumber } from "./quantities.js";
+import { isNumber, shownValue } from "./quantities.js";
 import { counted, deviceHref, deviceOf, plainName, sentence, topicOf } from "./wording.js";
 
 /**
@@ -48,19 +49,38 @@ const subjectOf = ({ stream, tags }, fields) => [topicOf(stream),
   ...fields.filter((name) => name && !stream.endsWith(`/${name}`)), ...Object.values(tags),
 ].join(" · ");
 
-/** @param {OpenAlarms & {titles: Record<string, string>}} alarms with the names of devices */
-export function openAlarms({ first, count, titles }) {
+/**
+ * The texts of open alarms, with the names and the newest values that `devices` have.
+ * @param {OpenAlarms} alarms
+ * @param {import("./api.js").Device[]} devices
+ */
+export function describeAlarms({ first, count }, devices) {
+  const rows = first.map(({ stream, tags, field, cause, when }) => {
+    const device = devices.find(({ name }) => name === deviceOf(stream));
+    const newest = device?.streams
+      .find((it) => it.stream === stream && seriesKey(it.tags) === seriesKey(tags))
+      ?.values.find(({ name }) => name === field);
+    const verb = { silence: "has been", state: "became" }[cause] ?? "went";
+    const event = `${subjectOf({ stream, tags }, [field])} ${verb} ${conditionTexts(when)[cause]}`;
+    const now = cause !== "silence" && newest && shownValue(newest);
+    const isHeld = cause !== "silence" && when.recover_after_ms > 0;
+    return {
+      stream,
+      title: device?.shown_name ?? deviceOf(stream),
+      text: now && now !== conditionTexts(when).state ? `${event}, and is ${now} now` : event,
+      hint: isHeld && count === 1
+        && `The alarm ends after ${duration(when.recover_after_ms)} of good readings.`,
+    };
+  });
+  return { rows, count };
+}
+
+/** @param {ReturnType<typeof describeAlarms>} alarms */
+export function openAlarms({ rows, count }) {
   if (count === 0) return null;
-  const items = first.map(({ when, ...alarm }) => {
-    const device = deviceOf(alarm.stream);
-    const title = Object.hasOwn(titles, device) ? titles[device] : device;
-    const text = `${subjectOf(alarm, [alarm.field])} ${alarm.cause === "silence" ? "is" : "was"}`
-      + ` ${conditionTexts(when)[alarm.cause] || alarm.cause}`;
-    const isHeld = alarm.cause !== "silence" && when.recover_after_ms > 0;
-    const link = el("a", { href: deviceHref(device, alarm.stream) }, untrusted(title));
-    return item([link, ": ", untrusted(text)],
-      [isHeld && count === 1
-        && `The alarm ends after ${duration(when.recover_after_ms)} of good readings.`]);
+  const items = rows.map(({ stream, title, text, hint }) => {
+    const link = el("a", { href: deviceHref(deviceOf(stream), stream) }, untrusted(title));
+    return item([link, ": ", untrusted(text)], [hint]);
   });
   if (count > items.length) items.push(item(`and ${whole(count - items.length)} more`, []));
   return el("div", { class: "open-alarms", role: "alert" },

@@ -2,7 +2,7 @@
 
 import { el, empty, refresh } from "../shared/dom.js";
 import { pill, short, untrusted } from "../shared/words.js";
-import { askForAlarm, openAlarms, ruleList } from "./alarms.js";
+import { askForAlarm, describeAlarms, openAlarms, ruleList } from "./alarms.js";
 import { changeDevice, devicePath, findDevice, get, post, remove } from "./api.js";
 import { connectionSettings } from "./connection.js";
 import { askForReport, saveCsv } from "./downloads.js";
@@ -83,6 +83,7 @@ class DevicePage {
     /** @param {import("./sales.js").Sale} sale */
     const isSold = ({ terms, streams }) =>
       [terms, ...streams].some(({ stream }) => deviceOf(stream) === name);
+    const sell = () => askToSell(name, this.#history.quantities);
     const canSell = this.#device.private && !status.demo_node;
     const hasSwitches = Object.keys(this.#device.commands).length > 0;
     this.#render();
@@ -98,7 +99,7 @@ class DevicePage {
         section("Shared with", button("Share", () => askToShare(this.#device, status), "small"),
           page.list("shares", (shares) => shareList(shares.filter(isShared), name))),
         !status.demo_node
-          && section("For sale", canSell && button("Sell", () => askToSell(this.#device), "small"),
+          && section("For sale", canSell && button("Sell", sell, "small"),
             page.list("sales", (sales) => saleList(sales.filter(isSold)))),
         section("Who read and who switched", null,
           page.list(`${devicePath(name)}/accesses`, accessList)),
@@ -112,14 +113,13 @@ class DevicePage {
 
   #render() {
     const device = this.#device;
-    const { name } = device;
     refresh(this.#title, el("h1", {}, titleOf(device)),
       pill("", device.private ? "Private" : "Public"),
       !device.enabled && pill("warn", device.removed ? "Removed" : "Disabled"));
     if (device.has_more_streams) this.#search.hidden = false;
     this.#silence.hidden = device.streams.length > 0;
     this.#history.show(quantitiesOf(device.streams));
-    this.#alarms.show({ ...device.alarms, titles: { [name]: device.shown_name ?? name } });
+    this.#alarms.show(describeAlarms(device.alarms, [device]));
     this.#ruleList.show(device.rules);
     this.#switches.show(device.commands);
     this.#settings.show({ ...device, streams: [] });
@@ -146,14 +146,16 @@ class DevicePage {
 
 /** @param {Access[]} accesses */
 function accessList(accesses) {
-  const items = accesses.map(({ time, by, stream, command }) => {
+  // The site's seller reads as the owner.
+  const listed = accesses.filter(({ by, command }) => by.kind !== "owner" || command);
+  const items = listed.map(({ time, by, stream, command }) => {
     const name = by.kind === "account" ? short(by.name, 11, 6) : by.name ?? "A guest";
     const deed = command ? `sent ${command.name} ${command.value ?? ""}`
       : `read ${stream ? topicOf(stream) : "a stream"}`;
     return item([by.kind === "owner" ? "You" : untrusted(name), " ", untrusted(deed)],
       [[when(time), command && RESULTS[command.result]].filter(Boolean).join(" · ")]);
   });
-  if (!items.length) return list([], "Nobody yet. Your own views of this page are not listed.");
+  if (!items.length) return list([], "Nobody yet. The list omits buyers, and your own reads.");
   return el("div", { class: "log", tabindex: 0, role: "group", "aria-label": "Newest accesses" },
     list(items, ""));
 }

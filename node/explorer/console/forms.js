@@ -68,6 +68,14 @@ export function menu(label, name, options, fieldsOf) {
   return el("div", { class: "view" }, labelled(label, select), further);
 }
 
+/** @type {(label: string, fieldsIfChecked: HTMLElement) => HTMLElement} */
+export function checkbox(label, fieldsIfChecked) {
+  const box = el("input", { type: "checkbox" });
+  const further = el("div", { class: "view" });
+  box.addEventListener("change", () => replace(further, box.checked && fieldsIfChecked));
+  return el("div", { class: "view" }, el("label", { class: "check" }, box, label), further);
+}
+
 /**
  * Runs `work` unless `control` is busy, and then lets the page load its data again. A busy control
  * is not disabled, because it would lose the focus.
@@ -156,7 +164,7 @@ export const confirm = (title, text, action, submit) =>
 export function inform(title, ...parts) {
   openDialog(title, (close) => el("div", { class: "form" }, ...parts,
     el("div", { class: "row actions" },
-      el("button", { class: "button main", type: "button", onclick: close }, "Done"))));
+      el("button", { class: "button", type: "button", onclick: close }, "Done"))));
 }
 
 /** Text with a button that copies it. @type {(name: string, text: string) => HTMLElement} */
@@ -177,7 +185,13 @@ export function linkToPass(url) {
   const code = el("div", { class: "label" });
   verifier().then((loaded) => replace(code, drawCode(loaded.call("weft_qr", [url]))))
     .catch(() => code.remove());
-  return [copyable("Link", url), code];
+  const copy = button("Copy and close", async () => {
+    await navigator.clipboard.writeText(url);
+    copy.closest("dialog")?.close();
+    toast("The link is copied.");
+  }, "main");
+  return [el("div", { class: "copyable", role: "group", "aria-label": "Link" },
+    el("code", {}, url)), copy, code];
 }
 
 /** @type {(heading: string, action: unknown, ...content: unknown[]) => HTMLElement} */

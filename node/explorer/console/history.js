@@ -1,6 +1,7 @@
 // History of a device: its newest values as buttons, and the chart of the chosen one.
 
 import { el, empty, refresh, replace } from "../shared/dom.js";
+import { span } from "../shared/words.js";
 import { PlotView } from "../streams/plot.js";
 import { parseRange, rangePicker } from "../streams/range.js";
 import { loadPlot } from "../streams/readings.js";
@@ -63,11 +64,11 @@ export class History {
     this.#reload = page.poll(POLL_MS, () => this.#load());
   }
 
-  /** The quantities, with the chosen one first. */
+  /** The quantities, with the chosen one first, and then those that have a chart. */
   get quantities() {
-    const ofStream = this.#quantities.filter((it) => it.stream === this.#query.get("stream"));
-    return [...new Set([...ofStream.filter((it) => this.#isChosen(it)), ...ofStream,
-      ...this.#quantities])];
+    const all = [...this.#quantities.filter(({ value }) => isNumber(value)), ...this.#quantities];
+    const ofStream = all.filter((it) => it.stream === this.#query.get("stream"));
+    return [...new Set([...ofStream.filter((it) => this.#isChosen(it)), ...ofStream, ...all])];
   }
 
   /** @param {Quantity[]} quantities */
@@ -151,7 +152,7 @@ export class History {
   }
 
   /** @type {(chosen: Quantity, shown: Shown) => void} */
-  #showPlot({ stream, value }, { plot, limits }) {
+  #showPlot({ stream, value }, { plot, limits, selection, isNewest }) {
     if (!plot) {
       this.#view.show(undefined);
       return refresh(this.#caption, isNumber(value)
@@ -163,13 +164,16 @@ export class History {
     const hasFields = plot.fields.every((name) => known.some((it) => it.field === name));
     const hasSeries = plot.choices.every(({ key }) => known.some((it) => it.series === key));
     const fields = hasFields ? [] : plot.fields;
-    this.#view.show({ ...plot, fields, choices: hasSeries ? [] : plot.choices }, limits);
+    // The axis of a chosen period shows a silence at its end too.
+    const period = isNewest ? {} : { ...selection, until: selection.until ?? Date.now() };
+    this.#view.show({ ...plot, fields, choices: hasSeries ? [] : plot.choices }, limits, period);
     refresh(this.#caption, caption(plot));
   }
 }
 
 /** @param {Plot} plot */
-function caption({ totals, choices, chosen }) {
+function caption({ totals, choices, chosen, lines }) {
+  const gapMs = Math.max(...lines.flatMap(({ points }) => points.map((it) => it.gapMs ?? 0)));
   const count = totals.reduce((sum, total) => sum + total.count, 0);
   const first = Math.min(...totals.map((total) => total.first_time));
   const lowest = withoutNoise(Math.min(...totals.map(({ min }) => min)));
@@ -178,6 +182,7 @@ function caption({ totals, choices, chosen }) {
     `${counted(count, "reading")} from ${when(first)} on.`,
     !chosen && totals.length < choices.length
       && `Shown: the ${totals.length} most extreme of ${choices.length} series.`,
+    gapMs > 0 && `Longest gap ${span(gapMs)}.`,
     count > 1 && `Lowest ${lowest}, highest ${highest}. Drag across the chart to zoom.`,
   ].filter(Boolean).join(" ");
 }

@@ -4,7 +4,7 @@
 
 import { el, empty, refresh, replace } from "../shared/dom.js";
 import { pill } from "../shared/words.js";
-import { openAlarms } from "./alarms.js";
+import { describeAlarms, openAlarms } from "./alarms.js";
 import { get } from "./api.js";
 import { note } from "./forms.js";
 import { slot } from "./page.js";
@@ -45,8 +45,7 @@ export function showHome({ page, query }) {
     const asked = { ...selection };
     /** @type {{devices: Device[], total: number, next: string | null, alarms: OpenAlarms}} */
     const { devices, total, next, alarms: open } = await get("overview", asked);
-    const titles = Object.fromEntries(devices.map((it) => [it.name, it.shown_name ?? it.name]));
-    alarms.show({ ...open, titles });
+    alarms.show(describeAlarms(open, devices));
     if (String([...tiles.keys()]) !== String(devices.map(({ name }) => name))) {
       tiles = new Map(devices.map(({ name }) => [name, tiles.get(name) ?? tile(name)]));
       replace(grid, [...tiles.values()].map(({ element }) => element));

@@ -1,11 +1,11 @@
 // Partners: the other sites of the network, and the form that invites one.
 
-import { money } from "../market/currency.js";
+import { currencyName, money } from "../market/currency.js";
 import { el } from "../shared/dom.js";
 import { pill } from "../shared/words.js";
 import { post, remove } from "./api.js";
 import {
-  ask, button, confirm, copyable, field, item, list, nameField, note, notices,
+  ask, button, confirm, copyable, field, item, list, nameField, note, notices, optionalNumber,
 } from "./forms.js";
 import { plainName, when } from "./wording.js";
 
@@ -34,13 +34,19 @@ export const askToInvite = () => ask("Invite a partner", {
     nameField({ placeholder: "carrier" }),
     field("Public address of your site", { name: "host", placeholder: "acme.example.org" },
       "Only for a partner outside of your network."),
+    field(`Starting balance (${currencyName})`, { name: "balance", type: "number", min: 0 },
+      "You pay it when the partner joins. If empty: enough for some thousand sensors, and at most"
+      + " a tenth of your balance."),
     note("A partner sees the names of your devices, and when they send. It gets private readings"
       + " only if you share them."),
   ],
   action: "Invite",
   submit: async (values) => {
-    const { name, code, until, balance, hosts, ports } =
-      await post("tickets", { name: plainName(values.name), host: values.host || undefined });
+    const { name, code, until, balance, hosts, ports } = await post("tickets", {
+      name: plainName(values.name),
+      host: values.host || undefined,
+      balance: optionalNumber(values.balance),
+    });
     return [
       el("p", {}, `Send this command to ${name} in private. It works once, until ${when(until)},`
         + ` and pays ${money(balance)} of your balance as a start.`),

@@ -75,11 +75,19 @@ export const withoutNoise = (value) =>
   (!Number.isInteger(value) && Math.fround(Number(value.toPrecision(7))) === value
     ? Number(value.toPrecision(7)) : value);
 
-/** @param {Quantity} quantity */
-export function quantityParts({ label, value, ageMs }) {
+/** @param {Value} value */
+export function shownValue(value) {
   const unit = SYMBOLS.get(value.unit ?? "") ?? value.unit;
-  const text = valueText({ ...value, unit, value: value.value && withoutNoise(value.value) });
+  return valueText({ ...value, unit, value: value.value && withoutNoise(value.value) });
+}
+
+/** @param {Quantity} quantity */
+export function quantityParts({ label, value, ageMs, limits: { min, max } }) {
+  const text = shownValue(value);
+  const number = value.value ?? NaN;
+  const isOutside = number < (min ?? -Infinity) || number > (max ?? Infinity);
+  const styles = [text.length > 10 && "long", isOutside && "wrong"].filter(Boolean).join(" ");
   return [el("small", { class: "hint" }, untrusted(label)), " ",
-    el("b", { class: text.length > 10 && "long" }, untrusted(text)), " ",
+    el("b", { class: styles }, untrusted(text)), " ",
     el("small", { class: "hint age" }, age(ageMs))];
 }

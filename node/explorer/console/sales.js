@@ -33,8 +33,11 @@ export const saleList = (sales) => list(sales.map(({ terms, suspended, streams }
     button("Stop", end, "small"));
 }), "Nothing is for sale. Buyers pay for each reading, in the money of your network.");
 
-/** @param {import("./api.js").Device} device */
-export async function askToSell({ name, streams }) {
+/**
+ * @param {string} name of the device
+ * @param {{stream: string}[]} streams the first one is proposed
+ */
+export async function askToSell(name, streams) {
   /** @type {Sale[]} */
   const sales = await get("sales");
   /** @param {string} stream */

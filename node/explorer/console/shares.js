@@ -3,7 +3,9 @@
 import { el } from "../shared/dom.js";
 import { pill, untrusted } from "../shared/words.js";
 import { get, post, remove } from "./api.js";
-import { ask, button, field, item, linkToPass, list, menu, note, notices, toast } from "./forms.js";
+import {
+  ask, button, checkbox, field, item, linkToPass, list, menu, note, notices, toast,
+} from "./forms.js";
 import { when } from "./wording.js";
 
 /**
@@ -65,8 +67,8 @@ export async function askToShare(device, status) {
       menu("Ends", "days", DURATIONS, (days) => days === "date"
         && field("Date and time", { name: "date", type: "datetime-local", required: true })),
       menu("Readings", "history", HISTORIES),
-      commands.length > 0 && menu("Switches", "commands",
-        [["", "None"], ["*", "All, also later ones"], ...commands]),
+      commands.length > 0 && checkbox("Allow switching",
+        menu("Switches", "commands", [...commands, ["*", "All, also later ones"]])),
     ],
     action: "Share",
     submit: async ({ partner, guest, days, date, history, commands }) => {

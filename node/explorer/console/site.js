@@ -53,7 +53,8 @@ function health(page, { demo_node }) {
   page.poll(POLL_MS, async () => {
     /** @type {Status} */
     const status = await get("status");
-    warnings.show(status.warnings);
+    warnings.show(status.warnings
+      .map((text) => text.replace("run `weft backup site FILE`", "press Download backup")));
     if (status.balance !== null) balance.set(amount(status.balance), currencyName);
     disk.set(gigabytes(status.disk_free), `of ${gigabytes(status.disk_total)}`);
     backup.set(status.last_backup ? age(Math.max(0, status.now - status.last_backup)) : "None");

@@ -83,7 +83,7 @@ function switchRow(device, name, command, secret) {
         report.answer && untrusted(report.answer));
     }, (error) => {
       if (statusOf(error) === 0) press.until = Date.now() + RETRY_MS;
-      replace(result, el("span", { class: "wrong" }, explain(error)));
+      replace(result, el("span", { class: "wrong" }, `At ${when(Date.now())}: `, explain(error)));
     });
   });
   return row;

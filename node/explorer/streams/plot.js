@@ -34,13 +34,14 @@ export class PlotView {
   /**
    * @param {Plot | undefined} plot
    * @param {import("../charts/chart.js").Limits} [limits]
+   * @param {import("../charts/chart.js").Period} [period]
    */
-  show(plot, limits) {
+  show(plot, limits, period) {
     const { fields = [], field = "", choices = [], chosen = "" } = plot ?? {};
     const lines = plot?.lines.filter(({ points }) => points.length) ?? [];
     this.#showFields(fields, field);
     this.#showChoices(choices, chosen);
-    this.#chart.showLines(lines, `${field} over time`, limits);
+    this.#chart.showLines(lines, `${field} over time`, limits, period);
     refresh(this.#legend, lines.length > 1
       && lines.map(({ name }, at) => el("li", { class: `series-${at}` }, name)));
     const extremes = lines.flatMap(({ name, points }) => points.flatMap(({ value, text, band }) =>

@@ -233,11 +233,28 @@ export function toLine({ unit, intervals }, name) {
     const band = { count, min, max, minText: text(min), maxText: text(max) };
     return { time, value, text: text(rounded(value, max - min)), band };
   });
+  outages(intervals).forEach((gapMs, at) => (points[at].gapMs = gapMs));
   const newest = intervals.at(-1);
   if (newest && newest.count > 1) {
     points.push({ time: newest.last_time, value: newest.last, text: text(newest.last) });
   }
   return { name, points };
+}
+
+/**
+ * The length of the outage after each summary, or 0. A mean would otherwise hide a few hours in a
+ * month. An outage is longer than an interval, and than ten usual distances of readings.
+ * @param {Interval[]} intervals
+ */
+function outages(intervals) {
+  /** @param {number[]} all */
+  const median = (all) => all.toSorted((a, b) => a - b)[all.length >> 1] ?? Infinity;
+  const summaries = intervals.filter(({ first_time, last_time }) => last_time > first_time);
+  const usual = median(summaries.map((it) => (it.last_time - it.first_time) / (it.count - 1)));
+  const later = intervals.slice(1);
+  const length = median(later.map((next, at) => next.first_time - intervals[at].first_time));
+  return later.map((next, at) => next.first_time - intervals[at].last_time)
+    .map((gapMs) => (gapMs > Math.max(10 * usual, 1.5 * length) ? gapMs : 0));
 }
 
 /**
