@@ -31,7 +31,6 @@ const EXEMPT: &[&str] = &[
     "node/explorer/shared/dom.js",
     "node/explorer/shared/node.js",
     "node/explorer/shared/said.js",
-    "node/explorer/shared/theme.js",
     "node/explorer/shared/words.js",
     "simulations/src/report/player.js",
     "testing/browser/explorer.py",

@@ -86,7 +86,7 @@ export function quantityParts({ label, value, ageMs, limits: { min, max } }) {
   const text = shownValue(value);
   const number = value.value ?? NaN;
   const isOutside = number < (min ?? -Infinity) || number > (max ?? Infinity);
-  const styles = [text.length > 10 && "long", isOutside && "wrong"].filter(Boolean).join(" ");
+  const styles = [text.length > 8 && "long", isOutside && "wrong"].filter(Boolean).join(" ");
   return [el("small", { class: "hint" }, untrusted(label)), " ",
     el("b", { class: styles }, untrusted(text)), " ",
     el("small", { class: "hint age" }, age(ageMs))];

@@ -2,7 +2,7 @@
 
 export function colours() {
   const dark = matchMedia("(prefers-color-scheme: dark)");
-  const button = document.getElementById("theme");
+  const button = /** @type {HTMLElement} */ (document.getElementById("theme"));
   const apply = () => {
     const theme = stored() ?? (dark.matches ? "dark" : "light");
     document.documentElement.dataset.theme = theme;
@@ -28,6 +28,7 @@ function stored() {
   }
 }
 
+/** @param {string} theme */
 function store(theme) {
   try {
     localStorage.setItem("weft.theme", theme);
