@@ -39,8 +39,8 @@ def check_site(run: Run, program: Path, folder: Path) -> None:
         jobs.sell_stream(tab, site)
         jobs.invite_partner(tab, Site(program, folder / "carrier"))
         jobs.save_report(tab, site)
-        jobs.manage_device(tab, site, relay)
         if run.is_full:
+            jobs.manage_device(tab, site, relay)
             jobs.save_backup(tab, site)
             check_pages_offline(tab)
         check_explorer(tab)

@@ -140,7 +140,7 @@ def find_gap(tab: Tab, site: Site) -> None:
         pack = [{"n": "t", "t": now - 1800 * step, "v": step % 7} for step in steps[first:][:100]]
         site.send(token, "month/t", pack)
     tab.open("device/month?range=30d")
-    tab.sees("Longest gap 6 h 0 min")
+    tab.sees("The line breaks where readings are missing")
     expect(tab.page.locator(".chart .line")).to_have_attribute("d", re.compile("^M[^M]+M[^M]+$"))
 
 

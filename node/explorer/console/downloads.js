@@ -33,6 +33,7 @@ export function askForReport(title, { selection, plot, isNewest, limits }) {
     field(label, { name, type: "datetime-local", value: ms ? localTime(ms) : "" }, hint);
   // The range "Newest" can begin before the sensor did, which would show as a gap.
   const first = plot && Math.min(...plot.totals.map((total) => total.first_time));
+  const since = isNewest ? first : selection.since;
   ask("Save a report", {
     fields: [
       note(`One file for an auditor, with chart, gaps and proof of ${selection.stream}. It opens`
@@ -40,7 +41,7 @@ export function askForReport(title, { selection, plot, isNewest, limits }) {
       field("Title", { name: "title", value: title }),
       lines.length > 1 && menu("Series", "line", lines),
       sideBySide(
-        timeField("From", "since", isNewest ? first : selection.since, "Empty: the start"),
+        timeField("From", "since", since, "Empty: the start"),
         timeField("Until", "until", selection.until, "Empty: now")),
       plot && sideBySide(numberField("Lowest allowed", "min", { value: limits.min }),
         numberField("Highest allowed", "max", { value: limits.max })),
@@ -53,8 +54,8 @@ export function askForReport(title, { selection, plot, isNewest, limits }) {
         field: series?.field,
         tags: series?.tags,
         title: values.title || undefined,
-        since: values.since ? isoTime(Date.parse(values.since)) : undefined,
-        until: values.until ? isoTime(Date.parse(values.until)) : undefined,
+        since: enteredTime(values.since, since),
+        until: enteredTime(values.until, selection.until),
         zone: Intl.DateTimeFormat().resolvedOptions().timeZone,
         min: optionalNumber(values.min),
         max: optionalNumber(values.max),
@@ -65,6 +66,15 @@ export function askForReport(title, { selection, plot, isNewest, limits }) {
         notices(notes)];
     },
   });
+}
+
+/**
+ * A field shows only minutes. Unchanged, it means the exact time of the chart.
+ * @type {(text: string, proposed?: number) => string | undefined}
+ */
+function enteredTime(text, proposed) {
+  if (!text) return undefined;
+  return isoTime(proposed && localTime(proposed) === text ? proposed : Date.parse(text));
 }
 
 /** A page cannot see whether its download reached a disk, so the owner confirms that. */

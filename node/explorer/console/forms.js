@@ -138,6 +138,7 @@ function openDialog(title, content) {
   dialog.append(el("h2", {}, title), content(() => dialog.close()));
   document.body.append(dialog);
   dialog.showModal();
+  dialog.querySelector("input")?.focus();
 }
 
 /**

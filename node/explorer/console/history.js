@@ -1,13 +1,12 @@
 // History of a device: its newest values as buttons, and the chart of the chosen one.
 
 import { el, empty, refresh, replace } from "../shared/dom.js";
-import { span } from "../shared/words.js";
 import { PlotView } from "../streams/plot.js";
 import { parseRange, rangePicker } from "../streams/range.js";
-import { loadPlot } from "../streams/readings.js";
+import { loadPlot, toLine } from "../streams/readings.js";
 import { statusOf } from "./api.js";
 import { button } from "./forms.js";
-import { isNumber, quantityParts, selectorOf, withoutNoise } from "./quantities.js";
+import { isNumber, quantityParts, selectorOf, symbolOf, withoutNoise } from "./quantities.js";
 import { counted, explain, when } from "./wording.js";
 
 /** @import { Limits } from "../charts/chart.js" */
@@ -166,14 +165,18 @@ export class History {
     const fields = hasFields ? [] : plot.fields;
     // The axis of a chosen period shows a silence at its end too.
     const period = isNewest ? {} : { ...selection, until: selection.until ?? Date.now() };
-    this.#view.show({ ...plot, fields, choices: hasSeries ? [] : plot.choices }, limits, period);
+    const choices = hasSeries ? [] : plot.choices;
+    const lines = plot.drawn.map((series, at) =>
+      toLine({ ...series, unit: series.unit && symbolOf(series.unit) }, plot.lines[at].name));
+    this.#view.show({ ...plot, fields, choices, lines }, limits, period);
     refresh(this.#caption, caption(plot));
   }
 }
 
 /** @param {Plot} plot */
 function caption({ totals, choices, chosen, lines }) {
-  const gapMs = Math.max(...lines.flatMap(({ points }) => points.map((it) => it.gapMs ?? 0)));
+  // Only the report measures gaps, so that no second figure contradicts it.
+  const hasGap = lines.some(({ points }) => points.some(({ gapMs }) => gapMs));
   const count = totals.reduce((sum, total) => sum + total.count, 0);
   const first = Math.min(...totals.map((total) => total.first_time));
   const lowest = withoutNoise(Math.min(...totals.map(({ min }) => min)));
@@ -182,7 +185,7 @@ function caption({ totals, choices, chosen, lines }) {
     `${counted(count, "reading")} from ${when(first)} on.`,
     !chosen && totals.length < choices.length
       && `Shown: the ${totals.length} most extreme of ${choices.length} series.`,
-    gapMs > 0 && `Longest gap ${span(gapMs)}.`,
+    hasGap && "The line breaks where readings are missing.",
     count > 1 && `Lowest ${lowest}, highest ${highest}. Drag across the chart to zoom.`,
   ].filter(Boolean).join(" ");
 }

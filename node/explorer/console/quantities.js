@@ -75,9 +75,12 @@ export const withoutNoise = (value) =>
   (!Number.isInteger(value) && Math.fround(Number(value.toPrecision(7))) === value
     ? Number(value.toPrecision(7)) : value);
 
+/** @param {string} unit */
+export const symbolOf = (unit) => SYMBOLS.get(unit) ?? unit;
+
 /** @param {Value} value */
 export function shownValue(value) {
-  const unit = SYMBOLS.get(value.unit ?? "") ?? value.unit;
+  const unit = value.unit && symbolOf(value.unit);
   return valueText({ ...value, unit, value: value.value && withoutNoise(value.value) });
 }
 

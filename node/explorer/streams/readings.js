@@ -145,7 +145,7 @@ export async function loadPlot(selection, wanted, values, load = loadSeries) {
   return {
     fields: sent.toSorted(), field, choices, chosen: choices[chosen]?.key ?? "",
     lines: detailed.map((one, at) => toLine(one, names[all.indexOf(drawn[at])])),
-    drawn, totals, every, isTruncated: truncated.length > 0,
+    drawn: detailed, totals, every, isTruncated: truncated.length > 0,
   };
 }
 
