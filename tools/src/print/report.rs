@@ -37,6 +37,9 @@ pub(crate) fn figure_lines(figures: &Figures, clock: &Clock) -> String {
     let gap = format!("{}, from {}", duration(gap.length_ms()), clock.period(gap));
     let delay = duration(figures.largest_delay_ms);
     text += &line("longest gap", &gap);
+    if figures.readings + figures.unopened == 0 {
+        return text;
+    }
     text + &line("delay", &format!("at most {delay} from a reading to its commit"))
 }
 

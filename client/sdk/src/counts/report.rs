@@ -275,10 +275,13 @@ fn notes(report: &Report) -> Vec<String> {
     let mut notes = Vec::new();
     for (revealed, side) in [(revealed_before, "before"), (revealed_after, "after")] {
         if let Some(times) = revealed.times {
+            let when = match times.length_ms() {
+                ..1_000 => format!("at {}", clock.time(times.from)),
+                _ => format!("from {}", clock.period(times)),
+            };
             notes.push(format!(
-                "note: the proof in the file also reveals {} {side} the period, from {}",
+                "note: the proof in the file also reveals {} {side} the period, {when}",
                 counted(revealed.readings, "reading", "readings"),
-                clock.period(times)
             ));
         }
     }

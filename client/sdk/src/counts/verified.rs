@@ -181,6 +181,12 @@ impl RangeCheck {
             stream: &report.evidence.stream,
             since: report.settings.period.from,
             until: report.settings.period.to,
+        })
+        .map_err(|error| match error.kind() {
+            ErrorKind::NotProven => {
+                error.next("for local dates, add --zone; otherwise ask for the required report")
+            }
+            _ => error,
         })?;
         if !report.complete && (self.since.is_some() || self.until.is_some()) {
             let cause = "the report leaves out entries that can belong to its period";
@@ -216,9 +222,8 @@ impl RangeCheck {
         } else {
             return Ok(());
         };
-        Err(Error::new(ErrorKind::NotProven, cause).next(
-            "check the time zone, or ask for a proof of the required issuer, stream and span",
-        ))
+        Err(Error::new(ErrorKind::NotProven, cause)
+            .next("ask for a proof of the required issuer, stream and span"))
     }
 }
 
