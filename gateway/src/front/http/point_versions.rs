@@ -59,7 +59,7 @@ impl<'a> PointVersions<'a> {
 
     /// Returns the delivery of the next line. Several lines of one series without a time get the
     /// same time, as in InfluxDB. A single one is dated like any reading, which survives a step of
-    /// the clock.
+    /// the clock, unless a string such as `"5"` needs the mark to stay a text.
     pub(super) fn identify(&mut self, point: &mut Point<'_>) -> Delivery {
         let key = self.key(point);
         let mut alone = PointLines::default();
@@ -68,7 +68,7 @@ impl<'a> PointVersions<'a> {
             &mut alone
         });
         if point.time_ns.is_none() {
-            if lines.count == 1 || self.arrival_ns.is_none() {
+            if (lines.count == 1 && !has_quoted_number(point)) || self.arrival_ns.is_none() {
                 return Delivery::Untracked;
             }
             point.time_ns = self.arrival_ns;
@@ -97,6 +97,12 @@ impl PointLines {
     }
 }
 
+fn has_quoted_number(point: &Point<'_>) -> bool {
+    let numbers = point.fields.iter().filter(|field| field.value.is_some());
+    let mut digits = numbers.filter_map(|field| field.text.as_ref());
+    digits.any(|digits| point.line.contains(&format!("=\"{digits}\"")))
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -119,6 +125,8 @@ mod tests {
         assert_eq!(first[0].1, first[1].1);
         assert_ne!(first[0].1, second[0].1);
         assert_eq!(first[2], (Delivery::Untracked, None));
+        let strings = identify("a v=\"5\"\nb v=\"on\",w=1.10");
+        assert!(matches!(*strings, [(_, Some(_)), (_, None)]));
     }
 
     proptest! {
