@@ -21,7 +21,10 @@ embed() {
     CARGO_ENCODED_RUSTFLAGS="$remaps--remap-path-prefix=$PWD=/weft" \
         cargo rustc --locked --package weft-js --profile browser --crate-type cdylib \
         --features "$2" --target wasm32-unknown-unknown -- -C link-arg=--compress-relocations
-    printf 'export default "%s";\n' "$(gzip -9 -n <"$wasm" | base64 | tr -d '\n')" >"$package/dist/$1"
+    NODE_PATH=target/tools/javascript/node_modules node --eval '
+        require("@gfx/zopfli").gzipAsync(fs.readFileSync(0), { numiterations: 1 }).then((bytes) =>
+            console.log("export default %j;", Buffer.from(bytes).toString("base64")))
+    ' <"$wasm" >"$package/dist/$1"
 }
 
 # With NODE_ENV=production, npm would leave out the compiler.
