@@ -18,7 +18,9 @@ pub(crate) fn browser(shell: &Shell) -> Result<Passed> {
 
 /// The short part of `browser`, with the build of step `programs`.
 pub(crate) fn console(shell: &Shell) -> Result<Passed> {
-    if !["chromium", "python3", "npm", "mosquitto_pub"].iter().all(|tool| shell.has(tool)) {
+    // `mosquitto_pub --version` fails.
+    let has_mqtt = shell.output(&Command::new("which mosquitto_pub")).is_ok_and(|(ran, _)| ran);
+    if !has_mqtt || !["chromium", "python3", "npm"].iter().all(|tool| shell.has(tool)) {
         let line = "not checked: the console; install chromium, python3, npm and mosquitto-clients";
         return Ok(Passed { note: "not run".to_owned(), unchecked: Some(line.to_owned()) });
     }
