@@ -103,7 +103,7 @@ fn a_partner_becomes_a_validator_and_an_end_needs_no_ledger() {
     let share = acme.value("share freezer --with carrier --commands");
     acme.publish(&freezer, "4.5");
     acme.flush();
-    let grant = share["grants"][1].as_str().unwrap();
+    let grant = share["grants"][0].as_str().unwrap();
     carrier.await_output("share", "freezer");
     let token = carrier.value(&format!("grant token {grant} --private freezer/*"));
     let token = token["token"].as_str().unwrap();
