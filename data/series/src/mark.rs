@@ -46,9 +46,11 @@ pub(crate) fn cell_of(decoded: &Decoded) -> Option<Cell> {
 
 /// Whether the line of a point has the number `field` as a string.
 pub(crate) fn is_quoted_number(decoded: &Decoded, field: &NamedValue) -> bool {
-    let (Some(line), Some(digits), Some(_)) = (&decoded.text, &field.text, field.value) else {
+    if field.value.is_none() {
         return false;
-    };
+    }
+    let Some(digits) = &field.text else { return false };
+    let Some(line) = &decoded.text else { return false };
     // The name in the line has escapes, and lacks the measurement.
     let key = field.name.replace(' ', "\\ ").replace(',', "\\,").replace('=', "\\=");
     let own = line

@@ -296,7 +296,8 @@ impl Probe<'_> {
 
     fn check_unit(&mut self) {
         let kind = SourceKind::of(self.rules, &self.agreement.spec, self.index);
-        if let (None, Some(unit)) = (&self.selection.field.unit, self.sensors.unit())
+        if self.selection.field.unit.is_none()
+            && let Some(unit) = self.sensors.unit()
             && kind != SourceKind::Measurements
         {
             self.warn(&format!(

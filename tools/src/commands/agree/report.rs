@@ -89,7 +89,10 @@ pub(super) async fn report(
     let index = spec.sources.iter().position(|source| source.stream == stream).unwrap_or_default();
     let kind = SourceKind::of(&open.rules, spec, index);
     let (mut readings, sensors) = args.format.read(file, &selection, kind, output)?;
-    if let (SourceKind::Tickets, None, Some(unit)) = (kind, &selection.field.unit, sensors.unit()) {
+    if kind == SourceKind::Tickets
+        && selection.field.unit.is_none()
+        && let Some(unit) = sensors.unit()
+    {
         output.note(&format!(
             "warning: the file counts in {unit:?}, but the terms have no unit; check that the \
              other source and the price have the same one"
