@@ -1,4 +1,4 @@
-"""Runs the commands of docs/guide, and checks exit codes and stated output. See README.md."""
+"""Runs the commands of the manual, and checks exit codes and stated output. See README.md."""
 
 from __future__ import annotations
 
@@ -11,10 +11,12 @@ import time
 from pathlib import Path
 
 import isolation
-from page import PageError, parse, shares_network
+from page import DIRECTIVE, PageError, parse, shares_network
 from runner import POLL_S, REPOSITORY, run_page
 
 GUIDES = REPOSITORY / "docs" / "guide"
+REFERENCE = REPOSITORY / "docs" / "reference"
+CASES = REPOSITORY / "testing" / "guides" / "cases"
 # A reader begins with this page, which shows the balances of a new network.
 FIRST_PAGE = "first-five-minutes"
 # Time for the killed processes of the previous page to release their ports.
@@ -36,20 +38,30 @@ def main() -> int:
 
 
 def _check_all(args: argparse.Namespace, shared: Path | None) -> int:
+    pages = _find_pages()
     failed = 0
     for name in args.pages:
-        text = (GUIDES / f"{name}.md").read_text(encoding="utf-8")
+        text = pages[name].read_text(encoding="utf-8")
         if ports := _taken_ports(text):
             print(f"cannot run {name}: ports {ports} are in use; stop the programs that use them")
             return 2
-        failed += not _check(name, text, args, shared)
+        failed += not _check(name, pages[name], text, args, shared)
     print(f"{len(args.pages) - failed} of {len(args.pages)} pages passed")
     return 1 if failed else 0
 
 
+def _find_pages() -> dict[str, Path]:
+    """The guides, the cases, and each page of the reference that has a directive."""
+    pages = {path.stem: path for path in GUIDES.glob("*.md")}
+    pages |= {f"cases/{path.stem}": path for path in CASES.glob("*.md")}
+    for path in REFERENCE.glob("*.md"):
+        if DIRECTIVE.search(path.read_text(encoding="utf-8")):
+            pages[f"reference/{path.stem}"] = path
+    return pages
+
+
 def _arguments() -> argparse.Namespace:
-    names = [path.stem for path in GUIDES.glob("*.md")]
-    names.sort(key=lambda name: (name != FIRST_PAGE, name))
+    names = sorted(_find_pages(), key=lambda name: (name != FIRST_PAGE, name))
     parser = argparse.ArgumentParser(prog="cargo xtask guides", description=__doc__)
     parser.add_argument("program", type=Path, help="the program weft; its folder is put in PATH")
     parser.add_argument("pages", nargs="*", default=names, help="names of pages (default: all)")
@@ -62,7 +74,7 @@ def _arguments() -> argparse.Namespace:
     args = parser.parse_args()
     if args.program.name != "weft" or not args.program.is_file():
         parser.error(f"{args.program} is not the program weft; run `cargo build --release` first")
-    args.pages = [Path(page).stem for page in args.pages]
+    args.pages = [page if page in names else Path(page).stem for page in args.pages]
     for page in args.pages:
         if page not in names:
             parser.error(f"no page is called {page}; pages are {', '.join(names)}")
@@ -77,7 +89,8 @@ def _taken_ports(text: str) -> list[int]:
     return taken
 
 
-def _check(name: str, text: str, args: argparse.Namespace, shared: Path | None) -> bool:
+def _check(name: str, path: Path, text: str, args: argparse.Namespace, shared: Path | None) -> bool:
+    shown = path.relative_to(REPOSITORY)
     start = time.monotonic()
     try:
         blocks = parse(text)
@@ -85,14 +98,14 @@ def _check(name: str, text: str, args: argparse.Namespace, shared: Path | None) 
         shared = shared if shares_network(blocks) else None
         run_page(blocks, programs, args.verbose, shared=shared, namespaces=args.namespaces)
     except PageError as error:
-        print(f"{name:<28} FAILED\ndocs/guide/{name}.md:{error.line}: {error}")
+        print(f"{name:<28} FAILED\n{shown}:{error.line}: {error}")
         return False
     ran = [block for block in blocks if block.language == "sh" and "skip" not in block.directives]
     lines, seconds = sum(len(block.stated) for block in ran), time.monotonic() - start
     print(f"{name:<28} ok {seconds:6.1f} s  {len(ran)} blocks, {lines} lines of output")
     for block in blocks:
         if reason := block.directives.get("skip"):
-            print(f"  not run: docs/guide/{name}.md:{block.line}: {reason}")
+            print(f"  not run: {shown}:{block.line}: {reason}")
     return True
 
 

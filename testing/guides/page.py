@@ -9,7 +9,18 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 DIRECTIVE = re.compile(r"<!-- test: *(\S+) *(.*?) *-->")
-DIRECTIVES = ("alone", "at", "background", "dev", "example", "file", "repository", "retry", "skip")
+DIRECTIVES = (
+    "alone",
+    "at",
+    "background",
+    "dev",
+    "example",
+    "file",
+    "repository",
+    "retry",
+    "site",
+    "skip",
+)
 PLAIN_DEV = re.compile(r"^weft dev( --quiet)? *(#|$)", re.MULTILINE)
 EXIT_CODE = re.compile(r"\s#.*\bexit code (\d+)")
 # These programs change the machine outside of the page's folder.

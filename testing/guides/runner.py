@@ -15,6 +15,8 @@ from terminal import TIMEOUT_S, Terminal
 REPOSITORY = Path(__file__).resolve().parents[2]
 # The last output of the start of `weft dev`.
 DEV_READY = "… market buy …"
+# A line that `weft up` prints once the site is ready.
+SITE_READY = "console …"
 POLL_S = 0.1
 # Output in an error message.
 SHOWN_CHARS_MAX = 4000
@@ -63,6 +65,8 @@ def _expand(block: Block) -> list[Block]:
     directives, steps = block.directives, []
     if "dev" in directives:
         steps.append(shell(f"weft dev --quiet {directives['dev']} &", DEV_READY))
+    if "site" in directives:
+        steps.append(shell(f"weft up {directives['site']} &", SITE_READY))
     if "file" in directives:
         steps.append(shell(f"printf %s {shlex.quote(block.text)} > {directives['file']}"))
     elif block.language != "sh" or "skip" in directives:
