@@ -18,7 +18,7 @@ def check_cold_chain(network: Network, board: Board, firmware: Path) -> None:
     """No command presents the readings to the agreement."""
     sensor = network.add_device(board, firmware, "box")
     seller = network.run(f"address --key {SELLER}")
-    parties = f"--to {seller} --sensor {sensor.address}/sensor/temp --key {FAUCET}"
+    parties = f"--to {seller} --sensor {sensor.address}/{sensor.name}/temp --key {FAUCET}"
     agreement = network.weft.value(*f"agree new {TERMS} {parties}".split())["agreement"]
     network.run(f"agree accept {agreement} --yes --key {SELLER}")
     with network.start(sensor, network.port + GATEWAY, agreement):

@@ -10,7 +10,6 @@ from boards import Board, require
 from program import Server, Weft, ask, poll
 from relay import Relay, now_ms
 
-STREAM = "sensor/temp"
 # Readings that must be final before the gateway is killed, and after its restart.
 READINGS = 2
 PERIOD_MS = 1_000
@@ -44,7 +43,7 @@ def _check_sensor(weft: Weft, port: int, network: str, board: Board, firmware: P
         *("-device", f"loader,file={settings},addr={board.settings_address},force-raw=on"),
         *("-serial", f"tcp:127.0.0.1:{port + 1},reconnect=1"),
     )
-    read = ("--json", "read", STREAM, "--issuer", issuer, "--since", "1h")
+    read = ("--json", "read", f"{board.name}/temp", "--issuer", issuer, "--since", "1h")
 
     def count(since_ms: int) -> int:
         return sum(line["time"] >= since_ms for line in weft.run(*read).lines())

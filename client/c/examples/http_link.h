@@ -40,16 +40,15 @@ static int connect_to(const struct gateway *gateway) {
 }
 
 /* Returns the body of the response, whatever its status, or NULL without a response. */
-static const char *request(struct gateway *gateway, const char *start, const char *end,
+static const char *request(struct gateway *gateway, const char *method, const char *path,
                            const uint8_t *body, size_t bytes) {
     signal(SIGPIPE, SIG_IGN); /* a closed connection is an error of write */
     int link = connect_to(gateway);
     int failed = link < 0 || dprintf(link,
-                                     "%s/%s/%.16s HTTP/1.0\r\nHost: %s\r\n"
+                                     "%s %s HTTP/1.0\r\nHost: %s\r\n"
                                      "Authorization: Bearer %s\r\nContent-Length: %zu\r\n"
                                      "Content-Type: application/vnd.weft.body\r\n\r\n",
-                                     start, gateway->device, end, gateway->host, gateway->token,
-                                     bytes) < 0;
+                                     method, path, gateway->host, gateway->token, bytes) < 0;
     failed = failed || (bytes > 0 && write(link, body, bytes) != (ssize_t)bytes);
     size_t length = 0, room = sizeof gateway->response - 1;
     for (ssize_t got; !failed && (got = read(link, gateway->response + length, room - length)) > 0;)
@@ -61,16 +60,18 @@ static const char *request(struct gateway *gateway, const char *start, const cha
     return gap ? gap + 4 : NULL;
 }
 
-static const char *post_body(struct gateway *gateway, const uint8_t *body, size_t bytes) {
-    return request(gateway, "POST /up", "sealed", body, bytes);
+static inline const char *post_body(struct gateway *gateway, const uint8_t *body, size_t bytes) {
+    char path[128];
+    snprintf(path, sizeof path, "/up/%s/sealed", gateway->device);
+    return request(gateway, "POST", path, body, bytes);
 }
 
 /* Fetches the receipt of the message with this number, after a pause. */
-static const char *fetch_receipt(struct gateway *gateway, uint64_t number) {
-    char digits[17];
-    snprintf(digits, sizeof digits, "%016llx", (unsigned long long)number);
+static inline const char *fetch_receipt(struct gateway *gateway, unsigned long long number) {
+    char path[128];
+    snprintf(path, sizeof path, "/receipts/%s/%016llx", gateway->device, number);
     pause_briefly();
-    return request(gateway, "GET /receipts", digits, NULL, 0);
+    return request(gateway, "GET", path, NULL, 0);
 }
 
 #endif

@@ -4,6 +4,7 @@
  *   journal FLASH_FILE record STREAM READING
  *   journal FLASH_FILE send HOST PORT DEVICE TOKEN NETWORK SEED_FILE
  *
+ * Begin STREAM with the name of the device, so that two sensors never share a stream.
  * FLASH_FILE simulates 64 KiB of flash. NETWORK is 8 hexadecimal digits. SEED_FILE contains 32
  * secret bytes and is created if missing. Plain HTTP suits only a gateway on a trusted network.
  */
@@ -14,7 +15,7 @@
 #include "http_link.h"
 #include "weft_journal.h"
 
-enum { PAGES = 16, PAGE_BYTES = 4096, REFUSALS_MAX = 3 };
+enum { PAGES = 16, PAGE_BYTES = 4096, WAIT_SECONDS = 10 };
 enum { HOST = 3, PORT, DEVICE, TOKEN, NETWORK, SEED_FILE, SEND_ARGUMENTS };
 
 static int file_read(void *file, uint32_t offset, uint8_t *bytes, size_t count) {
@@ -32,19 +33,15 @@ static int file_erase(void *file, uint32_t offset) {
     return file_write(file, offset, page, sizeof page);
 }
 
-/* Posts a message, and follows its receipt. Returns the result of the last answer. */
-static int post(weft_journal *journal, struct gateway *gateway, const uint8_t *message,
-                size_t bytes) {
-    /* The response with the status 409 is a receipt too, so each response goes to the journal. */
-    const char *answer = post_body(gateway, message, bytes);
-    for (int polls = 0; answer != NULL; polls++) {
-        uint64_t number;
-        int result = weft_journal_handle_answer(journal, answer, strlen(answer), &number);
-        if (result == WEFT_JOURNAL_ANSWER) fprintf(stderr, "gateway: %s\n", answer);
-        if (result != WEFT_JOURNAL_PENDING || polls == POLLS_MAX) return result;
-        answer = fetch_receipt(gateway, number);
-    }
-    return WEFT_JOURNAL_ANSWER;
+/* Makes a request for the journal. A computer has a clock, so the header Date is not needed. */
+static int send_request(void *context, weft_link_request *call) {
+    struct gateway *gateway = context;
+    const char *answer = request(gateway, call->method, call->path, call->body, call->body_bytes);
+    int status;
+    if (answer == NULL || sscanf(gateway->response, "%*s %3d", &status) != 1) return 0;
+    call->answer_bytes = strnlen(answer, call->answer_room);
+    memcpy(call->answer, answer, call->answer_bytes);
+    return status;
 }
 
 /* Sends messages until the journal is empty or the gateway fails. Returns 0 if it is empty. */
@@ -60,22 +57,15 @@ static int deliver(weft_journal *journal, char **argv) {
     }
     if (seed_in(argv[SEED_FILE], &platform, seed)) return 1;
     if (check(weft_journal_set_sender(journal, network, &signer, NULL), "key")) return 1;
-    for (int refusals = 0; refusals < REFUSALS_MAX;) {
-        weft_sealed sealed;
-        int result = weft_journal_next_message(journal, message, sizeof message, &sealed);
-        if (result == WEFT_JOURNAL_EMPTY) return 0;
-        if (check(result, "message")) return 1;
-        result = check(post(journal, &gateway, message, sealed.bytes), "answer");
-        if (result == WEFT_JOURNAL_ANSWER || result == WEFT_JOURNAL_PENDING) return 1;
-        if (result == WEFT_OK) continue;
-        refusals++;
-        pause_briefly();
-    }
-    return 1;
+    weft_link link = {&gateway, send_request, NULL, argv[DEVICE], WAIT_SECONDS};
+    int result;
+    while ((result = weft_journal_sync(journal, &link, message, sizeof message)) > 0)
+        if (result == WEFT_JOURNAL_PENDING) sleep(1);
+    return check(result, "sync");
 }
 
 int main(int argc, char **argv) {
-    static uint64_t memory[64]; /* aligned to 8 */
+    static uint64_t memory[WEFT_JOURNAL_BYTES / 8]; /* aligned to 8 */
     weft_journal *journal = (weft_journal *)memory;
     int records = argc == 5 && strcmp(argv[2], "record") == 0;
     if (!records && (argc != SEND_ARGUMENTS || strcmp(argv[2], "send") != 0)) {

@@ -20,7 +20,7 @@ extern "C" {
 
 /* Error codes. A code never changes its meaning. */
 #define WEFT_OK 0
-#define WEFT_AGAIN 1       /* weft_work_step: no nonce found yet */
+#define WEFT_AGAIN 1       /* the work or the sync needs another step */
 #define WEFT_NULL -1       /* a pointer is null */
 #define WEFT_MEMORY -2     /* memory too small, or not aligned to 8 */
 #define WEFT_ROOM -3       /* buffer too small */

@@ -1,9 +1,9 @@
 /*
  * The journal of the tiny client: keeps readings in flash until the ledger has applied them.
  *
- * The firmware records readings, sends each message to a gateway, and passes the answers back. The
+ * The firmware records readings, and calls weft_journal_sync to deliver them to a gateway. The
  * flash holds all state, so the device may sleep or lose power at each point. The rules of
- * weft_client.h apply; docs/guide/tiny-journal.md has an example and the limits.
+ * weft_client.h apply; docs/guide/tiny-client.md has an example.
  */
 #ifndef WEFT_JOURNAL_H
 #define WEFT_JOURNAL_H
@@ -31,7 +31,19 @@ extern "C" {
 #define WEFT_JOURNAL_NOT_MEMBER -68    /* the account is no member of the network */
 #define WEFT_JOURNAL_REJECTED -69      /* the node lacked account or key, or got damaged bytes */
 #define WEFT_JOURNAL_FUEL -70          /* the module of an agreement needs more fuel */
+/* Further errors of weft_journal_sync. */
+#define WEFT_JOURNAL_NO_RESPONSE -71   /* the link has returned no response */
+#define WEFT_JOURNAL_LOGIN -72         /* wrong name or token, or the device is disabled */
+#define WEFT_JOURNAL_DENIED -73        /* wrong network, or the device is private */
+#define WEFT_JOURNAL_BUSY -74          /* the gateway is unavailable, or the quota is used */
+#define WEFT_JOURNAL_TIMEOUT -75       /* the message is still pending after 20 answers */
+#define WEFT_JOURNAL_NO_TIME -76       /* the response to the request for the time has none */
+#define WEFT_JOURNAL_LINK -77          /* the device name or the wait of the link is invalid */
 
+/* Memory that suffices for a journal on each processor. */
+#define WEFT_JOURNAL_BYTES 512u
+/* Room for the value of the header Date. */
+#define WEFT_DATE_BYTES 32u
 /* Longest content of a reading. Pages below 2 KiB allow less. */
 #define WEFT_JOURNAL_READING_BYTES_MAX 1024u
 /* Length of a buffer for messages with so many readings, for each stream name and key. */
@@ -53,8 +65,8 @@ typedef struct weft_journal weft_journal;
 typedef struct weft_journal_flash {
     void *context; /* passed to each function unchanged */
     /*
-     * Reads 16 bytes at a multiple of 16. An interrupted write can leave a word that fails the
-     * error correction of the hardware: return any bytes for it, and no error.
+     * Reads 16 bytes at a multiple of 16. A word that fails the error correction of the hardware
+     * may return an error or any bytes. Only its own content is lost.
      */
     int (*read)(void *context, uint32_t offset, uint8_t *bytes, size_t count);
     /*
@@ -76,6 +88,33 @@ typedef struct weft_journal_usage {
     size_t damaged_bytes; /* unreadable flash among the readings, after a power cut or damage */
 } weft_journal_usage;
 
+/* A request to the gateway, over HTTP or CoAP. Its pointers are valid during the callback. */
+typedef struct weft_link_request {
+    const char *method;  /* "GET" or "POST" */
+    const char *path;    /* with its query, as in "/up/attic/sealed?wait_final=3" */
+    const uint8_t *body; /* of the type application/vnd.weft.body; NULL for GET */
+    size_t body_bytes;
+    char *answer;        /* room for the body of the response; cut a longer one */
+    size_t answer_room;
+    size_t answer_bytes; /* set by the callback */
+    char *date;          /* WEFT_DATE_BYTES of room for the value of the header Date, if any */
+} weft_link_request;
+
+/* Link to a gateway. */
+typedef struct weft_link {
+    void *context; /* passed to each function unchanged */
+    /*
+     * Sends the request with the device token, and stores the response, whatever its status.
+     * Returns that status, such as 201, or 401 for 4.01 of CoAP. Returns 0 or less without a
+     * response. Must not call a function of this journal.
+     */
+    int (*request)(void *context, weft_link_request *request);
+    /* The counter whose values the firmware records. NULL if the firmware records real times. */
+    uint64_t (*counter_ms)(void *context);
+    const char *device;    /* name of the device at the gateway */
+    uint32_t wait_seconds; /* longest wait of the gateway for a final receipt: 0 to 60 */
+} weft_link;
+
 /* Size of the memory for a journal. */
 size_t weft_journal_size(void);
 /*
@@ -85,7 +124,7 @@ size_t weft_journal_size(void);
 int weft_journal_init(weft_journal *journal, size_t size, const weft_journal_flash *flash);
 /*
  * Stores a reading, which survives a power cut once the call has returned. time_ms: ms since 1970,
- * or the ms of a counter for weft_journal_set_time, or 0 for the time of the delivery.
+ * or the ms of a counter that keeps running during sleep, or 0 for the time of the delivery.
  */
 int weft_journal_record(weft_journal *journal, const char *stream, size_t stream_bytes,
                         uint16_t content_type, const void *reading, size_t reading_bytes,
@@ -98,13 +137,20 @@ int weft_journal_report(weft_journal *journal, const uint8_t agreement[32], cons
                         size_t stream_bytes, uint16_t content_type, const void *reading,
                         size_t reading_bytes, uint64_t time_ms);
 /*
- * Dates the readings since the last start of a counter, which shows counter_ms at the time now_ms.
- * Call it before weft_journal_next_message, because a message never changes. Returns
- * WEFT_JOURNAL_FULL while the readings of three earlier calls are undelivered.
+ * Dates the readings of a counter, which shows counter_ms at the time now_ms and may wrap at 32
+ * bits. Times between two calls are interpolated, and a call also dates later readings until the
+ * counter restarts. Call it before weft_journal_next_message, because a message never changes.
+ * Returns WEFT_JOURNAL_FULL while the readings of three datings are undelivered; a call makes one,
+ * and more after a restart or a wrap. weft_journal_sync makes this call by itself.
  */
 int weft_journal_set_time(weft_journal *journal, uint64_t counter_ms, uint64_t now_ms);
 /* Writes the fill level. The call reads all undelivered readings. */
 int weft_journal_status(weft_journal *journal, weft_journal_usage *usage);
+/*
+ * Counts the pages that were skipped or have lost a header at their last use. A power cut can add
+ * one until its page is used again; a count that stays shows wear.
+ */
+int weft_journal_worn_pages(weft_journal *journal, uint32_t *pages);
 
 /*
  * Sets the identity for the functions below, which return WEFT_NULL without one. The context of
@@ -115,6 +161,23 @@ int weft_journal_set_sender(weft_journal *journal, const uint8_t network[4],
                             const weft_signer *signer, const uint8_t address[32]);
 /* Writes the address of the sender. */
 int weft_journal_address(const weft_journal *journal, uint8_t address[32]);
+/*
+ * Takes one step of the delivery, with at most one signature and one request: learns the time,
+ * registers the device, posts a batch or fetches a receipt. Call it until the result is not
+ * positive, which takes a bounded number of steps per message. The firmware may record, sleep or
+ * restart between two steps.
+ *
+ *   WEFT_OK                all readings are delivered
+ *   WEFT_AGAIN             call again
+ *   WEFT_JOURNAL_PENDING   call again after about 200 ms
+ *   an error               the readings stay in flash; call again in the next period
+ *
+ * buffer: WEFT_JOURNAL_BUFFER_BYTES, as for weft_journal_next_message. It is free between calls.
+ */
+int weft_journal_sync(weft_journal *journal, const weft_link *link, uint8_t *buffer, size_t room);
+
+/* The two functions below replace weft_journal_sync on a link without requests, such as MQTT. */
+
 /*
  * Writes the next message, or returns WEFT_JOURNAL_EMPTY. The first message registers the device.
  * Each other one has the oldest readings of one stream, as many as fit. The message stays the same

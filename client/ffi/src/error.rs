@@ -7,7 +7,7 @@ use weft_core::keys::KeyError;
 
 /// Success.
 pub const WEFT_OK: c_int = 0;
-/// No nonce found yet.
+/// The work or the sync needs another step.
 pub const WEFT_AGAIN: c_int = 1;
 /// A pointer is null.
 pub const WEFT_NULL: c_int = -1;
@@ -62,7 +62,7 @@ pub extern "C" fn weft_error_text(error: c_int) -> *const c_char {
     }
     let text: &CStr = match error {
         WEFT_OK => c"success",
-        WEFT_AGAIN => c"not found yet: take another step",
+        WEFT_AGAIN => c"not finished yet: take another step",
         WEFT_NULL => c"a required pointer is null",
         WEFT_MEMORY => c"the memory is too small or not aligned to 8: see the _size() functions",
         WEFT_ROOM => c"the buffer is too small: see WEFT_SEALED_BYTES for the required size",

@@ -6,4 +6,4 @@ include(${CMAKE_CURRENT_LIST_DIR}/firmware.cmake)
 project(sensor C)
 
 find_package(Weft CONFIG REQUIRED HINTS ${CMAKE_CURRENT_LIST_DIR}/../..)
-add_firmware(sensor sensor.c counter.c modem.c ram_flash.c settings.c)
+add_firmware(sensor sensor.c counter.c modem.c ram_flash.c settings.c thermometer.c)

@@ -11,6 +11,11 @@ uint64_t counter_ms(void) {
     return counted_ms + 1; /* the journal takes 0 for a reading without a time */
 }
 
+uint64_t link_counter_ms(void *context) {
+    (void)context;
+    return counter_ms();
+}
+
 void wait_ms(uint32_t duration_ms) {
     for (uint64_t end_ms = counter_ms() + duration_ms; counter_ms() < end_ms;) continue;
 }

@@ -50,36 +50,19 @@ static uint32_t parse_number(const char *digits) {
     return number;
 }
 
-/* Returns the ms since 1970 of a date such as "sun, 06 nov 2044 08:49:37 gmt", or 0. */
-static uint64_t parse_date(const char *date) {
-    /* The year begins in March here, so that the leap day is its last one. */
-    static const char months[12][4] = {"mar", "apr", "may", "jun", "jul", "aug",
-                                       "sep", "oct", "nov", "dec", "jan", "feb"};
-    enum { DAY = 5, MONTH = 8, YEAR = 12, HOUR = 17, MINUTE = 20, SECOND = 23, ZONE = 26 };
-    enum { DAYS_BEFORE_1970 = 719469 };
-    uint32_t month = 0;
-    for (int i = 0; i < ZONE; i++)
-        if (!date[i]) return 0;
-    while (month < 12 && !after(months[month], date + MONTH)) month++;
-    if (month == 12 || !after("gmt", date + ZONE)) return 0;
-    uint32_t year = parse_number(date + YEAR) - (month >= 10);
-    uint32_t days = 365 * year + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5;
-    days += parse_number(date + DAY) - DAYS_BEFORE_1970;
-    uint32_t minutes = (days * 24 + parse_number(date + HOUR)) * 60 + parse_number(date + MINUTE);
-    return (uint64_t)minutes * 60000 + parse_number(date + SECOND) * 1000;
-}
-
 static int get_response(struct modem *modem) {
     char line[LINE_BYTES];
     const char *value;
     uint32_t content_bytes = 0;
-    modem->date_ms = modem->body_bytes = modem->whole_bytes = 0;
+    modem->body_bytes = modem->whole_bytes = 0;
+    modem->date[0] = 0;
     if (get_line(line) || !(value = after("http/1.1 ", line))) return 1;
     modem->status = parse_number(value);
     do {
         if (get_line(line)) return 1;
         if ((value = after("content-length: ", line))) content_bytes = parse_number(value);
-        if ((value = after("date: ", line))) modem->date_ms = parse_date(value);
+        if ((value = after("date: ", line)))
+            __builtin_memcpy(modem->date, value, sizeof modem->date);
         if ((value = after("weft-cursor: ", line)))
             __builtin_memcpy(modem->cursor, value, sizeof modem->cursor - 1);
         if ((value = after("content-range: ", line))) {
@@ -131,10 +114,19 @@ int modem_end(struct modem *modem, const void *body, size_t bytes) {
     return get_response(modem);
 }
 
-int modem_get_health(struct modem *modem) {
-    modem_begin(NULL, "GET /healthz");
+int modem_request(void *context, weft_link_request *request) {
+    struct modem *modem = context;
+    modem_begin(NULL, request->method);
+    modem_put(" ");
+    modem_put(request->path);
     modem_put_login(modem);
-    return modem_end(modem, NULL, 0);
+    modem_put("\r\nContent-Type: application/vnd.weft.body");
+    if (modem_end(modem, request->body, request->body_bytes)) return 0;
+    size_t room = request->answer_room;
+    request->answer_bytes = modem->body_bytes < room ? modem->body_bytes : room;
+    __builtin_memcpy(request->answer, modem->body, request->answer_bytes);
+    __builtin_memcpy(request->date, modem->date, sizeof modem->date);
+    return (int)modem->status;
 }
 
 int modem_post(struct modem *modem, const uint8_t *message, size_t bytes) {

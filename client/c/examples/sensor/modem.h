@@ -2,8 +2,10 @@
 #ifndef MODEM_H
 #define MODEM_H
 
-#include <stddef.h>
-#include <stdint.h>
+#include "weft_journal.h"
+
+/* A wait of the gateway that ends before the modem gives up. */
+enum { MODEM_WAIT_SECONDS = 3 };
 
 /* Text that is not terminated. */
 struct text {
@@ -15,15 +17,17 @@ struct text {
 struct modem {
     struct text device, token;
     uint32_t status;
-    uint64_t date_ms;   /* the gateway's time, in whole seconds; 0 without the header Date */
+    char date[WEFT_DATE_BYTES];
     char cursor[33];    /* the last header Weft-Cursor, as a string */
     size_t whole_bytes; /* the whole length in the header Content-Range, or 0 */
     size_t body_bytes;  /* a longer body is cut */
     char body[1024];
 };
 
+/* The request of a weft_link, whose context is a modem. */
+int modem_request(void *modem, weft_link_request *request);
+
 /* These requests return 0 if a whole response has arrived in time, whatever its status. */
-int modem_get_health(struct modem *modem);
 int modem_post(struct modem *modem, const uint8_t *message, size_t bytes);
 int modem_get_receipt(struct modem *modem, uint64_t number);
 

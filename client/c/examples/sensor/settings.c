@@ -21,3 +21,16 @@ int parse_hex(struct text digits, uint8_t *bytes, size_t count) {
     }
     return 0;
 }
+
+int read_identity(struct identity *identity) {
+    static const char quantity[] = "/temp";
+    struct text device = setting(1);
+    if (device.length >= sizeof identity->device) return 1;
+    identity->modem.device = device;
+    identity->modem.token = setting(2);
+    __builtin_memcpy(identity->device, device.start, device.length);
+    __builtin_memcpy(identity->stream, device.start, device.length);
+    __builtin_memcpy(identity->stream + device.length, quantity, sizeof quantity);
+    identity->stream_bytes = device.length + sizeof quantity - 1;
+    return parse_hex(setting(0), identity->network, sizeof identity->network);
+}

@@ -16,6 +16,17 @@ extern const struct settings {
     uint8_t committee[];
 } settings;
 
+/* The first words of the line, for a sensor. */
+struct identity {
+    uint8_t network[4];
+    struct modem modem;
+    char device[49];
+    char stream[64]; /* DEVICE/temp, so that two sensors never share a stream */
+    size_t stream_bytes;
+};
+
+/* Fills an identity that is all zero. Returns 0 on success. */
+int read_identity(struct identity *identity);
 /* Returns the word of the line with this index. A missing word is empty. */
 struct text setting(int index);
 /* Decodes exactly so many bytes. Returns 0 on success. */

@@ -2,7 +2,7 @@
 
 use core::ffi::{CStr, c_int};
 
-use weft_client::tiny::journal::{JournalError, Refusal};
+use weft_client::tiny::journal::{JournalError, Refusal, SyncError};
 
 use crate::error::{WEFT_FLASH, of_seal};
 
@@ -34,6 +34,35 @@ pub const WEFT_JOURNAL_NOT_MEMBER: c_int = -68;
 pub const WEFT_JOURNAL_REJECTED: c_int = -69;
 /// The module of an agreement needs more fuel.
 pub const WEFT_JOURNAL_FUEL: c_int = -70;
+/// The link has returned no response.
+pub const WEFT_JOURNAL_NO_RESPONSE: c_int = -71;
+/// Wrong name or token, or the device is disabled.
+pub const WEFT_JOURNAL_LOGIN: c_int = -72;
+/// Wrong network, or the device is private.
+pub const WEFT_JOURNAL_DENIED: c_int = -73;
+/// The gateway is unavailable, or the quota is used.
+pub const WEFT_JOURNAL_BUSY: c_int = -74;
+/// The message is still pending after 20 answers.
+pub const WEFT_JOURNAL_TIMEOUT: c_int = -75;
+/// The response to the request for the time has none.
+pub const WEFT_JOURNAL_NO_TIME: c_int = -76;
+/// The device name or the wait of the link is invalid.
+pub const WEFT_JOURNAL_LINK: c_int = -77;
+
+pub(super) fn of_sync(error: &SyncError) -> c_int {
+    match error {
+        SyncError::NoResponse => WEFT_JOURNAL_NO_RESPONSE,
+        SyncError::Login => WEFT_JOURNAL_LOGIN,
+        SyncError::Denied => WEFT_JOURNAL_DENIED,
+        SyncError::Busy => WEFT_JOURNAL_BUSY,
+        SyncError::Timeout => WEFT_JOURNAL_TIMEOUT,
+        SyncError::NoTime => WEFT_JOURNAL_NO_TIME,
+        SyncError::Link => WEFT_JOURNAL_LINK,
+        SyncError::Refused(refusal) => of_refusal(*refusal),
+        SyncError::Journal(error) => of_journal(error),
+        _ => WEFT_JOURNAL_ANSWER,
+    }
+}
 
 pub(crate) fn of_journal(error: &JournalError) -> c_int {
     match error {
@@ -75,6 +104,13 @@ pub(crate) const fn error_text(error: c_int) -> Option<&'static CStr> {
         WEFT_JOURNAL_NOT_MEMBER => c"the account is no member of the network: ask the operator",
         WEFT_JOURNAL_REJECTED => c"the node rejected the message: send the next message later",
         WEFT_JOURNAL_FUEL => c"the report has had too little fuel: send the next message",
+        WEFT_JOURNAL_NO_RESPONSE => c"no response from the gateway: check the link, host and port",
+        WEFT_JOURNAL_LOGIN => c"login refused: check name and token, and enable the device",
+        WEFT_JOURNAL_DENIED => c"message refused: check the network, and make the device public",
+        WEFT_JOURNAL_BUSY => c"the gateway is unavailable, or the quota is used: sync later",
+        WEFT_JOURNAL_TIMEOUT => c"the gateway has the message, but no outcome yet: sync later",
+        WEFT_JOURNAL_NO_TIME => c"no time in the response: pass the header Date of the gateway",
+        WEFT_JOURNAL_LINK => c"invalid link: pass the device's name, and wait at most 60 s",
         _ => return None,
     })
 }

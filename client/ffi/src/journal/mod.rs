@@ -3,6 +3,7 @@
 pub(crate) mod error;
 mod flash;
 mod report;
+mod sync;
 
 use core::ffi::{c_char, c_int, c_void};
 
@@ -28,6 +29,8 @@ use crate::{
     sizes::WEFT_REGISTRATION_BYTES,
 };
 
+/// Memory that suffices for a journal on each processor, in bytes.
+pub const WEFT_JOURNAL_BYTES: usize = 512;
 /// Longest content of a reading, in bytes.
 pub const WEFT_JOURNAL_READING_BYTES_MAX: usize = 1024;
 /// Length of a message without its readings, with the longest stream name and a replaced key.
@@ -41,6 +44,10 @@ const _: () = assert!(
         && WEFT_JOURNAL_BASE_BYTES + 96 * (WEFT_JOURNAL_MEMBER_BYTES + 4)
             == journal::buffer_bytes(SCHEME, 96, 4)
 );
+
+// Firmware that follows the first example sensor reserves 320 bytes on a 32-bit processor.
+const _: () =
+    assert!(size_of::<WeftJournal>() <= if usize::BITS == 32 { 320 } else { WEFT_JOURNAL_BYTES });
 
 /// Journal; opaque to C.
 pub struct WeftJournal {
@@ -156,6 +163,29 @@ pub unsafe extern "C" fn weft_journal_status(
     };
     code(journal.status().map(|journal::Status { readings, free_bytes, damaged_bytes, .. }| {
         *usage = WeftJournalUsage { readings, free_bytes, damaged_bytes };
+        WEFT_OK
+    }))
+}
+
+/// Writes the number of worn pages to `pages`.
+///
+/// # Safety
+///
+/// `journal` was opened, and `pages` is writable. Either may be null.
+// SAFETY: no other symbol of this name exists: the prefix is this library's.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn weft_journal_worn_pages(
+    journal: *mut WeftJournal,
+    pages: *mut u32,
+) -> c_int {
+    // SAFETY: null, or the caller promises.
+    let (Some(WeftJournal { journal, .. }), Some(pages)) =
+        (unsafe { (journal.as_mut(), pages.as_mut()) })
+    else {
+        return WEFT_NULL;
+    };
+    code(journal.worn_pages().map(|count| {
+        *pages = count;
         WEFT_OK
     }))
 }

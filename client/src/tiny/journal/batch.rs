@@ -38,14 +38,16 @@ struct Tally {
 }
 
 /// Returns the end of the longest round whose batches have at most `room` bytes of readings each.
+/// The round ends at `limit` at the latest.
 pub(super) fn plan_round(
     flash: Driver<'_>,
     log: &Log,
     state: &State,
     room: usize,
+    limit: u32,
 ) -> Result<u32, JournalError> {
     let mut tallies = [Tally::default(); TALLIES];
-    let mut cursor = Cursor::new(log, state.tail..log.end());
+    let mut cursor = Cursor::new(log, state.tail..limit);
     let mut end = state.tail;
     while let Some(reading) = cursor.next(flash)? {
         let checksum = checksum(0, reading.stream.name());

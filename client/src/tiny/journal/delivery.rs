@@ -20,7 +20,7 @@ use super::{
     super::{SealError, Sealed, sealed_bytes},
     Journal, JournalError, JournalFlash, MESSAGE_BYTES_MAX, READING_BYTES_MAX, Refusal, Sender,
     batch::{self, BATCH_HEAD_BYTES_MAX, Batch, MEMBER_HEAD_BYTES},
-    dating::TIME_MIN_MS,
+    dating::{self, TIME_MIN_MS},
     receipt::{Outcome, Receipt, next_sequence},
     sender::REGISTRATION,
     state::{FAILED_REPORTS_MAX, State},
@@ -102,20 +102,27 @@ impl<F: JournalFlash> Journal<F> {
     ) -> Result<Progress, JournalError> {
         match Receipt::parse(answer).ok_or(JournalError::Answer)? {
             Receipt::Pending(number) => {
-                // The acceptance of a registration shows an account whose journal was erased. The
-                // same content would get the same sequence again, and pass as a repeat.
-                let next = next_sequence(answer).filter(|next| *next > 1);
-                if let (Some(sequence), 0) = (next, self.state.sequence) {
-                    self.save(&State { sequence, ..self.state })?;
-                }
+                self.continue_account(answer)?;
                 Ok(Progress::Pending(number))
             }
             Receipt::Final(body, outcome) if sender.is_registration(body) => {
+                if outcome == Outcome::Applied {
+                    self.continue_account(answer)?;
+                }
                 self.finish_registration(outcome)
             }
             Receipt::Final(body, outcome) => {
                 self.finish_batch(&sender.head(self.state.sequence), body, outcome)
             }
+        }
+    }
+
+    /// The answer to a registration shows an account whose journal was erased. The same content
+    /// would get the same sequence again, and pass as a repeat.
+    fn continue_account(&mut self, answer: &[u8]) -> Result<(), JournalError> {
+        match (next_sequence(answer), self.state.sequence) {
+            (Some(sequence @ 2..), 0) => self.save(&State { sequence, ..self.state }),
+            _ => Ok(()),
         }
     }
 
@@ -166,7 +173,8 @@ impl<F: JournalFlash> Journal<F> {
             state.failed_reports = 0;
             state.advance(state.round_end);
         }
-        state.round_end = batch::plan_round(&mut self.flash, &self.readings, &state, room)?;
+        let limit = self.date_round(&mut state)?;
+        state.round_end = batch::plan_round(&mut self.flash, &self.readings, &state, room, limit)?;
         let Some(batch) = Batch::find(&mut self.flash, &self.readings, &state)? else {
             return Ok(None);
         };
@@ -175,7 +183,21 @@ impl<F: JournalFlash> Journal<F> {
         }
         self.save(&state)?;
         self.tries = Some(0);
+        self.is_time_fresh = false;
         Ok(Some(batch))
+    }
+
+    /// Dates the readings for a new round, and returns the position at which that round must end.
+    fn date_round(&mut self, state: &mut State) -> Result<u32, JournalError> {
+        let fixed_end = state.fixed_end();
+        if !self.has_readings_before(fixed_end)? {
+            state.advance(fixed_end);
+        } else if !self.is_time_fresh || state.free_datings() == 0 {
+            // Later readings wait, because the next known time dates them better.
+            return Ok(fixed_end);
+        }
+        dating::date_forwards(&mut self.flash, &self.readings, state)?;
+        Ok(self.readings.end())
     }
 
     /// Each answer to an intact registration ends it. Its bytes are fixed, so a gateway would

@@ -20,8 +20,8 @@ pub trait JournalFlash {
     /// Returns the sizes of the flash, which never change.
     fn geometry(&self) -> Geometry;
 
-    /// Reads 16 bytes at a multiple of 16. An interrupted write can leave a word that fails the
-    /// error correction of the hardware; the driver must return any bytes for it, and no error.
+    /// Reads 16 bytes at a multiple of 16. A word that fails the error correction of the hardware
+    /// may return an error or any bytes. Only its own content is lost.
     fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), JournalError>;
 
     /// Writes 16 bytes at a multiple of 16, or 32 at a multiple of 32 if the unit of writing is 32.

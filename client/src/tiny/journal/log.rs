@@ -8,6 +8,9 @@
 //! header   version 1 | pages of the flash 2 | cells per page 2 | cells per write 1 | number 4
 //! ```
 //!
+//! Worn flash costs only its own room. A cell that stays unreadable counts as damaged, a record
+//! that the flash does not keep is written again, and a page without a header is skipped.
+//!
 //! Invariants: a record is read whole or not at all. A cell is written only while it is erased. No
 //! page is erased while it contains the position that the caller keeps, or a later one.
 
@@ -16,7 +19,7 @@ use core::ops::Range;
 use weft_core::codec::Sink;
 
 use super::{
-    JournalError, JournalFlash,
+    JournalError, JournalFlash, PAGES_MIN,
     cell::{CELL_BYTES, Cell, DATA_BYTES, Kind, is_blank},
     flash::Layout,
 };
@@ -25,6 +28,10 @@ const VERSION: u8 = 1;
 /// Position in the checksum of each header, whose own position is unknown before it is read.
 const HEADER_POSITION: u32 = u32::MAX;
 const ERASED: [u8; CELL_BYTES] = [0xff; CELL_BYTES];
+/// Stands for the content of an unreadable cell: neither blank nor valid.
+const UNREADABLE: [u8; CELL_BYTES] = [0; CELL_BYTES];
+/// Failed reads after which a cell counts as damaged.
+const READ_TRIES: usize = 3;
 
 /// The driver, as a trait object, so that firmware contains the code of the journal once.
 pub(super) type Driver<'a> = &'a mut dyn JournalFlash;
@@ -51,7 +58,7 @@ pub(super) enum Slot {
 #[derive(Debug)]
 pub(super) struct Log {
     layout: Layout,
-    first_page: u32,
+    first_page: u16,
     pages: u32,
     /// A multiple of the page length means that the page is not begun.
     end: u32,
@@ -66,10 +73,10 @@ impl Log {
     pub(super) fn open(
         flash: Driver<'_>,
         layout: Layout,
-        pages: Range<u32>,
+        pages: Range<u16>,
     ) -> Result<Self, JournalError> {
         let first_page = pages.start;
-        let pages = pages.end - pages.start;
+        let pages = u32::from(pages.end - pages.start);
         let mut log = Self { layout, first_page, pages, end: 0 };
         let mut newest = None;
         for index in 0..pages {
@@ -161,21 +168,54 @@ impl Log {
         if let Some(start) = self.find_room(flash, cells)? {
             return Ok(start);
         }
-        let number = self.end.div_ceil(self.page_cells());
-        if number.saturating_sub(keep / self.page_cells()) >= self.pages || !self.fits(number) {
-            return Err(JournalError::Full);
+        let first = self.end.div_ceil(self.page_cells());
+        let mut number = first;
+        while number.saturating_sub(keep / self.page_cells()) < self.pages && self.fits(number) {
+            self.end = first * self.page_cells();
+            if self.begin_page(flash, number)? {
+                self.end = number * self.page_cells() + 2 * self.unit_cells();
+                if let Some(start) = self.find_room(flash, cells)? {
+                    return Ok(start);
+                }
+            }
+            number += 1;
         }
-        let start = number * self.page_cells();
-        self.end = start;
-        flash.erase(self.offset(start))?;
-        for copy in [start, start + self.unit_cells()] {
-            self.write(flash, copy, &[Some(self.header(number)), None])?;
-        }
-        self.end = start + 2 * self.unit_cells();
-        self.find_room(flash, cells)?.ok_or(JournalError::Flash)
+        // If most pages have failed, a delivery would not help.
+        Err(if number - first > self.pages / 2 { JournalError::Flash } else { JournalError::Full })
     }
 
-    /// Writes the record `head | rest` into the room at `start`.
+    /// Calls `write` until it returns that the flash has kept its record: twice, and then once in a
+    /// new page. Otherwise a cell that stays blank would be tried again after each start.
+    pub(super) fn write_with_retries(
+        &mut self,
+        write: &mut dyn FnMut(&mut Self) -> Result<bool, JournalError>,
+    ) -> Result<(), JournalError> {
+        for needs_new_page in [false, false, true] {
+            if needs_new_page {
+                self.end = self.end.next_multiple_of(self.page_cells());
+            }
+            if write(self)? {
+                return Ok(());
+            }
+        }
+        Err(JournalError::Flash)
+    }
+
+    /// Counts the pages that lack a header of their last use.
+    pub(super) fn count_worn_pages(&self, flash: Driver<'_>) -> Result<u32, JournalError> {
+        let mut count = 0;
+        for number in self.start() / self.page_cells()..self.end.div_ceil(self.page_cells()) {
+            let mut is_worn = false;
+            for copy in [0, self.unit_cells()] {
+                let raw = self.read(flash, number * self.page_cells() + copy)?;
+                is_worn |= Cell::decode(raw, HEADER_POSITION) != Some(self.header(number));
+            }
+            count += u32::from(is_worn);
+        }
+        Ok(count)
+    }
+
+    /// Writes the record `head | rest` into the room at `start`. Returns whether the flash kept it.
     pub(super) fn append(
         &mut self,
         flash: Driver<'_>,
@@ -183,7 +223,7 @@ impl Log {
         kind: Kind,
         head: &[u8],
         rest: &[u8],
-    ) -> Result<(), JournalError> {
+    ) -> Result<bool, JournalError> {
         let mut bytes = head.iter().chain(rest).peekable();
         let mut kind = kind;
         let mut position = start;
@@ -202,10 +242,12 @@ impl Log {
             }
             // A write that fails has used its cells too.
             self.end = position + self.unit_cells();
-            self.write(flash, position, &unit)?;
+            if !self.write(flash, position, &unit)? {
+                return Ok(false);
+            }
             position = self.end;
         }
-        Ok(())
+        Ok(true)
     }
 
     /// Returns the content of a position.
@@ -258,6 +300,22 @@ impl Log {
         Ok(())
     }
 
+    /// Erases a page and writes its headers. Returns whether the page has kept at least one.
+    fn begin_page(&self, flash: Driver<'_>, number: u32) -> Result<bool, JournalError> {
+        let start = number * self.page_cells();
+        if flash.erase(self.offset(start)).is_err() {
+            return self.require_driver(flash).map(|()| false);
+        }
+        let mut has_header = false;
+        for copy in [start, start + self.unit_cells()] {
+            let last = copy + self.unit_cells() - 1;
+            if is_blank(self.read(flash, copy)?) && is_blank(self.read(flash, last)?) {
+                has_header |= self.write(flash, copy, &[Some(self.header(number)), None])?;
+            }
+        }
+        Ok(has_header)
+    }
+
     /// Returns the number of the page at `index`, unless both of its headers are unreadable.
     fn read_header(&self, flash: Driver<'_>, index: u32) -> Result<Option<u32>, JournalError> {
         for copy in [0, self.unit_cells()] {
@@ -286,13 +344,13 @@ impl Log {
         number < u32::MAX / self.page_cells() - 1
     }
 
-    /// Writes the cells of one unit, and reads them back.
+    /// Writes the cells of one unit, and returns whether they read back.
     fn write(
         &self,
         flash: Driver<'_>,
         start: u32,
         unit: &[Option<Cell>; 2],
-    ) -> Result<(), JournalError> {
+    ) -> Result<bool, JournalError> {
         let checked =
             |cell: &Cell, at| if cell.kind == Kind::Header { HEADER_POSITION } else { at };
         let mut raw = Aligned([ERASED; 2]);
@@ -300,24 +358,41 @@ impl Log {
             *raw = cell.encode(checked(cell, position));
         }
         let written = raw.0.get(..self.layout.unit_cells.into()).unwrap_or_default();
-        flash.write(self.offset(start), written.as_flattened())?;
+        let result = flash.write(self.offset(start), written.as_flattened());
         for (position, cell) in (start..).zip(unit.iter().flatten()) {
             if Cell::decode(self.read(flash, position)?, checked(cell, position)) != Some(*cell) {
-                return Err(JournalError::Flash);
+                return Ok(false);
             }
         }
-        Ok(())
+        // Readable cells of a failed write may not last, and a retry could store a reading twice.
+        result.map(|()| true)
     }
 
+    /// Flash with error correction fails to read a word whose write was interrupted. A fault of
+    /// the bus must not pass for such damage, so another cell must be readable after each failure.
     fn read(&self, flash: Driver<'_>, position: u32) -> Result<[u8; CELL_BYTES], JournalError> {
         let mut raw = Aligned(ERASED);
-        flash.read(self.offset(position), &mut raw.0)?;
-        Ok(raw.0)
+        for _ in 0..READ_TRIES {
+            if flash.read(self.offset(position), &mut raw.0).is_ok() {
+                return Ok(raw.0);
+            }
+            self.require_driver(flash)?;
+        }
+        Ok(UNREADABLE)
+    }
+
+    /// Fails unless the driver can read the start of one of the first pages.
+    fn require_driver(&self, flash: Driver<'_>) -> Result<(), JournalError> {
+        let mut raw = Aligned(ERASED);
+        let page_bytes = self.page_cells() << CELL_BYTES.ilog2();
+        let is_working =
+            (0..PAGES_MIN).any(|page| flash.read(page * page_bytes, &mut raw.0).is_ok());
+        if is_working { Ok(()) } else { Err(JournalError::Flash) }
     }
 
     fn offset(&self, position: u32) -> u32 {
         let cell = position % (self.pages * self.page_cells());
-        (self.first_page * self.page_cells() + cell) << CELL_BYTES.ilog2()
+        (u32::from(self.first_page) * self.page_cells() + cell) << CELL_BYTES.ilog2()
     }
 
     fn page_cells(&self) -> u32 {

@@ -5,6 +5,8 @@
 //! that the batch is applied. The journal needs no memory between two calls, so the device may
 //! sleep or lose power at each point. The state also has the last payment in each direction.
 //!
+//! [`Journal::sync`] makes these calls in steps, over a [`GatewayLink`] of the firmware.
+//!
 //! ```text
 //! pages 0 and 1   log of states      state.rs        both: log.rs, cell.rs
 //! other pages     log of readings    readings.rs
@@ -13,7 +15,7 @@
 //! Invariants: a recorded reading is erased only after the final receipt of its batch. A batch
 //! keeps its bytes and its sequence until that receipt.
 //!
-//! Left out on purpose: links and timers, which belong to the firmware, and overwriting old
+//! Left out on purpose: sockets and timers, which belong to the firmware, and overwriting old
 //! readings, because a full journal refuses new ones instead.
 //!
 //! ```
@@ -45,12 +47,14 @@ mod dating;
 mod delivery;
 mod error;
 mod flash;
+mod http_date;
 mod log;
 mod payments;
 mod readings;
 mod receipt;
 mod sender;
 mod state;
+mod sync;
 
 pub use delivery::{Progress, buffer_bytes};
 pub use error::JournalError;
@@ -60,6 +64,7 @@ pub use flash::{
 pub use payments::{PaymentFailure, PaymentProgress};
 pub use receipt::Refusal;
 pub use sender::Sender;
+pub use sync::{ANSWER_BYTES, DATE_BYTES, GatewayLink, Response, SyncError, SyncStep};
 
 use weft_core::{
     digest::BodyId,
@@ -73,7 +78,8 @@ use self::{
     flash::Layout,
     log::Log,
     readings::{Cursor, Stream, TIME_LIMIT_MS},
-    state::{State, StateLog},
+    state::{KnownTime, State, StateLog},
+    sync::SyncState,
 };
 use super::SealError;
 
@@ -86,7 +92,7 @@ pub const MESSAGE_BYTES_MAX: usize = 16 * 1024;
 /// Stream of readings whose own stream name is lost through damage of the flash.
 pub const UNKNOWN_STREAM: &str = "journal/unknown";
 
-const STATE_PAGES: u32 = 2;
+const STATE_PAGES: u16 = 2;
 
 /// Readings in flash, with the state of their delivery.
 #[derive(Debug)]
@@ -101,6 +107,9 @@ pub struct Journal<F> {
     tries: Option<u8>,
     /// Whether two records have the sequence of the last order. Unknown after a start.
     is_order_copied: bool,
+    /// Whether the time was set since this start, the last round and the end of the last sync.
+    is_time_fresh: bool,
+    sync: SyncState,
 }
 
 /// Fill level of a journal.
@@ -123,11 +132,20 @@ impl<F: JournalFlash> Journal<F> {
     pub fn open(mut flash: F) -> Result<Self, JournalError> {
         let layout = Layout::new(flash.geometry())?;
         let states = Log::open(&mut flash, layout, 0..STATE_PAGES)?;
-        let mut readings = Log::open(&mut flash, layout, STATE_PAGES..layout.pages.into())?;
+        let mut readings = Log::open(&mut flash, layout, STATE_PAGES..layout.pages)?;
         let (states, state) = StateLog::open(&mut flash, states)?;
         // A new reading at a position that the state refers to would count as sent, or as dated.
         readings.skip_to(state.fixed_end())?;
-        Ok(Self { flash, readings, states, state, tries: None, is_order_copied: false })
+        Ok(Self {
+            flash,
+            readings,
+            states,
+            state,
+            tries: None,
+            is_order_copied: false,
+            is_time_fresh: false,
+            sync: SyncState::default(),
+        })
     }
 
     /// Stores a reading, which survives a power cut once the call has returned.
@@ -173,16 +191,12 @@ impl<F: JournalFlash> Journal<F> {
             return Err(JournalError::Time(time.as_millis()));
         }
         loop {
-            let log = &mut self.readings;
+            let flash = &mut self.flash;
             let keep = self.state.tail;
-            match readings::append(
-                &mut self.flash,
-                log,
-                keep,
-                &stream,
-                reading.bytes,
-                time.as_millis(),
-            ) {
+            let written = self.readings.write_with_retries(&mut |log| {
+                readings::append(flash, log, keep, &stream, reading.bytes, time.as_millis())
+            });
+            match written {
                 Err(JournalError::Full) if self.free_empty_pages()? => {}
                 result => return result,
             }
@@ -191,9 +205,10 @@ impl<F: JournalFlash> Journal<F> {
 
     /// Dates the readings that were recorded with a counter, which shows `counter` at `now`.
     ///
-    /// Call it before [`Self::next_message`], because a message never changes. Readings from before
-    /// the last start of the counter get the time of their delivery. The call fails with
-    /// [`JournalError::Full`] while the readings of three earlier calls are undelivered.
+    /// Call it before [`Self::next_message`], because a message never changes. Times between two
+    /// calls are interpolated, and a call also dates later readings until the counter restarts. The
+    /// counter may wrap at 32 bits. The call fails with [`JournalError::Full`] while the readings
+    /// of three datings are undelivered; a call makes one, and more after a restart or a wrap.
     pub fn set_time(&mut self, counter: Span, now: Time) -> Result<(), JournalError> {
         let counter_ms = counter.as_millis();
         let now_ms = now.as_millis();
@@ -204,10 +219,13 @@ impl<F: JournalFlash> Journal<F> {
             return Err(JournalError::Time(now_ms));
         }
         let mut state = self.state;
-        let found = dating::find(&mut self.flash, &self.readings, &state, counter_ms, now_ms)?;
-        let Some(dating) = found else { return Ok(()) };
-        *state.datings.iter_mut().find(|it| it.end == 0).ok_or(JournalError::Full)? = dating;
-        self.save(&state)
+        let now = KnownTime { position: self.readings.end(), counter_ms, time_ms: now_ms };
+        dating::date_until(&mut self.flash, &self.readings, &mut state, now)?;
+        if state != self.state {
+            self.save(&state)?;
+        }
+        self.is_time_fresh = true;
+        Ok(())
     }
 
     /// Returns the fill level. The call reads all undelivered readings.
@@ -227,6 +245,19 @@ impl<F: JournalFlash> Journal<F> {
             free_bytes: log.room(state.tail) as usize * CELL_BYTES,
             damaged_bytes: cursor.damaged_cells as usize * CELL_BYTES,
         })
+    }
+
+    /// Counts the pages that were skipped or have lost a header at their last use. A power cut
+    /// can add one until its page is used again; a count that stays shows wear.
+    pub fn worn_pages(&mut self) -> Result<u32, JournalError> {
+        let of_states = self.states.log.count_worn_pages(&mut self.flash)?;
+        Ok(of_states + self.readings.count_worn_pages(&mut self.flash)?)
+    }
+
+    /// Not inlined, so that the cursor is not on the stack during a signature.
+    #[inline(never)]
+    fn has_readings_before(&mut self, end: u32) -> Result<bool, JournalError> {
+        Ok(Cursor::new(&self.readings, self.state.tail..end).next(&mut self.flash)?.is_some())
     }
 
     /// Frees the oldest pages if they hold no undelivered reading. Returns whether it did.

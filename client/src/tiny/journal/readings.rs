@@ -171,7 +171,9 @@ pub(super) fn content_limit(log: &Log, stream: &Stream) -> usize {
     READING_BYTES_MAX.min((cells as usize * DATA_BYTES).saturating_sub(READING_HEAD_BYTES))
 }
 
-/// Appends a checked reading. Erases no page with a position from `keep` on.
+/// Appends a checked reading, and returns whether the flash kept it.
+///
+/// Erases no page with a position from `keep` on.
 pub(super) fn append(
     flash: Driver<'_>,
     log: &mut Log,
@@ -179,7 +181,7 @@ pub(super) fn append(
     stream: &Stream,
     content: &[u8],
     time_ms: u64,
-) -> Result<(), JournalError> {
+) -> Result<bool, JournalError> {
     let cells = log.cells(READING_HEAD_BYTES + content.len());
     let known = match log.find_room(flash, cells)? {
         Some(start) => find_stream(flash, log, start, stream)?.map(|distance| (start, distance)),
@@ -190,7 +192,9 @@ pub(super) fn append(
         None => {
             let stream_cells = log.cells(stream.bytes);
             let start = log.make_room(flash, stream_cells + cells, keep)?;
-            log.append(flash, start, Kind::Stream, stream.as_bytes(), &[])?;
+            if !log.append(flash, start, Kind::Stream, stream.as_bytes(), &[])? {
+                return Ok(false);
+            }
             (start + stream_cells, stream_cells.to_le_bytes()[0])
         }
     };

@@ -85,11 +85,13 @@ impl Receipt {
 }
 
 pub(super) fn next_sequence(json: &[u8]) -> Option<u64> {
-    let append = |number: u64, digit: &u8| {
+    decimal(member(json, b"next_sequence")?).filter(|number| *number < NEXT_SEQUENCE_LIMIT)
+}
+
+pub(super) fn decimal(digits: &[u8]) -> Option<u64> {
+    digits.iter().try_fold(0, |number: u64, digit| {
         number.checked_mul(10)?.checked_add(char::from(*digit).to_digit(10)?.into())
-    };
-    let number = member(json, b"next_sequence")?.iter().try_fold(0, append);
-    number.filter(|number| *number < NEXT_SEQUENCE_LIMIT)
+    })
 }
 
 /// Returns the value of a member of the outermost object: a number without a sign, or else the

@@ -1,6 +1,6 @@
 //! Simulated NOR flash that loses power after a number of bytes, and checks the rules of a driver.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, ops::Range};
 
 use embedded_storage::nor_flash::{
     ErrorType, NorFlash, NorFlashErrorKind, ReadNorFlash, check_erase, check_read, check_write,
@@ -10,7 +10,7 @@ use embedded_storage::nor_flash::{
 const ERASE_STEPS: usize = 4;
 
 /// Flash with pages of `PAGE` bytes that is written in units of `UNIT` bytes.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Chip<const PAGE: usize, const UNIT: usize> {
     pub(super) bytes: Vec<u8>,
     /// Bytes and steps of erasures until the power fails.
@@ -18,12 +18,47 @@ pub(super) struct Chip<const PAGE: usize, const UNIT: usize> {
     pub(super) erasures: usize,
     /// Cells with an interrupted write or a flipped bit.
     faulty: BTreeSet<usize>,
+    /// Whether the power has failed since the last start. Reads fail too while it is out.
+    pub(super) was_cut: bool,
+    /// Whether cells fail to read after an interrupted write or erasure.
+    pub(super) has_ecc: bool,
+    pub(super) unreadable: BTreeSet<usize>,
+    /// Number of reads so far, and the numbers of those that a fault of the bus spoils.
+    pub(super) reads: usize,
+    pub(super) failing_reads: Range<usize>,
+    /// Worn bytes, with their fault.
+    pub(super) wear: Option<(Range<usize>, Wear)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Wear {
+    StuckAt(u8),
+    EraseFails,
+    WriteFails,
+    ReadFails,
 }
 
 impl<const PAGE: usize, const UNIT: usize> Chip<PAGE, UNIT> {
     pub(super) fn new(pages: usize) -> Self {
         let bytes = vec![0xff; pages * PAGE];
-        Self { bytes, power: usize::MAX, erasures: 0, faulty: BTreeSet::new() }
+        Self { bytes, power: usize::MAX, ..Self::default() }
+    }
+
+    fn check_wear(&self, fault: Wear, at: Range<usize>) -> Result<(), NorFlashErrorKind> {
+        match &self.wear {
+            Some((worn, wear)) if *wear == fault && worn.start < at.end && at.start < worn.end => {
+                Err(NorFlashErrorKind::Other)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn cut(&mut self, at: Range<usize>) -> NorFlashErrorKind {
+        self.was_cut = true;
+        if self.has_ecc {
+            self.unreadable.extend(at.start / 16..at.end / 16);
+        }
+        NorFlashErrorKind::Other
     }
 
     /// Flips a bit, unless its cell has a fault already.
@@ -43,7 +78,19 @@ impl<const PAGE: usize, const UNIT: usize> ReadNorFlash for Chip<PAGE, UNIT> {
 
     fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), Self::Error> {
         check_read(self, offset, bytes.len()).unwrap();
-        bytes.copy_from_slice(&self.bytes[offset as usize..][..bytes.len()]);
+        let at = offset as usize..offset as usize + bytes.len();
+        self.reads += 1;
+        if (self.was_cut && self.power == 0)
+            || self.failing_reads.contains(&self.reads)
+            || self.unreadable.contains(&(at.start / 16))
+        {
+            return Err(NorFlashErrorKind::Other);
+        }
+        self.check_wear(Wear::ReadFails, at.clone())?;
+        if let Some((worn, Wear::StuckAt(byte))) = &self.wear {
+            self.bytes[worn.clone()].fill(*byte);
+        }
+        bytes.copy_from_slice(&self.bytes[at]);
         Ok(())
     }
 
@@ -60,10 +107,12 @@ impl<const PAGE: usize, const UNIT: usize> NorFlash for Chip<PAGE, UNIT> {
     fn erase(&mut self, from: u32, to: u32) -> Result<(), Self::Error> {
         check_erase(self, from, to).unwrap();
         let (from, to, step) = (from as usize, to as usize, self.power);
+        self.check_wear(Wear::EraseFails, from..to)?;
         self.erasures += 1;
         self.power = step.saturating_sub(ERASE_STEPS);
         if step >= ERASE_STEPS {
             self.bytes[from..to].fill(0xff);
+            self.unreadable.retain(|cell| !(from..to).contains(&(cell * 16)));
             self.faulty.retain(|cell| !(from..to).contains(&(cell * 16)));
             return Ok(());
         }
@@ -71,7 +120,7 @@ impl<const PAGE: usize, const UNIT: usize> NorFlash for Chip<PAGE, UNIT> {
             let is_erased = [index < PAGE / 2, index >= PAGE / 2, index / 16 % 2 == 0, false];
             *byte |= if is_erased[step] { 0xff } else { u8::from(step == 3) << (index % 8) };
         }
-        Err(NorFlashErrorKind::Other)
+        Err(self.cut(from..to))
     }
 
     /// The byte at which the power fails gets half of its bits.
@@ -79,6 +128,7 @@ impl<const PAGE: usize, const UNIT: usize> NorFlash for Chip<PAGE, UNIT> {
         check_write(self, offset, bytes.len()).unwrap();
         assert!(bytes.as_ptr().addr().is_multiple_of(4));
         let (offset, whole) = (offset as usize, self.power.min(bytes.len()));
+        self.check_wear(Wear::WriteFails, offset..offset + bytes.len())?;
         let target = &mut self.bytes[offset..][..bytes.len()];
         assert!(target == &[0xff; 32][..bytes.len()], "second write at {offset}");
         target[..whole].copy_from_slice(&bytes[..whole]);
@@ -88,6 +138,6 @@ impl<const PAGE: usize, const UNIT: usize> NorFlash for Chip<PAGE, UNIT> {
         }
         target[whole] = bytes[whole] | 0x55;
         self.faulty.insert((offset + whole) / 16);
-        Err(NorFlashErrorKind::Other)
+        Err(self.cut(offset..offset + bytes.len()))
     }
 }

@@ -296,7 +296,7 @@ fn dating_changes_no_message_that_was_sent() {
     assert_eq!(set_time(&mut world, 5_000, 1_760_000_000), Err(JournalError::Time(1_760_000_000)));
     assert_eq!(set_time(&mut world, START_MS, START_MS), Err(JournalError::Time(START_MS)));
     let dated = [START_MS + 2_000, START_MS + 3_000, START_MS + 4_000];
-    assert_eq!(times(&mut world), [&[1_000][..], &dated, &[5_000]].concat());
+    assert_eq!(times(&mut world), [&[1_000][..], &dated, &[START_MS + 5_000]].concat());
     record_at(&mut world, &[6_000]);
     assert_eq!(set_time(&mut world, 6_000, START_MS), Ok(()));
 }

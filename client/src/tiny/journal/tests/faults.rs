@@ -2,7 +2,7 @@
 
 use proptest::{prelude::*, test_runner::RngAlgorithm, test_runner::TestRng};
 
-use super::{super::*, world::*};
+use super::{super::*, chip::Wear, world::*};
 
 const STREAMS: [&str; 3] = ["hall/temperature/north", "door", "hall/humidity"];
 
@@ -38,13 +38,16 @@ fn cut_steps<const UNIT: usize>(steps: usize, second: usize) {
     // Pages that each log can erase until an erasure destroys records.
     let (mut index, mut unused) = (0, [2, 4]);
     while index < steps || unused.iter().any(|pages| *pages >= 0) {
-        let before = world.clone();
+        let mut before = world.clone();
         step(&mut world, index).unwrap();
         let has_erased = world.chip.erasures > before.chip.erasures;
         let pages = &mut unused[usize::from(index % 5 < 2)];
         *pages -= i32::from(has_erased);
         if index < steps || (has_erased && *pages == -1) {
-            cut_at_each_byte(&before, index, second);
+            for has_ecc in [false, true] {
+                before.chip.has_ecc = has_ecc;
+                cut_at_each_byte(&before, index, second);
+            }
         }
         index += 1;
     }
@@ -109,6 +112,80 @@ fn power_that_fails_in_each_write_fills_neither_log() {
     assert!(world.chip.erasures >= 8, "the pages of readings were used again");
     world.drain();
     world.assert_arrived("after 100 cuts");
+}
+
+/// Uses each page several times, and returns the highest count of worn pages.
+fn live_with<const UNIT: usize>(worn: std::ops::Range<usize>, wear: Wear) -> u32 {
+    let case = format!("{wear:?} at {worn:?}");
+    let mut world = World::<256, UNIT>::new(6);
+    world.chip.wear = Some((worn, wear));
+    let mut worn_pages = 0;
+    for _ in 0..16 {
+        (0..3).for_each(|_| world.record("door", b"ajar by 5 cm").expect(&case));
+        world.drain();
+        worn_pages = worn_pages.max(world.start().worn_pages().unwrap());
+    }
+    world.assert_arrived(&case);
+    worn_pages
+}
+
+const CELL_WEAR: [Wear; 4] =
+    [Wear::StuckAt(0), Wear::StuckAt(0xff), Wear::WriteFails, Wear::ReadFails];
+
+#[test]
+fn worn_cell_in_any_page_loses_no_reading() {
+    for cell in (0..6 * 16).step_by(if is_full_campaign() { 1 } else { 17 }) {
+        let worn = 16 * cell + 12..16 * cell + 16;
+        for wear in CELL_WEAR {
+            assert_eq!(live_with::<4>(worn.clone(), wear), u32::from(cell % 16 < 2));
+            live_with::<32>(worn.clone(), wear);
+        }
+    }
+}
+
+#[test]
+fn worn_page_of_readings_is_skipped_and_reported() {
+    for wear in CELL_WEAR.into_iter().chain([Wear::EraseFails]) {
+        for page in [2, 5] {
+            assert_eq!(live_with::<4>(256 * page..256 * (page + 1), wear), 1, "{wear:?}");
+            live_with::<4>(256 * page + 32..256 * (page + 1), wear);
+        }
+    }
+}
+
+#[test]
+fn unreadable_word_costs_its_own_reading_and_is_reported() {
+    let mut world = World::<256, 4>::new(4);
+    (0..3).for_each(|_| world.record("door", b"open").unwrap());
+    world.chip.unreadable.insert(2 * 16 + 4);
+    world.recorded.get_mut("door").unwrap().remove(1);
+    assert_eq!(world.start().status().unwrap().damaged_bytes, 16);
+    world.drain();
+    world.assert_arrived("unreadable word");
+}
+
+#[test]
+fn fault_of_the_bus_is_not_taken_for_damage() {
+    let mut world = World::<256, 4>::new(4);
+    (0..7).for_each(|index| step(&mut world, index).unwrap());
+    world.chip.reads = 0;
+    let mut healthy = world.clone();
+    healthy.send().unwrap();
+    for first in 1..=healthy.chip.reads {
+        for length in [1, 4, 1_000] {
+            let mut world = world.clone();
+            world.chip.failing_reads = first..first + length;
+            let out = &mut [0; 4_400];
+            let sent =
+                Journal::open(&mut world.chip).and_then(|mut it| it.next_message(&sender(), out));
+            world.chip.failing_reads = 0..0;
+            if let Ok(Some(message)) = sent {
+                world.network.post(&out[..message.bytes], message.body);
+            }
+            world.drain();
+            world.assert_arrived(&format!("{length} failed reads from {first}"));
+        }
+    }
 }
 
 /// Records `count` readings under random faults. The link is down for `offline` readings.

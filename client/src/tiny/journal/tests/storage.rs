@@ -135,17 +135,37 @@ fn sample() -> World<256, 4> {
     world
 }
 
-/// A message in flight must keep its id over an update of the firmware, so the id is frozen too.
-#[test]
-fn format_1_is_frozen() {
-    let mut frozen = vec![0xff; 1024];
-    for line in include_str!("format-1.txt").lines() {
+fn frozen(lines: &str) -> Vec<u8> {
+    let mut bytes = vec![0xff; 1024];
+    for line in lines.lines() {
         let (offset, cell) = line.split_once(' ').unwrap();
         let cell = u128::from_str_radix(cell, 16).unwrap().to_be_bytes();
-        frozen[offset.parse().unwrap()..][..16].copy_from_slice(&cell);
+        bytes[offset.parse().unwrap()..][..16].copy_from_slice(&cell);
     }
+    bytes
+}
+
+/// The sample has a known time, a dating with a rate, and a spread one.
+#[test]
+fn format_2_is_frozen() {
+    let mut world = World::<256, 4>::new(4);
+    let mut journal = world.start();
+    journal.set_time(Span::from_millis(1_000), Time::from_millis(START_MS)).unwrap();
+    for counter_ms in [9_000, 4_000, 2_000] {
+        journal.record(&text("t", b"1"), Time::from_millis(counter_ms)).unwrap();
+    }
+    journal.set_time(Span::from_millis(4_000), Time::from_millis(START_MS + 12_000)).unwrap();
+    assert!(world.chip.bytes == frozen(include_str!("format-2.txt")), "other bytes are written");
+    world.drain();
+    let times = Vec::from_iter(world.network.rows["t"].iter().map(|row| row.0 - START_MS));
+    assert_eq!(times, [6_000, 7_500, 10_500]);
+}
+
+/// A message in flight must keep its id over an update of the firmware, so the id is frozen too.
+#[test]
+fn format_1_opens_with_the_same_message() {
     let mut world = sample();
-    assert!(world.chip.bytes == frozen, "the journal writes other bytes");
+    world.chip.bytes = frozen(include_str!("format-1.txt"));
     let receipt = String::from_utf8(world.send().unwrap().unwrap()).unwrap();
     let body = "683e616e57599be628f72f1287fc3534106c37a015b224fe74946bd5b6d3420c";
     assert!(receipt.contains(body), "{receipt}");

@@ -150,6 +150,7 @@ impl<const PAGE: usize, const UNIT: usize> World<PAGE, UNIT> {
 
     /// Starts the sensor with nothing but its flash.
     pub(super) fn start(&mut self) -> Journal<&mut Chip<PAGE, UNIT>> {
+        self.chip.was_cut = false;
         Journal::open(&mut self.chip).unwrap()
     }
 
