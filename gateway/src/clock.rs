@@ -160,6 +160,14 @@ impl Clock {
         self.date(self.now()).max(SET_SINCE)
     }
 
+    /// Returns the network's time as JSON for a device without a clock, or the cause of its lack.
+    pub(crate) fn time_answer(&self) -> Result<Vec<u8>, &'static str> {
+        match self.date(self.now()).as_millis() {
+            0 => Err("the gateway does not know the time; set its clock, or start its node"),
+            time => Ok(serde_json::json!({ "time": time }).to_string().into_bytes()),
+        }
+    }
+
     /// Converts an instant of this clock to the network's time; [`Time::ZERO`] if the clock was not
     /// set.
     pub(crate) fn date(&self, instant: Time) -> Time {

@@ -34,6 +34,7 @@ mod decode;
 pub mod device;
 mod epcis;
 mod files;
+mod final_wait;
 mod follow;
 mod front;
 #[doc(hidden)]

@@ -150,6 +150,13 @@ pub(crate) fn delivery_key(parts: &[&[u8]]) -> [u8; 32] {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MessageId(pub u64);
 
+impl MessageId {
+    /// Parses the displayed form.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        if text.len() == 16 { u64::from_str_radix(text, 16).ok().map(Self) } else { None }
+    }
+}
+
 impl fmt::Display for MessageId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:016x}", self.0)

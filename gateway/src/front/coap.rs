@@ -7,6 +7,9 @@
 //! Invariant: 2.04 is sent after the message is stored durably. A retransmission within
 //! EXCHANGE_LIFETIME gets the same response and is stored once.
 //!
+//! A request with `wait_final` gets its receipt in a delayed acknowledgement. A separate response
+//! would need retransmissions by the gateway; this way, those of the client cover each loss.
+//!
 //! [`control`] serves the paths below `/ctl` and `/dn`.
 //!
 //! Left out on purpose: Observe and OSCORE.
@@ -34,13 +37,15 @@ use self::{
     options::AnswerFormat,
 };
 use crate::{
+    clock::Clock,
     control::{COMMAND, Control},
     decode::{Declared, FormatError, PAYLOAD_BYTES_MAX},
     device::DeviceName,
+    final_wait::{FinalWait, UNKNOWN_MESSAGE},
     ingest::Ingest,
     lock::lock,
     receipt::{Receipt, Stage},
-    upload::{Accepted, Delivery, Refusal, Upload, UploadKind, delivery_key},
+    upload::{Accepted, Delivery, MessageId, Refusal, Upload, UploadKind, delivery_key},
 };
 
 /// Period in which a message identifier belongs to one message (RFC 7252 section 4.8.2).
@@ -52,10 +57,17 @@ const DATAGRAM_BYTES_MAX: usize = 20 * 1024;
 /// Retry delay for clients while too many bodies are being received.
 const BUSY_PAUSE: Duration = Duration::from_secs(10);
 
+/// Content format of JSON.
+const JSON: u32 = 50;
+
 /// State shared by all requests.
-struct Server {
+pub(crate) struct Server {
     ingest: Arc<Ingest>,
     control: Arc<Control>,
+    receipts: FinalWait,
+    clock: Clock,
+    slots: Arc<Semaphore>,
+    requests_max: usize,
     bodies: Mutex<Bodies>,
     /// Key of the last control message of each device, which identifies a retransmission.
     last_sent: Mutex<HashMap<DeviceName, [u8; 32]>>,
@@ -64,17 +76,10 @@ struct Server {
 }
 
 /// Serves `socket` until `stop` is set.
-pub(crate) async fn serve(
-    socket: UdpSocket,
-    ingest: Arc<Ingest>,
-    control: Arc<Control>,
-    requests_max: usize,
-    mut stop: watch::Receiver<bool>,
-) {
+pub(crate) async fn serve(socket: UdpSocket, server: Server, mut stop: watch::Receiver<bool>) {
     let socket = Arc::new(socket);
-    let (bodies, last_sent, last_taken) = Default::default();
-    let server = Arc::new(Server { ingest, control, bodies, last_sent, last_taken });
-    let slots = Arc::new(Semaphore::new(requests_max));
+    let server = Arc::new(server);
+    let slots = &server.slots;
     let mut buffer = vec![0; DATAGRAM_BYTES_MAX];
     loop {
         let received = tokio::select! {
@@ -150,6 +155,19 @@ struct Reply {
     code: ResponseType,
     options: Vec<(CoapOption, Vec<u8>)>,
     payload: Vec<u8>,
+}
+
+impl Reply {
+    fn with_json(mut self, payload: Vec<u8>) -> Self {
+        self.options.push((CoapOption::ContentFormat, options::value(JSON)));
+        Self { payload, ..self }
+    }
+
+    /// Creates the response to a GET, which no proxy may keep.
+    fn current(json: Vec<u8>) -> Self {
+        let options = vec![(CoapOption::MaxAge, options::value(0))];
+        Self { code: ResponseType::Content, options, payload: Vec::new() }.with_json(json)
+    }
 }
 
 /// Error of a request.
@@ -242,6 +260,16 @@ async fn handle_request(
             return control::take_command(server, request, from, authenticate()?);
         }
         "dn" => return control::receive(server, request, authenticate()?, &stream),
+        "time" | "receipts" if request.header.code != MessageClass::Request(RequestType::Get) => {
+            return refuse(ResponseType::MethodNotAllowed, "request this path with GET");
+        }
+        "time" => {
+            authenticate()?;
+            require_json(request)?;
+            let unknown = |cause| RequestError::new(ResponseType::ServiceUnavailable, cause);
+            return server.clock.time_answer().map(Reply::current).map_err(unknown);
+        }
+        "receipts" => return server.fetch_receipt(request, &authenticate()?, &stream).await,
         _ => {}
     }
     if request.header.code != MessageClass::Request(RequestType::Post) {
@@ -252,6 +280,7 @@ async fn handle_request(
         return refuse(ResponseType::NotAcceptable, text);
     };
     let device = authenticate()?;
+    let wait = server.granted_wait(request)?;
     let declared = options::declared(request);
     let payload =
         server.assemble(request, from, &device, stream.as_str(), declared, PAYLOAD_BYTES_MAX)?;
@@ -267,8 +296,20 @@ async fn handle_request(
     let topic = &stream;
     let payload = &payload;
     let upload = Upload { device: device.clone(), token, topic, payload, declared, delivery, kind };
-    let accepted = server.ingest.store(upload).await?;
     let mut reply = reply_to_block(ResponseType::Changed, request);
+    let accepted = match (server.ingest.store(upload).await, wait) {
+        (Ok(Some(accepted)), Some(wait)) => {
+            return Ok(reply.with_json(server.receipts.after_post(device, accepted, wait).await));
+        }
+        // As over HTTP, this refusal is a receipt, from which a journal takes its next sequence.
+        (Err(Refusal::Signed(rejection)), Some(_)) => {
+            let mut receipt = serde_json::json!({ "reason": rejection.to_string() });
+            rejection.add_to(&mut receipt);
+            reply.code = ResponseType::Conflict;
+            return Ok(reply.with_json(receipt.to_string().into_bytes()));
+        }
+        (stored, _) => stored?,
+    };
     let chosen = server.ingest.devices.input(&device).and_then(|input| input.reply.clone());
     let chosen = chosen.filter(|_| accepted.is_none_or(|it| it.remarks.doubt.is_none()));
     let (Some(accepted), None) = (accepted, &chosen) else {
@@ -282,6 +323,48 @@ async fn handle_request(
 }
 
 impl Server {
+    pub(crate) fn new(
+        receipts: FinalWait,
+        control: Arc<Control>,
+        clock: Clock,
+        requests_max: usize,
+    ) -> Self {
+        Self {
+            ingest: receipts.ingest.clone(),
+            control,
+            receipts,
+            clock,
+            slots: Arc::new(Semaphore::new(requests_max)),
+            requests_max,
+            bodies: Mutex::default(),
+            last_sent: Mutex::default(),
+            last_taken: Mutex::default(),
+        }
+    }
+
+    /// Waiting requests take at most half of the slots, so that a stalled ledger blocks no reading.
+    fn granted_wait(&self, request: &Packet) -> Result<Option<Duration>, RequestError> {
+        let wait = options::wait(request)
+            .map_err(|error| RequestError::Request(ResponseType::BadRequest, error.to_string()))?;
+        let Some(wait) = wait else { return Ok(None) };
+        require_json(request)?;
+        let has_room = 2 * self.slots.available_permits() >= self.requests_max;
+        Ok(Some(if has_room { wait } else { Duration::ZERO }))
+    }
+
+    async fn fetch_receipt(
+        &self,
+        request: &Packet,
+        device: &DeviceName,
+        number: &str,
+    ) -> Result<Reply, RequestError> {
+        require_json(request)?;
+        let wait = self.granted_wait(request)?.unwrap_or_default();
+        let unknown = || RequestError::new(ResponseType::NotFound, UNKNOWN_MESSAGE);
+        let id = MessageId::parse(number).ok_or_else(unknown)?;
+        self.receipts.fetch(device, id, wait).await?.map(Reply::current).ok_or_else(unknown)
+    }
+
     /// Returns the body of a request, of at most `limit` bytes; `None` while blocks are missing.
     fn assemble(
         &self,
@@ -314,6 +397,13 @@ impl Server {
             Progress::Continue => Ok(None),
         }
     }
+}
+
+fn require_json(request: &Packet) -> Result<(), RequestError> {
+    if options::number(request, CoapOption::Accept).is_none_or(|format| format == JSON) {
+        return Ok(());
+    }
+    Err(RequestError::new(ResponseType::NotAcceptable, "this response is JSON; accept format 50"))
 }
 
 /// Creates a response that repeats the Block1 option of its request (RFC 7959 section 2.3).

@@ -39,10 +39,10 @@ use std::{
 
 use axum::{
     Router,
-    extract::{Path, State},
+    extract::{Path, RawQuery, State},
     http::{
         HeaderMap, HeaderValue, StatusCode,
-        header::{CONTENT_LENGTH, CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE},
+        header::{CACHE_CONTROL, CONTENT_LENGTH, CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE},
     },
     middleware::{from_fn, map_request_with_state},
     response::{IntoResponse, Response},
@@ -78,6 +78,7 @@ use crate::{
     decode::FormatError,
     device::{DeviceName, OperatorToken},
     epcis::Epcis,
+    final_wait::{FinalWait, InvalidWait, UNKNOWN_MESSAGE, requested_wait},
     hosted::Front,
     ingest::Ingest,
     management::Management,
@@ -104,6 +105,7 @@ const HEAD_BYTES: usize = 16 * 1024;
 /// State shared by all routes.
 pub(crate) struct Http {
     pub(crate) account: Arc<GatewayAccount>,
+    pub(crate) receipts: FinalWait,
     pub(crate) payments: PaymentProofs,
     pub(crate) ingest: Arc<Ingest>,
     /// Whether the points of a device without that setting merge.
@@ -151,6 +153,7 @@ impl HttpHandler {
             .route("/login", post(handshake::hello))
             .route("/login/finish", post(handshake::finish))
             .route("/receipts/{device}/{id}", get(receipt))
+            .route("/time/{device}", get(time))
             .route("/payments/{device}", get(payments::next))
             .route("/mqtt", get(websocket::upgrade))
             .route("/metrics", get(scrape::metrics))
@@ -279,25 +282,36 @@ async fn not_found() -> Response {
 async fn receipt(
     State(http): State<Arc<Http>>,
     Path((name, id)): Path<(String, String)>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Result<Response, Response> {
+    let device = device(&http, &name, &headers).map_err(|refusal| problem(&refusal))?;
+    let wait = requested_wait(query.unwrap_or_default().split('&')).map_err(invalid_wait)?;
+    let unknown = || problem_text(StatusCode::NOT_FOUND, "not_found", UNKNOWN_MESSAGE, None);
+    let id = MessageId::parse(&id).ok_or_else(unknown)?;
+    let found = match wait {
+        Some(wait) => http.receipts.fetch(&device, id, wait).await,
+        None => http.receipts.stored(&device, id),
+    };
+    found.map_err(|refusal| problem(&refusal))?.map(json_answer).ok_or_else(unknown)
+}
+
+fn invalid_wait(error: InvalidWait) -> Response {
+    problem_text(StatusCode::BAD_REQUEST, "format", &error.to_string(), None)
+}
+
+/// Needs the device token, so that a device learns of a wrong one before it signs a message.
+async fn time(
+    State(http): State<Arc<Http>>,
+    Path(name): Path<String>,
     headers: HeaderMap,
 ) -> Response {
-    let device = match device(&http, &name, &headers) {
-        Ok(device) => device,
-        Err(refusal) => return problem(&refusal),
-    };
-    let id = u64::from_str_radix(&id, 16).ok().filter(|_| id.len() == 16).map(MessageId);
-    let found = id.map(|id| http.current.store().and_then(|store| store.receipt(&device, id)));
-    match found {
-        Some(Ok(Some(json))) => json_answer(json),
-        Some(Err(error)) => {
-            tracing::error!(%error, "cannot read a receipt");
-            problem(&Refusal::Storage)
-        }
-        Some(Ok(None)) | None => {
-            let detail = "unknown message: it does not exist, belongs to another device, or its \
-                receipt has expired";
-            problem_text(StatusCode::NOT_FOUND, "not_found", detail, None)
-        }
+    if let Err(refusal) = device(&http, &name, &headers) {
+        return problem(&refusal);
+    }
+    match http.clock.time_answer() {
+        Ok(json) => ([(CACHE_CONTROL, "no-store")], json_answer(json)).into_response(),
+        Err(cause) => problem_text(StatusCode::SERVICE_UNAVAILABLE, "clock", cause, None),
     }
 }
 

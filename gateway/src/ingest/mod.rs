@@ -34,6 +34,7 @@ use crate::{
     clock::Clock,
     config::SealMode,
     device::{DeviceDirectory, DeviceName},
+    final_wait::Waiters,
     lock::lock,
     metrics::Metrics,
     private::ChunkStore,
@@ -72,6 +73,7 @@ pub(crate) struct Ingest {
     next_waiter: AsyncMutex<()>,
     /// Acknowledgements that MQTT clients have received.
     pub(crate) confirmed_acks: Arc<ConfirmedAcks>,
+    pub(crate) waiters: Waiters,
     /// Set after the first contact with a node.
     network: OnceLock<NetworkId>,
     /// Devices whose unusable time was logged.
@@ -169,6 +171,7 @@ impl Ingest {
             chunks,
             next_waiter: AsyncMutex::new(()),
             confirmed_acks: Arc::default(),
+            waiters: Waiters::default(),
             network: OnceLock::new(),
             wrong_times: Mutex::default(),
             bridges: Mutex::default(),

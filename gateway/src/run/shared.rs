@@ -26,6 +26,7 @@ use crate::{
     control::Control,
     device::{DeviceDirectory, OperatorToken},
     epcis::Epcis,
+    final_wait::FinalWait,
     front::{
         coap,
         http::{Http, HttpHandler, PaymentProofs},
@@ -185,7 +186,13 @@ impl Shared {
         listeners: &mut JoinSet<()>,
     ) -> Result<Addresses, StartError> {
         let mqtt_slots = ConnectionSlots::new(config.mqtt.connections_max);
+        let receipts = FinalWait {
+            ingest: self.ingest.clone(),
+            current: self.current.clone(),
+            stop: stop.clone(),
+        };
         let http = HttpHandler::new(Http {
+            receipts: receipts.clone(),
             account: self.account.clone(),
             payments: PaymentProofs::new(self.node.clone()),
             ingest: self.ingest.clone(),
@@ -232,9 +239,13 @@ impl Shared {
         let failed = |cause| StartError::Listen { what: "CoAP", address, cause };
         let socket = UdpSocket::bind(address).await.map_err(failed)?;
         let coap = socket.local_addr().map_err(failed)?;
-        let ingest = self.ingest.clone();
-        let most = config.coap.requests_max;
-        listeners.spawn(coap::serve(socket, ingest, self.control.clone(), most, stop.clone()));
+        let server = coap::Server::new(
+            receipts,
+            self.control.clone(),
+            self.clock.clone(),
+            config.coap.requests_max,
+        );
+        listeners.spawn(coap::serve(socket, server, stop.clone()));
         listeners.spawn(self.control.commands.clone().run(stop.clone()));
         let run_file = self.management.announce(http_at);
         let mut stop = stop.clone();

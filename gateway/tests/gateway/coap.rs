@@ -18,6 +18,7 @@ use crate::{
 const ACCEPT: u16 = 17;
 const BLOCK1: u16 = 27;
 const SIZE1: u16 = 60;
+const GET: u8 = 0x01;
 const CONFIRMABLE: u8 = 0x41;
 const NON_CONFIRMABLE: u8 = 0x51;
 
@@ -25,7 +26,7 @@ const NON_CONFIRMABLE: u8 = 0x51;
 #[derive(Clone)]
 struct Sensor {
     socket: Arc<UdpSocket>,
-    device: String,
+    path: String,
     query: String,
 }
 
@@ -42,13 +43,14 @@ impl Sensor {
         let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
         socket.connect(gateway).await.unwrap();
         let query = format!("token={token}");
-        Self { socket: Arc::new(socket), device: device.to_owned(), query }
+        Self { socket: Arc::new(socket), path: format!("up/{device}/t"), query }
     }
 
-    /// Encodes a POST to `up/{device}/t` (RFC 7252 section 3): header, token, options, payload.
+    /// Encodes a POST (RFC 7252 section 3): header, token, options, payload.
     fn post(&self, kind: u8, id: u16, options: &[(u16, &[u8])], payload: &[u8]) -> Vec<u8> {
-        let path = ["up", &self.device, "t"].map(|part| (11, part.as_bytes()));
-        let mut options = [&path[..], &[(15, self.query.as_bytes())], options].concat();
+        let path = Vec::from_iter(self.path.split('/').map(|part| (11, part.as_bytes())));
+        let query = Vec::from_iter(self.query.split('&').map(|part| (15, part.as_bytes())));
+        let mut options = [&path[..], &query, options].concat();
         options.sort_by_key(|(number, _)| *number);
         let [high, low] = id.to_be_bytes();
         let mut bytes = vec![kind, 0x02, high, low, 0x77];
@@ -110,6 +112,27 @@ impl Sensor {
         }
         last.unwrap()
     }
+}
+
+/// Makes a POST in blocks, or else a GET. Returns the code as an HTTP status, and the payload.
+pub(crate) async fn request(
+    gateway: SocketAddr,
+    target: &str,
+    token: &str,
+    body: Option<&[u8]>,
+) -> (u16, Vec<u8>) {
+    let (path, query) = target.split_once('?').unwrap_or((target, ""));
+    let mut sensor = Sensor::new(gateway, "", token).await;
+    sensor.path = path.trim_start_matches('/').to_owned();
+    sensor.query = format!("{}&{query}", sensor.query);
+    let answer = if let Some(body) = body {
+        sensor.post_blocks(1, 6, 1, body).await
+    } else {
+        let mut request = sensor.post(CONFIRMABLE, 1, &[], &[]);
+        request[1] = GET;
+        sensor.ask(&request).await
+    };
+    (u16::from(answer.code.0) * 100 + u16::from(answer.code.1), answer.payload)
 }
 
 #[tokio::test(flavor = "multi_thread")]

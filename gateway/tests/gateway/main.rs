@@ -39,4 +39,5 @@ mod signed;
 mod support;
 mod tiny;
 mod transports;
+mod waiting;
 mod wire;

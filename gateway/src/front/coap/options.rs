@@ -1,9 +1,14 @@
 //! Options of CoAP requests: path, query, formats and blocks.
 
+use std::time::Duration;
+
 use coap_lite::{CoapOption, MessageClass, Packet, RequestType};
 
 use super::blocks::Block;
-use crate::decode::Declared;
+use crate::{
+    decode::Declared,
+    final_wait::{InvalidWait, requested_wait},
+};
 
 /// Distinguishes concurrent bodies of one client (RFC 9175 section 3.2).
 const REQUEST_TAG: CoapOption = CoapOption::Unknown(292);
@@ -43,11 +48,15 @@ pub(super) fn unknown_option(request: &Packet) -> Option<u16> {
     })
 }
 
-/// Returns the three parts of the path `{up|ctl|dn}/{device}/{rest..}`.
+/// Returns the three parts of the path `{root}/{device}/{rest..}`. Only `time` has no rest.
 pub(super) fn target(request: &Packet) -> Option<(String, String, String)> {
     let path = texts(request, CoapOption::UriPath)?;
     let [root, device, rest @ ..] = path.as_slice() else { return None };
-    let is_known = ["up", "ctl", "dn"].contains(&root.as_str()) && !rest.is_empty();
+    let is_known = match root.as_str() {
+        "up" | "ctl" | "dn" | "receipts" => !rest.is_empty(),
+        "time" => rest.is_empty(),
+        _ => false,
+    };
     is_known.then(|| (root.clone(), device.clone(), rest.join("/")))
 }
 
@@ -56,6 +65,12 @@ pub(super) fn token(request: &Packet) -> String {
     let queries = texts(request, CoapOption::UriQuery).unwrap_or_default();
     let token = queries.iter().find_map(|query| query.strip_prefix("token="));
     token.unwrap_or_default().to_owned()
+}
+
+/// Returns the wait of the query `wait_final=SECONDS`.
+pub(super) fn wait(request: &Packet) -> Result<Option<Duration>, InvalidWait> {
+    let queries = texts(request, CoapOption::UriQuery).unwrap_or_default();
+    requested_wait(queries.iter().map(String::as_str))
 }
 
 fn texts(request: &Packet, option: CoapOption) -> Option<Vec<String>> {

@@ -2,7 +2,7 @@
 //!
 //! GET serves weather stations and Shelly actions. Web pages cannot use GET: see [`login`].
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use axum::{
     body::Body,
@@ -15,9 +15,12 @@ use axum::{
 };
 use weft_core::tx::ContentType;
 
-use super::{Http, encoding::read_unpacked, json_answer, login, problem, problem_text};
+use super::{
+    Http, encoding::read_unpacked, invalid_wait, json_answer, login, problem, problem_text,
+};
 use crate::{
     decode::{Declared, FormatError, PAYLOAD_BYTES_MAX, detect_content_type},
+    final_wait::requested_wait,
     receipt::{Receipt, Stage},
     upload::{Delivery, Upload, UploadKind, delivery_key},
 };
@@ -59,7 +62,10 @@ pub(super) async fn post(
     if body.is_empty() && login::has_other_credential(&query, token) {
         http.ingest.note_removed_credential(&upload);
     }
-    store(&http, upload).await
+    // Without a body, each field of the query belongs to the reading.
+    let options = if body.is_empty() { "" } else { values.as_str() };
+    let wait = requested_wait(options.split('&')).map_err(invalid_wait)?;
+    store(&http, upload, wait).await
 }
 
 /// Stores the query of a GET request, without its credentials.
@@ -90,16 +96,21 @@ pub(super) async fn get(
     if login::has_other_credential(&query, token) {
         http.ingest.note_removed_credential(&upload);
     }
-    let stored = store(&http, upload).await?;
+    let stored = store(&http, upload, None).await?;
     Ok((StatusCode::OK, [(CACHE_CONTROL, "no-store")], stored).into_response())
 }
 
-async fn store(http: &Http, upload: Upload<'_>) -> Result<Response, Response> {
+async fn store(
+    http: &Http,
+    upload: Upload<'_>,
+    wait: Option<Duration>,
+) -> Result<Response, Response> {
     let device = upload.device.clone();
     let accepted = http.ingest.store(upload).await.map_err(|refusal| problem(&refusal))?;
     let location = accepted.map(|it| [(LOCATION, format!("/receipts/{device}/{}", it.id))]);
     let reply = http.ingest.devices.input(&device).and_then(|input| input.reply.clone());
-    let reply = reply.filter(|_| accepted.is_none_or(|it| it.remarks.doubt.is_none()));
+    let reply =
+        reply.filter(|_| accepted.is_none_or(|it| it.remarks.doubt.is_none() && wait.is_none()));
     let response = match (reply, accepted) {
         (Some(reply), _) if detect_content_type(reply.as_bytes()) == ContentType::JSON => {
             json_answer(reply.into_bytes())
@@ -109,8 +120,11 @@ async fn store(http: &Http, upload: Upload<'_>) -> Result<Response, Response> {
         (None, Some(accepted)) => {
             let status = if accepted.is_repeat { StatusCode::OK } else { StatusCode::CREATED };
             let stage = Stage::Accepted(accepted.remarks);
-            let receipt = Receipt { device, messages: vec![accepted.id], stage };
-            (status, json_answer(receipt.to_json())).into_response()
+            let receipt = match wait {
+                Some(wait) => http.receipts.after_post(device, accepted, wait).await,
+                None => Receipt { device, messages: vec![accepted.id], stage }.to_json(),
+            };
+            (status, json_answer(receipt)).into_response()
         }
     };
     Ok((location, response).into_response())

@@ -275,7 +275,10 @@ impl DeliveryPipeline {
             tracing::warn!(device, body = %body.id, cause, "an accepted body took no effect");
             self.sender.metrics.lost_body();
         }
-        receipts.iter().for_each(|receipt| self.publish(receipt));
+        for receipt in &receipts {
+            self.publish(receipt);
+            self.sender.ingest.waiters.wake(&receipt.device);
+        }
         true
     }
 
