@@ -34,8 +34,8 @@ def pages(program: Path) -> dict[str, str]:
             document = ask(url, "GET", "/openapi.json").body
             levels = ask(url, "GET", "/metrics").body.decode()
         return {
-            "api.md": api.page(document),
-            "cli.md": cli.page(weft),
+            **api.pages(document),
+            **cli.pages(weft),
             "config.md": settings.page(ROOT),
             "metrics.md": metrics.page(ROOT, levels),
         }
@@ -53,16 +53,30 @@ def main() -> int:
         print(error, file=sys.stderr)
         return 1
     old = [name for name, text in made.items() if not is_current(PAGES / name, text)]
-    if not args.check:
-        for name in old:
-            (PAGES / name).write_text(made[name])
+    old += sorted(subject_pages() - set(made))
     for name in old:
-        print(f"docs/reference/{name}: {'outdated' if args.check else 'written'}")
+        if not args.check:
+            update(PAGES / name, made.get(name))
+        print(f"docs/reference/{name}: {'outdated' if args.check else 'updated'}")
     if args.check and old:
         print(NEXT_STEP)
         return 1
     print(f"{len(made)} pages of docs/reference are up to date")
     return 0
+
+
+def subject_pages() -> set[str]:
+    """Lists the present pages in the folders that have only generated ones."""
+    return {f"{name}/{path.name}" for name in ("api", "cli") for path in PAGES.glob(f"{name}/*.md")}
+
+
+def update(path: Path, text: str | None) -> None:
+    """Writes a page, or removes that of a subject that no longer exists."""
+    if text is None:
+        path.unlink()
+    else:
+        path.parent.mkdir(exist_ok=True)
+        path.write_text(text)
 
 
 def is_current(path: Path, text: str) -> bool:

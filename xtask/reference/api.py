@@ -1,34 +1,67 @@
-"""Page of the HTTP API: the OpenAPI document of a node as tables."""
+"""Pages of the HTTP API: the OpenAPI document of a node as tables."""
 
 from __future__ import annotations
 
 import json
+import re
 from typing import Any
 
 import markdown
 
 METHODS = ("get", "post", "put", "delete")
-# The sections, in the order of the page, by the tags of the operations.
-SECTIONS = {
+REFERENCE = re.compile(r"#/components/schemas/(\w+)")
+SHARED = "objects"
+# The titles of the pages, in the order of the index, by the tags of the operations.
+TITLES = {
     "submit": "Submit",
     "query": "Read transactions and streams",
     "events": "Follow events",
     "ledger": "Read the ledger",
     "market": "Market",
     "node": "Node",
+    SHARED: "Shared objects",
 }
 # Answers that every operation can give.
 COMMON = ("503", "504")
 PURPOSE = """\
 The HTTP API of a node. Each node serves the same description for programs at `/openapi.json`.
 Errors have the type `application/problem+json` (RFC 9457) and the fields of
-[`Problem`](#problem). Every request can be answered with 503 (busy, syncing or stopping; retry
+[`Problem`](api/objects.md#problem).
+Every request can be answered with 503 (busy, syncing or stopping; retry
 later) or 504 (no answer in time)."""
 
 
-def page(document: bytes) -> str:
-    """Makes the page."""
+def pages(document: bytes) -> dict[str, str]:
+    """Makes an index, one page per subject, and one for the objects of several subjects."""
     openapi = json.loads(document)
+    schemas = openapi["components"]["schemas"]
+    operations = by_tag(openapi)
+    used = {tag: reachable(requests, schemas) for tag, requests in operations.items()}
+    homes = {}
+    for name in sorted(schemas):
+        users = [tag for tag, names in used.items() if name in names]
+        homes[name] = users[0] if len(users) == 1 else SHARED
+    made = {}
+    index = markdown.heading("HTTP API", PURPOSE)
+    rows = []
+    for tag, requests in {**operations, SHARED: []}.items():
+        title = TITLES.get(tag, tag.capitalize())
+        routes = ", ".join(markdown.code(request) for request, _ in requests)
+        rows.append((f"[{title}](api/{tag}.md)", routes))
+        lines = markdown.heading(title, "Part of the [HTTP API](../api.md).")
+        for request, described in requests:
+            lines += operation(request, described)
+        if own := [name for name, home in homes.items() if home == tag]:
+            lines += ["## Objects", ""]
+        for name in own:
+            lines += component(name, schemas[name])
+        made[f"api/{tag}.md"] = link_objects(markdown.page(lines), homes)
+    index += markdown.table(("Subject", "Requests"), rows)
+    return {"api.md": markdown.page(index), **made}
+
+
+def by_tag(openapi: dict[str, Any]) -> dict[str, list[tuple[str, dict[str, Any]]]]:
+    """Groups the operations, in the order of the index."""
     operations: dict[str, list[tuple[str, dict[str, Any]]]] = {}
     for path, item in sorted(openapi["paths"].items()):
         for method in METHODS:
@@ -36,22 +69,29 @@ def page(document: bytes) -> str:
                 request = f"{method.upper()} {path}"
                 tag = item[method].get("tags", ["node"])[0]
                 operations.setdefault(tag, []).append((request, item[method]))
-    lines = markdown.heading("HTTP API", PURPOSE)
-    for tag in [*SECTIONS, *sorted(set(operations) - set(SECTIONS))]:
-        if tag in operations:
-            lines += [f"## {SECTIONS.get(tag, tag.capitalize())}", ""]
-            for request, described in operations[tag]:
-                lines += operation(request, described)
-    lines += ["## Objects", ""]
-    for name, schema in sorted(openapi["components"]["schemas"].items()):
-        lines += component(name, schema)
-    return markdown.page(lines)
+    return {tag: operations[tag] for tag in [*TITLES, *sorted(operations)] if tag in operations}
+
+
+def reachable(start: Any, schemas: dict[str, Any]) -> set[str]:
+    """Names the objects to which a part of the document refers, directly or through others."""
+    found: set[str] = set()
+    pending = [start]
+    while pending:
+        names = set(REFERENCE.findall(json.dumps(pending.pop()))) - found
+        found |= names
+        pending += [schemas[name] for name in names]
+    return found
+
+
+def link_objects(text: str, homes: dict[str, str]) -> str:
+    """Adds the page of each object to the links that `kind` has made."""
+    return re.sub(r"\[(\w+)\]\(#", lambda link: f"[{link[1]}]({homes[link[1]]}.md#", text)
 
 
 def operation(request: str, described: dict[str, Any]) -> list[str]:
     """Describes one request."""
     texts = [described.get("summary", ""), described.get("description", "")]
-    lines = [f"### `{request}`", "", *paragraphs(" ".join(texts))]
+    lines = [f"## `{request}`", "", *paragraphs(" ".join(texts))]
     rows: list[tuple[str, ...]] = []
     for one in described.get("parameters", []):
         need = "required" if one.get("required") else "optional"

@@ -1,4 +1,4 @@
-"""Page of the command line: the help of each command as tables."""
+"""Pages of the command line: the help of each command as tables."""
 
 from __future__ import annotations
 
@@ -52,25 +52,41 @@ def read(text: str) -> Help:
     return help_
 
 
-def page(weft: Weft) -> str:
-    """Makes the page from the help of all commands."""
-    top = read(weft.run("--help-all").ok().out.decode())
-    lines = markdown.heading("Command line", PURPOSE)
-    lines += ["## Commands", ""]
-    commands = [entry for entry in top.sections["Commands"] if entry[0] != "help"]
-    rows = [(f"[`weft {name}`](#weft-{name})", about) for name, about in commands]
-    lines += markdown.table(("Command", "Purpose"), rows)
-    lines += ["## Exit codes", ""]
-    codes = top.sections["Exit codes"]
-    lines += markdown.table(("Code", "Meaning"), codes)
-    helps = {path: help_ for name, _ in commands for path, help_ in walk(weft, (name,))}
-    common = common_options(helps.values())
-    lines += ["## Common options", "", COMMON, ""]
+def subjects(text: str) -> dict[str, list[tuple[str, str]]]:
+    """Reads the commands of `--help-all` by the titles of their groups."""
+    groups: dict[str, list[tuple[str, str]]] = {}
+    entries: list[tuple[str, str]] = []
+    for line in text.partition("\nCommands:\n")[2].partition("\n\n")[0].splitlines():
+        if match := ENTRY.match(line):
+            entries.append((match[1], match[2]))
+        else:
+            entries = groups.setdefault(line, [])
+    return groups
+
+
+def pages(weft: Weft) -> dict[str, str]:
+    """Makes an index, and one page for each group of commands."""
+    text = weft.run("--help-all").ok().out.decode()
+    top = read(text)
+    helps = {name: dict(walk(weft, (name,))) for name, _ in top.sections["Commands"]}
+    common = common_options(help_ for below in helps.values() for help_ in below.values())
+    made = {}
+    index = markdown.heading("Command line", PURPOSE)
+    for title, commands in subjects(text).items():
+        file = f"cli/{'-'.join(re.findall('[a-z]+', title.lower()))}.md"
+        rows = [(f"[`weft {name}`]({file}#weft-{name})", about) for name, about in commands]
+        index += [f"## {title}", "", *markdown.table(("Command", "Purpose"), rows)]
+        lines = markdown.heading(title, "Part of the [command line](../cli.md).")
+        for name, _ in commands:
+            for path, help_ in helps[name].items():
+                lines += command(path, help_, common)
+        made[file] = markdown.page(lines)
+    index += ["## Exit codes", ""]
+    index += markdown.table(("Code", "Meaning"), top.sections["Exit codes"])
+    index += ["## Common options", "", COMMON, ""]
     rows = [(markdown.code(flag) + number, meaning) for (flag, meaning), number in common.items()]
-    lines += markdown.table(("Option", "Meaning"), rows)
-    for path, help_ in helps.items():
-        lines += command(path, help_, common)
-    return markdown.page(lines)
+    index += markdown.table(("Option", "Meaning"), rows)
+    return {"cli.md": markdown.page(index), **made}
 
 
 def walk(weft: Weft, path: tuple[str, ...]) -> Iterator[tuple[tuple[str, ...], Help]]:
@@ -123,7 +139,7 @@ def command(path: tuple[str, ...], help_: Help, common: dict[tuple[str, str], st
     lines += markdown.table(("Argument", "Meaning"), own)
     names = [markdown.code(option_name(row[0])) + common[row] for row in rows if row in common]
     if names:
-        lines += [f"[Common options](#common-options): {', '.join(names)}.", ""]
+        lines += [f"[Common options](../cli.md#common-options): {', '.join(names)}.", ""]
     return lines
 
 

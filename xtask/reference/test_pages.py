@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import unittest
 
 import api
@@ -39,11 +40,37 @@ class Pages(unittest.TestCase):
             ("-n, --node <URL>", "Node"): "",
         }
         self.assertEqual(common, expected)
-        link = "[Common options](#common-options)"
+        link = "[Common options](../cli.md#common-options)"
         lines = cli.command(("do",), governor, common)
         self.assertEqual(lines[-4:-1], ["| `<ID>` | Id |", "", f"{link}: `--node`, `--key` (2)."])
         lines = cli.command(("do",), rare, common)
         self.assertEqual(lines[-4:-1], ["| `--key <FILE>` | Rare |", "", f"{link}: `--node`."])
+
+    def test_subjects(self) -> None:
+        """Commands belong to the title above them."""
+        text = "\nCommands:\nStart\n  up  Run\nGoods\n  trace  Find\n\nOptions:\n  -h  Help\n"
+        expected = {"Start": [("up", "Run")], "Goods": [("trace", "Find")]}
+        self.assertEqual(cli.subjects(text), expected)
+
+    def test_objects(self) -> None:
+        """An object is on the page of its only subject, or else among the shared ones."""
+
+        def reference(name: str) -> dict[str, str]:
+            return {"$ref": f"#/components/schemas/{name}"}
+
+        def route(tag: str, name: str) -> dict[str, object]:
+            answer = {"content": {"application/json": {"schema": reference(name)}}}
+            return {"get": {"tags": [tag], "responses": {"200": answer}}}
+
+        offer = {"properties": {"id": reference("Id"), "next": reference("Offer")}}
+        document = {
+            "paths": {"/offer": route("market", "Offer"), "/id": route("node", "Id")},
+            "components": {"schemas": {"Offer": offer, "Id": {"type": "string"}}},
+        }
+        made = api.pages(json.dumps(document).encode())
+        for heading, home in (("### Offer", "api/market.md"), ("### Id", "api/objects.md")):
+            self.assertEqual([name for name, text in made.items() if heading in text], [home])
+        self.assertIn("[Id](objects.md#id)", made["api/market.md"])
 
     def test_settings(self) -> None:
         """Doc comments of fields, with the default in a column of its own."""
