@@ -1,6 +1,6 @@
 #!/bin/sh
 # Sends the same load to the Weft gateway, NATS JetStream and mosquitto, one after another, and
-# prints readings per second. docs/benchmarks.md explains what each acknowledgement guarantees.
+# prints readings per second. benches/README.md explains what each acknowledgement guarantees.
 #
 #     sh benches/brokers/run.sh                  100 devices, 32 unacknowledged messages each, 10 s
 #     DEVICES=20 WINDOW=64 DURATION=5 sh benches/brokers/run.sh

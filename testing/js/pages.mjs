@@ -24,7 +24,8 @@ const REPORTER = `<script>
     .observe(document.body, { childList: true });
 </script>`;
 
-const guide = readFileSync(`${root}/docs/guide/from-a-program.md`, "utf8");
+const pages = ["docs/guide/libraries.md", "testing/guides/cases/library-purchases.md"];
+const guide = pages.map((page) => readFileSync(`${root}/${page}`, "utf8")).join("");
 const examples = [...guide.matchAll(/file (\S+\.(?:mjs|html)) -->\n```\w+\n(.*?)\n```/gs)];
 for (const [, name, source] of examples) writeFileSync(name, source);
 

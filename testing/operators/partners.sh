@@ -1,6 +1,6 @@
 #!/bin/sh
 # Two companies in two network namespaces, on a public network. They share no file: each runs the
-# lines that the other prints. First the guide "From sensor to payment" runs with host names, then
+# lines that the other prints. First a case of testing/guides runs with host names, then
 # shares, offers and traces run with an IPv6 address. Needs iproute2, jq, curl and mosquitto_pub.
 #
 #     WEFT=FILE sh testing/operators/partners.sh
@@ -36,7 +36,7 @@ done
 # Only this mount namespace sees the names.
 mount --bind hosts /etc/hosts
 
-python3 "$root/testing/guides" "$program" from-sensor-to-payment --namespaces
+python3 "$root/testing/guides" "$program" cases/separate-companies --namespaces
 
 # at COMPANY LINE: runs a line of the shell on the machine of a company.
 at() (

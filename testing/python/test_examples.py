@@ -10,13 +10,15 @@ from pathlib import Path
 
 from network import ROOT
 
+PAGES = ("docs/guide/libraries.md", "testing/guides/cases/library-purchases.md")
+
 
 class ExamplesTest(unittest.TestCase):
     """Checks against the installed package."""
 
     def test_examples(self) -> None:
         """Each example has at most 15 lines, and passes `mypy --strict`."""
-        page = (ROOT / "docs/guide/from-a-program.md").read_text(encoding="utf-8")
+        page = "".join((ROOT / name).read_text(encoding="utf-8") for name in PAGES)
         examples = dict(re.findall(r"file (\S+) -->\n```python\n(.*?)```", page, re.DOTALL))
         self.assertEqual(len(examples), page.count("```python"))
         for name, source in examples.items():

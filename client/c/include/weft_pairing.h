@@ -2,7 +2,7 @@
  * Pairing of the tiny client: a device answers a claim or a presence check, and keeps its seed.
  *
  * A gateway delivers a request at dn/DEVICE/TOPIC, and the device answers at ctl/DEVICE/TOPIC. The
- * rules of weft_client.h apply; docs/guide/tiny-payments.md has an example.
+ * rules of weft_client.h apply; docs/reference/tiny-payments.md has an example.
  */
 #ifndef WEFT_PAIRING_H
 #define WEFT_PAIRING_H

@@ -2,7 +2,7 @@
  * Payments of the tiny client: a device pays an account, and verifies payments to its own account.
  *
  * The journal has the state of both sides, so the device may lose power at each point. The rules of
- * weft_client.h apply; docs/guide/tiny-payments.md has an example and the limits.
+ * weft_client.h apply; docs/reference/tiny-payments.md has an example and the limits.
  */
 #ifndef WEFT_PAYMENT_H
 #define WEFT_PAYMENT_H
