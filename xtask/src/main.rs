@@ -17,6 +17,7 @@ mod alerts;
 mod artefacts;
 mod bare;
 mod behaviours;
+mod book;
 mod check;
 mod compat;
 mod counts;

@@ -5,8 +5,8 @@ use anyhow::Result;
 use crate::schedule::Load;
 use crate::shell::Shell;
 use crate::{
-    alerts, artefacts, bare, behaviours, compat, counts, data, deny, guides, js, lints, mutants,
-    nextest, reference, scripts, semver, suites, tidy, tiny, unit, wasm, workflows, year,
+    alerts, artefacts, bare, behaviours, book, compat, counts, data, deny, guides, js, lints,
+    mutants, nextest, reference, scripts, semver, suites, tidy, tiny, unit, wasm, workflows, year,
 };
 use crate::{
     inputs::{self, Inputs},
@@ -188,6 +188,7 @@ pub(crate) const STEPS: &[Step] = &[
     submission("deny", "licences, sources and advisories", inputs::ALL, deny::step),
     submission("unit", "systemd accepts the units", inputs::ALL, unit::step),
     submission("alerts", "each alert rule can fire", inputs::ALL, alerts::step),
+    submission("book", "the manual builds as a book", inputs::ALL, book::step),
     submission("workflows", "hosted workflows and release scripts", inputs::ALL, workflows::step),
     release("sql", "weft-data passes with the feature sql", data::sql_step).after(&["programs"]),
     release("counts", "the hot paths take no more instructions", counts::step),

@@ -23,7 +23,7 @@ const NO_AUTHORITIES: Cause = Cause {
 
 const AUTHORITY: Cause = Cause {
     cause: "its certificate is that of an authority (CA:TRUE), not of a server",
-    next_step: "give the server a certificate with CA:FALSE; docs/guide/run-a-network.md has the \
+    next_step: "give the server a certificate with CA:FALSE; docs/reference/deployment.md has the \
                 command",
 };
 

@@ -29,7 +29,7 @@ const GB_PER_MONTH: f64 = 30.0 * 86_400.0 / 1e9;
 /// index, and its values in the series index (docs/decisions/storage.md).
 const INDEX_BYTES: f64 = 41.0 + 29.0 + 14.0;
 
-/// Size of the files of a store, relative to its keys and values (docs/benchmarks.md).
+/// Size of the files of a store, relative to its keys and values (benches/README.md).
 const FILE_FACTOR: f64 = 1.5;
 
 /// Bytes of PUBLISH and PUBACK beyond the reading, with a topic of one character.

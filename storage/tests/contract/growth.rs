@@ -254,7 +254,7 @@ fn the_schedule_compacts_until_few_bytes_are_dead() {
     assert!((0..5).all(|key| node.store.record(Table::Leaves, &[key]) == Some(stays.clone())));
 }
 
-/// `docs/benchmarks.md` has the command. `SCALE=N` shrinks the store and its writes, and multiplies
+/// `benches/README.md` has the command. `SCALE=N` shrinks the store and its writes, and multiplies
 /// the results by N. Only real sizes follow the schedule, whose limits do not shrink.
 #[test]
 #[ignore = "a measurement, which writes 5 GB per day"]

@@ -1,4 +1,4 @@
-//! Mutants of key back ends and of the signing agent (docs/guide/keys.md).
+//! Mutants of key back ends and of the signing agent (docs/reference/keys.md).
 
 use super::Mutant;
 use super::change::Change::{Body, If, Swap, Without};

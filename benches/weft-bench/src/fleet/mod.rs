@@ -2,7 +2,7 @@
 //!
 //! Sensors publish over MQTT to a gateway, which posts to a new network. Each sensor first sends a
 //! reading that is not measured, so that the figures leave out the costs of a new stream
-//! (docs/benchmarks.md).
+//! (benches/README.md).
 //!
 //! Invariant: a result is printed only if the last node has each reading exactly once.
 

@@ -1,6 +1,6 @@
 //! `weft bench fleet --site`: measures the cost of one private, counted reading at a site.
 //!
-//! The method is that of a fleet, so that the figures compare (docs/benchmarks.md). The owner
+//! The method is that of a fleet, so that the figures compare (benches/README.md). The owner
 //! subscribes to all readings over MQTT, and that cost counts.
 //!
 //! Invariant: a result is printed only if the site has each reading exactly once and proved.
