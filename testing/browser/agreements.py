@@ -212,7 +212,7 @@ def check_end(screen: Screen, trip: Trip) -> None:
         press(page, "Download proof")
     saved = str(started.value.path())
     verdict = trip.weft.value("verify", saved, "--committee", "weft-dev/genesis.toml")
-    expect_text(page, f"with equal answer and fuel: {verdict['invocations']}.")
+    expect_text(page, f"got the same result (calls: {verdict['invocations']}).")
     screen.done("agreement-end", (502, 503))
 
 

@@ -210,8 +210,8 @@ function verification({ proven: { agreement, time, commit, epoch }, summary, cal
       el("p", {}, "✓ Final state, verified in this page against the committee"));
   return el("div", { class: "stack checked" }, state, summary
     ? el("p", { class: "note" }, `All ${whole(agreement.steps)} steps up to commit `,
-      commitLink(commit), " of ", epochLink(epoch), " are verified. Calls of the module that this"
-      + ` browser repeated, with equal answer and fuel: ${whole(calls)}.`)
+      commitLink(commit), " of ", epochLink(epoch), " are verified. Your browser reran the"
+      + ` agreement and got the same result (calls: ${whole(calls)}).`)
     : el("p", { class: "notice bad" }, "This node lacks early steps of the agreement: it has pruned"
       + " them, or started from a snapshot. Time line and proof file need all"
       + ` ${whole(agreement.steps)} steps. Open the page at an archive node.`));
