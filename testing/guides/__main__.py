@@ -17,8 +17,8 @@ from runner import POLL_S, REPOSITORY, run_page
 GUIDES = REPOSITORY / "docs" / "guide"
 REFERENCE = REPOSITORY / "docs" / "reference"
 CASES = REPOSITORY / "testing" / "guides" / "cases"
-# A reader begins with this page, which shows the balances of a new network.
-FIRST_PAGE = "first-five-minutes"
+# This page runs first, because it checks the balances of a new network.
+FIRST_PAGE = "cases/demo"
 # Time for the killed processes of the previous page to release their ports.
 RELEASE_S = 3
 
