@@ -1,7 +1,7 @@
 //! Errors of commands: an exit code, the cause and the next step.
 //!
 //! Invariant: every error that a user can fix states the next step. The exit codes are part of the
-//! interface. `weft --help-all` and `docs/guide/first-five-minutes.md` list them.
+//! interface. `weft --help-all` and `docs/reference/cli.md` list them.
 
 use std::{fmt::Display, process::ExitCode};
 

@@ -1,4 +1,4 @@
-//! Test of the guides: `testing/guides` runs the commands of `docs/guide`.
+//! Test of the guides: `testing/guides` runs the commands of the manual.
 //!
 //! The step `guides` runs the short pages with the program of step `test`. The step `all-guides`
 //! runs all pages with the release programs.
@@ -12,9 +12,17 @@ use crate::{data, js, python, suites};
 
 const TEST: &str = "python3 -m unittest discover --start-directory testing/guides";
 
-/// Pages of the step `guides`: about a minute together on two cores.
-const SHORT_PAGES: &[&str] =
-    &["first-five-minutes", "from-blocks-to-the-tangle", "run-a-site", "secure-a-smart-home"];
+/// Pages of the step `guides`: about 80 s together on two cores.
+const SHORT_PAGES: &[&str] = &[
+    "quick-start",
+    "run-a-site",
+    "connect-sensors",
+    "read-chart-alarm",
+    "share-and-control",
+    "prove",
+    "market",
+    "from-blocks-to-the-tangle",
+];
 
 /// Programs that the script and the short pages use.
 const PROGRAMS: [&str; 4] = ["python3", "bash", "curl", "jq"];
