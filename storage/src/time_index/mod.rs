@@ -14,6 +14,7 @@ mod prune;
 mod read;
 mod record;
 pub mod series;
+mod summaries;
 mod write;
 
 use std::{fmt, fs, io, path::Path};
@@ -67,6 +68,7 @@ pub struct TimeIndex {
     _writeback: Writeback,
     database: Database,
     records: Keyspace,
+    summaries: summaries::Summaries,
 }
 
 impl TimeIndex {
@@ -105,7 +107,8 @@ impl TimeIndex {
             .index_block_partitioning_policy(PartitioningPolicy::all(true));
         let (database, records) =
             Database::open(dir, (KEYSPACE, options), CACHE_BYTES, MEMTABLE_BYTES)?;
-        Ok(Self { _writeback: Writeback::start(&records), database, records })
+        let summaries = summaries::empty();
+        Ok(Self { _writeback: Writeback::start(&records), database, records, summaries })
     }
 
     fn belongs_to(&self, store: &dyn Reads) -> bool {

@@ -65,6 +65,7 @@ impl TimeIndex {
         let mut remaining = all.filter(|row| !row.as_ref().is_ok_and(is_removed));
         let first = remaining.next().transpose()?;
         let key = record::series(name, &series.issuer);
+        self.summaries.remove(&key);
         if let Some(first) = first {
             let last = remaining.next_back().transpose()?.unwrap_or(first).order.time;
             let rows = series.rows.saturating_sub(rows.len() as u64);

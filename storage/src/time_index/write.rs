@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use fjall::Slice;
 use weft_core::{address::Address, codec::Encode as _, tx::StreamName};
 
 use super::{IndexError, Progress, Row, Series, TimeIndex, record};
@@ -25,12 +26,14 @@ impl TimeIndex {
     pub fn write(&self, batch: &IndexBatch, progress: Progress) -> Result<(), IndexError> {
         let mut writes = self.database.batch();
         let mut begun = BTreeMap::<_, u64>::new();
+        let mut summaries = Vec::new();
         for (stream, issuers) in &batch.streams {
             let name = stream.as_str();
             let mut new_issuers = 0;
             for (&issuer, rows) in issuers {
                 let Some(Row { order, .. }) = rows.first() else { continue };
-                let mut series = self.series(name, &issuer)?.unwrap_or_else(|| {
+                let key = record::series(name, &issuer);
+                let mut series = self.summary(&key)?.unwrap_or_else(|| {
                     let number = begun.entry(order.position).or_default();
                     let id = record::series_id(order.position, *number);
                     *number += 1;
@@ -44,15 +47,22 @@ impl TimeIndex {
                     series.first = series.first.min(order.time);
                     series.last = series.last.max(order.time);
                 }
-                writes.insert(&self.records, record::series(name, &issuer), series.to_bytes());
+                summaries.push((key, Slice::from(series.to_bytes())));
             }
             if new_issuers > 0 {
                 let count = self.issuer_count(name)? + new_issuers;
                 writes.insert(&self.records, record::stream(name), count.to_le_bytes());
             }
         }
+        for (key, value) in &summaries {
+            writes.insert(&self.records, key.as_slice(), value.clone());
+        }
         let head = record::Head { progress, version_1_end: self.version_1_end()? };
         writes.insert(&self.records, record::PROGRESS, head.to_bytes());
-        Ok(self.database.write(writes)?)
+        self.database.write(writes)?;
+        for (key, value) in summaries {
+            self.summaries.insert(key, value);
+        }
+        Ok(())
     }
 }

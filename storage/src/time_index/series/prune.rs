@@ -1,11 +1,7 @@
 //! Pruning of the series index: removes the rows, fields and groups of pruned commits, in steps.
 
 use fjall::Guard;
-use weft_core::{
-    codec::{Decode as _, Encode as _},
-    time::Time,
-    units::CommitIndex,
-};
+use weft_core::{codec::Decode as _, time::Time, units::CommitIndex};
 use weft_series::{Block, RowId, SeriesError, Visible};
 
 use super::{
@@ -70,7 +66,7 @@ impl SeriesWriter {
         }
         let mut change = Change::new(&self.index);
         change.pack(group, Vec::new())?;
-        change.writes.insert(&self.index.records, key, group.to_bytes());
+        change.set_group(key, Some(group));
         self.unpacked.remove(&group.id);
         change.commit()
     }
@@ -133,10 +129,10 @@ impl SeriesWriter {
         if is_empty {
             let groups = change.counter(stream.group_count())?;
             *groups = groups.saturating_sub(1);
-            change.writes.remove(records, key);
+            change.set_group(key, None);
             self.unpacked.remove(&group.id);
         } else {
-            change.writes.insert(records, key, group.to_bytes());
+            change.set_group(key, Some(&group));
         }
         change.commit()
     }

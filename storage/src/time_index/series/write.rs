@@ -68,6 +68,15 @@ impl<'a> Change<'a> {
         Ok(self.counters.entry(key).or_insert(stored))
     }
 
+    /// Replaces or removes a group, which this change must not read again.
+    pub(super) fn set_group(&mut self, key: &[u8], group: Option<&Group>) {
+        self.index.summaries.remove(key);
+        match group {
+            Some(group) => self.writes.insert(&self.index.records, key, group.to_bytes()),
+            None => self.writes.remove(&self.index.records, key),
+        }
+    }
+
     pub(super) fn commit(mut self) -> Result<(), IndexError> {
         for (key, count) in self.counters {
             match count {
@@ -98,7 +107,7 @@ impl SeriesWriter {
             for (tags, rows) in groups {
                 let key = stream.group(&tags);
                 let is_short = key.len() <= stream.groups().start.len() + TAGS_BYTES_MAX;
-                let stored = if is_short { index.read(&key)? } else { None };
+                let stored = if is_short { index.summary(&key)? } else { None };
                 if stored.is_some() || (is_short && self.has_room(&mut change, &stream)?) {
                     self.append(&mut change, &mut head, &stream, key, stored, rows)?;
                 } else {
@@ -107,7 +116,7 @@ impl SeriesWriter {
             }
             if !overflow.is_empty() {
                 let key = stream.group(&overflow_tags());
-                let stored = index.read(&key)?;
+                let stored = index.summary(&key)?;
                 self.append(&mut change, &mut head, &stream, key, stored, overflow)?;
             }
         }
@@ -155,7 +164,7 @@ impl SeriesWriter {
             self.unpacked.insert(group.id, counts);
         }
         if is_changed {
-            change.writes.insert(&change.index.records, key, group.to_bytes());
+            change.set_group(&key, Some(&group));
         }
         Ok(())
     }
