@@ -3,7 +3,7 @@
 //! ```text
 //! lock      held by the process that has the store open
 //! format    the line `weft-store 4`; 5 to 10 with data of protocol 2 to 7; 11 with pieces;
-//!           12 with data of protocol 8
+//!           12 with data of protocol 8; 13 with compressed bundles
 //! witness   totals of the last sync (`witness.rs`)
 //! data/     the database
 //! index/    the time index, which is derived from the database (`time_index`)
@@ -49,6 +49,8 @@ const FORMAT_CORRECTIONS: u8 = 10;
 const FORMAT_PIECES: u8 = 11;
 /// Format 11, and bundles, counts and other data that programs of protocol 7 cannot read.
 const FORMAT_BUNDLES: u8 = 12;
+/// Format 12, and compressed bodies. A store gets this format with its first large bundle.
+const FORMAT_COMPRESSION: u8 = 13;
 
 /// A directory that this process alone uses.
 #[derive(Debug)]
@@ -68,11 +70,11 @@ impl Directory {
                 DirectoryError::Foreign(found) => StoreError::NotAStore { dir: dir(), found },
                 DirectoryError::File(path, source) => StoreError::File { path, source },
             })?;
-        match (FORMAT..=FORMAT_BUNDLES).find(|known| format_line(*known) == actual) {
+        match (FORMAT..=FORMAT_COMPRESSION).find(|known| format_line(*known) == actual) {
             Some(format) => Ok(Self { locked, format: AtomicU8::new(format) }),
             None => Err(StoreError::Format {
                 dir: dir(),
-                expected: format_line(FORMAT_BUNDLES),
+                expected: format_line(FORMAT_COMPRESSION),
                 actual,
             }),
         }
@@ -107,6 +109,19 @@ impl Directory {
     /// Raises the format durably for a record in several pieces.
     pub(crate) fn raise_format_for_pieces(&self) -> io::Result<()> {
         self.raise_format(FORMAT_PIECES)
+    }
+
+    /// Whether the format of the store has compressed bodies.
+    pub(crate) fn has_compression(&self) -> bool {
+        self.format.load(Ordering::Relaxed) >= FORMAT_COMPRESSION
+    }
+
+    /// Raises the format durably for a compressed body, once the network has bundles.
+    pub(crate) fn raise_format_for_compression(&self) -> io::Result<()> {
+        if self.format.load(Ordering::Relaxed) < FORMAT_BUNDLES {
+            return Ok(());
+        }
+        self.raise_format(FORMAT_COMPRESSION)
     }
 
     /// Raises the format durably, unless it is `format` already.

@@ -166,6 +166,12 @@ pub trait Store: Reads + Send + Sync {
     fn warnings(&self) -> Vec<String> {
         Vec::new()
     }
+
+    /// Approximate size of a transaction on disk, in bytes. Compression can make it much smaller.
+    #[doc(hidden)]
+    fn stored_bytes(&self, entry: &LogEntry) -> u32 {
+        entry.bytes
+    }
 }
 
 /// Reads `store` for a client. The request ends if a read fails.

@@ -28,6 +28,8 @@
 //! with the position of the other, whose `h` is replaced by `s` and `i`. Two bodies of one issuer
 //! with one sequence both stay, since the position is part of the key.
 
+mod body;
+
 use std::{collections::BTreeSet, ops::RangeInclusive};
 
 use weft_core::{
@@ -39,6 +41,7 @@ use weft_core::{
     units::{Position, Sequence},
 };
 
+pub(crate) use self::body::{body_position, compressed, is_compressible, placed, sealed_bytes};
 use crate::Totals;
 
 /// The key of the address book.
@@ -154,17 +157,6 @@ pub(crate) fn bundle_ids(member: [u8; DIGEST_BYTES]) -> RangeInclusive<[u8; DIGE
         id
     };
     filled(0)..=filled(u8::MAX)
-}
-
-/// The value of a body whose first attachment is at `position`.
-pub(crate) fn placed(position: Position, sealed_body: &[u8]) -> Vec<u8> {
-    [position.0.to_le_bytes().as_slice(), sealed_body].concat()
-}
-
-/// Splits a body's value into the position of its first attachment and its bytes.
-pub(crate) fn split_placed(value: &[u8]) -> Result<(Position, &[u8]), DecodeError> {
-    let mut reader = Reader::new(value);
-    Ok((Position::decode(&mut reader)?, reader.rest()))
 }
 
 /// Key prefix of all bodies of an issuer.

@@ -82,7 +82,7 @@ def read_with_released(old: Weft, new: Weft) -> None:
     ports = [f"--set={name}.listen=127.0.0.1:0" for name in ("mqtt", "http", "coap")]
     with new.serve("ready", "gateway", *ports) as gateway:
         url = gateway.ready["http"]
-        values = [(name, f"{name}{number}") for number in range(2) for name in STREAMS]
+        values = [(name, f"{name}{number}") for number in range(8) for name in STREAMS]
         places = [upload(url, token, f"/up/bundled/{name}", value) for name, value in values]
         for place in places:
             wait(url, place, {"Authorization": f"Bearer {token}"}, "final")

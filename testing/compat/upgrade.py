@@ -195,14 +195,9 @@ def replace_validator(net: Network) -> None:
 
 
 def downgrade(net: Network, number: int) -> None:
-    """Starts the released program on a store of this one. Version 0.2 has the same format."""
-    if net.old.run("--version").out.startswith(b"weft 0.2."):
-        net.start(net.old, number)
-        net.nodes.pop(number).stop()
-        print("ok  the released program opens a store of its format")
-        return
+    """Starts the released program on a store of this one. The store has compressed bundles."""
     refused = net.old.run("node", *net.args[number])
-    if refused.code == 0 or "weft-store 12" not in refused.err:
+    if refused.code == 0 or "weft-store 13" not in refused.err:
         raise StepError(f"the released program does not name the store format: {refused.err}")
     print("ok  the released program refuses a store of a later format")
 

@@ -131,7 +131,7 @@ impl Disk {
     /// pruned.
     fn is_listed(&self, at: &Snapshot, body: &BodyId) -> Result<bool, ReadError> {
         let Some(value) = at.get(&self.records, record::body(body))? else { return Ok(false) };
-        let (position, _) = record::split_placed(&value)?;
+        let position = record::body_position(&value)?;
         Ok(at.contains_key(&self.records, record::log(position))?)
     }
 

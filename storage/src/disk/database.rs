@@ -73,7 +73,7 @@ fn lower_priority() {
     }
 }
 
-/// Values are not compressed, since signatures and readings do not shrink (LZ4 is not built in).
+/// fjall compresses nothing, since most bytes are signatures (LZ4 is not built in).
 /// Bodies are stored separately and stay in place while tables of keys are merged. An existing
 /// keyspace keeps the options of its creation.
 fn try_open_database(path: &Path, config: Config) -> fjall::Result<(Database, Keyspace)> {

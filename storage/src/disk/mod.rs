@@ -174,7 +174,11 @@ impl Disk {
         if pieces::are_needed(batch) {
             self.directory.raise_format_for_pieces()?;
         }
-        self.directory.raise_format_for(batch)
+        self.directory.raise_format_for(batch)?;
+        if batch.attached.iter().any(|one| record::is_compressible(&one.tx.transaction().body)) {
+            self.directory.raise_format_for_compression()?;
+        }
+        Ok(())
     }
 
     fn write(&self, batch: &Batch, durable: bool) -> Result<(), StoreError> {
@@ -293,7 +297,7 @@ impl Disk {
         value.map(|value| (body, value))
     }
 
-    /// Stores a body with its first attachment at `position`. Returns the stored value.
+    /// Stores a body with its first attachment at `position`. Returns the uncompressed value.
     fn list_body(
         &self,
         id: &BodyId,
@@ -303,7 +307,10 @@ impl Disk {
         records: &mut OwnedWriteBatch,
     ) -> Slice {
         let value = Slice::from(record::placed(position, sealed));
-        records.insert(&self.records, record::body(id), value.clone());
+        let is_tried = self.directory.has_compression() && record::is_compressible(body);
+        let compressed = if is_tried { record::compressed(position, sealed) } else { None };
+        let stored = compressed.map_or_else(|| value.clone(), Slice::from);
+        records.insert(&self.records, record::body(id), stored);
         let (readings, issued) = record::listed(body, position);
         for reading in readings {
             records.insert(&self.records, reading, []);

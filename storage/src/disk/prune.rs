@@ -45,6 +45,7 @@ pub(super) struct Placed {
     pub(super) position: Position,
     pub(super) body: Body,
     sealed: Bytes,
+    stored_bytes: usize,
 }
 
 impl Disk {
@@ -73,7 +74,7 @@ impl Disk {
                     pruned.adopted.extend(successor);
                 }
                 self.relist(&entry.body, &placed, successor, records);
-                self.turnover.add_pruned(placed.sealed.len());
+                self.turnover.add_pruned(placed.stored_bytes);
             }
             self.remove(&record, &placed.body, records);
             pruned.left = totals;
@@ -86,9 +87,11 @@ impl Disk {
 
     pub(super) fn placed(&self, at: &Snapshot, id: &BodyId) -> Result<Option<Placed>, ReadError> {
         let Some(value) = at.get(&self.records, record::body(id))? else { return Ok(None) };
-        let (position, sealed) = record::split_placed(&value)?;
-        let body = SealedBody::from_bytes(sealed)?.body;
-        Ok(Some(Placed { position, body, sealed: Bytes::copy_from_slice(sealed) }))
+        let position = record::body_position(&value)?;
+        let stored_bytes = value.len();
+        let sealed = record::sealed_bytes(value)?;
+        let body = SealedBody::from_bytes(&sealed)?.body;
+        Ok(Some(Placed { position, body, sealed, stored_bytes }))
     }
 
     /// The lowest further attachment of a body in a part of the log.

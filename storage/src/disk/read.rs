@@ -7,7 +7,7 @@
 use std::{ops::Range, sync::OnceLock};
 
 use bytes::Bytes;
-use fjall::{Guard, Readable as _, Slice, Snapshot};
+use fjall::{Guard, Readable as _, Snapshot};
 use weft_core::{
     address::Address,
     codec::{Decode as _, DecodeError, Encode as _, Reader},
@@ -23,6 +23,10 @@ use crate::{
     ATTACHMENTS_LISTED_MAX, DeadSpace, Space, Stats, Store, StoreError, Totals,
     record::{self, LogRecord},
 };
+
+/// Length of a transaction from which its stored size is worth a read. A shorter one is mostly its
+/// signature.
+const MEASURED_FROM_BYTES: u32 = 4_096;
 
 /// Read error.
 #[derive(Debug, thiserror::Error)]
@@ -102,7 +106,7 @@ impl Disk {
     }
 
     fn try_sealed_body(&self, at: &Snapshot, id: &BodyId) -> Read<Option<Bytes>> {
-        at.get(&self.records, record::body(id))?.map(sealed_bytes).transpose()
+        Ok(at.get(&self.records, record::body(id))?.map(record::sealed_bytes).transpose()?)
     }
 
     /// The floor of the log. Read before a snapshot is taken, so it is never above the snapshot's
@@ -136,7 +140,7 @@ impl Disk {
         let Some(value) = at.get(&self.records, record::body(body))? else {
             return Ok(Vec::new());
         };
-        let (first, _) = record::split_placed(&value)?;
+        let first = record::body_position(&value)?;
         let first = self.log_record(&at, first)?.ok_or(ReadError::Missing("a body"))?;
         let first = (first.entry.position >= from).then_some(Ok(first.entry.id));
         let [from, to] = [from, Position(u64::MAX)].map(|at| record::further_attachment(body, at));
@@ -221,13 +225,6 @@ impl Disk {
     }
 }
 
-/// The body and the seal in a value of [`record::placed`].
-fn sealed_bytes(value: Slice) -> Read<Bytes> {
-    let (_, sealed) = record::split_placed(&value)?;
-    let start = value.len() - sealed.len();
-    Ok(Bytes::from_owner(value).slice(start..))
-}
-
 fn log_record(guard: Guard) -> Read<LogRecord> {
     let (key, value) = guard.into_inner()?;
     Ok(LogRecord::parse(&key, &value)?)
@@ -245,7 +242,7 @@ impl Reads for FjallStore {
         let floor = self.disk.floor();
         let recent = lock(&self.disk.recent_bodies).find(id, floor);
         self.answer(match recent {
-            Some(value) => sealed_bytes(value).map(Some),
+            Some(value) => record::sealed_bytes(value).map(Some).map_err(ReadError::from),
             None => self.disk.try_sealed_body(&self.disk.database.snapshot(), id),
         })
     }
@@ -319,6 +316,14 @@ impl Store for FjallStore {
 
     fn warnings(&self) -> Vec<String> {
         self.disk.damage.warnings(self.disk.directory.path())
+    }
+
+    fn stored_bytes(&self, entry: &LogEntry) -> u32 {
+        if entry.bytes < MEASURED_FROM_BYTES || !self.disk.directory.has_compression() {
+            return entry.bytes;
+        }
+        let stored = self.disk.records.size_of(record::body(&entry.body));
+        self.answer(stored.map_err(ReadError::from)).unwrap_or(entry.bytes)
     }
 
     fn totals(&self) -> Totals {

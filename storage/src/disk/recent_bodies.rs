@@ -1,8 +1,8 @@
 //! Cache of the newest bodies, which the indexer and subscribers read soon after their commit.
 //!
 //! A hit saves a search of the memtables. After a flush it also saves a read of a blob file, which
-//! would fill the cache of the database with bodies that nobody reads again. The values share their
-//! memory with the memtables.
+//! would fill the cache of the database with bodies that nobody reads again. The values are not
+//! compressed, and most share their memory with the memtables.
 //!
 //! Invariant: a cached body is stored, unless its position is below the floor of the log.
 
@@ -29,7 +29,7 @@ impl RecentBodies {
     /// The cached value of a body, unless its first attachment has been pruned since.
     pub(super) fn find(&self, id: &BodyId, floor: Position) -> Option<Slice> {
         let value = self.values.get(id)?;
-        let (position, _) = record::split_placed(value).ok()?;
+        let position = record::body_position(value).ok()?;
         (position >= floor).then(|| value.clone())
     }
 

@@ -7,6 +7,7 @@
     reason = "a test that fails there is a test that fails"
 )]
 
+mod compression;
 mod damage;
 mod format;
 mod growth;

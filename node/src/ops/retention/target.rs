@@ -59,7 +59,7 @@ impl StoredHistory {
             if anchor.index > *newest && is_genuine(anchor) {
                 *newest = anchor.index;
             }
-            Some((*newest, entry.bytes.into()))
+            Some((*newest, store.stored_bytes(&entry).into()))
         })
     }
 
