@@ -230,7 +230,7 @@ impl Backlog {
         let member = (packing == Packing::Bundle).then(|| member_of(entry)).flatten();
         let member_bytes = member.and_then(|member| member.encoded_bytes().try_into().ok());
         match member_bytes {
-            Some(_) => self.traffic.add(entry.received),
+            Some(bytes) => self.traffic.add(entry.received, bytes),
             None => queue.singles += 1,
         }
         let waiting = Waiting {
@@ -263,7 +263,7 @@ impl Backlog {
                 self.count -= 1;
                 self.bytes -= removed.bytes;
                 match removed.member_bytes {
-                    Some(_) => self.traffic.remove(),
+                    Some(bytes) => self.traffic.remove(bytes),
                     None => queue.singles -= 1,
                 }
             }

@@ -1,5 +1,7 @@
 //! Bundle scheduler: gathers the readings of all devices while the gateway is busy.
 //!
+//! Full bundles leave together too, because a burst needs as few commits as one transaction.
+//!
 //! Invariant: a bundle takes the oldest messages of each of its devices, and counts as their batch
 //! in flight. So bundles and other bodies keep the order of a device.
 
@@ -17,6 +19,9 @@ const WINDOW_MS: u64 = 1_000;
 /// Age of a reading at which its bundle is due, in ms. The sender looks every 100 ms.
 const GATHER_MS: u64 = 900;
 
+/// Size of the waiting members at which their bundles leave early, in bytes.
+const BURST_BYTES: usize = 8 * Bundle::MEMBERS_BYTES_MAX;
+
 /// Message of a scheduled bundle.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ScheduledMember {
@@ -31,6 +36,10 @@ pub(crate) struct ScheduledMember {
 pub(super) struct Traffic {
     pub(super) is_allowed: bool,
     waiting: usize,
+    /// Size of the waiting members, in bytes.
+    bytes: usize,
+    /// The newest message of the last burst. No message up to this one gathers any longer.
+    burst_end: Option<MessageId>,
     /// The last times of arrival, oldest first.
     arrivals: [Time; QUIET_READINGS_MAX + 1],
     /// Device served last.
@@ -40,17 +49,19 @@ pub(super) struct Traffic {
 impl Traffic {
     pub(super) const fn new() -> Self {
         let arrivals = [Time::ZERO; QUIET_READINGS_MAX + 1];
-        Self { is_allowed: false, waiting: 0, arrivals, last: None }
+        Self { is_allowed: false, waiting: 0, bytes: 0, burst_end: None, arrivals, last: None }
     }
 
-    pub(super) fn add(&mut self, received: Time) {
+    pub(super) fn add(&mut self, received: Time, bytes: u16) {
+        self.bytes += usize::from(bytes);
         self.waiting += 1;
         self.arrivals.rotate_left(1);
         let [.., newest] = &mut self.arrivals;
         *newest = received;
     }
 
-    pub(super) const fn remove(&mut self) {
+    pub(super) fn remove(&mut self, bytes: u16) {
+        self.bytes -= usize::from(bytes);
         self.waiting -= 1;
     }
 
@@ -77,19 +88,41 @@ impl Backlog {
         self.traffic.is_allowed = true;
     }
 
-    /// Returns the messages of a bundle that is full or due at `now`, in ascending order, and marks
+    /// Whether members gather at `now`, and only their age makes them due.
+    pub(crate) const fn has_room_to_gather(&self, now: Time) -> bool {
+        self.traffic.is_gathering(now) && !self.is_crowded()
+    }
+
+    /// Whether more gathering would limit the throughput.
+    const fn is_crowded(&self) -> bool {
+        self.traffic.bytes >= BURST_BYTES || !self.has_room(self.count, self.bytes)
+    }
+
+    /// Returns the messages of a bundle that is due at `now`, in ascending order, and marks
     /// their devices as sending. Empty without such a bundle.
     pub(crate) fn next_bundle(&mut self, now: Time) -> Vec<ScheduledMember> {
         if !self.traffic.is_gathering(now) {
             return Vec::new();
         }
         let (selected, is_full) = self.select_members(now);
-        if !is_full && selected.iter().all(|(_, one)| age(one, now) < GATHER_MS) {
-            return Vec::new();
+        let oldest = || self.ready_devices(now).filter_map(|(_, queue)| queue.waiting.front());
+        let mut burst_end = self.traffic.burst_end;
+        if oldest().all(|one| Some(one.id) > burst_end) {
+            let is_due = oldest().any(|one| age(one, now) >= GATHER_MS);
+            // The bundles of one device leave one by one, so their wait would save no commits.
+            let fills_bundle =
+                |(_, queue): (_, &DeviceQueue)| queue.waiting.len() >= selected.len();
+            let is_pressing = self.is_crowded() || self.ready_devices(now).any(fills_bundle);
+            if !(is_due || (is_full && is_pressing)) {
+                return Vec::new();
+            }
+            let newest = self.ready_devices(now).filter_map(|(_, queue)| queue.waiting.back());
+            burst_end = newest.map(|one| one.id).max();
         }
         let mut members = Vec::from_iter(selected.into_iter().map(|(device, one)| {
             ScheduledMember { device: device.clone(), id: one.id, received: one.received }
         }));
+        self.traffic.burst_end = burst_end;
         self.traffic.last = members.last().map(|member| member.device.clone());
         for member in &members {
             self.queues.entry(member.device.clone()).or_default().is_sending = true;
@@ -98,15 +131,18 @@ impl Backlog {
         members
     }
 
-    /// Takes one message of each ready device in turn. Also returns whether the bundle is full.
-    fn select_members(&self, now: Time) -> (Vec<(&DeviceName, &Waiting)>, bool) {
+    /// The devices whose next messages can join a bundle, in round-robin order.
+    fn ready_devices(&self, now: Time) -> impl Iterator<Item = (&DeviceName, &DeviceQueue)> {
         let last = self.traffic.last.as_ref();
         let behind = last.map_or(Bound::Unbounded, Bound::Excluded);
         let first = self.queues.range::<DeviceName, _>((behind, Bound::Unbounded));
         let rest = last.into_iter().flat_map(|last| self.queues.range::<DeviceName, _>(..=last));
-        let ready =
-            first.chain(rest).filter(|(_, queue)| queue.is_free(now) && queue.has_members());
-        let ready = ready.map(|(name, queue)| (name, queue.waiting.iter()));
+        first.chain(rest).filter(move |(_, queue)| queue.is_free(now) && queue.has_members())
+    }
+
+    /// Takes one message of each ready device in turn. Also returns whether the bundle is full.
+    fn select_members(&self, now: Time) -> (Vec<(&DeviceName, &Waiting)>, bool) {
+        let ready = self.ready_devices(now).map(|(name, queue)| (name, queue.waiting.iter()));
         let mut turns = VecDeque::from_iter(ready.take(Bundle::MEMBERS_MAX));
         let mut selected = Vec::new();
         let mut room = Bundle::MEMBERS_BYTES_MAX;

@@ -265,11 +265,34 @@ fn few_readings_leave_at_once_and_many_gather() {
 }
 
 #[test]
-fn a_full_bundle_leaves_at_once_with_a_share_of_each_device() {
+fn a_flood_leaves_at_once_with_a_share_of_each_device() {
     let mut backlog = bundling();
     (0..2_000).for_each(|id| backlog.add(&entry(id, "flood", 0), Packing::Bundle));
     backlog.add(&entry(2_000, "slow", 0), Packing::Bundle);
     assert_eq!(bundle(&mut backlog, 0), Vec::from_iter((0..511).chain([2_000])));
+}
+
+#[test]
+fn a_fleet_sends_its_bundles_in_bursts_and_no_reading_waits_longer_than_in_a_small_fleet() {
+    for (per_ms, devices) in [(1, 10_000), (2, 30), (30, 2_000)] {
+        let mut backlog = bundling();
+        let reading = |id: u64| entry(id, &format!("d{}", id * 7 % devices), id / per_ms);
+        let mut bursts = BTreeSet::new();
+        for ms in (100..=2_000).step_by(100) {
+            for id in (ms - 100) * per_ms..ms * per_ms {
+                backlog.add(&reading(id), Packing::Bundle);
+            }
+            while let ids @ [_, ..] = bundle(&mut backlog, ms).as_slice() {
+                let sent = Vec::from_iter(ids.iter().copied().map(reading));
+                backlog.remove(&sent);
+                sent.iter().for_each(|one| backlog.release(&one.device, Time::ZERO));
+                bursts.insert(ms);
+            }
+            let oldest = backlog.stats().oldest.unwrap_or(at(ms));
+            assert!(at(ms).since(oldest).as_millis() < 900 && backlog.has_room(3_000, 0));
+        }
+        assert_eq!(bursts.len(), if per_ms < 30 { 2 } else { 10 });
+    }
 }
 
 #[test]
