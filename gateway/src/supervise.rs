@@ -89,6 +89,7 @@ impl QueueSupervisor {
         while let Ok(store) = self.current.store() {
             let opened = Instant::now();
             let Some(sender) = self.sender(store.clone()) else { return };
+            let pacer = sender.ingest.pacer.clone();
             let mut stop = self.stop.clone();
             let sender = runtime.spawn(async move {
                 tokio::select! {
@@ -98,7 +99,7 @@ impl QueueSupervisor {
             });
             let failure = match self.writer(store.clone()) {
                 Ok(writer) => {
-                    incoming = writer.run(incoming, &self.current.arrivals, runtime);
+                    incoming = writer.run(incoming, &self.current.arrivals, &pacer, runtime);
                     store.failure()
                 }
                 Err(error) => Some(error),

@@ -44,7 +44,7 @@ struct Waiting {
 
 struct Subscriber {
     kinds: Vec<ControlKind>,
-    queue: mpsc::Sender<ControlMessage>,
+    queue: mpsc::Sender<Box<ControlMessage>>,
 }
 
 /// Waiting messages and subscribers of all devices.
@@ -70,7 +70,8 @@ impl Mailboxes {
         let message = ControlMessage { number: self.last_number, kind, payload };
         let subscribers = self.subscribers.get(receiver).into_iter().flatten();
         let subscribers = subscribers.filter(|subscriber| subscriber.kinds.contains(&kind));
-        let sent = subscribers.map(|subscriber| subscriber.queue.try_send(message.clone()).is_ok());
+        let sent =
+            subscribers.map(|subscriber| subscriber.queue.try_send(message.clone().into()).is_ok());
         if let Some(is_sent) = sent.reduce(|one, other| one || other) {
             return is_sent.then_some(()).ok_or(ControlError::Full);
         }
@@ -110,7 +111,7 @@ impl Mailboxes {
     pub(super) fn subscribe(
         &mut self,
         device: &DeviceName,
-        queue: &mpsc::Sender<ControlMessage>,
+        queue: &mpsc::Sender<Box<ControlMessage>>,
         kinds: Vec<ControlKind>,
         now: Time,
     ) {
@@ -121,7 +122,7 @@ impl Mailboxes {
         self.expire(now);
         self.waiting.retain(|Waiting { receiver, message, .. }| {
             let is_wanted = receiver == device && kinds.contains(&message.kind);
-            !(is_wanted && queue.try_send(message.clone()).is_ok())
+            !(is_wanted && queue.try_send(message.clone().into()).is_ok())
         });
         let subscriber = Subscriber { kinds, queue: queue.clone() };
         self.subscribers.entry(device.clone()).or_default().push(subscriber);
@@ -130,7 +131,7 @@ impl Mailboxes {
     pub(super) fn unsubscribe(
         &mut self,
         device: &DeviceName,
-        queue: &mpsc::Sender<ControlMessage>,
+        queue: &mpsc::Sender<Box<ControlMessage>>,
     ) {
         let Some(subscribers) = self.subscribers.get_mut(device) else { return };
         subscribers.retain(|subscriber| !subscriber.queue.same_channel(queue));

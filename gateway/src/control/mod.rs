@@ -68,8 +68,9 @@ type RequestKey = (DeviceName, ControlKind);
 pub(crate) struct Inbox<'a> {
     control: &'a Control,
     device: DeviceName,
-    sender: mpsc::Sender<ControlMessage>,
-    pub(crate) messages: mpsc::Receiver<ControlMessage>,
+    /// Messages are boxed, because a channel keeps room for 32 of them.
+    sender: mpsc::Sender<Box<ControlMessage>>,
+    pub(crate) messages: mpsc::Receiver<Box<ControlMessage>>,
 }
 
 /// Request of the operator, which is withdrawn when dropped.

@@ -54,11 +54,13 @@ impl Ingest {
                 finding: None,
                 is_admitted: true,
                 is_retained: false,
+                can_wait: false,
                 answer,
             };
             self.queue.send(incoming).await.map_err(|_| Refusal::Storage)?;
             answers.push(Pending(pending));
         }
+        self.pacer.hurry();
         let mut result = Ok(());
         for pending in answers {
             result = result.and(self.accepted(pending).await.map(drop));

@@ -38,7 +38,7 @@ use crate::{
     lock::lock,
     metrics::Metrics,
     private::ChunkStore,
-    queue::{Backlog, ConfirmedAcks, Incoming},
+    queue::{Backlog, ConfirmedAcks, Content, Incoming, Packing, SyncPacer},
     signed::{Finding, Lookup},
     upload::{Accepted, Refusal, Upload},
 };
@@ -74,6 +74,7 @@ pub(crate) struct Ingest {
     /// Acknowledgements that MQTT clients have received.
     pub(crate) confirmed_acks: Arc<ConfirmedAcks>,
     pub(crate) waiters: Waiters,
+    pub(crate) pacer: Arc<SyncPacer>,
     /// Set after the first contact with a node.
     network: OnceLock<NetworkId>,
     /// Devices whose unusable time was logged.
@@ -108,7 +109,10 @@ pub(crate) struct Pending(oneshot::Receiver<Result<Accepted, Refusal>>);
 
 /// Space in the queue for a number of messages.
 #[derive(Debug)]
-pub(crate) struct Reservation<'a>(mpsc::PermitIterator<'a, Incoming>);
+pub(crate) struct Reservation<'a> {
+    permits: mpsc::PermitIterator<'a, Incoming>,
+    pacer: &'a SyncPacer,
+}
 
 impl Submission {
     /// Returns the payload size, in bytes.
@@ -119,6 +123,18 @@ impl Submission {
     /// Sets the flag RETAIN of MQTT.
     pub(crate) const fn with_retain(mut self, is_retained: bool) -> Self {
         self.incoming.is_retained = is_retained;
+        self
+    }
+
+    /// States how long the connection was silent before the message.
+    pub(crate) fn after_silence(mut self, silence: Duration) -> Self {
+        let Incoming { packing, content, .. } = &self.incoming;
+        let gathers = match packing {
+            Packing::Bundle => true,
+            Packing::Single => matches!(content, Content::Private { .. }),
+            Packing::Batch | Packing::Prompt => false,
+        };
+        self.incoming.can_wait = gathers && silence >= SyncPacer::SILENCE;
         self
     }
 
@@ -140,13 +156,18 @@ impl Submission {
 impl Reservation<'_> {
     /// Whether no further message fits.
     pub(crate) fn is_used_up(&self) -> bool {
-        self.0.len() == 0
+        self.permits.len() == 0
     }
 
     /// Passes a message to the writer. Fails if the reservation is used up.
     pub(crate) fn submit(&mut self, submission: Submission) -> Result<Pending, Refusal> {
         let Submission { incoming, pending, .. } = submission;
-        self.0.next().ok_or(Refusal::Storage)?.send(Incoming { is_admitted: true, ..incoming });
+        let can_wait = incoming.can_wait;
+        let permit = self.permits.next().ok_or(Refusal::Storage)?;
+        permit.send(Incoming { is_admitted: true, ..incoming });
+        if !can_wait {
+            self.pacer.hurry();
+        }
         Ok(pending)
     }
 }
@@ -172,6 +193,7 @@ impl Ingest {
             next_waiter: AsyncMutex::new(()),
             confirmed_acks: Arc::default(),
             waiters: Waiters::default(),
+            pacer: Arc::default(),
             network: OnceLock::new(),
             wrong_times: Mutex::default(),
             bridges: Mutex::default(),
@@ -223,6 +245,7 @@ impl Ingest {
                 return Err(refusal);
             }
         }
+        self.pacer.hurry();
         Ok(pending)
     }
 
@@ -241,7 +264,8 @@ impl Ingest {
             }
             sleep(ROOM_PERIOD).await;
         };
-        self.queue.reserve_many(count).await.ok().map(Reservation)
+        let permits = self.queue.reserve_many(count).await.ok()?;
+        Some(Reservation { permits, pacer: &self.pacer })
     }
 
     /// Whether the queue has space for more messages, after those on their way to the writer.

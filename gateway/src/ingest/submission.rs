@@ -74,6 +74,7 @@ impl Ingest {
             finding: None,
             is_admitted,
             is_retained: false,
+            can_wait: false,
             answer,
         };
         let lookup = sealed.map(|sealed| self.lookup.spawn(sealed));

@@ -124,6 +124,7 @@ impl Upkeep<'_> {
             finding: None,
             is_admitted: false,
             is_retained: false,
+            can_wait: false,
             answer,
         };
         self.ingest.queue.send(incoming).await.is_ok() && matches!(stored.await, Ok(Ok(_)))

@@ -4,7 +4,7 @@
 
 use weft_core::{codec::Decode as _, time::Time};
 
-use super::{MqttSession, Store, StoreError, retained, store::key};
+use super::{MqttSession, Store, StoreError, quotas, retained, store::key};
 use crate::device::DeviceName;
 
 /// Most records of one write. Further ones wait for the next run.
@@ -19,19 +19,19 @@ impl Store {
     ) -> Result<(), StoreError> {
         let mut writes = self.write_batch();
         let mut count = 0;
-        let kinds = [retained::ROWS, retained::SIZES, b's', b'u'];
+        let kinds = [retained::ROWS, retained::SIZES, b's', quotas::USAGE];
         for item in kinds.into_iter().flat_map(|kind| self.records.prefix([kind])) {
             let (record, value) = item.into_inner()?;
             let Some(name) = device_of(&record).filter(|name| !is_known(name)) else { continue };
             let is_session = record.starts_with(b"s");
             let is_recent = |session: MqttSession| session.used >= limit;
-            if self.usage(&name)?.last >= limit
+            if self.usage(&name).last >= limit
                 || (is_session && MqttSession::from_bytes(&value).is_ok_and(is_recent))
             {
                 continue;
             }
-            if record.starts_with(b"u") {
-                writes.remove(key(b'v', name.as_str().as_bytes()));
+            if record.starts_with(&[quotas::USAGE]) {
+                writes.remove(key(quotas::WORK, name.as_str().as_bytes()));
             }
             writes.remove(record);
             count += 1;
@@ -72,12 +72,17 @@ mod tests {
             store.set_session(&name, &[0; 32], Some(&session), &[]).unwrap();
         }
         store.expire_devices(Time::from_millis(5), |name| name.as_str() == "known").unwrap();
-        let kept = devices.map(|(name, ..)| {
-            let name = name.parse().unwrap();
-            let has_usage = store.usage(&name).unwrap() != Usage::default();
-            assert_eq!(has_usage, store.work(&name, 0).unwrap() == 7);
-            (has_usage, store.session(&name, &[0; 32]).unwrap().is_some())
-        });
-        assert_eq!(kept, [(true, true), (false, false), (true, true), (false, true)]);
+        let kept = |store: &Store| {
+            devices.map(|(name, ..)| {
+                let name = name.parse().unwrap();
+                let has_usage = store.usage(&name) != Usage::default();
+                assert_eq!(has_usage, store.work(&name, 0) == 7);
+                (has_usage, store.session(&name, &[0; 32]).unwrap().is_some())
+            })
+        };
+        let expected = [(true, true), (false, false), (true, true), (false, true)];
+        assert_eq!(kept(&store), expected);
+        drop(store);
+        assert_eq!(kept(&Store::open(dir.path()).unwrap()), expected);
     }
 }

@@ -47,6 +47,7 @@ use super::{
     free_space::memtable_bytes,
     group_commit::GroupCommit,
     migrate,
+    quotas::{QuotaChange, Quotas},
 };
 use crate::{device::DeviceName, lock::lock, signed::QueuedBodies, upload::MessageId};
 
@@ -72,6 +73,7 @@ pub(crate) struct Store {
     /// is queued.
     next_sequence: Mutex<Sequence>,
     deliveries: Mutex<DeliveryIndex>,
+    pub(super) quotas: Mutex<Quotas>,
     pub(super) signed: Mutex<QueuedBodies>,
     /// Batches of the next group commit, in order. Each has a thread that waits for it.
     unwritten: Mutex<Vec<OwnedWriteBatch>>,
@@ -173,6 +175,7 @@ impl Store {
         // The loading of the backlog reports a corrupt entry.
         records.prefix(b"w").flat_map(entry).for_each(|entry| signed.add(&entry));
         Ok(Self {
+            quotas: Mutex::new(Quotas::load(&records)?),
             signed: Mutex::new(signed),
             bundles_by_default: counter(&records, BUNDLES)? > 0,
             database,
@@ -322,23 +325,6 @@ impl Store {
         Ok(self.deliveries().get(key))
     }
 
-    /// Returns the usage of `device` on its last active day.
-    pub(crate) fn usage(&self, device: &DeviceName) -> Result<Usage, StoreError> {
-        let value = self.records.get(key(b'u', device.as_str().as_bytes()))?.unwrap_or_default();
-        let numbers = number(&value, 0).zip(number(&value, 1)).zip(number(&value, 2));
-        // Records of older versions end before this field.
-        let last = number(&value, 3).map_or(Time::ZERO, Time::from_millis);
-        let usage = numbers.map(|((day, messages), bytes)| Usage { day, messages, bytes, last });
-        Ok(usage.unwrap_or_default())
-    }
-
-    /// Returns the proof of work for `device` on `day`, in tries.
-    pub(crate) fn work(&self, device: &DeviceName, day: u64) -> Result<u64, StoreError> {
-        let value = self.records.get(key(b'v', device.as_str().as_bytes()))?.unwrap_or_default();
-        let is_today = number(&value, 0).is_some_and(|found| found >= day);
-        Ok(number(&value, 1).filter(|_| is_today).unwrap_or(0))
-    }
-
     /// Returns the first write failure, after which nothing is written.
     pub(crate) fn failure(&self) -> Option<StoreError> {
         self.synced.failure()
@@ -357,7 +343,10 @@ impl Store {
     }
 
     /// Adds a batch to the next group commit.
-    pub(super) fn enqueue(&self, batch: OwnedWriteBatch) {
+    pub(super) fn enqueue(&self, batch: OwnedWriteBatch, changes: Vec<QuotaChange>) {
+        // Locked until the batch is queued, so that memory and disk get the changes in one order.
+        let mut quotas = lock(&self.quotas);
+        changes.into_iter().for_each(|change| quotas.apply(change));
         lock(&self.unwritten).push(batch);
     }
 
@@ -373,10 +362,6 @@ impl Store {
 
 pub(super) fn counter(records: &Keyspace, key: &[u8]) -> Result<u64, StoreError> {
     Ok(records.get(key)?.and_then(|value| little(&value)).unwrap_or(0))
-}
-
-fn number(bytes: &[u8], at: usize) -> Option<u64> {
-    bytes.get(8 * at..8 * at + 8).and_then(little)
 }
 
 pub(super) fn little(bytes: &[u8]) -> Option<u64> {

@@ -183,7 +183,9 @@ fn concurrent_batches_are_written_when_they_return_and_keep_the_highest_sequence
         let mut writes = store.write_batch();
         writes.set_work(&device, 1, number + 1);
         writes.commit(Some(Sequence(number))).unwrap();
-        assert_eq!(store.work(&device, 1).unwrap(), number + 1);
+        assert_eq!(store.work(&device, 1), number + 1);
+        let written = store.records.get(format!("v{device}")).unwrap().unwrap();
+        assert_eq!(written[8..], (number + 1).to_le_bytes());
     };
     std::thread::scope(|scope| {
         for first in 0..8 {
@@ -245,10 +247,7 @@ fn format_1_is_migrated_completely_also_after_a_crash() {
         assert_eq!(store.receipt(&a, MessageId(2)).unwrap(), Some(done.to_json()));
         let accepted = store.receipt(&a, MessageId(4)).unwrap().unwrap();
         assert!(String::from_utf8(accepted).unwrap().contains("0000000000000004"), "it waits");
-        assert_eq!(
-            store.usage(&a).unwrap(),
-            Usage { day: 3, messages: 4, bytes: 5, last: Time::ZERO }
-        );
+        assert_eq!(store.usage(&a), Usage { day: 3, messages: 4, bytes: 5, last: Time::ZERO });
         assert_eq!((store.next_id().unwrap(), store.next_sequence()), (6, Sequence(9)));
         for first in [10, 11] {
             let known = KnownDelivery { id: MessageId(first.into()), at_ms: 5, content: 0 };

@@ -9,6 +9,7 @@ use super::{
     Content, Entry, NetworkBinding, Outgoing, Store, StoreError,
     deliveries::{DeliveryRecord, KnownDelivery},
     entry::InFlightRecord,
+    quotas::{QuotaChange, Quotas, USAGE, WORK},
     receipts::{self, RECEIPTS_MAX},
     store::{GENESIS, NEXT_DELIVERY, NEXT_ID, NEXT_SEQUENCE, NODE, Usage, key, waiting},
 };
@@ -21,11 +22,18 @@ pub(crate) struct WriteBatch<'a> {
     /// One above the last added message.
     next_id: Option<u64>,
     deliveries: Vec<DeliveryRecord>,
+    quotas: Vec<QuotaChange>,
 }
 
 impl<'a> WriteBatch<'a> {
     pub(super) fn new(store: &'a Store) -> Self {
-        Self { store, batch: store.database.batch(), next_id: None, deliveries: Vec::new() }
+        Self {
+            store,
+            batch: store.database.batch(),
+            next_id: None,
+            deliveries: Vec::new(),
+            quotas: Vec::new(),
+        }
     }
 
     pub(super) fn insert(
@@ -33,10 +41,19 @@ impl<'a> WriteBatch<'a> {
         key: impl Into<fjall::UserKey>,
         value: impl Into<fjall::UserValue>,
     ) {
+        let key = key.into();
+        let value = value.into();
+        if Quotas::covers(&key) {
+            self.quotas.push((key.clone(), Some(value.clone())));
+        }
         self.batch.insert(&self.store.records, key, value);
     }
 
     pub(super) fn remove(&mut self, key: impl Into<fjall::UserKey>) {
+        let key = key.into();
+        if Quotas::covers(&key) {
+            self.quotas.push((key.clone(), None));
+        }
         self.batch.remove(&self.store.records, key);
     }
 
@@ -65,13 +82,13 @@ impl<'a> WriteBatch<'a> {
     pub(crate) fn set_usage(&mut self, device: &DeviceName, usage: Usage) {
         let Usage { day, messages, bytes, last } = usage;
         let value = [day, messages, bytes, last.as_millis()].map(u64::to_le_bytes).concat();
-        self.insert(key(b'u', device.as_str().as_bytes()), value);
+        self.insert(key(USAGE, device.as_str().as_bytes()), value);
     }
 
     /// Sets the proof of work for `device` on `day`.
     pub(crate) fn set_work(&mut self, device: &DeviceName, day: u64, work: u64) {
         let value = [day, work].map(u64::to_le_bytes).concat();
-        self.insert(key(b'v', device.as_str().as_bytes()), value);
+        self.insert(key(WORK, device.as_str().as_bytes()), value);
     }
 
     /// Binds the queue to a network.
@@ -144,7 +161,7 @@ impl<'a> WriteBatch<'a> {
             let value = mark.0.to_le_bytes();
             self.insert(NEXT_SEQUENCE, value);
         }
-        store.enqueue(self.batch);
+        store.enqueue(self.batch, self.quotas);
         drop(mark);
         store.synced.sync(|| store.write_and_sync())?;
         if !self.deliveries.is_empty() {

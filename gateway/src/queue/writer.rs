@@ -24,8 +24,8 @@ use tokio::{
 use weft_core::time::Time;
 
 use super::{
-    Arrivals, Backlog, ConfirmedAcks, Content, Entry, Packing, Store, StoreError, WriteBatch,
-    dedup::Deduplicator, retained::RetainedChanges, store::Usage,
+    Arrivals, Backlog, ConfirmedAcks, Content, Entry, Packing, Store, StoreError, SyncPacer,
+    WriteBatch, dedup::Deduplicator, retained::RetainedChanges, store::Usage,
 };
 use crate::{
     agreements::Deriver,
@@ -72,6 +72,8 @@ pub(crate) struct Incoming {
     pub(crate) is_admitted: bool,
     /// Whether an MQTT client has set RETAIN.
     pub(crate) is_retained: bool,
+    /// Whether the message can wait for others that share its sync.
+    pub(crate) can_wait: bool,
     pub(crate) answer: oneshot::Sender<SubmitResult>,
 }
 
@@ -143,9 +145,11 @@ impl Writer {
         mut self,
         mut incoming: mpsc::Receiver<Incoming>,
         arrivals: &Arrivals,
+        pacer: &SyncPacer,
         runtime: &Handle,
     ) -> mpsc::Receiver<Incoming> {
         arrivals.reopen(self.next_id);
+        let mut last_sync = Instant::now();
         while self.store.failure().is_none() {
             let next = runtime.block_on(async {
                 tokio::select! {
@@ -153,6 +157,9 @@ impl Writer {
                     () = self.deriver.changed() => None,
                 }
             });
+            if matches!(next, Some(Some(Incoming { can_wait: true, .. }))) {
+                runtime.block_on(pacer.wait(last_sync.into()));
+            }
             self.follow_reports();
             let first = match next {
                 Some(Some(first)) => first,
@@ -165,6 +172,7 @@ impl Writer {
             {
                 group.push(next);
             }
+            last_sync = Instant::now();
             self.write(group, arrivals);
         }
         incoming
@@ -236,8 +244,13 @@ impl Writer {
             entry.received = stepped_to.unwrap_or(entry.received);
             backlog.add(entry, *packing);
         }
+        // The sender looks for due bundles by itself, and each look visits all waiting devices.
+        let are_members = group.entries.iter().all(|(_, packing)| *packing == Packing::Bundle);
+        let can_gather = are_members && backlog.has_room_to_gather(self.clock.now());
         drop(backlog);
-        self.wakeup.notify_one();
+        if !can_gather {
+            self.wakeup.notify_one();
+        }
     }
 
     fn publish_accepted(&self, Group { entries, remarks, .. }: &Group) {
@@ -286,7 +299,7 @@ impl Writer {
             self.dedup.add_repeat(delivery, id, at, writes);
             return Ok(Accepted { id, is_repeat: true, at, remarks });
         }
-        let before = self.usage(&entry.device, at, group)?;
+        let before = self.usage(&entry.device, at, group);
         let DeviceUsage { usage, work } =
             before.charge(&entry.device, settings, &[payload_bytes], at)?;
         let bytes = group.bytes + entry.bytes();
@@ -361,9 +374,9 @@ impl Writer {
         }
     }
 
-    fn usage(&self, device: &DeviceName, now: Time, group: &Group) -> Result<DeviceUsage, Refusal> {
+    fn usage(&self, device: &DeviceName, now: Time, group: &Group) -> DeviceUsage {
         if let Some(known) = group.devices.get(device) {
-            return Ok(*known);
+            return *known;
         }
         DeviceUsage::read(&self.store, device, now)
     }
@@ -381,15 +394,13 @@ pub(crate) fn check_quota(
     sizes: &[u64],
     now: Time,
 ) -> Result<(), Refusal> {
-    DeviceUsage::read(store, device, now)?.charge(device, settings, sizes, now).map(drop)
+    DeviceUsage::read(store, device, now).charge(device, settings, sizes, now).map(drop)
 }
 
 impl DeviceUsage {
-    fn read(store: &Store, device: &DeviceName, now: Time) -> Result<Self, Refusal> {
+    fn read(store: &Store, device: &DeviceName, now: Time) -> Self {
         let day = now.as_millis() / DAY_MS;
-        let usage = store.usage(device).map_err(|_| Refusal::Storage)?.on(day);
-        let work = store.work(device, day).map_err(|_| Refusal::Storage)?;
-        Ok(Self { usage, work })
+        Self { usage: store.usage(device).on(day), work: store.work(device, day) }
     }
 
     /// Returns the usage after messages with these payload `sizes`, unless that exceeds the quota.

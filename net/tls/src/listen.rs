@@ -5,7 +5,7 @@
 //!
 //! A connection beyond the budget of open files is closed, or serves one health check.
 
-use std::{sync::Arc, time::Duration};
+use std::{pin::Pin, sync::Arc, time::Duration};
 
 use tokio::{
     io::{AsyncRead, AsyncWrite},
@@ -226,20 +226,22 @@ fn serve<S: ConnectionHandler>(
     tls: Option<TlsAcceptor>,
     handler: Arc<S>,
     stop: watch::Receiver<bool>,
-) -> impl Future<Output = ()> + Send + use<S> {
+) -> Pin<Box<dyn Future<Output = ()> + Send>> {
     // Responses are written as a whole, so delaying packets only adds latency.
     let _ = stream.set_nodelay(true);
     let mut accepted = Accepted::from(client);
     accepted.is_confidential |= tls.is_some();
     let stream = DeadlineStream::new(stream, accepted.deadline.clone());
+    let Some(tls) = tls else {
+        return Box::pin(async move { handler.handle_accepted(stream, accepted, stop).await });
+    };
     Box::pin(async move {
-        match tls {
-            None => handler.handle_accepted(stream, accepted, stop).await,
-            Some(tls) => match timeout(HANDSHAKE_TIME, tls.accept(stream)).await {
-                Ok(Ok(stream)) => handler.handle_accepted(stream, accepted, stop).await,
-                Ok(Err(error)) => tracing::debug!(%error, "TLS handshake failed"),
-                Err(_) => tracing::debug!("TLS handshake timed out"),
-            },
+        // The stream is large, and each future that passes it on would keep room for a copy.
+        let handshake = Box::pin(async move { tls.accept(stream).await.map(Box::new) });
+        match timeout(HANDSHAKE_TIME, handshake).await {
+            Ok(Ok(stream)) => handler.handle_accepted(stream, accepted, stop).await,
+            Ok(Err(error)) => tracing::debug!(%error, "TLS handshake failed"),
+            Err(_) => tracing::debug!("TLS handshake timed out"),
         }
     })
 }

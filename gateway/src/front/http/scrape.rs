@@ -40,5 +40,5 @@ fn last_messages(http: &Http) -> Result<Vec<(DeviceName, Time)>, StoreError> {
     let store = http.current.store()?;
     let registry = http.ingest.devices.registry();
     let enabled = registry.devices.iter().filter(|(_, device)| device.enabled);
-    enabled.map(|(name, _)| Ok((name.clone(), store.usage(name)?.last))).collect()
+    Ok(enabled.map(|(name, _)| (name.clone(), store.usage(name).last)).collect())
 }

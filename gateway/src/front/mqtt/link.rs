@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bytes::BytesMut;
 use futures_util::{SinkExt as _, StreamExt as _};
 use rmqtt_codec::{MqttPacket, error::EncodeError, v3::Packet as PacketV3, v5::Packet as PacketV5};
 use tokio::{
@@ -13,7 +14,7 @@ use tokio_util::codec::Framed;
 use super::{
     packets::{Connect, DisconnectReason, Inbound, Outbound, Publish},
     v3, v5,
-    wire::{CodecError, ConnectionCodec, Frame},
+    wire::{BUSY_BUFFER_BYTES, CodecError, ConnectionCodec, Frame, IDLE_BUFFER_BYTES},
 };
 use crate::decode::FormatError;
 
@@ -35,7 +36,9 @@ pub(super) struct Link<Io> {
 impl<Io: AsyncRead + AsyncWrite + Unpin> Link<Io> {
     /// Reads the CONNECT packet of either version.
     pub(super) async fn open(io: Io) -> Result<(Self, Connect), CloseReason> {
-        let mut io = Framed::new(io, ConnectionCodec::default());
+        let mut io = Framed::with_capacity(io, ConnectionCodec::default(), IDLE_BUFFER_BYTES);
+        *io.write_buffer_mut() = BytesMut::new();
+        io.set_backpressure_boundary(BUSY_BUFFER_BYTES);
         let (connect, is_v5) = match io.next().await {
             Some(Ok(Frame::Packet(MqttPacket::V3(PacketV3::Connect(first))))) => {
                 (v3::connect(*first), false)

@@ -79,7 +79,8 @@ type ConnectionKey = (DeviceName, String);
 struct Connection {
     /// Distinguishes connections of the same client.
     number: u64,
-    down: mpsc::Sender<DownlinkMessage>,
+    /// Messages are boxed, because a channel keeps room for 32 of them.
+    down: mpsc::Sender<Box<DownlinkMessage>>,
     /// Whether the session has a subscription. True until the stored session is read.
     is_subscribed: bool,
     /// Set when the same client connects again.
@@ -123,7 +124,7 @@ struct Registration<'a> {
     connections: &'a Connections,
     key: ConnectionKey,
     number: u64,
-    down: mpsc::Receiver<DownlinkMessage>,
+    down: mpsc::Receiver<Box<DownlinkMessage>>,
     taken_over: watch::Receiver<bool>,
 }
 
@@ -206,7 +207,7 @@ impl Downlink for Connections {
     fn publish(&self, device: &DeviceName, topic: &str, payload: Bytes) {
         for connection in subscribers(&self.list(), device) {
             let down = DownlinkMessage { topic: topic.to_owned(), payload: payload.clone() };
-            if connection.down.try_send(down).is_err() {
+            if connection.down.try_send(Box::new(down)).is_err() {
                 self.metrics.receipt_lost();
             }
         }

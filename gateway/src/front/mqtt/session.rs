@@ -2,11 +2,14 @@
 //!
 //! Invariants: messages are submitted and answered in the order of their arrival. With
 //! a full [`ReceiveWindow`], the connection is not read, so that TCP applies backpressure.
+//!
+//! A task keeps the memory of its largest step for the life of the connection. So the steps are
+//! boxed, and an idle connection pays only for its wait.
 
 mod commands;
 mod publish;
 
-use std::{collections::BTreeSet, num::NonZeroU16, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, num::NonZeroU16, pin::pin, sync::Arc, time::Duration};
 
 use futures_util::FutureExt as _;
 use tokio::{
@@ -59,6 +62,8 @@ struct Session<'a> {
     client: String,
     state: ClientState<'a>,
     acks: AckTracker,
+    /// Time of the last PUBLISH, or of CONNECT.
+    last_published: Instant,
     /// Identifiers of the messages with QoS 2 whose PUBREL has not arrived.
     unreleased: BTreeSet<NonZeroU16>,
     window: ReceiveWindow<'a>,
@@ -73,9 +78,8 @@ pub(super) async fn run<Io: AsyncRead + AsyncWrite + Unpin + Send>(
     accepted: Accepted,
     mut stop: watch::Receiver<bool>,
 ) -> Result<(), CloseReason> {
-    let opened = timeout(CONNECT_TIME, Link::open(io)).await;
+    let opened = timeout(CONNECT_TIME, Box::pin(Link::open(io))).await;
     let (mut link, connect) = opened.map_err(|_| "CONNECT timeout")??;
-    // Both are boxed, so that the connections of devices do not pay for their state.
     if connect.password.starts_with(TOKEN_PREFIX.as_bytes()) {
         return Box::pin(sender::run(mqtt, link, connect, accepted.is_confidential, stop)).await;
     }
@@ -108,7 +112,7 @@ pub(super) async fn run<Io: AsyncRead + AsyncWrite + Unpin + Send>(
             return Err("cannot store the session");
         }
     };
-    mqtt.wills.handle_connect(state.client(), is_present).await;
+    Box::pin(mqtt.wills.handle_connect(state.client(), is_present)).await;
     let mut session = Session {
         ingest: &mqtt.ingest,
         connections: &mqtt.connections,
@@ -123,18 +127,30 @@ pub(super) async fn run<Io: AsyncRead + AsyncWrite + Unpin + Send>(
         state,
         unreleased: BTreeSet::new(),
         acks: AckTracker::default(),
+        last_published: Instant::now(),
         window: ReceiveWindow::new(&mqtt.ingest),
         registration,
     };
     session.apply_filters();
     link.send(Outbound::ConnectAccepted { assigned, is_present }).await?;
     let ended = session.serve(&mut link, keep_alive, changes, &mut stop).await;
-    let lifetime_s = session.finish(&mut link, ended).await;
+    let lifetime_s = Box::pin(session.finish(&mut link, ended)).await;
     // MQTT-3.1.2-8: a will is due unless the device sent a normal DISCONNECT.
     if let Some(will) = will.filter(|_| ended.map_or(true, |disconnect| disconnect.with_will)) {
-        session.leave_will(&mqtt.wills, &will, will_delay_s.min(lifetime_s), stop).await;
+        let delay_s = will_delay_s.min(lifetime_s);
+        Box::pin(session.leave_will(&mqtt.wills, &will, delay_s, stop)).await;
     }
     ended.map(drop)
+}
+
+/// Waits until `token` is no longer valid for `device`.
+async fn revocation(
+    ingest: &Ingest,
+    device: DeviceName,
+    token: TokenHash,
+    mut changes: watch::Receiver<u64>,
+) {
+    while changes.changed().await.is_ok() && ingest.devices.accepts(&device, &token) {}
 }
 
 impl Session<'_> {
@@ -143,10 +159,13 @@ impl Session<'_> {
         &mut self,
         link: &mut Link<Io>,
         keep_alive: u16,
-        mut changes: watch::Receiver<u64>,
+        changes: watch::Receiver<u64>,
         stop: &mut watch::Receiver<bool>,
     ) -> Result<ClientDisconnect, CloseReason> {
         let mut last_received = Instant::now();
+        // All connections wait for these two, so they stay registered between packets.
+        let mut stopped = pin!(wait_until_set(stop));
+        let mut revoked = pin!(revocation(self.ingest, self.device.clone(), self.token, changes));
         loop {
             let is_reading = !self.window.is_full();
             let idle = keep_alive_expired(keep_alive, last_received);
@@ -157,7 +176,7 @@ impl Session<'_> {
                         last_received = Instant::now();
                         self.acks.resume(last_received);
                     }
-                    self.send_results(link, results).await?;
+                    Box::pin(self.send_results(link, results)).await?;
                     continue;
                 }
                 received = link.next(), if is_reading => {
@@ -174,38 +193,34 @@ impl Session<'_> {
                             DisconnectReason::ProtocolError
                         }
                         Some(other) => {
-                            self.handle_control(link, other).await?;
+                            Box::pin(self.handle_control(link, other)).await?;
                             continue;
                         }
                     }
                 }
                 Some(down) = self.registration.down.recv() => {
-                    self.forward(link, down).await?;
-                    self.flush(link).await?;
+                    Box::pin(self.forward(link, *down)).await?;
+                    Box::pin(self.flush(link)).await?;
                     continue;
                 }
-                Some(ControlMessage { kind, payload, .. }) = self.inbox.messages.recv() => {
+                Some(message) = self.inbox.messages.recv() => {
+                    let ControlMessage { kind, payload, .. } = *message;
                     let topic = kind.topic(&self.device);
-                    link.send(Outbound::Control { topic, payload }).await?;
+                    Box::pin(link.send(Outbound::Control { topic, payload })).await?;
                     continue;
                 }
                 event = self.commands.next() => {
-                    self.handle_command(link, event).await?;
+                    Box::pin(self.handle_command(link, event)).await?;
                     continue;
                 }
-                changed = changes.changed() => {
-                    if changed.is_ok() && self.ingest.devices.accepts(&self.device, &self.token) {
-                        continue;
-                    }
-                    DisconnectReason::NotAuthorized
-                }
+                () = &mut revoked => DisconnectReason::NotAuthorized,
                 () = wait_until_set(&mut self.registration.taken_over) => {
                     DisconnectReason::TakenOver
                 }
-                () = wait_until_set(stop) => DisconnectReason::ShuttingDown,
+                () = &mut stopped => DisconnectReason::ShuttingDown,
                 () = idle, if is_reading => DisconnectReason::KeepAliveTimeout,
             };
-            return link.close(reason).await;
+            return Box::pin(link.close(reason)).await;
         }
     }
 
@@ -329,7 +344,7 @@ impl Session<'_> {
     ) -> Result<(), CloseReason> {
         for _ in 0..self.registration.down.len() {
             let Ok(down) = self.registration.down.try_recv() else { break };
-            self.forward(link, down).await?;
+            self.forward(link, *down).await?;
         }
         link.flush().await
     }

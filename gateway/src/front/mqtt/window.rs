@@ -73,7 +73,13 @@ impl<'a> ReceiveWindow<'a> {
                 return Poll::Ready(Some(results));
             }
             let is_empty = self.submitted.is_empty() && self.waiting.is_empty();
-            if is_empty { Poll::Ready(None) } else { Poll::Pending }
+            if !is_empty {
+                return Poll::Pending;
+            }
+            // Most connections are idle most of the time.
+            self.submitted.shrink_to_fit();
+            self.waiting.shrink_to_fit();
+            Poll::Ready(None)
         })
         .await
     }

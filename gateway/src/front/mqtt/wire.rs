@@ -40,6 +40,12 @@ const CLEAN_START: u8 = 0x02;
 /// Maximum length of a fixed header, in bytes.
 const HEADER_BYTES_MAX: usize = 5;
 
+/// Size of the read buffer between packets, in bytes. Most readings fit.
+pub(super) const IDLE_BUFFER_BYTES: usize = 512;
+
+/// Size of a read or a write on a connection that has more data, in bytes.
+pub(super) const BUSY_BUFFER_BYTES: usize = 8 << 10;
+
 /// Decoded packet.
 #[derive(Debug)]
 pub(super) enum Frame {
@@ -118,6 +124,18 @@ impl Decoder for ConnectionCodec {
     type Error = CodecError;
 
     fn decode(&mut self, bytes: &mut BytesMut) -> Result<Option<Frame>, CodecError> {
+        let frame = self.decode_frame(bytes)?;
+        if frame.is_none() {
+            let is_idle = bytes.is_empty() && matches!(self.position, Position::Boundary);
+            let size = if is_idle { IDLE_BUFFER_BYTES } else { BUSY_BUFFER_BYTES };
+            bytes.reserve(size.saturating_sub(bytes.len()));
+        }
+        Ok(frame)
+    }
+}
+
+impl ConnectionCodec {
+    fn decode_frame(&mut self, bytes: &mut BytesMut) -> Result<Option<Frame>, CodecError> {
         if self.codec.is_none() {
             self.codec = codec(bytes)?;
         }

@@ -139,7 +139,7 @@ impl DeliveryPipeline {
             store.flag_readings(&body.outgoing.entries, &mut writes)?;
         }
         let tries = bodies.iter().map(|body| self.tries(body)).fold(0, u64::saturating_add);
-        self.charge(&batch.device, tries, &mut writes)?;
+        self.charge(&batch.device, tries, &mut writes);
         writes.commit(bodies.iter().filter_map(|body| body.outgoing.sequence).max())?;
         let mut backlog = self.backlog();
         bodies.iter().for_each(|body| backlog.remove(&body.outgoing.entries));
@@ -314,16 +314,10 @@ impl DeliveryPipeline {
     }
 
     /// Adds `tries` of proof of work to the usage of a device.
-    fn charge(
-        &self,
-        device: &DeviceName,
-        tries: u64,
-        writes: &mut WriteBatch<'_>,
-    ) -> Result<(), StoreError> {
+    fn charge(&self, device: &DeviceName, tries: u64, writes: &mut WriteBatch<'_>) {
         let day = self.now().as_millis() / DAY_MS;
-        let done = self.sender.store.work(device, day)?;
+        let done = self.sender.store.work(device, day);
         writes.set_work(device, day, done.saturating_add(tries));
-        Ok(())
     }
 
     /// Signs the messages, and marks them in flight. `None` if they must be scheduled again.
@@ -401,7 +395,7 @@ impl DeliveryPipeline {
         let tries = self.tries(&body);
         let total = shares.values().sum();
         for (device, bytes) in &shares {
-            self.charge(device, tries.saturating_mul(*bytes).div_ceil(total), &mut writes)?;
+            self.charge(device, tries.saturating_mul(*bytes).div_ceil(total), &mut writes);
         }
         writes.commit(body.outgoing.sequence)?;
         self.backlog().remove(&body.outgoing.entries);
@@ -447,7 +441,7 @@ impl DeliveryPipeline {
             writes.requeue(old);
             writes.mark_in_flight(body.id, &body.outgoing);
             if let Some(device) = body.outgoing.flow() {
-                pipeline.charge(device, pipeline.tries(&body), &mut writes)?;
+                pipeline.charge(device, pipeline.tries(&body), &mut writes);
             }
             writes.commit(body.outgoing.sequence)?;
             Ok::<_, SealFailure>(body)

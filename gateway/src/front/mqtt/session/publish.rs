@@ -1,5 +1,7 @@
 //! PUBLISH packets of a device: submission, acknowledgement and refusal.
 
+use std::mem;
+
 use rmqtt_codec::types::QoS;
 use serde_json::json;
 use tokio::{
@@ -35,6 +37,9 @@ impl Session<'_> {
             self.control.commands.handle_answer(&self.device, &message.topic, &message.payload);
         }
         let submission = self.submission(&message, kind);
+        let now = Instant::now();
+        let silence = now - mem::replace(&mut self.last_published, now);
+        let submission = submission.map(|step| step.map(|it| it.after_silence(silence)));
         self.window.push(PublishHead { id, is_exact, topic: message.topic }, submission);
     }
 
