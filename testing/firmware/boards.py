@@ -21,7 +21,7 @@ class Board:
     target: str
     qemu: str
     tools: str = "arm-none-eabi"
-    settings_address: int = 0xF000
+    settings_address: int = 0x1F000
 
     def build(self, source: Path, folder: Path, *options: str) -> Path:
         """Builds a project with CMake, without warnings, and returns its first firmware."""
@@ -59,7 +59,7 @@ BOARDS = (
     Board("mps2-soft", "Cortex-M4, soft float", "thumbv7em-none-eabi", MPS2),
     Board("microbit", "Cortex-M0", "thumbv6m-none-eabi", MICROBIT),
     Board(
-        "virt", "RV32IMC", "riscv32imc-unknown-none-elf", VIRT, "riscv64-unknown-elf", 0x8000F000
+        "virt", "RV32IMC", "riscv32imc-unknown-none-elf", VIRT, "riscv64-unknown-elf", 0x8001F000
     ),
 )
 

@@ -1,6 +1,6 @@
-/* 60 KiB of flash, which the settings follow, and 32 KiB of RAM. BOARD sets the bases. */
+/* 124 KiB of flash, which the settings follow, and 32 KiB of RAM. BOARD sets the bases. */
 MEMORY {
-    flash (rx) : ORIGIN = flash_base, LENGTH = 60K
+    flash (rx) : ORIGIN = flash_base, LENGTH = 124K
     ram (rw) : ORIGIN = ram_base, LENGTH = 32K
 }
 ENTRY(reset)
