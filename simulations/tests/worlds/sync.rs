@@ -86,6 +86,29 @@ fn new_node_starts_from_a_snapshot() {
     }
 }
 
+/// Nobody posts, so no repeated transaction prunes a link.
+#[test]
+fn synced_follower_gets_checkpoints_from_one_validator_and_replaces_it() {
+    let (mut world, nodes) = busy(fast(72), secs(20));
+    world.run(secs(25)).unwrap();
+    let newcomer = join(&mut world, &nodes);
+    let sources = |world: &World| {
+        let peers = &world.node(newcomer).status().unwrap().peers;
+        let is_eager = |id| peers.iter().any(|peer| peer.id == id && peer.eager);
+        Vec::from_iter(nodes.iter().copied().filter(|node| is_eager(world.node(*node).id())))
+    };
+    world.run(ms(300)).unwrap();
+    assert!(sync_method(&world, newcomer).is_some());
+    assert_eq!(sources(&world).len(), 1);
+    world.run(secs(5)).unwrap();
+    for source in sources(&world) {
+        world.disconnect(newcomer, source);
+        world.fault(&Fault::Crash(source));
+    }
+    world.run(ms(300)).unwrap();
+    assert_eq!(sources(&world).len(), 1);
+}
+
 /// Checkpoints cite more transactions than the node may request at a time; the rest is requested
 /// later.
 #[test]

@@ -240,6 +240,26 @@ impl Gossip {
         self.handle_prune(now, &from);
     }
 
+    /// Prunes all eager links to `validators` but one. Each of them carries every checkpoint, and
+    /// without transactions nothing shows that they are redundant.
+    pub(crate) fn keep_one_of(
+        &mut self,
+        now: Time,
+        validators: &[NodeId],
+        own: &NodeId,
+        out: &mut Outbox,
+    ) {
+        let mut eager = Vec::from_iter(self.eager().filter(|peer| validators.contains(peer)));
+        // Followers spread over the validators by their ids.
+        let [first, ..] = *own.as_bytes();
+        let Some(kept) = usize::from(first).checked_rem(eager.len()) else { return };
+        eager.remove(kept);
+        for peer in eager {
+            out.send(peer, Message::Prune);
+            self.handle_prune(now, &peer);
+        }
+    }
+
     /// Longest backoff before this node acts on a cycle or a cut.
     const fn backoff_max(&self) -> Span {
         Span::from_millis(BACKOFF_MAX * self.graft_delay.as_millis())

@@ -174,6 +174,31 @@ impl Network {
         true
     }
 
+    /// Leaves a follower one eager link to the committee, so that copies of new checkpoints do not
+    /// take the bandwidth of state sync.
+    pub(crate) fn prune_validators(&mut self, cx: &mut Context<'_>) {
+        let validators = cx.shared.committee.nodes();
+        if !validators.contains(&cx.shared.own) {
+            self.gossip.keep_one_of(cx.now, validators, &cx.shared.own, cx.out);
+        }
+    }
+
+    /// Removes a link from the broadcast tree. A follower replaces its last eager link to the
+    /// committee at once, because no announcement shows missed checkpoints.
+    pub(crate) fn remove_link(&mut self, peer: &NodeId, cx: &mut Context<'_>) {
+        let is_validator = |node: &NodeId| cx.shared.committee.author_of(node).is_some();
+        let was_source = is_validator(peer) && self.gossip.is_eager(peer);
+        self.gossip.handle_disconnect(peer);
+        let has_source = self.gossip.eager().any(|other| is_validator(&other));
+        if !was_source || has_source || is_validator(&cx.shared.own) {
+            return;
+        }
+        let next = self.peers.connected().find(|other| other != peer && is_validator(other));
+        if let Some(next) = next {
+            self.gossip.request_link(next, cx.out);
+        }
+    }
+
     /// Remembers the addresses of a peer's neighbours.
     pub(crate) fn add_addresses(
         &mut self,

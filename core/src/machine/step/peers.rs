@@ -278,7 +278,7 @@ impl Components {
 
     /// Removes a connection. Open requests to the peer go to others.
     pub(in crate::machine) fn remove_peer(&mut self, peer: &NodeId, cx: &mut Context<'_>) {
-        self.network.gossip.handle_disconnect(peer);
+        self.network.remove_link(peer, cx);
         self.epochs.reports.handle_disconnect(peer);
         self.split.handle_disconnect(peer);
         self.replaced.end_visit(peer);

@@ -39,7 +39,8 @@ impl Components {
             cx.timers.set(Timer::Pace, cx.now);
         }
         let is_changing = self.epochs.closing.is_some() || self.epochs.next.is_some();
-        cx.now + if is_changing { GRACE } else { POLL_EVERY }
+        // State sync can last for minutes, and needs the bandwidth.
+        cx.now + if is_changing && !self.sync.is_active() { GRACE } else { POLL_EVERY }
     }
 
     /// Connects the validators of the current and of the pending committee with each other.

@@ -161,6 +161,7 @@ impl Components {
         if self.network.peers.connected().any(|peer| !self.sync.servers.contains_key(&peer)) {
             self.request_offers(cx);
         }
+        self.network.prune_validators(cx);
         self.send_sync_requests(cx);
         cx.timers.set(Timer::Sync, cx.now + PEER_PAUSE);
     }
