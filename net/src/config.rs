@@ -2,14 +2,15 @@
 //!
 //! Worst-case memory: per connection `send_queue_bytes` + `send_window_bytes` +
 //! `receive_window_bytes` + the answers being written (at most twice `requests_max`), times
-//! `peers_max`; plus `events_bytes` once.
+//! `peers_max`; plus `events_bytes` once. A node adds at most its window budget to each of the
+//! first three, for all validators and fixed peers together.
 
 use std::{
     net::{Ipv4Addr, SocketAddr},
     time::Duration,
 };
 
-use weft_core::{message::PeerAddress, params::FRAME_BYTES_MAX};
+use weft_core::{machine::LinkWindow, message::PeerAddress, params::FRAME_BYTES_MAX};
 
 /// Settings of [`Net`](crate::Net).
 #[derive(Clone, Debug)]
@@ -92,7 +93,7 @@ impl Default for NetConfig {
             send_queue_bytes: 4 << 20,
             send_queue_messages: 16_384,
             send_window_bytes: 2 << 20,
-            receive_window_bytes: 512 << 10,
+            receive_window_bytes: LinkWindow::BASE_BYTES,
             socket_receive_bytes: 1 << 20,
             events_bytes: 512 << 10,
             events_max: 8_192,

@@ -11,6 +11,7 @@ use quinn_proto::HashedConnectionIdGenerator;
 use rustls::pki_types::CertificateDer;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::time::{Instant, timeout_at};
+use weft_core::machine::LinkWindow;
 
 use crate::{
     clock::Clock,
@@ -23,6 +24,7 @@ use crate::{
     net::NetError,
     requests::requests_accepted,
     shared::Shared,
+    windows::var_int,
 };
 
 /// Maximum number of inbound connections that quinn buffers before they are accepted.
@@ -92,17 +94,17 @@ pub(crate) fn transport(config: &NetConfig, gauge: Option<Arc<Gauge>>) -> Transp
     let idle = IdleTimeout::try_from(config.idle_time).unwrap_or(VarInt::MAX.into());
     let mut acks = AckFrequencyConfig::default();
     acks.ack_eliciting_threshold(UNACKNOWLEDGED_PACKETS_MAX);
+    let window = LinkWindow::base(config.receive_window_bytes);
     let mut transport = TransportConfig::default();
     transport
         // The control stream, the accepted requests, and one more that reveals a peer over its
         // limit.
         .max_concurrent_bidi_streams(VarInt::from_u32(streams))
-        .max_concurrent_uni_streams(VarInt::from_u32(1))
+        .max_concurrent_uni_streams(var_int(window.gossip_streams()))
         .max_idle_timeout(Some(idle))
         .keep_alive_interval(Some(config.idle_time / 3))
-        .receive_window(VarInt::from_u32(config.receive_window_bytes))
-        // Gossip alone cannot fill the whole window, so answers get through.
-        .stream_receive_window(VarInt::from_u32(config.receive_window_bytes / 8 * 5))
+        .receive_window(var_int(window.connection_bytes()))
+        .stream_receive_window(var_int(window.stream_bytes()))
         .send_window(config.send_window_bytes.into())
         .datagram_receive_buffer_size(None)
         .ack_frequency_config(Some(acks))

@@ -14,6 +14,7 @@
 //!  endpoint, dialer  inbound connections, outbound connections
 //!  registry          one connection per peer
 //!  peer, requests    the streams of one connection
+//!  gossip, windows   chain of gossip streams, windows that follow the round trip
 //!  gate              priorities of streams, writes within the window
 //!  alpn, alpn_endpoint  connections of another protocol, on this socket or on its own
 //!  net, shared       the public handle and the state behind it
@@ -39,6 +40,7 @@ mod events;
 mod frame;
 mod gate;
 mod gauge;
+mod gossip;
 mod handshake;
 mod identity;
 mod limits;
@@ -53,6 +55,7 @@ mod status;
 mod stream;
 #[doc(hidden)]
 pub mod tls;
+mod windows;
 
 pub use alpn::{ALPN_CONNECTIONS_MAX, AlpnConnection, AlpnListener};
 pub use alpn_endpoint::AlpnEndpoint;

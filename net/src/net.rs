@@ -15,7 +15,7 @@ use quinn::Endpoint;
 use tokio::{runtime::Handle, task::JoinSet, time::timeout};
 use weft_core::{
     digest::NodeId,
-    machine::ToNet,
+    machine::{self, ToNet, WindowBudget},
     message::{Hello, PeerAddress},
 };
 
@@ -33,6 +33,7 @@ use crate::{
     shared::Shared,
     status::{FixedPeer, LinkLoad, LinkUsage, PeerInfo},
     tls::{PEER_ALPNS, Tls},
+    windows::{Windows, span},
 };
 
 /// Time limit for sending the last packets on close.
@@ -88,6 +89,7 @@ impl Net {
             clock,
             server: Mutex::new(server),
             registry: Registry::new(own, config.peers_max),
+            windows: Windows::new(&config),
             limiter: ConnectionLimiter::new(&config),
             pending_dials: PendingDials::default(),
             fixed: others.map(|fixed| (fixed.id, Fixed::new(fixed.address))).collect(),
@@ -115,6 +117,18 @@ impl Net {
         let admitted = admitted.insert(nodes);
         for peer in self.shared.registry.all().iter().filter(|it| !admitted.contains(&it.id)) {
             peer.close(CloseFrame::not_admitted());
+        }
+    }
+
+    /// Shares `budget_bytes` among `validators` and the fixed peers, for windows that follow their
+    /// round trips. Each call replaces the one before.
+    #[doc(hidden)]
+    pub fn widen_windows(&self, budget_bytes: u64, validators: &[NodeId]) {
+        let Shared { own, fixed, windows, registry, .. } = &*self.shared;
+        let peers = validators.iter().chain(fixed.keys()).copied();
+        windows.set_budget(WindowBudget::new(budget_bytes, *own, peers));
+        for peer in registry.all() {
+            windows.apply(&peer);
         }
     }
 
@@ -156,6 +170,18 @@ impl Net {
     /// machine's thread may call it often; a peer that was just lost may still be listed.
     pub fn link_loads(&self) -> Vec<LinkLoad> {
         self.announced().map(|peer| LinkLoad::of(&peer)).collect()
+    }
+
+    /// [`Self::link_loads`] for the machine. A window counts only up to that of flow control, for
+    /// which the send queue has room.
+    #[doc(hidden)]
+    pub fn machine_loads(&self) -> Vec<machine::LinkLoad> {
+        let loads = self.announced().map(|peer| {
+            let load = LinkLoad::of(&peer);
+            let window = load.window.min(peer.window_bytes.load(Ordering::Relaxed));
+            machine::LinkLoad::new(load.id, span(load.rtt), window, load.backlog)
+        });
+        loads.collect()
     }
 
     /// Recent use of the link to each connected peer, for the API and metrics. Unordered.

@@ -3,7 +3,7 @@
 //! One task per stream; the first failure ends all of them. Own requests are not aborted but fail
 //! on the closed connection, so that each yields its one `Answered` before `PeerDown`.
 //!
-//! Streams: control (bidirectional, opened by the dialler), gossip (one per direction), and one per
+//! Streams: control (bidirectional, opened by the dialler), `gossip` in each direction, and one per
 //! request (`requests`). A peer that reads too slowly is disconnected when its send queue is full.
 
 use std::{
@@ -31,7 +31,9 @@ use weft_core::{
 use crate::{
     close::{CloseCode, CloseFrame},
     events::FromNet,
+    frame::FRAME_HEADER_BYTES,
     gate::{Gate, Priority},
+    gossip,
     handshake::{self, Control, HandshakeError},
     limits::ConnectionPermit,
     queue::{OneWay, SendQueue},
@@ -56,6 +58,8 @@ pub(crate) struct Peer {
     pub(crate) remote: SocketAddr,
     pub(crate) queue: SendQueue,
     pub(crate) gate: Gate,
+    /// Receive window that this end grants to the connection, in bytes.
+    pub(crate) window_bytes: AtomicU64,
     /// Bytes of requests and answers that are being written and that quinn has not accepted yet.
     pub(crate) unwritten: AtomicUsize,
     /// Requests of the peer that are pending at the machine.
@@ -172,7 +176,8 @@ pub(crate) async fn run(
 }
 
 async fn announce(shared: &Shared, peer: &Peer) -> bool {
-    // Must come first, since the node may address the peer as soon as it receives the event.
+    shared.windows.apply(peer);
+    // Must precede the event, since the node may address the peer at once.
     peer.queue.open();
     peer.up.store(true, Ordering::Relaxed);
     let Peer { id, address, remote, fixed, inbound, .. } = *peer;
@@ -190,10 +195,10 @@ async fn serve(shared: &Arc<Shared>, peer: &Arc<Peer>, control: Control) {
     let requests_task = tokio::spawn(requests::send_all(shared.clone(), peer.clone()));
     let mut streams = JoinSet::new();
     let reader = control.reader.counted_by(peer.received.clone());
-    streams.spawn(read(shared.clone(), peer.clone(), StreamKind::Control, reader));
-    streams.spawn(read_gossip(shared.clone(), peer.clone()));
-    streams.spawn(write(peer.clone(), OneWay::Control, control.sender));
-    streams.spawn(write_gossip(peer.clone()));
+    streams.spawn(read_control(shared.clone(), peer.clone(), reader));
+    streams.spawn(gossip::read(shared.clone(), peer.clone()));
+    streams.spawn(write_control(peer.clone(), control.sender));
+    streams.spawn(gossip::write(peer.clone()));
     let mut answers = tokio::spawn(requests::serve_all(shared.clone(), peer.clone()));
     let mut answers_over = false;
 
@@ -215,54 +220,65 @@ async fn serve(shared: &Arc<Shared>, peer: &Arc<Peer>, control: Control) {
     }
 }
 
-/// Reads a stream of messages that need no answer.
-async fn read(
-    shared: Arc<Shared>,
-    peer: Arc<Peer>,
+/// Reads a stream of messages that need no answer. Returns the length of the stream at its end.
+pub(crate) async fn read_messages(
+    shared: &Shared,
+    peer: &Peer,
     stream: StreamKind,
     mut reader: FrameReader,
-) -> Result<(), StreamError> {
+) -> Result<u64, StreamError> {
     let mut paused = (stream == StreamKind::Gossip).then(|| peer.paused.subscribe());
+    let mut length = 0;
     loop {
         if let Some(paused) = &mut paused {
             // Cannot fail: `peer` holds the sender.
             let _ = paused.wait_for(|paused| !paused).await;
         }
-        let Some((message, bytes)) = reader.message(stream).await? else { break };
+        let Some((message, bytes)) = reader.message(stream).await? else { return Ok(length) };
+        length += (FRAME_HEADER_BYTES + bytes) as u64;
         let event = FromNet::Message { from: peer.id, stream, message };
         shared.events.send(event, bytes.saturating_add(EVENT_OVERHEAD_BYTES)).await?;
     }
-    Err(StreamError::Ended)
 }
 
-async fn read_gossip(shared: Arc<Shared>, peer: Arc<Peer>) -> Result<(), StreamError> {
-    let stream = peer.connection.accept_uni().await?;
-    let reader = FrameReader::new(stream).counted_by(peer.received.clone());
-    read(shared, peer, StreamKind::Gossip, reader).await
-}
-
-async fn write(peer: Arc<Peer>, kind: OneWay, mut stream: SendStream) -> Result<(), StreamError> {
+/// Waits for queued frames, and writes one batch of them. Returns the number of bytes.
+pub(crate) async fn write_batch(
+    peer: &Peer,
+    kind: OneWay,
+    stream: &mut SendStream,
+) -> Result<u64, StreamError> {
     let priority = match kind {
         OneWay::Gossip => Priority::Bulk,
         OneWay::Control => Priority::Control,
     };
-    priority.apply(&stream);
-    loop {
-        let mut batch = Vec::new();
-        peer.queue.take(kind, &mut batch).await;
-        let messages = batch.len();
-        let progress = |bytes| {
-            peer.queue.sent(0, bytes);
-            peer.count_sent(bytes);
-        };
-        peer.gate.write(&mut stream, priority, batch, progress).await?;
-        peer.queue.sent(messages, 0);
-    }
+    let mut batch = Vec::new();
+    peer.queue.take(kind, &mut batch).await;
+    let messages = batch.len();
+    let mut written = 0;
+    let progress = |bytes| {
+        peer.queue.sent(0, bytes);
+        peer.count_sent(bytes);
+        written += bytes as u64;
+    };
+    peer.gate.write(stream, priority, batch, progress).await?;
+    peer.queue.sent(messages, 0);
+    Ok(written)
 }
 
-async fn write_gossip(peer: Arc<Peer>) -> Result<(), StreamError> {
-    let stream = peer.connection.open_uni().await?;
-    write(peer, OneWay::Gossip, stream).await
+async fn read_control(
+    shared: Arc<Shared>,
+    peer: Arc<Peer>,
+    reader: FrameReader,
+) -> Result<(), StreamError> {
+    read_messages(&shared, &peer, StreamKind::Control, reader).await?;
+    Err(StreamError::Ended)
+}
+
+async fn write_control(peer: Arc<Peer>, mut stream: SendStream) -> Result<(), StreamError> {
+    Priority::Control.apply(&stream);
+    loop {
+        write_batch(&peer, OneWay::Control, &mut stream).await?;
+    }
 }
 
 /// Locks the pending answers of a peer. Hold the lock for a few lines only.

@@ -16,7 +16,7 @@ use tokio::sync::Notify;
 use weft_core::machine::Ticket;
 
 /// Maximum number of bytes handed to QUIC in one call, except for a single longer message.
-const BATCH_BYTES: usize = 64 * 1024;
+pub(crate) const BATCH_BYTES: usize = 64 * 1024;
 
 /// Maximum number of messages handed to QUIC in one call.
 const BATCH_MESSAGES: usize = 256;
@@ -65,6 +65,8 @@ struct State {
     requests: VecDeque<QueuedRequest>,
     bytes: usize,
     messages: usize,
+    /// Bytes beyond `bytes_max` that a wider window permits.
+    extra_bytes: usize,
     phase: Phase,
 }
 
@@ -94,6 +96,10 @@ impl SendQueue {
         if state.phase == Phase::New {
             state.phase = Phase::Open;
         }
+    }
+
+    pub(crate) fn set_extra_bytes(&self, bytes: u64) {
+        self.state().extra_bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
     }
 
     /// Rejects all further pushes and discards everything but the requests.
@@ -130,7 +136,9 @@ impl SendQueue {
             return Err(PushError::Closed);
         }
         let after = state.bytes.saturating_add(bytes);
-        if after > self.bytes_max || state.messages >= self.messages_max {
+        if after > self.bytes_max.saturating_add(state.extra_bytes)
+            || state.messages >= self.messages_max
+        {
             return Err(PushError::Full { waiting: state.bytes });
         }
         state.bytes = after;

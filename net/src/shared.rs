@@ -36,6 +36,7 @@ use crate::{
     queue::{OneWay, PushError, QueuedRequest, SendQueue},
     registry::Registry,
     tls::Tls,
+    windows::Windows,
 };
 
 /// State shared by all tasks of a network.
@@ -50,6 +51,7 @@ pub(crate) struct Shared {
     /// The settings of the endpoint, of which each inbound connection gets a copy.
     pub(crate) server: Mutex<ServerConfig>,
     pub(crate) registry: Registry,
+    pub(crate) windows: Windows,
     pub(crate) limiter: Arc<ConnectionLimiter>,
     pub(crate) pending_dials: PendingDials,
     pub(crate) fixed: HashMap<NodeId, Fixed>,
@@ -168,6 +170,7 @@ impl Shared {
             remote,
             queue: SendQueue::new(self.config.send_queue_bytes, self.config.send_queue_messages),
             gate: Gate::new(gauge, self.clock.clone()),
+            window_bytes: AtomicU64::new(self.config.receive_window_bytes.into()),
             unwritten: AtomicUsize::new(0),
             answers: Mutex::default(),
             sent: AtomicU64::new(0),

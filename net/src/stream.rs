@@ -9,7 +9,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use quinn::{ConnectionError, ReadError, RecvStream, WriteError};
+use quinn::{ClosedStream, ConnectionError, ReadError, RecvStream, WriteError};
 use weft_core::{
     codec::{Decode as _, DecodeError},
     machine::Fault,
@@ -76,6 +76,12 @@ impl From<WriteError> for StreamError {
             WriteError::ConnectionLost(error) => Self::Lost(error),
             _ => Self::Ended,
         }
+    }
+}
+
+impl From<ClosedStream> for StreamError {
+    fn from(_: ClosedStream) -> Self {
+        Self::Ended
     }
 }
 

@@ -189,6 +189,7 @@ impl Components {
             link,
             unmarked,
             wall,
+            window_budget_bytes: self.config.added.p2p.window_budget_bytes,
             peer_check: Some(peer_check),
         };
         let disk = api.disk.clone();

@@ -58,6 +58,8 @@ use crate::{
 
 pub(crate) use self::dag::{IdHasher, IdMap};
 
+#[doc(hidden)]
+pub use self::interface::{LinkWindow, WindowBudget};
 pub use self::{
     execution::{Archive, NoProof, NoRange, Place, RangeRequest, Verdict, recount},
     interface::{
@@ -163,11 +165,19 @@ impl Machine {
     /// stays within the capacity of the links, and requests wait for data that is in transit.
     /// Without this call, links have no limit.
     pub fn observe_links(&mut self, loads: &[LinkLoad]) {
+        self.observe_links_behind(loads, 0);
+    }
+
+    /// As [`Self::observe_links`], for a caller that still holds back the messages of the last
+    /// `unsent_groups` groups, so that `loads` lacks them.
+    #[doc(hidden)]
+    pub fn observe_links_behind(&mut self, loads: &[LinkLoad], unsent_groups: usize) {
         let Components { network, mempool, consensus, .. } = &mut self.components;
         let Shared { own, committee, .. } = &self.shared;
         let links = Links::of(loads, own, committee, |peer| network.gossip.is_eager(peer));
         let needed = links.needed(|load| Reverse(LinkRoom::of(load)));
         mempool.scheduler.links.observe(needed, links.all().map(LinkRoom::of).min());
+        mempool.scheduler.links.begin_group(unsent_groups);
         if let Some(full) = needed.filter(|load| LinkRoom::of(load).is_full()) {
             consensus.engine.observe_backlog(full.time_for(full.backlog));
         }

@@ -22,10 +22,15 @@ const FIRST_LIMIT_BYTES: u64 = 64_000;
 /// Time for which a foreign delay must last before the target rises.
 const FOREIGN_DELAY_TIME: Duration = Duration::from_secs(2);
 
+/// Growth of the round trip below which a path has no queue, as a divisor of the shortest one.
+const EMPTY_QUEUE_DIVISOR: u32 = 16;
+
 /// Measures rate and round trip, and limits the window.
 #[derive(Clone, Debug)]
 pub(super) struct DelayLimit {
     round: Round,
+    /// Shortest round trip of all rounds.
+    rtt_min: Duration,
     target: Duration,
     limit: u64,
     /// Highest rate of a round since the target last rose, in bytes per second.
@@ -65,6 +70,7 @@ impl DelayLimit {
     pub(super) const fn new(now: Instant) -> Self {
         Self {
             round: Round::new(now, now),
+            rtt_min: Duration::MAX,
             target: Duration::MAX,
             limit: FIRST_LIMIT_BYTES,
             best_rate: 0,
@@ -100,12 +106,14 @@ impl DelayLimit {
         }
         let round = std::mem::replace(&mut self.round, Round::new(now, newest));
         let rtt = round.rtt_min;
+        self.rtt_min = self.rtt_min.min(rtt);
         self.target = self.target.min(rtt + QUEUE_TARGET.max(rtt / 2));
         let is_exceeded = rtt > self.target;
         let rate = round.delivered_in(Duration::from_secs(1), now);
         self.best_rate = self.best_rate.max(rate);
         // A sender that causes a queue has data, and keeps its rate.
-        let is_foreign = round.idle_bytes > round.bytes / 2 || rate < self.best_rate / 2;
+        let is_idle = round.idle_bytes > round.bytes / 2;
+        let is_foreign = is_idle || rate < self.best_rate / 2;
         if !(is_exceeded && is_foreign) {
             self.undisturbed_at = now;
         } else if now.duration_since(self.undisturbed_at) >= FOREIGN_DELAY_TIME {
@@ -113,9 +121,17 @@ impl DelayLimit {
             self.best_rate = rate;
             self.undisturbed_at = now;
         }
-        let limit = round.delivered_in(self.target, now).saturating_add(ALLOWANCE_BYTES);
+        // A rate shows two rounds after the limit that permitted it. With the target alone, a long
+        // and empty path would gain only a fifth per round.
+        let has_room = !is_idle && rtt <= self.rtt_min + self.rtt_min / EMPTY_QUEUE_DIVISOR;
+        let time = if has_room { self.target + rtt } else { self.target };
+        let limit = round.delivered_in(time, now).saturating_add(ALLOWANCE_BYTES);
         if is_exceeded {
-            self.limit = limit;
+            // The rate of an idle sender, or of one round in which an end stalled, is not that of
+            // the path.
+            let is_first = self.exceeded_at != Some(round.start);
+            let is_doubtful = is_idle || (is_foreign && is_first);
+            self.limit = if is_doubtful { limit.max(self.limit / 2) } else { limit };
             self.exceeded_at = Some(now);
         } else {
             // Below the target, a low rate only shows that the sender had little to send.

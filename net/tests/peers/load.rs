@@ -20,15 +20,6 @@ fn runtime() -> Runtime {
     Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap()
 }
 
-async fn until(what: &str, holds: impl Fn() -> bool) {
-    soon(what, async {
-        while !holds() {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
-    })
-    .await;
-}
-
 /// Stops the only thread of `runtime` until the returned value is dropped.
 fn freeze(runtime: &Runtime) -> impl Sized + use<> {
     let (sender, receiver) = sync_channel(0);

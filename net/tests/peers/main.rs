@@ -9,4 +9,5 @@ mod reconnect;
 mod requests;
 mod streams;
 mod tls;
+mod windows;
 mod world;

@@ -47,6 +47,8 @@ pub(crate) struct Publisher {
     /// The data directory, until its marker says that the chain has started.
     pub(crate) unmarked: Option<PathBuf>,
     pub(crate) wall: Arc<WallClock>,
+    /// The setting `p2p.window_budget_bytes`.
+    pub(crate) window_budget_bytes: u64,
     /// The check of the configured peers, until it has ended.
     pub(crate) peer_check: Option<PeerCheck>,
 }
@@ -74,6 +76,11 @@ impl Publisher {
             self.report_event(event, effects.at, durable, &mut firsts);
         }
         Ok(())
+    }
+
+    /// Gives the validators of `epoch` their shares of the window budget.
+    pub(super) fn widen_windows(&self, epoch: &Epoch) {
+        self.net.widen_windows(self.window_budget_bytes, epoch.config.committee.nodes());
     }
 
     fn mark_chain(&mut self, batch: &Batch) -> Result<(), StoreError> {
@@ -193,6 +200,7 @@ impl Publisher {
     }
 
     fn handle_epoch_start(&self, epoch: &Epoch) {
+        self.widen_windows(epoch);
         let Epoch { config, first_commit, .. } = epoch;
         let epoch = config.number;
         let protocol = config.protocol;

@@ -19,9 +19,9 @@ use std::{
 };
 
 use weft_core::{
-    machine::{Batch, Event, Input, LinkLoad, Machine, Outbox, Ticket, ToNet},
+    machine::{Batch, Event, Input, Machine, Outbox, Ticket, ToNet},
     message::Message,
-    time::{Span, Time},
+    time::Time,
 };
 use weft_keys::RetryingKey;
 use weft_net::Net;
@@ -68,6 +68,7 @@ impl Runner {
         if publisher.status.borrow().epoch.current.number() > 0 {
             publisher.net.require_epochs();
         }
+        publisher.widen_windows(&publisher.status.borrow().epoch.current);
         let store = &*publisher.store.clone();
         let metrics = &*publisher.metrics.clone();
         let activity = &*publisher.activity.clone();
@@ -187,7 +188,9 @@ impl Driver<'_, '_> {
         let at = self.wall.now();
         self.machine.set_wall_time(at);
         self.machine.prune_below(self.disk.usage().prune_below);
-        self.machine.observe_links(&link_loads(&self.net));
+        // Counted before the loads, so that an output that leaves meanwhile is not missed.
+        let unsent_groups = self.writer.unfinished();
+        self.machine.observe_links_behind(&self.net.machine_loads(), unsent_groups);
         self.link.split.apply_dismissals(&mut self.machine);
         let began = Instant::now();
         let inputs = group.len();
@@ -266,14 +269,6 @@ impl Driver<'_, '_> {
         }
         unsupported.map_or(Ok(()), Err)
     }
-}
-
-fn link_loads(net: &Net) -> Vec<LinkLoad> {
-    let loads = net.link_loads().into_iter().map(|load| {
-        let ms = u64::try_from(load.rtt.as_millis()).unwrap_or(u64::MAX);
-        LinkLoad::new(load.id, Span::from_millis(ms), load.window, load.backlog)
-    });
-    loads.collect()
 }
 
 /// Size of an answer to a peer, in bytes. Other messages are short, or share the bytes of

@@ -19,12 +19,13 @@ use super::{config::Scenario, selector::number};
 use crate::world::transport::Transport;
 
 /// The full path of each parameter, and its valid values.
-const PARAMETERS: [(&str, Valid); 5] = [
+const PARAMETERS: [(&str, Valid); 6] = [
     ("nodes.protocol", Valid::Whole(PROTOCOL_GENESIS as i64, PROTOCOL_NEWEST as i64)),
     ("net.link_bytes_per_ms", Valid::Whole(1, 125_000_000)),
     ("net.queue_ms", Valid::Whole(1, 60_000)),
     ("net.loss_burst", Valid::Number(1.0, 1_000.0)),
     ("net.window", Valid::Flag),
+    ("net.window_budget_bytes", Valid::Whole(0, 1 << 40)),
 ];
 
 /// A type of value, with its inclusive limits.
@@ -51,6 +52,9 @@ impl From<&Scenario> for AddedParameters {
         let queue = whole("net.queue_ms").map(Span::from_millis);
         let mut transport = Transport { queue, ..Transport::default() };
         transport.window = first("net.window").and_then(Value::as_bool).unwrap_or(transport.window);
+        if let Some(bytes) = whole("net.window_budget_bytes") {
+            transport.window_budget_bytes = bytes;
+        }
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "1 to 1,000")]
         if let Some(burst) = first("net.loss_burst").and_then(number) {
             transport.loss_burst_permille = (burst * 1e3).round() as u64;

@@ -175,6 +175,7 @@ pub(crate) struct LinkModel {
     uplinks: BTreeMap<usize, Bottleneck>,
     medium: Medium,
     has_window: bool,
+    pub(crate) window_budget_bytes: u64,
     dice: Dice,
     tails: Dice,
 }
@@ -189,6 +190,7 @@ impl LinkModel {
             delays: BTreeMap::new(),
             uplinks: BTreeMap::new(),
             has_window: transport.window,
+            window_budget_bytes: transport.window_budget_bytes,
             dice: seed.dice("network", 0),
             tails: seed.dice("tail", 0),
         }

@@ -114,7 +114,8 @@ impl World {
         let loads = peers.into_iter().filter_map(|(peer, to)| {
             let load = self.link_load(number, to)?;
             let round_trip = Span::from_millis(load.round_trip_us / 1_000);
-            Some(LinkLoad::new(peer, round_trip, load.window_bytes, load.backlog_bytes))
+            let window = load.window_bytes.min(load.receive_window_bytes);
+            Some(LinkLoad::new(peer, round_trip, window, load.backlog_bytes))
         });
         loads.collect()
     }
@@ -138,9 +139,13 @@ impl World {
                 self.put(end, WorldEvent::Written { party: number });
                 break;
             }
+            let epoch = epoch_of(node);
             let Some(effects) = node.next_effects(now) else { break };
             if effects.down.is_none() {
                 bounds::bounds(node)?;
+            }
+            if epoch_of(node) != epoch {
+                self.widen_windows(number, &self.network.of(number));
             }
             self.leaves(number, effects);
         }
@@ -182,4 +187,8 @@ impl World {
         let issuer = submission.issuer;
         self.answer(issuer, id, outcome);
     }
+}
+
+fn epoch_of(node: &Node) -> Option<u32> {
+    Some(node.status()?.epoch.current.number())
 }

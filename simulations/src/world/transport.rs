@@ -21,7 +21,7 @@ mod streams;
 #[cfg(test)]
 mod tests;
 
-use weft_core::time::Span;
+use weft_core::{machine::WindowBudget, time::Span};
 
 pub(crate) use self::{
     path::{Bottleneck, Line, Medium, Path},
@@ -44,11 +44,19 @@ pub struct Transport {
     pub loss_burst_permille: u64,
     /// Whether the congestion window, pacing and flow control limit a sender. Default true.
     pub window: bool,
+    /// Memory that a node may add to the receive windows of validators and fixed peers, as its
+    /// setting `p2p.window_budget_bytes`. Default 64 MiB.
+    pub window_budget_bytes: u64,
 }
 
 impl Default for Transport {
     fn default() -> Self {
-        Self { queue: None, loss_burst_permille: 1_000, window: true }
+        Self {
+            queue: None,
+            loss_burst_permille: 1_000,
+            window: true,
+            window_budget_bytes: WindowBudget::DEFAULT_BYTES,
+        }
     }
 }
 
@@ -60,6 +68,8 @@ pub struct LinkLoad {
     pub round_trip_us: u64,
     /// Congestion window, in bytes; 4 GiB if [`Transport::window`] is false.
     pub window_bytes: u64,
+    /// Window of flow control that the receiver grants to the connection, likewise.
+    pub receive_window_bytes: u64,
     /// Bytes that were handed to the transport and are not acknowledged yet.
     pub backlog_bytes: u64,
     /// Bytes of all packets so far, with headers and retransmissions.

@@ -3,7 +3,7 @@
 //! Models `weft-net`.
 
 use weft_core::{
-    machine::{Fault, Input, Source, Ticket, ToNet},
+    machine::{Fault, Input, LinkWindow, Source, Ticket, ToNet, WindowBudget},
     message::{Lane, Message, PeerAddress},
     params::FRAME_BYTES_MAX,
     time::Span,
@@ -288,8 +288,9 @@ impl World {
             self.network.break_off(old);
             self.noticed(old, number);
         }
-        self.network.open(self.now, by, number);
+        let conn = self.network.open(self.now, by, number);
         for (end, peer) in [(by, number), (number, by)] {
+            self.widen_windows(end, &[conn]);
             let id = self.party(peer).id();
             let fixed = self.fixed.contains(&[end, peer]);
             let address = Some(address_of(peer as u64));
@@ -297,6 +298,23 @@ impl World {
                 byzantine.met(id);
             }
             self.deliver_input(end, Input::PeerUp { peer: id, address, fixed });
+        }
+    }
+
+    /// Sizes the windows that a node grants on `conns`, by its committee and its fixed peers.
+    pub(crate) fn widen_windows(&mut self, number: usize, conns: &[ConnId]) {
+        let Party::Node(node) = self.party(number) else { return };
+        let Some(status) = node.status() else { return };
+        let validators = status.epoch.current.config.committee.nodes().iter().copied();
+        let fixed = self.fixed.range([number, 0]..=[number, usize::MAX]);
+        let peers = validators.chain(fixed.map(|[_, peer]| self.party(*peer).id()));
+        let own = self.party(number).id();
+        let budget = WindowBudget::new(self.network.window_budget_bytes(), own, peers);
+        for conn in conns {
+            let Some(peer) = self.network.peer(*conn, number) else { continue };
+            let round_trip = self.network.round_trip(number, peer);
+            let window = budget.window(LinkWindow::BASE_BYTES, &self.party(peer).id(), round_trip);
+            self.network.set_window(*conn, number, window);
         }
     }
 

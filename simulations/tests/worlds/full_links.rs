@@ -24,12 +24,15 @@ fn network(queue: Span) -> World {
 }
 
 fn network_with(links: Links, queue: Span, seed: u64) -> World {
-    let mut settings = Settings { validators: 4, ..Settings::new(seed) };
-    settings.limits.peers_target = 0;
-    settings.links = Links { delay: [ms(50); 2], ..links };
     let mut transport = Transport::default();
     transport.queue = Some(queue);
-    let mut world = World::with_transport(settings, &transport);
+    network_over(Links { delay: [ms(50); 2], ..links }, &transport, seed)
+}
+
+fn network_over(links: Links, transport: &Transport, seed: u64) -> World {
+    let mut settings = Settings { validators: 4, links, ..Settings::new(seed) };
+    settings.limits.peers_target = 0;
+    let mut world = World::with_transport(settings, transport);
     world.mesh(4);
     let changes = vec![Change::Protocol(PROTOCOL_NEWEST)];
     world.fault(&Fault::Propose(Proposal { changes, ..Proposal::default() }));
@@ -109,4 +112,37 @@ fn long_rounds_skip_no_series_of_leaders() {
         println!("{links:?}: {gap:?}");
         assert!(gap <= secs(gap_max), "{links:?}, seed {seed}: {gap:?}");
     }
+}
+
+/// Messages wait for the disk, where no measurement of the transport shows them.
+#[test]
+fn slow_disk_admits_no_more_than_the_links_have_room_for() {
+    let mut world = network(ms(50));
+    world.add_streams(4, Issuing { every: ms(100), bytes: 20_000, home: Some(0) }, BURST);
+    world.run(secs(2)).unwrap();
+    world.fault(&Fault::SlowDisk(0, ms(600)));
+    for _ in 0..100 {
+        world.run(ms(50)).unwrap();
+        let load = world.link_load(0, 1).unwrap();
+        assert!(load.backlog_bytes <= 1_000 * RATE, "more than a second of data: {load:?}");
+    }
+}
+
+/// One validator gets 1.3 MB/s, and 320 KiB per round trip are 0.55 MB/s.
+#[test]
+fn long_links_carry_the_load_only_with_a_window_budget() {
+    let median_ms = |budget_bytes| {
+        let mut transport = Transport::default();
+        transport.window_budget_bytes = budget_bytes;
+        let links = Links { delay: [ms(300); 2], ..Links::default() };
+        let mut world = network_over(links, &transport, 1);
+        let start = world.now();
+        world.add_streams(4, Issuing { every: ms(70), bytes: 20_000, home: Some(0) }, secs(16));
+        world.run(secs(16)).unwrap();
+        world.run_until_final(secs(60)).unwrap();
+        world.summary(0, start + secs(13), world.now()).percentile_ms(50).unwrap()
+    };
+    let [with, without] = [Transport::default().window_budget_bytes, 0].map(median_ms);
+    println!("{with} and {without} ms");
+    assert!(with < 2_500 && without > 10_000, "{with} and {without} ms");
 }

@@ -8,6 +8,7 @@ mod epoch_status;
 mod input;
 mod limits;
 mod link_load;
+mod link_window;
 mod outbox;
 mod reads;
 mod records;
@@ -32,6 +33,7 @@ pub use self::{
     input::{Fault, Input, Source, Ticket},
     limits::{History, Limits, RoundLimits, ShareLimits},
     link_load::LinkLoad,
+    link_window::{LinkWindow, WindowBudget},
     outbox::{Attached, Batch, DropReason, Event, Outbox, SubmitRefusal, ToNet},
     reads::{LogEntry, Reads},
     records::{Records, Table},

@@ -124,6 +124,31 @@ fn a_longer_route_does_no_lasting_harm() {
 }
 
 #[test]
+fn a_long_empty_path_fills_the_window_of_a_stream_within_ten_round_trips() {
+    let shape = Shape { delay_ms: 200, ..Shape::CLEAN };
+    let world = measure(shape, Kind::Peer, [Bulk, Idle], 0, 4);
+    let window = world.flows[0][0].gauge.load().window;
+    println!("window {window}");
+    assert!(window >= 320 << 10, "{window}");
+}
+
+#[test]
+fn a_short_stall_of_an_idle_path_keeps_a_part_of_the_window() {
+    let shape = Shape { delay_ms: 200, ..Shape::CLEAN };
+    let mut world = measure(shape, Kind::Peer, [Bulk, Idle], 0, 6);
+    world.offer([Frames, Idle]);
+    world.run(2);
+    let before = world.flows[0][0].gauge.load().window;
+    world.reshape(Shape { delay_ms: 500, ..shape });
+    world.run(2);
+    world.reshape(shape);
+    world.run(1);
+    let after = world.flows[0][0].gauge.load().window;
+    println!("window {before}, then {after}");
+    assert!(after >= before / 4, "{before}, then {after}");
+}
+
+#[test]
 fn a_short_clean_path_is_as_fast_as_with_plain_cubic() {
     let shape = Shape { delay_ms: 1, mbit: 50.0, ..Shape::CLEAN };
     let [own, cubic] = [Kind::Peer, Kind::Cubic]

@@ -34,6 +34,15 @@ pub(crate) async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
     }
 }
 
+pub(crate) async fn until(what: &str, holds: impl Fn() -> bool) {
+    soon(what, async {
+        while !holds() {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    })
+    .await;
+}
+
 pub(crate) fn identity(number: u8) -> Identity {
     Identity::from_seed([number; 32]).unwrap()
 }
@@ -217,6 +226,7 @@ pub(crate) async fn raw_dial(number: u8, target: PeerAddress) -> (Endpoint, Conn
     let mut config = quinn::ClientConfig::new(Arc::new(crypto));
     let mut transport = quinn::TransportConfig::default();
     transport.keep_alive_interval(Some(Duration::from_millis(200)));
+    transport.max_concurrent_uni_streams(1_u8.into());
     config.transport_config(Arc::new(transport));
     let connecting = endpoint.connect_with(config, target.address, SERVER_NAME).unwrap();
     let connection = soon("a connection", connecting).await.unwrap();

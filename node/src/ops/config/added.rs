@@ -12,7 +12,10 @@ use serde::{
 };
 use toml::{Table, Value};
 use weft_client::host::Currency;
-use weft_core::address::{Address, AddressError, NetworkKind};
+use weft_core::{
+    address::{Address, AddressError, NetworkKind},
+    machine::WindowBudget,
+};
 
 use super::Config;
 
@@ -81,11 +84,21 @@ pub struct AddedApiConfig {
 }
 
 /// Further keys of `[p2p]`.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AddedP2pConfig {
     /// Whether only the nodes of `p2p.peers` become peers, and so get the ledger. A site also
     /// admits its partners. Default false; true at a site.
     pub listed_only: bool,
+    /// Memory for wider receive windows on long links, in equal shares for the validators and the
+    /// nodes of `p2p.peers`. Sending to them may take twice as much. With 0, a link carries 320 KiB
+    /// of transactions per round trip. Default 64 MiB.
+    pub window_budget_bytes: u64,
+}
+
+impl Default for AddedP2pConfig {
+    fn default() -> Self {
+        Self { listed_only: false, window_budget_bytes: WindowBudget::DEFAULT_BYTES }
+    }
 }
 
 /// Further keys of `[node]`.

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use weft_core::time::Time;
+use weft_core::{machine::LinkWindow, time::Time};
 
 use super::{Conn, ConnId, Frame, Network, direction_mut};
 use crate::world::{
@@ -93,6 +93,18 @@ impl Network {
         if direction.planned.is_none_or(|planned| planned > next) {
             direction.planned = Some(next);
             put(next, WorldEvent::Transmit { conn, to });
+        }
+    }
+
+    /// Memory that each node has for wider windows.
+    pub(crate) const fn window_budget_bytes(&self) -> u64 {
+        self.links.window_budget_bytes
+    }
+
+    /// Sets the windows that `to` grants on a connection.
+    pub(crate) fn set_window(&mut self, conn: ConnId, to: usize, window: LinkWindow) {
+        if let Some(direction) = direction_mut(&mut self.conns, conn, to) {
+            direction.sender.set_window(window);
         }
     }
 

@@ -18,6 +18,9 @@ const FIRST_LIMIT_BYTES: u64 = 64_000;
 /// Time for which a delay that is not the sender's own must last before the target rises.
 const FOREIGN_DELAY_US: u64 = 2_000_000;
 
+/// Growth of the round trip below which a path has no queue, as a divisor of the shortest one.
+const EMPTY_QUEUE_DIVISOR: u64 = 16;
+
 /// Growth of the round trip that counts on a path without jitter.
 const GROWTH_MIN_US: u64 = 2_000;
 
@@ -25,6 +28,8 @@ const GROWTH_MIN_US: u64 = 2_000;
 #[derive(Debug)]
 pub(super) struct DelayLimit {
     round: Round,
+    /// Shortest round trip of all rounds.
+    shortest: u64,
     target: u64,
     pub(super) limit: u64,
     /// Highest rate of a round since the target last rose, in bytes per second.
@@ -57,6 +62,7 @@ impl DelayLimit {
     pub(super) fn new(now: Micros, round_trip_us: u64) -> Self {
         Self {
             round: Round::new(now, now),
+            shortest: round_trip_us,
             target: target_above(round_trip_us),
             limit: FIRST_LIMIT_BYTES,
             best_rate: 0,
@@ -75,11 +81,13 @@ impl DelayLimit {
         }
         let round = std::mem::replace(&mut self.round, Round::new(now, ack.newest_sent));
         let elapsed = (now.0 - round.start.0).max(ack.newest_sent.0 - round.sent_before.0).max(1);
+        self.shortest = self.shortest.min(round.shortest);
         self.target = self.target.min(target_above(round.shortest));
         let is_exceeded = round.shortest > self.target;
         let rate = round.bytes * 1_000_000 / elapsed;
         self.best_rate = self.best_rate.max(rate);
-        let is_foreign = round.idle_bytes > round.bytes / 2 || rate < self.best_rate / 2;
+        let is_idle = round.idle_bytes > round.bytes / 2;
+        let is_foreign = is_idle || rate < self.best_rate / 2;
         if !(is_exceeded && is_foreign) {
             self.undisturbed_at = now;
         } else if now >= self.undisturbed_at.plus(FOREIGN_DELAY_US) {
@@ -87,8 +95,17 @@ impl DelayLimit {
             self.best_rate = rate;
             self.undisturbed_at = now;
         }
-        let limit = round.bytes * self.target / elapsed + ALLOWANCE_BYTES;
-        self.limit = if is_exceeded { limit } else { limit.max(self.limit) };
+        let has_room =
+            !is_idle && round.shortest <= self.shortest + self.shortest / EMPTY_QUEUE_DIVISOR;
+        let time = if has_room { self.target + round.shortest } else { self.target };
+        let limit = round.bytes * time / elapsed + ALLOWANCE_BYTES;
+        let is_first = self.exceeded_at != Some(round.start);
+        let is_doubtful = is_idle || (is_foreign && is_first);
+        self.limit = match (is_exceeded, is_doubtful) {
+            (true, true) => limit.max(self.limit / 2),
+            (true, false) => limit,
+            (false, _) => limit.max(self.limit),
+        };
         self.exceeded_at = is_exceeded.then_some(now).or(self.exceeded_at);
     }
 }

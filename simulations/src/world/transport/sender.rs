@@ -1,5 +1,7 @@
 //! Sender of one direction of a connection: turns frames into packets, and reacts to feedback.
 
+use weft_core::machine::LinkWindow;
+
 use super::{
     LinkLoad, PACKET_BYTES,
     congestion::{Blocked, Controller},
@@ -56,6 +58,13 @@ impl<T> Sender<T> {
         }
     }
 
+    /// Sets the windows that the receiver grants, if the model has flow control.
+    pub(crate) const fn set_window(&mut self, granted: LinkWindow) {
+        if let Some(window) = &mut self.streams.window {
+            *window = granted;
+        }
+    }
+
     /// Appends a frame of `bytes` to a stream; [`Self::transmit`] sends it.
     pub(crate) fn write(&mut self, stream: Stream, bytes: u64, frame: T) {
         self.streams.write(stream, bytes, frame);
@@ -78,6 +87,10 @@ impl<T> Sender<T> {
         LinkLoad {
             round_trip_us: self.recovery.round_trip.smoothed,
             window_bytes: self.controller.as_ref().map_or(WINDOW_UNLIMITED, Controller::window),
+            receive_window_bytes: self
+                .streams
+                .window
+                .map_or(WINDOW_UNLIMITED, LinkWindow::connection_bytes),
             backlog_bytes: self.streams.backlog(),
             sent_bytes: self.sent_bytes,
             lost_bytes: self.lost_bytes,

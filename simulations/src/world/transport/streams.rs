@@ -5,13 +5,10 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use weft_core::machine::Ticket;
+use weft_core::machine::{LinkWindow, Ticket};
 
-/// Bytes that a receiver accepts beyond those that it has read. Default of `weft-net`.
-pub(super) const CONNECTION_WINDOW_BYTES: u64 = 512 << 10;
-
-/// The same for one stream.
-pub(super) const STREAM_WINDOW_BYTES: u64 = CONNECTION_WINDOW_BYTES / 8 * 5;
+/// The windows of a new connection, and of a stranger.
+pub(super) const BASE_WINDOW: LinkWindow = LinkWindow::base(LinkWindow::BASE_BYTES);
 
 /// A stream of a connection. Tickets are those of the requesting side.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -85,13 +82,15 @@ impl<T> SendStream<T> {
 pub(super) struct Streams<T> {
     streams: Vec<SendStream<T>>,
     repeats: VecDeque<Piece>,
-    has_flow_control: bool,
+    /// The windows that the receiver grants. None, if the model has no flow control.
+    pub(super) window: Option<LinkWindow>,
     turns: u64,
 }
 
 impl<T> Streams<T> {
     pub(super) const fn new(has_flow_control: bool) -> Self {
-        Self { streams: Vec::new(), repeats: VecDeque::new(), has_flow_control, turns: 0 }
+        let window = if has_flow_control { Some(BASE_WINDOW) } else { None };
+        Self { streams: Vec::new(), repeats: VecDeque::new(), window, turns: 0 }
     }
 
     fn stream(&mut self, id: Stream) -> &mut SendStream<T> {
@@ -133,12 +132,17 @@ impl<T> Streams<T> {
     }
 
     fn stream_credit(&self, stream: &SendStream<T>) -> u64 {
-        let window = if self.has_flow_control { STREAM_WINDOW_BYTES } else { u64::MAX };
+        let window = match self.window {
+            // One stream stands for the chain of streams of a real node.
+            Some(window) if stream.id == Stream::Gossip => window.gossip_bytes(),
+            Some(window) => window.stream_bytes(),
+            None => u64::MAX,
+        };
         window.saturating_sub(stream.credit_used())
     }
 
     fn connection_credit(&self) -> u64 {
-        let window = if self.has_flow_control { CONNECTION_WINDOW_BYTES } else { u64::MAX };
+        let window = self.window.map_or(u64::MAX, LinkWindow::connection_bytes);
         window.saturating_sub(self.streams.iter().map(SendStream::credit_used).sum())
     }
 
@@ -203,12 +207,13 @@ impl<T> Streams<T> {
     }
 
     /// Bytes that count against the limit for a slow peer: the unread ones, and the backlog without
-    /// answers, which their requests limit.
+    /// answers, which their requests limit. A wider window exempts as many bytes as it adds.
     pub(super) fn queued(&self) -> u64 {
         let queued = |stream: &SendStream<T>| match stream.id {
             Stream::Answer(_) => stream.unread,
             _ => stream.unread + stream.written - stream.settled(),
         };
-        self.streams.iter().map(queued).sum()
+        let exempt = self.window.map_or(0, LinkWindow::extra_bytes);
+        self.streams.iter().map(queued).sum::<u64>().saturating_sub(exempt)
     }
 }

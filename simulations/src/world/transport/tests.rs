@@ -6,14 +6,15 @@ use weft_core::{machine::Ticket, time::Span};
 
 use super::{
     Bottleneck, Line, LinkLoad, Medium, PACKET_BYTES, Sender, Stream, Transport,
-    congestion::WINDOW_FIRST,
-    sender::PAYLOAD_BYTES,
-    streams::{CONNECTION_WINDOW_BYTES, STREAM_WINDOW_BYTES},
+    congestion::WINDOW_FIRST, sender::PAYLOAD_BYTES, streams::BASE_WINDOW,
 };
 use crate::{kernel::random::Seed, world::costs::Micros};
 
 const DELAY_MS: u64 = 50;
 const ANSWER: Stream = Stream::Answer(Ticket(1));
+
+const STREAM_WINDOW_BYTES: u64 = BASE_WINDOW.stream_bytes();
+const CONNECTION_WINDOW_BYTES: u64 = BASE_WINDOW.connection_bytes();
 
 fn medium(rates: [Option<u64>; 2], loss_ppm: u64, transport: &Transport) -> Medium {
     let streams = ["loss", "jitter"].map(|label| Seed::new(1).dice(label, 0));

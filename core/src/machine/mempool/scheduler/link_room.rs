@@ -11,7 +11,13 @@
 //! fall behind without end. So each time the needed link is full, admission also waits for the
 //! fullest link, but only for about two round trips.
 //!
+//! Messages reach the transport only after their group of inputs is on disk. Until then, no
+//! measurement shows them, so their bytes stay charged here.
+//!
 //! Invariant: a link that this node does not need delays nothing until the needed one is full.
+
+use alloc::collections::VecDeque;
+use core::mem;
 
 use super::window::Admission;
 use crate::{
@@ -85,6 +91,10 @@ pub(crate) struct LinkLimit {
     wait: (Admission, Time),
     /// Interval at which full links are checked again.
     pub(super) recheck: Span,
+    /// Bytes charged in the current group of inputs.
+    spent: u64,
+    /// The same for each earlier group that the transport does not have yet, the newest first.
+    unsent: VecDeque<u64>,
 }
 
 impl Default for LinkLimit {
@@ -95,6 +105,8 @@ impl Default for LinkLimit {
             patience: Span::default(),
             wait: (Admission::All, Time::ZERO),
             recheck: RECHECK_MIN,
+            spent: 0,
+            unsent: VecDeque::new(),
         }
     }
 }
@@ -112,8 +124,18 @@ impl LinkLimit {
         self.recheck = recheck.clamp(RECHECK_MIN, RECHECK_MAX);
     }
 
+    /// Begins a group of inputs, after a measurement that lacks the last `unsent_groups` groups.
+    pub(crate) fn begin_group(&mut self, unsent_groups: usize) {
+        self.unsent.push_front(mem::take(&mut self.spent));
+        self.unsent.truncate(unsent_groups);
+        let bytes = self.unsent.iter().sum();
+        self.needed.spend(bytes);
+        self.fullest.spend(bytes);
+    }
+
     /// Charges for bytes that this node sends before the next measurement.
     pub(crate) fn spend(&mut self, now: Time, bytes: u64) {
+        self.spent = self.spent.saturating_add(bytes);
         self.needed.spend(bytes);
         self.fullest.spend(bytes);
         if self.needed.admission() > self.waiting(now) {
