@@ -17,7 +17,7 @@ from program import StepError, Weft
 from sensors import check_sensors
 
 HERE = Path(__file__).resolve().parent
-GUIDE = HERE.parents[1] / "docs/guide/microcontrollers.md"
+GUIDE = HERE.parents[1] / "docs/reference/tiny-client.md"
 PARTS = ("figures", "leaks", "gateway", "agreement", "payments")
 
 

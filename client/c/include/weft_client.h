@@ -6,7 +6,7 @@
  * the caller's memory must be aligned to 8 and must not move while they are used.
  *
  * Only one thread at a time may use a device. A call needs up to 10 kB of stack with weft_key_sign,
- * and 15 kB with weft_seed_sign. docs/guide/tiny-client.md has the figures.
+ * and 15 kB with weft_seed_sign. docs/reference/tiny-client.md has the figures.
  */
 #ifndef WEFT_CLIENT_H
 #define WEFT_CLIENT_H
