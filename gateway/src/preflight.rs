@@ -58,8 +58,8 @@ impl Tls {
         let key = &config.tls.key_file;
         let certificate = ServedCertificate::open(certificate, key)
             .map_err(|error| StartError::Tls(error.to_string()))?;
-        let mqtt = certificate.acceptor(&[b"mqtt"]);
-        let http = certificate.acceptor(&[b"http/1.1"]);
+        let mqtt = certificate.device_acceptor(&[b"mqtt"]);
+        let http = certificate.device_acceptor(&[b"http/1.1"]);
         Ok(Some(Self { mqtt, http, certificate }))
     }
 }

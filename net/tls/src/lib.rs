@@ -14,6 +14,7 @@ mod deadline;
 mod http;
 mod listen;
 mod open_files;
+mod records;
 
 use std::{
     fmt::Display,
@@ -78,12 +79,24 @@ impl ServedCertificate {
 
     /// Creates a TLS acceptor for the protocols `alpn`.
     pub fn acceptor(&self, alpn: &[&[u8]]) -> TlsAcceptor {
+        TlsAcceptor::from(Arc::new(self.config(alpn)))
+    }
+
+    /// As [`Self::acceptor`], with records that fit a modem with a buffer of 2 kB.
+    #[doc(hidden)]
+    pub fn device_acceptor(&self, alpn: &[&[u8]]) -> TlsAcceptor {
+        let mut server = self.config(alpn);
+        server.max_fragment_size = Some(records::FRAGMENT_BYTES);
+        TlsAcceptor::from(Arc::new(server))
+    }
+
+    fn config(&self, alpn: &[&[u8]]) -> ServerConfig {
         let server = ServerConfig::builder_with_provider(self.0.provider.clone())
             .with_protocol_versions(&[&TLS13, &TLS12])
             .expect("the provider has suites of both versions");
         let mut server = server.with_no_client_auth().with_cert_resolver(self.0.clone());
         server.alpn_protocols = alpn.iter().map(|name| name.to_vec()).collect();
-        TlsAcceptor::from(Arc::new(server))
+        server
     }
 
     /// The first expiry in the chain that the next handshake gets, in ms since the Unix epoch.
@@ -201,14 +214,18 @@ mod tests {
 
     use super::*;
 
-    struct Made {
-        chain: String,
-        key: String,
-        der: CertificateDer<'static>,
+    pub(crate) struct Made {
+        pub(crate) chain: String,
+        pub(crate) key: String,
+        pub(crate) der: CertificateDer<'static>,
     }
 
     fn made(name: &str) -> Made {
-        let made = rcgen::generate_simple_self_signed([name.to_owned()]).unwrap();
+        made_for(vec![name.to_owned()])
+    }
+
+    pub(crate) fn made_for(names: Vec<String>) -> Made {
+        let made = rcgen::generate_simple_self_signed(names).unwrap();
         Made {
             chain: pem("CERTIFICATE", made.cert.der()),
             key: pem("PRIVATE KEY", &made.signing_key.serialize_der()),

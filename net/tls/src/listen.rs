@@ -21,6 +21,7 @@ use crate::{
     clients::{Client, ClientLimiter},
     deadline::{DeadlineStream, SendDeadline},
     open_files::{admit, admit_device},
+    records,
 };
 
 /// Timeout of a TLS handshake.
@@ -237,7 +238,7 @@ fn serve<S: ConnectionHandler>(
     };
     Box::pin(async move {
         // The stream is large, and each future that passes it on would keep room for a copy.
-        let handshake = Box::pin(async move { tls.accept(stream).await.map(Box::new) });
+        let handshake = Box::pin(async move { records::accept(&tls, stream).await.map(Box::new) });
         match timeout(HANDSHAKE_TIME, handshake).await {
             Ok(Ok(stream)) => handler.handle_accepted(stream, accepted, stop).await,
             Ok(Err(error)) => tracing::debug!(%error, "TLS handshake failed"),
