@@ -11,7 +11,7 @@ use std::{
 
 use serde_json::{Map, Value, json};
 use tokio::{
-    sync::watch,
+    sync::{Semaphore, watch},
     time::{Instant, sleep_until},
 };
 use weft_tls::wait_until_set;
@@ -69,15 +69,25 @@ impl Waiters {
     }
 }
 
-/// Reads receipts for the waiting requests of all protocols.
-#[derive(Clone)]
+/// Reads receipts for the waiting requests of one protocol.
 pub(crate) struct FinalWait {
     pub(crate) ingest: Arc<Ingest>,
-    pub(crate) current: Arc<CurrentStore>,
-    pub(crate) stop: watch::Receiver<bool>,
+    current: Arc<CurrentStore>,
+    stop: watch::Receiver<bool>,
+    slots: Semaphore,
 }
 
 impl FinalWait {
+    /// At most half of `requests_max` wait, so that a stalled ledger keeps no reading out.
+    pub(crate) fn new(
+        ingest: Arc<Ingest>,
+        current: Arc<CurrentStore>,
+        requests_max: usize,
+        stop: watch::Receiver<bool>,
+    ) -> Self {
+        Self { ingest, current, stop, slots: Semaphore::new(requests_max / 2) }
+    }
+
     /// Returns the response to a stored message: its final receipt, or else its acceptance.
     pub(crate) async fn after_post(
         &self,
@@ -128,7 +138,8 @@ impl FinalWait {
         id: MessageId,
         wait: Duration,
     ) -> Result<Option<Map<String, Value>>, Refusal> {
-        let deadline = Instant::now() + wait;
+        let slot = self.slots.try_acquire();
+        let deadline = Instant::now() + if slot.is_ok() { wait } else { Duration::ZERO };
         let mut stop = self.stop.clone();
         loop {
             let outcome = self.ingest.waiters.subscribe(device);

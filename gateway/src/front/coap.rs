@@ -66,8 +66,6 @@ pub(crate) struct Server {
     control: Arc<Control>,
     receipts: FinalWait,
     clock: Clock,
-    slots: Arc<Semaphore>,
-    requests_max: usize,
     bodies: Mutex<Bodies>,
     /// Key of the last control message of each device, which identifies a retransmission.
     last_sent: Mutex<HashMap<DeviceName, [u8; 32]>>,
@@ -76,10 +74,15 @@ pub(crate) struct Server {
 }
 
 /// Serves `socket` until `stop` is set.
-pub(crate) async fn serve(socket: UdpSocket, server: Server, mut stop: watch::Receiver<bool>) {
+pub(crate) async fn serve(
+    socket: UdpSocket,
+    server: Server,
+    requests_max: usize,
+    mut stop: watch::Receiver<bool>,
+) {
     let socket = Arc::new(socket);
     let server = Arc::new(server);
-    let slots = &server.slots;
+    let slots = Arc::new(Semaphore::new(requests_max));
     let mut buffer = vec![0; DATAGRAM_BYTES_MAX];
     loop {
         let received = tokio::select! {
@@ -280,7 +283,7 @@ async fn handle_request(
         return refuse(ResponseType::NotAcceptable, text);
     };
     let device = authenticate()?;
-    let wait = server.granted_wait(request)?;
+    let wait = checked_wait(request)?;
     let declared = options::declared(request);
     let payload =
         server.assemble(request, from, &device, stream.as_str(), declared, PAYLOAD_BYTES_MAX)?;
@@ -323,33 +326,16 @@ async fn handle_request(
 }
 
 impl Server {
-    pub(crate) fn new(
-        receipts: FinalWait,
-        control: Arc<Control>,
-        clock: Clock,
-        requests_max: usize,
-    ) -> Self {
+    pub(crate) fn new(receipts: FinalWait, control: Arc<Control>, clock: Clock) -> Self {
         Self {
             ingest: receipts.ingest.clone(),
             control,
             receipts,
             clock,
-            slots: Arc::new(Semaphore::new(requests_max)),
-            requests_max,
             bodies: Mutex::default(),
             last_sent: Mutex::default(),
             last_taken: Mutex::default(),
         }
-    }
-
-    /// Waiting requests take at most half of the slots, so that a stalled ledger blocks no reading.
-    fn granted_wait(&self, request: &Packet) -> Result<Option<Duration>, RequestError> {
-        let wait = options::wait(request)
-            .map_err(|error| RequestError::Request(ResponseType::BadRequest, error.to_string()))?;
-        let Some(wait) = wait else { return Ok(None) };
-        require_json(request)?;
-        let has_room = 2 * self.slots.available_permits() >= self.requests_max;
-        Ok(Some(if has_room { wait } else { Duration::ZERO }))
     }
 
     async fn fetch_receipt(
@@ -359,7 +345,7 @@ impl Server {
         number: &str,
     ) -> Result<Reply, RequestError> {
         require_json(request)?;
-        let wait = self.granted_wait(request)?.unwrap_or_default();
+        let wait = checked_wait(request)?.unwrap_or_default();
         let unknown = || RequestError::new(ResponseType::NotFound, UNKNOWN_MESSAGE);
         let id = MessageId::parse(number).ok_or_else(unknown)?;
         self.receipts.fetch(device, id, wait).await?.map(Reply::current).ok_or_else(unknown)
@@ -396,6 +382,14 @@ impl Server {
             Progress::Complete(payload) => Ok(Some(payload)),
             Progress::Continue => Ok(None),
         }
+    }
+}
+
+fn checked_wait(request: &Packet) -> Result<Option<Duration>, RequestError> {
+    match options::wait(request) {
+        Ok(None) => Ok(None),
+        Ok(wait) => require_json(request).map(|()| wait),
+        Err(error) => Err(RequestError::Request(ResponseType::BadRequest, error.to_string())),
     }
 }
 

@@ -186,13 +186,11 @@ impl Shared {
         listeners: &mut JoinSet<()>,
     ) -> Result<Addresses, StartError> {
         let mqtt_slots = ConnectionSlots::new(config.mqtt.connections_max);
-        let receipts = FinalWait {
-            ingest: self.ingest.clone(),
-            current: self.current.clone(),
-            stop: stop.clone(),
+        let receipts = |requests_max| {
+            FinalWait::new(self.ingest.clone(), self.current.clone(), requests_max, stop.clone())
         };
         let http = HttpHandler::new(Http {
-            receipts: receipts.clone(),
+            receipts: receipts(config.http.connections_max),
             account: self.account.clone(),
             payments: PaymentProofs::new(self.node.clone()),
             ingest: self.ingest.clone(),
@@ -239,13 +237,9 @@ impl Shared {
         let failed = |cause| StartError::Listen { what: "CoAP", address, cause };
         let socket = UdpSocket::bind(address).await.map_err(failed)?;
         let coap = socket.local_addr().map_err(failed)?;
-        let server = coap::Server::new(
-            receipts,
-            self.control.clone(),
-            self.clock.clone(),
-            config.coap.requests_max,
-        );
-        listeners.spawn(coap::serve(socket, server, stop.clone()));
+        let most = config.coap.requests_max;
+        let server = coap::Server::new(receipts(most), self.control.clone(), self.clock.clone());
+        listeners.spawn(coap::serve(socket, server, most, stop.clone()));
         listeners.spawn(self.control.commands.clone().run(stop.clone()));
         let run_file = self.management.announce(http_at);
         let mut stop = stop.clone();
