@@ -31,6 +31,7 @@ mod pages;
 pub mod restore;
 mod sales;
 mod settings;
+mod signers;
 mod site;
 mod tls;
 mod upkeep;

@@ -36,6 +36,7 @@ use crate::{
     restore,
     sales::{self, Sales},
     settings::SiteSettings,
+    signers::Signers,
     upkeep,
 };
 
@@ -81,6 +82,7 @@ pub struct Site {
     /// The peers of the settings, which stay admitted.
     listed_peers: Vec<NodeId>,
     pub(crate) counter: Arc<Counter>,
+    pub(crate) signers: Signers,
     pub(crate) sales: Arc<Sales>,
     /// One permit, because a report can take some hundred megabytes of memory.
     pub(crate) reports: tokio::sync::Semaphore,
@@ -140,6 +142,7 @@ impl Site {
             node_token: node.reader_token().to_owned(),
             local_login: open_local_login(&plan.folder)?,
             listed_peers,
+            signers: Signers::default(),
             sales: Arc::new(Sales::open(&plan.folder)?),
             reports: tokio::sync::Semaphore::new(1),
             parts: OnceLock::new(),

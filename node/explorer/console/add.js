@@ -2,9 +2,9 @@
 
 import { el, refresh } from "../shared/dom.js";
 import { pill } from "../shared/words.js";
-import { changeDevice, devicePath, findDevice, get, post } from "./api.js";
+import { changeDevice, devicePath, findDevice, get, networkId, post } from "./api.js";
 import { connectionSettings } from "./connection.js";
-import { field, form, inform, note, section, toast } from "./forms.js";
+import { checkbox, field, form, inform, note, section, toast } from "./forms.js";
 import { quantitiesOf, quantityParts } from "./quantities.js";
 import { deviceHref, plainName } from "./wording.js";
 
@@ -16,7 +16,7 @@ const VALUES_SHOWN = 4;
 /** @param {Context} context */
 export function showAdd(context) {
   /** @param {Record<string, string>} values */
-  const submit = async ({ title }) => {
+  const submit = async ({ title, signs }) => {
     const name = plainName(title) || `device-${crypto.randomUUID().slice(0, 4)}`;
     // The site would bring a removed device back, with its old readings and its shares.
     const known = await findDevice(name);
@@ -25,17 +25,23 @@ export function showAdd(context) {
         + ` has the name ${name}. Choose another name, or use that device.`),
       el("a", { href: deviceHref(name) }, `Open ${name}`));
     }
-    const { token } = await post("devices", { name });
+    const network = signs && await networkId();
+    const { token } = await post("devices", { name, public: Boolean(signs) });
     // The token appears only once, so a refused name for people must not hide it.
     if (title !== name) {
       await changeDevice(name, { shown_name: title })
         .catch((error) => toast(`The device is named ${name}: ${error.message}`));
     }
-    showSettings(context, { title, name, token });
+    showSettings(context, { title, name, token, network });
   };
   const fields = [field("Name",
     { name: "title", required: true, pattern: ".*\\S.*", maxlength: 64, placeholder: "Freezer" },
-    "Only you see its readings, until you share them. Partners see its name.")];
+    "Only you see its readings, until you share them. Partners see its name."),
+  checkbox("Its firmware signs with the tiny client", [
+    el("input", { type: "hidden", name: "signs", value: "yes" }),
+    el("p", { class: "notice warn" }, "Signed readings are public: each node of the network,"
+      + " also that of a partner, has them for good."),
+  ])];
   context.page.show(el("section", { class: "panel form narrow" }, el("h1", {}, "Add a device"),
     form({ fields, action: "Add device", submit })));
   context.page.element.querySelector("input").focus();
@@ -43,15 +49,16 @@ export function showAdd(context) {
 
 /**
  * @param {Context} context
- * @param {{title: string, name: string, token: string}} device
+ * @param {{title: string, name: string, token: string, network?: string}} device
  */
-function showSettings({ page, status }, { title, name, token }) {
+function showSettings({ page, status }, { title, name, token, network }) {
   const state = el("span", { role: "status" });
   const values = el("div", { class: "quantities" });
   const heading = el("h1", { tabindex: -1 }, "Connect ", el("bdi", {}, title));
   page.show(heading, el("div", { class: "columns wide-first" },
     section("Settings for the device", null,
-      el("div", { class: "inside" }, connectionSettings(status, name, token))),
+      el("div", { class: "inside" },
+        connectionSettings(status, name, token, network, network && "Firmware"))),
     section("First reading", state, el("div", { class: "inside" }, values,
       el("div", {}, el("a", { class: "button main", href: deviceHref(name) }, "Open device"))))));
   heading.focus();

@@ -96,5 +96,8 @@ export const changeDevice = (name, body) => call("PATCH", devicePath(name), { bo
 export const findDevice = (name) =>
   get(devicePath(name)).catch((error) => (statusOf(error) === 404 ? null : Promise.reject(error)));
 
+/** The id of the network, as 8 hexadecimal digits. @type {() => Promise<string>} */
+export const networkId = async () => (await get("/v1/tips")).network;
+
 /** The HTTP status of a failure; 0 without an answer. @param {unknown} error */
 export const statusOf = (error) => (error instanceof Trouble ? error.status : undefined);

@@ -7,8 +7,11 @@ import { copyable, note } from "./forms.js";
  * @param {import("./api.js").Status} status
  * @param {string} name
  * @param {string} token
+ * @param {string} [network] only for a public device, whose firmware can sign
+ * @param {string} [first] the protocol that is shown first
  */
-export function connectionSettings({ hosts, ports, demo_node }, name, token) {
+export function connectionSettings(status, name, token, network, first = "MQTT") {
+  const { hosts, ports, demo_node } = status;
   // Without --lan, a demo listens only on loopback.
   const host = demo_node ? "127.0.0.1" : hosts[0];
   const address = host.includes(":") ? `[${host}]` : host;
@@ -42,11 +45,22 @@ export function connectionSettings({ hosts, ports, demo_node }, name, token) {
         `topic # out 1 sensors/ up/${name}/`].join("\n")),
     ],
   };
-  const shown = el("div", { class: "view" }, protocols.MQTT());
+  if (network) {
+    const bytes = network.match(/../g).map((byte) => `0x${byte}`).join(", ");
+    protocols.Firmware = () => [
+      note("For a board that signs with the tiny client, put these lines into its program."),
+      copyable("Lines", [`HOST "${host}"`, `PORT ${ports.http}`, `DEVICE "${name}"`,
+        `TOKEN "${token}"`, `NETWORK {${bytes}}`].map((line) => `#define WEFT_${line}`).join("\n")),
+      note("After the board's first delivery, the first command shows its address. Its readings"
+        + " appear here once you have accepted that address with the second one."),
+      copyable("Commands", `weft read ${name}/temp\nweft device name ${name} --signed-by ADDRESS`),
+    ];
+  }
+  const shown = el("div", { class: "view" }, protocols[first]());
   /** @param {string} protocol */
   const choose = (protocol) => replace(shown, protocols[protocol]());
   return [
-    el("div", {}, choice("Protocol", Object.keys(protocols), "MQTT", choose)),
+    el("div", {}, choice("Protocol", Object.keys(protocols), first, choose)),
     shown,
     el("p", { class: "notice warn" }, "The password is the device's token, and appears only now."
       + " The page of the device can make a new one."),

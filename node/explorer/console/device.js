@@ -3,7 +3,7 @@
 import { el, empty, refresh } from "../shared/dom.js";
 import { pill, short, untrusted } from "../shared/words.js";
 import { askForAlarm, describeAlarms, openAlarms, ruleList } from "./alarms.js";
-import { changeDevice, devicePath, findDevice, get, post, remove } from "./api.js";
+import { changeDevice, devicePath, findDevice, get, networkId, post, remove } from "./api.js";
 import { connectionSettings } from "./connection.js";
 import { askForReport, saveCsv } from "./downloads.js";
 import { ask, button, confirm, field, item, list, section } from "./forms.js";
@@ -161,9 +161,13 @@ function accessList(accesses) {
 }
 
 /** @type {(device: Device, status: Status) => HTMLElement} */
-function settings({ name, shown_name, enabled, removed }, status) {
-  const replaceToken = async () =>
-    connectionSettings(status, name, (await post(`${devicePath(name)}/tokens`)).token);
+function settings({ name, shown_name, enabled, removed, private: isPrivate }, status) {
+  const replaceToken = async () => {
+    // A token must be replaceable while the node is not ready.
+    const network = isPrivate ? undefined : await networkId().catch(() => undefined);
+    const { token } = await post(`${devicePath(name)}/tokens`);
+    return connectionSettings(status, name, token, network);
+  };
   if (removed) {
     const restore = () => ask("Restore this device",
       { fields: ["It gets a new token."], action: "Restore", submit: replaceToken });

@@ -1,9 +1,14 @@
 //! Feeds of the alarms: one for all private readings, and one for all public ones.
 //!
-//! Invariants: private readings need no ledger. Only the site's gateway supplies public readings,
-//! so no other account can raise or end an alarm.
+//! Invariants: private readings need no ledger. Only the site's gateway and the published signers
+//! of its devices supply public readings, so no other account can raise or end an alarm.
 
-use std::{collections::BTreeMap, convert::Infallible, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    convert::Infallible,
+    sync::Arc,
+    time::Duration,
+};
 
 use tokio::{
     task::spawn_blocking,
@@ -20,7 +25,7 @@ use super::{
     now,
     state::{LedgerPosition, Positions},
 };
-use crate::site::Site;
+use crate::{signers, site::Site};
 
 /// Private messages gather for up to this time, or up to about this number. Each look at them costs
 /// a read of the erasures, and the gateway announces at most 512.
@@ -95,12 +100,17 @@ pub(super) async fn newest(
     definition: &Definition,
     devices: &[DeviceRecord],
 ) -> Result<Vec<Sample>, Error> {
+    let mut issuers = BTreeSet::new();
+    for device in devices.iter().filter(|device| !device.private || device.was_public) {
+        issuers.insert(site.gateway.clone());
+        issuers.extend(signers::of_device(site, device.name.as_str()).await?);
+    }
     let mut samples = Vec::new();
     for selector in selectors_per_field(&definition.selector()) {
         let mut newest = Newest { definition, selector, samples: BTreeMap::new() };
         newest.add_private(site).await?;
-        if devices.iter().any(|device| !device.private || device.was_public) {
-            match Box::pin(newest.add_public(site)).await {
+        for issuer in &issuers {
+            match Box::pin(newest.add_public(site, issuer)).await {
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
                 result => result?,
             }
@@ -134,16 +144,18 @@ impl Newest<'_> {
         Ok(())
     }
 
-    async fn add_public(&mut self, site: &Site) -> Result<(), Error> {
+    async fn add_public(&mut self, site: &Site, issuer: &str) -> Result<(), Error> {
         let mut options = ReadOptions::last(1);
-        options.issuer = Some(site.gateway.clone());
+        options.issuer = Some(issuer.to_owned());
         options.series = self.selector.clone();
         options.per_series = true;
         // Leaves the batches of private streams closed.
         options.sealed = true;
         let mut readings = site.client.read(&self.definition.stream, &options).await?;
         while let Some(reading) = readings.next().await? {
-            if !is_sealed(&reading.decoded) {
+            if !is_sealed(&reading.decoded)
+                && signers::admits(site, &reading.stream, issuer).await?
+            {
                 self.add(&reading.stream, &reading.decoded, None);
             }
         }
@@ -170,17 +182,22 @@ async fn relay_public(site: &Site) -> Result<Infallible, Error> {
     let end = ledger_end(site).await?;
     let mut position = site.alarms.state().positions.public.min(end);
     let first = LedgerCursor { commit: position.commit, number: position.number, row: 0 };
-    let gateway = Some(site.gateway.clone());
-    let mut feed = site.node_client().final_feed(None, gateway, first.feed_position()).await?;
+    let mut feed = site.node_client().final_feed(None, None, first.feed_position()).await?;
     loop {
         let event = feed.next_or_progress().await?;
+        let counts = match &event {
+            Some(FeedEvent::Readings(it)) if !it.decoded.iter().any(is_sealed) => {
+                signers::admits(site, &it.stream, &it.issuer).await?
+            }
+            _ => false,
+        };
         let mut state = site.alarms.state();
         let next = match event {
             Some(FeedEvent::Cut(error)) => return Err(error.into()),
             Some(FeedEvent::Readings(readings)) => {
                 let LedgerCursor { commit, number, .. } = LedgerCursor::first_of(&readings);
                 let next = LedgerPosition { commit, number: number.saturating_add(1) };
-                if next > position && !readings.decoded.iter().any(is_sealed) {
+                if next > position && counts {
                     state.handle_message(&readings.stream, None, || readings.decoded);
                 }
                 next

@@ -21,6 +21,7 @@ use crate::{
         ListedRule,
         views::{self, Limits, OpenAlarms},
     },
+    signers,
     site::Site,
 };
 
@@ -201,7 +202,7 @@ async fn newest_private(
     Ok(newest)
 }
 
-/// Any account can post under the name of a device, so only its gateway and its own key count.
+/// Any account can post under the name of a device, so only its own key and its signers count.
 async fn newest_public(
     site: &Site,
     record: &DeviceRecord,
@@ -216,7 +217,8 @@ async fn newest_public(
     let mut newest = Vec::new();
     for stream in page.streams {
         if let Some(last) = stream.last
-            && signers.contains(&stream.issuer)
+            && (signers.contains(&stream.issuer)
+                || signers::admits(site, &stream.name, &stream.issuer).await?)
             && selection.matches(&stream.name)
             && !is_sealed(&last.decoded)
         {

@@ -6,7 +6,7 @@ use clap::{ArgGroup, builder::NonEmptyStringValueParser};
 use jiff::tz::TimeZone;
 use serde_json::json;
 use weft_client::host::NodeClient;
-use weft_core::address::NetworkKind;
+use weft_core::{address::NetworkKind, tx::NetworkId};
 use weft_gateway::device::{DeviceName, InputSettings, RetainMode, TopicPattern, TopicRule};
 use weft_sdk::{
     Client, DeviceToken, NewDevice, Notes,
@@ -145,7 +145,9 @@ pub(super) async fn show_token(
         && let Ok(site) = client.internal().site_status().await
     {
         let is_private = endpoint.is_some();
-        return output.show(&value, || sensor_settings(name, token, is_private, &site));
+        let network = client.node().tips().await.ok().map(|tips| tips.network);
+        let firmware = firmware_settings(name, token, is_private, &site, network);
+        return output.show(&value, || sensor_settings(name, token, is_private, &site) + &firmware);
     }
     output.show(&value, || {
         let mut lines = vec![format!("device  {name}\ntoken   {token}  (shown only once)")];
@@ -197,6 +199,34 @@ fn sensor_settings(name: &str, token: &str, is_private: bool, site: &SiteStatus)
          try     mosquitto_pub -h {host} -p {mqtt} -u {name} -P {token} -t up/{name}/temp \
          -q 1 -m 21.4\n\
          then    weft read {name}/temp"
+    )
+}
+
+/// The lines for a firmware with the tiny client. A gateway cannot keep its readings private.
+fn firmware_settings(
+    name: &str,
+    token: &str,
+    is_private: bool,
+    site: &SiteStatus,
+    network: Option<NetworkId>,
+) -> String {
+    if is_private {
+        return "\nnote    a firmware that signs with the tiny client needs a device with --public"
+            .to_owned();
+    }
+    let Some(NetworkId(network)) = network else { return String::new() };
+    let network = network.map(|byte| format!("{byte:#04x}")).join(", ");
+    let host = site.hosts.first().map_or("127.0.0.1", String::as_str);
+    let port = site.ports.http;
+    format!(
+        "\n\nFor a firmware that signs with the tiny client:\n\
+         #define WEFT_HOST \"{host}\"\n\
+         #define WEFT_PORT {port}\n\
+         #define WEFT_DEVICE \"{name}\"\n\
+         #define WEFT_TOKEN \"{token}\"\n\
+         #define WEFT_NETWORK {{{network}}}\n\
+         After its first delivery, `weft read {name}/temp` shows its address. Accept it with\n\
+         weft device name {name} --signed-by ADDRESS"
     )
 }
 
