@@ -245,7 +245,8 @@ impl<'a> Overview<'a> {
     /// A name never hides the role of the signer, and an unconfirmed owner is marked.
     fn gateway_line(&self, holder: &Address, sensor: &GatewaySensor) -> String {
         let role = match self.agreement.spec.member(holder) {
-            Member::Other => "no party".to_owned(),
+            // A site signs with another account than its owner, so this is no sign of neutrality.
+            Member::Other => "another account, which a party may control".to_owned(),
             member => self.rules.role(member),
         };
         let owner = match &sensor.device {
