@@ -1,6 +1,6 @@
 //! Posts of a client: checks a group of readings, and posts them after those of the previous call.
 
-use std::{iter, slice};
+use std::{collections::HashSet, iter, slice};
 
 use weft_client::host::{
     Posted,
@@ -97,6 +97,8 @@ pub(super) struct PostState {
     kept: Option<KeptPoster>,
     clock: CorrectedClock,
     corrected_at_ms: u64,
+    /// Streams that were found public since the last check of the clock.
+    public: HashSet<String>,
     /// The account of the last post.
     address: String,
     outcomes: ReadingOutcomes,
@@ -167,6 +169,11 @@ impl Client {
             state.clock = clock_correction(&self.node, self.notes).await;
             state.corrected_at_ms = now_ms();
             state.kept = None;
+            state.public.clear();
+        }
+        if !state.public.contains(stream) {
+            self.internal().check_public(stream).await?;
+            state.public.insert(stream.to_owned());
         }
         let mut members = Vec::with_capacity(readings.len());
         for (number, reading) in (first..).zip(readings) {

@@ -138,6 +138,7 @@ enum AttachAt {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     StreamName::parse(&args.stream).map_err(Failure::usage)?;
     let node = args.target.client()?;
+    args.target.library(None, output)?.internal().check_public(&args.stream).await?;
     let clock = clock_correction(&node, output.notes()).await;
     let destination = Destination {
         stream: &args.stream,
