@@ -55,9 +55,10 @@ impl LinkWindow {
         self.extra_streams * self.stream_bytes()
     }
 
-    /// Unread bytes of all streams together.
+    /// Unread bytes of all streams together. quinn returns credit only after an eighth of this
+    /// window was read, so that part must stay free beside unread gossip.
     pub const fn connection_bytes(self) -> u64 {
-        self.base_bytes + self.extra_bytes()
+        self.base_bytes + (self.extra_bytes() * 8).div_ceil(7)
     }
 }
 
