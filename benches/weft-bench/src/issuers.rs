@@ -1,4 +1,4 @@
-//! Accounts of the load generator, which sign readings in turn.
+//! Accounts of the load generator, which sign bodies in turn.
 //!
 //! Invariant: each account signs consecutive sequence numbers. Its first body contains its key, and
 //! must be final before nodes can verify others.
@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 
 use rayon::prelude::*;
-use weft_client::{Builder, DraftError};
+use weft_client::{Builder, Draft, DraftError};
 use weft_core::{
     address::Address,
     codec::Encode as _,
@@ -79,6 +79,11 @@ impl Issuers {
         self.keys.iter().map(|key| (key.public_key().id(), key.public_key().clone())).collect()
     }
 
+    /// Addresses in the order in which the accounts sign.
+    pub(super) fn addresses(&self) -> Vec<Address> {
+        self.keys.iter().map(|key| Address::of(key.public_key().id())).collect()
+    }
+
     /// Signs the first body of each account.
     pub(super) fn register(&mut self) -> Result<Vec<SealedBody>, Failure> {
         assert_eq!(self.signed, 0, "issuers register before they sign");
@@ -104,28 +109,27 @@ impl Issuers {
         count: usize,
         content: impl Fn(usize) -> (String, Reading) + Sync,
     ) -> Result<Vec<SealedBody>, Failure> {
+        self.sign_drafts(count, |place, builder, sequence| {
+            let (stream, Reading { time, content_type, bytes }) = content(place);
+            Ok(builder.reading(sequence, &stream, content_type, bytes)?.time(time))
+        })
+    }
+
+    /// Signs the next `count` bodies. `draft` gets each place with its account and sequence.
+    pub(super) fn sign_drafts(
+        &mut self,
+        count: usize,
+        draft: impl Fn(usize, Builder, Sequence) -> Result<Draft, DraftError> + Sync,
+    ) -> Result<Vec<SealedBody>, Failure> {
+        let turns = self.keys.len();
         let places = self.signed..self.signed + count;
         let signed = places.into_par_iter().map(|place| {
-            let (stream, reading) = content(place);
-            self.seal(place, stream, reading)
+            let key = self.keys.get(place % turns).expect("a remainder is below its divisor");
+            let builder = Builder::new(self.network, Address::of(key.public_key().id()));
+            draft(place, builder, Sequence((place / turns) as u64))?.seal(key)
         });
         let signed = signed.collect::<Result<_, DraftError>>().map_err(Failure::failed)?;
         self.signed += count;
         Ok(signed)
-    }
-
-    fn seal(
-        &self,
-        place: usize,
-        stream: String,
-        reading: Reading,
-    ) -> Result<SealedBody, DraftError> {
-        let turns = self.keys.len();
-        let Reading { time, content_type, bytes } = reading;
-        let sequence = Sequence((place / turns) as u64);
-        let turn = place % turns;
-        let key = self.keys.get(turn).expect("a remainder is below its divisor");
-        let builder = Builder::new(self.network, Address::of(key.public_key().id()));
-        builder.reading(sequence, &stream, content_type, bytes)?.time(time).seal(key)
     }
 }

@@ -24,6 +24,7 @@ mod market;
 mod network;
 mod node;
 mod overload;
+mod payments;
 mod peer;
 mod pipeline;
 mod process;
@@ -100,6 +101,10 @@ enum Bench {
     Export(export::Args),
     /// Measure how fast a new node syncs, from a snapshot and as an archive
     Sync(sync::Args),
+    /// Measure final transfers per second among many accounts, and check each balance
+    Transfers(payments::transfers::Args),
+    /// Measure the paid chunks per second of a seller, and check readings and revenue
+    Chunks(payments::chunks::Args),
     /// Buy a stream with many buyers and check that each gets all readings
     Market(market::Args),
     /// Check access receipts of a gateway that is killed repeatedly, and measure their cost
@@ -137,6 +142,8 @@ async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Bench::Growth(args) => growth::run(args, output).await,
         Bench::Export(args) => export::run(args, output).await,
         Bench::Sync(args) => sync::run(args, output).await,
+        Bench::Transfers(args) => payments::transfers::run(args, output).await,
+        Bench::Chunks(args) => payments::chunks::run(args, output).await,
         Bench::Market(args) => market::run(args, output).await,
         Bench::Access(args) => access::run(args, output).await,
         Bench::Trace(args) => trace::run(args, output).await,

@@ -11,7 +11,7 @@ use weft_cli::{
     network::{Network, Plan},
 };
 use weft_client::host::NodeClient;
-use weft_core::epoch::PROTOCOL_GENESIS;
+use weft_core::{address::Address, epoch::PROTOCOL_GENESIS};
 
 use crate::{
     cluster::{ClusterArgs, ClusterNode, Metrics, NodeSample, WORK_BITS},
@@ -255,6 +255,26 @@ impl Testnet {
             }
         }
         Ok(newest.index)
+    }
+
+    /// Balance of an account on node `index`, in base units.
+    pub(super) async fn balance(&self, index: usize, address: Address) -> Result<u64, Failure> {
+        let account = self.client(index).account(&address.text(self.network.genesis.kind)).await?;
+        account.ledger.balance.parse().map_err(Failure::failed)
+    }
+
+    pub(super) async fn check_balance(
+        &self,
+        index: usize,
+        address: Address,
+        expected: u64,
+    ) -> Result<(), Failure> {
+        let actual = self.balance(index, address).await?;
+        if actual == expected {
+            return Ok(());
+        }
+        let address = address.text(self.network.genesis.kind);
+        Err(self.failure(&format!("{address} has {actual} on node {index} instead of {expected}")))
     }
 
     pub(super) fn failure(&self, cause: &str) -> Failure {

@@ -79,7 +79,8 @@ impl Usage {
     }
 }
 
-fn each_us(time: Duration, count: usize) -> f64 {
+/// `time` in microseconds per item.
+pub(super) fn each_us(time: Duration, count: usize) -> f64 {
     time.as_secs_f64() * 1e6 / count.max(1) as f64
 }
 

@@ -157,11 +157,7 @@ async fn kill(
 
 /// Balances of buyer and seller on the watched node.
 async fn balances(net: &Testnet, shipments: &Shipments) -> Result<[u64; 2], Failure> {
-    let balance = async |account: &Account| {
-        let address = account.address().text(net.network().genesis.kind);
-        let account = net.client(WATCHED).account(&address).await?;
-        account.ledger.balance.parse().map_err(Failure::failed)
-    };
+    let balance = |account: &Account| net.balance(WATCHED, account.address());
     Ok([balance(&shipments.buyer).await?, balance(&shipments.seller).await?])
 }
 

@@ -25,7 +25,7 @@ use tokio::{
 };
 use weft_benches::lock;
 use weft_client::host::{
-    Attach,
+    Attach, NodeClient,
     market::{BuyerEndpoint, HttpLedger, MarketError},
 };
 use weft_core::{
@@ -59,80 +59,50 @@ const OPENING_AT_ONCE: usize = 64;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Id of the offer; `weft market list` shows it. The buyers spread over several offers, each
-    /// of which needs the first chunk
-    #[arg(required = true, value_name = "OFFER")]
-    offers: Vec<BodyId>,
-    /// Number of buyers
-    #[arg(long, value_name = "N", default_value_t = 100,
-        value_parser = value_parser!(u32).range(1..=10_000))]
-    buyers: u32,
-    /// Readings per buyer
-    #[arg(long, value_name = "N", default_value_t = 100,
-        value_parser = value_parser!(u64).range(1..=60_000))]
-    readings: u64,
-    /// First chunk to buy, if the seller still has it [default: the next one]
-    #[arg(long, value_name = "CHUNK")]
-    from: Option<u64>,
-    /// Maximum amount per buyer that is paid before the data arrives, in base units [default: one
-    /// chunk]
-    #[arg(long, value_name = "AMOUNT")]
-    exposure: Option<u64>,
-    /// Folder for the buyers' state; created if it is missing
-    #[arg(long, value_name = "DIR", default_value = "weft-bench")]
-    dir: PathBuf,
-    /// Key file of the account that opens the channels [default: ~/.config/weft/key]
-    #[arg(long, value_name = "FILE", env = "WEFT_KEY")]
-    key: Option<PathBuf>,
+    #[command(flatten)]
+    order: Order,
     #[command(flatten)]
     target: Target,
 }
 
-pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let node = args.target.client()?;
-    let mut account = Account::open(args.key.as_deref(), output)?;
-    let poster = Arc::new(account.poster(node.clone(), Attach::Here).await?);
-    let genesis = node.genesis().await?;
-    let dust = genesis.params.dust;
-    let ledger = HttpLedger::open(node.clone(), poster.clone()).await?.proving(genesis);
-    let ledger: Arc<dyn Ledger> = Arc::new(CachedLedger { ledger, batches: Mutex::default() });
-    let mut offers = Vec::new();
-    for id in &args.offers {
-        let listing = ledger.listing(*id).await.map_err(MarketError::from)?;
-        let wanted = args.wanted(listing.ok_or(MarketError::NoOffer)?);
-        offers.push((wanted, node.offer(*id).await?.offer.is_net()));
-    }
-    let listing = &offers.first().ok_or(MarketError::NoOffer)?.0.listing;
-    let store = FjallStore::open(&args.dir).map_err(MarketError::from)?;
-    let store: Arc<dyn Store> = Arc::new(store);
-    let endpoint = BuyerEndpoint::open().await?;
-
-    let quote = request_terms(&*ledger, &*endpoint, listing, SealLevel::Gateway, false).await;
-    let quote = quote.map_err(MarketError::from)?.quote;
-    let first = args.from.map_or(quote.next, |from| from.max(quote.first));
-    // The last chunk may contain more readings than requested.
-    let ticks = args.readings.saturating_add(CHUNK_READINGS_MAX as u64);
-    let deposit = Amount(listing.offer.price.0.saturating_mul(ticks)).max(dust);
-    output.note(&format!("opening {} channels with {deposit} each", args.buyers));
-    let begun = Instant::now();
-    let book = BuyerRecords::new(store.clone());
-    let opened = stream::iter((0..args.buyers).zip(offers.iter().cycle()))
-        .map(|(_, (wanted, _))| {
-            open_channel(&*ledger, &book, &wanted.listing, ChannelSettings::of(deposit), first)
-        })
-        .buffered(OPENING_AT_ONCE)
-        .try_collect::<Vec<_>>()
-        .await;
-    account.remember(&poster).await?;
-    let opened = opened.map_err(MarketError::from)?;
-    output.note(&format!("opened in {:.1} s; buying from chunk {first}", secs(begun.elapsed())));
-
-    let purchase = Purchase { offers, ledger, endpoint, account, store };
-    let tally = purchase.run(opened, first, output).await?;
-    output.show(&tally.value(args.readings), || tally.text(args.readings))
+/// The buyers, and the readings that each of them buys.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Order {
+    /// Id of the offer; `weft market list` shows it. The buyers spread over several offers, each
+    /// of which needs the first chunk
+    #[arg(required = true, value_name = "OFFER")]
+    pub(crate) offers: Vec<BodyId>,
+    /// Number of buyers
+    #[arg(long, value_name = "N", default_value_t = 100,
+        value_parser = value_parser!(u32).range(1..=10_000))]
+    pub(crate) buyers: u32,
+    /// Readings per buyer
+    #[arg(long, value_name = "N", default_value_t = 100,
+        value_parser = value_parser!(u64).range(1..=60_000))]
+    pub(crate) readings: u64,
+    /// First chunk to buy, if the seller still has it [default: the next one]
+    #[arg(long, value_name = "CHUNK")]
+    pub(crate) from: Option<u64>,
+    /// Maximum amount per buyer that is paid before the data arrives, in base units [default: one
+    /// chunk]
+    #[arg(long, value_name = "AMOUNT")]
+    pub(crate) exposure: Option<u64>,
+    /// Folder for the buyers' state; created if it is missing
+    #[arg(long, value_name = "DIR", default_value = "weft-bench")]
+    pub(crate) dir: PathBuf,
+    /// Key file of the account that opens the channels [default: ~/.config/weft/key]
+    #[arg(long, value_name = "FILE", env = "WEFT_KEY")]
+    pub(crate) key: Option<PathBuf>,
 }
 
-impl Args {
+pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
+    let Args { order, target } = args;
+    let purchase = Purchase::open(&order, &target.client()?, output).await?;
+    let tally = purchase.run(output).await?;
+    output.show(&tally.value(order.readings), || tally.text(order.readings))
+}
+
+impl Order {
     fn wanted(&self, listing: Listing) -> PurchaseOptions {
         PurchaseOptions {
             exposure: self
@@ -145,23 +115,69 @@ impl Args {
 }
 
 /// Shared state of all buyers.
-struct Purchase {
+pub(crate) struct Purchase {
     /// The options for each offer, and whether it is net. The buyers take them in order.
     offers: Vec<(PurchaseOptions, bool)>,
     ledger: Arc<dyn Ledger>,
     endpoint: Arc<BuyerEndpoint>,
     account: Account,
     store: Arc<dyn Store>,
+    channels: Vec<BuyerChannel>,
+    /// First chunk of each buyer.
+    first: u64,
 }
 
 impl Purchase {
-    /// Runs a buyer for each channel until all are done, or a shutdown signal arrives.
-    async fn run(
-        self,
-        channels: Vec<BuyerChannel>,
-        first: u64,
+    /// Opens a channel for each buyer.
+    pub(crate) async fn open(
+        order: &Order,
+        node: &NodeClient,
         output: Output,
-    ) -> Result<Tally, Failure> {
+    ) -> Result<Self, Failure> {
+        let mut account = Account::open(order.key.as_deref(), output)?;
+        let poster = Arc::new(account.poster(node.clone(), Attach::Here).await?);
+        let genesis = node.genesis().await?;
+        let dust = genesis.params.dust;
+        let ledger = HttpLedger::open(node.clone(), poster.clone()).await?.proving(genesis);
+        let ledger: Arc<dyn Ledger> = Arc::new(CachedLedger { ledger, batches: Mutex::default() });
+        let mut offers = Vec::new();
+        for id in &order.offers {
+            let listing = ledger.listing(*id).await.map_err(MarketError::from)?;
+            let wanted = order.wanted(listing.ok_or(MarketError::NoOffer)?);
+            offers.push((wanted, node.offer(*id).await?.offer.is_net()));
+        }
+        let listing = &offers.first().ok_or(MarketError::NoOffer)?.0.listing;
+        let store = FjallStore::open(&order.dir).map_err(MarketError::from)?;
+        let store: Arc<dyn Store> = Arc::new(store);
+        let endpoint = BuyerEndpoint::open().await?;
+
+        let quote = request_terms(&*ledger, &*endpoint, listing, SealLevel::Gateway, false).await;
+        let quote = quote.map_err(MarketError::from)?.quote;
+        let first = order.from.map_or(quote.next, |from| from.max(quote.first));
+        // The last chunk may contain more readings than requested.
+        let ticks = order.readings.saturating_add(CHUNK_READINGS_MAX as u64);
+        let deposit = Amount(listing.offer.price.0.saturating_mul(ticks)).max(dust);
+        output.note(&format!("opening {} channels with {deposit} each", order.buyers));
+        let begun = Instant::now();
+        let book = BuyerRecords::new(store.clone());
+        let opened = stream::iter((0..order.buyers).zip(offers.iter().cycle()))
+            .map(|(_, (wanted, _))| {
+                open_channel(&*ledger, &book, &wanted.listing, ChannelSettings::of(deposit), first)
+            })
+            .buffered(OPENING_AT_ONCE)
+            .try_collect::<Vec<_>>()
+            .await;
+        account.remember(&poster).await?;
+        let channels = opened.map_err(MarketError::from)?;
+        output
+            .note(&format!("opened in {:.1} s; buying from chunk {first}", secs(begun.elapsed())));
+
+        Ok(Self { offers, ledger, endpoint, account, store, channels, first })
+    }
+
+    /// Runs a buyer for each channel until all are done, or a shutdown signal arrives.
+    pub(crate) async fn run(self, output: Output) -> Result<Tally, Failure> {
+        let Self { channels, first, .. } = self;
         let writer = GroupCommitWriter::start(self.store);
         let tally = Arc::new(Mutex::new(Tally::new(channels.len(), first)));
         let mut buyers = JoinSet::new();

@@ -1,6 +1,7 @@
 //! Received readings and their delays, for all buyers.
 
 use std::{
+    hash::{DefaultHasher, Hash as _, Hasher as _},
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -18,7 +19,7 @@ use weft_cli::time::now_ms;
 
 /// Results of all buyers.
 #[derive(Clone)]
-pub(super) struct Tally {
+pub(crate) struct Tally {
     buyers: Vec<Buyer>,
     /// Time from a reading's timestamp to its arrival. Correct only if seller and buyers
     /// share a clock.
@@ -37,6 +38,8 @@ struct Buyer {
     next: u64,
     readings: u64,
     ticks: u32,
+    /// Hash of the contents of all readings, in their order.
+    contents: DefaultHasher,
     /// Reason why the buyer is not complete.
     flaw: Option<String>,
 }
@@ -44,7 +47,8 @@ struct Buyer {
 impl Tally {
     /// No results yet. The buyers start with chunk `first`.
     pub(super) fn new(buyers: usize, first: u64) -> Self {
-        let none = Buyer { next: first, readings: 0, ticks: 0, flaw: None };
+        let contents = DefaultHasher::new();
+        let none = Buyer { next: first, readings: 0, ticks: 0, contents, flaw: None };
         Self {
             buyers: vec![none; buyers],
             delays: Latencies::default(),
@@ -67,6 +71,7 @@ impl Tally {
                 buyer.ticks = buyer.ticks.max(index);
                 let now = now_ms();
                 for reading in chunk.without_blinding() {
+                    reading.bytes.hash(&mut buyer.contents);
                     let delay_ms = now.saturating_sub(reading.time.as_millis());
                     self.delays.record(Duration::from_millis(delay_ms));
                 }
@@ -81,6 +86,21 @@ impl Tally {
                 buyer.flaw = Some(format!("chunks {from} to {to} are missing"));
             }
             BuyerSessionEvent::Event(Event::Ended(end)) => buyer.flaw = Some(end.to_string()),
+        }
+    }
+
+    /// Fails with the cause unless each buyer has exactly the readings `sold`, in their order.
+    pub(crate) fn check_readings(&self, sold: &[String]) -> Result<(), String> {
+        if let Some(flaw) = self.flaw() {
+            return Err(format!("a buyer has failed: {flaw}"));
+        }
+        let mut expected = DefaultHasher::new();
+        sold.iter().for_each(|reading| reading.as_bytes().hash(&mut expected));
+        match self.buyers.iter().find(|buyer| buyer.contents.finish() != expected.finish()) {
+            Some(Buyer { readings, .. }) => {
+                Err(format!("the {readings} readings of a buyer are not the {} sold", sold.len()))
+            }
+            None => Ok(()),
         }
     }
 

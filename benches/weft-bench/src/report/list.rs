@@ -3,8 +3,11 @@
 use serde_json::Value;
 
 use crate::{
-    access, agree, epochs, export, gateway, growth, handshake, network, overload, pipeline,
-    regions, signatures, simulator::SIMULATOR, sync, wide_area,
+    access, agree, epochs, export, gateway, growth, handshake, network, overload,
+    payments::{chunks, transfers},
+    pipeline, regions, signatures,
+    simulator::SIMULATOR,
+    sync, wide_area,
 };
 
 /// A benchmark of the report.
@@ -24,6 +27,8 @@ pub(super) const BENCHES: &[Bench] = &[
     basic("signatures", ["", "--rounds 3"], signatures::text),
     basic("pipeline", ["", "--count 5000 --rounds 1"], pipeline::text),
     basic("network", ["--seconds 10", "--count 4000 --seconds 3"], network::text),
+    extra("transfers", ["", "--accounts 1000 --count 4000"], transfers::text),
+    extra("chunks", ["", "--buyers 1,100 --chunks 200"], chunks::text),
     extra("wide-area", ["", "--seconds 3"], wide_area::text),
     basic("overload", ["--seconds 30", "--count 4000 --seconds 5"], overload::text),
     basic("growth", ["--sizes 10000,100000,1000000", "--sizes 5000"], growth::text),

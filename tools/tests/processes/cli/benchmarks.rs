@@ -49,6 +49,26 @@ fn fleet_benchmark_finds_each_reading_of_counted_streams() {
 
 #[test]
 #[ignore = "needs weft-bench"]
+fn transfers_benchmark_finds_each_balance() {
+    let dir = tempfile::tempdir().unwrap();
+    let line = "--json bench transfers --nodes 1 --accounts 70 --count 200";
+    let measured = json(&run(dir.path(), &Vec::from_iter(line.split(' '))).ok());
+    assert_eq!(measured["accounts"], 70);
+    assert!(measured["final_per_second"].as_f64().unwrap() > 0.0, "{measured}");
+}
+
+#[test]
+#[ignore = "needs weft-bench"]
+fn chunks_benchmark_finds_each_reading_and_the_revenue() {
+    let dir = tempfile::tempdir().unwrap();
+    let line = "--json bench chunks --nodes 1 --buyers 2 --chunks 5";
+    let measured = json(&run(dir.path(), &Vec::from_iter(line.split(' '))).ok());
+    assert_eq!(measured["revenue"], 30);
+    assert!(measured["cpu_us"]["buyers"].as_f64().unwrap() > 0.0, "{measured}");
+}
+
+#[test]
+#[ignore = "needs weft-bench"]
 fn site_benchmark_finds_each_private_reading() {
     let dir = tempfile::tempdir().unwrap();
     let line = "--json bench fleet --site --sensors 5 --rate 20 --seconds 1";
