@@ -1,7 +1,8 @@
 //! Register check: finds the readings of several meters in one source, without a list of names.
 //!
 //! One register never falls, except at a reset or a fault. The readings of several meters fall
-//! again and again, while those of each meter rise.
+//! again and again, while those of each meter rise. A replaced meter leaps once, at the moment at
+//! which another member changes for good.
 
 use std::collections::BTreeMap;
 
@@ -13,6 +14,13 @@ const COMPARED_MAX: usize = 64;
 
 /// A member explains the falls if less than one of this many falls is left for each of its values.
 const FALLS_PER_FAULT: usize = 4;
+
+/// A rise is a leap if it is this many times as fast as the fastest rise of one meter.
+const LEAP_FACTOR: f64 = 4.0;
+
+/// The rise that the template `metered` permits at any time, in units, for a coarse meter.
+const RESOLUTION: f64 = 1.0;
+const HOUR_MS: f64 = 3_600_000.0;
 
 /// Relative error of a converted number.
 const RATIO_TOLERANCE: f64 = 1e-12;
@@ -35,6 +43,16 @@ pub(super) struct Alternation<'a> {
     pub(super) member: Option<(&'a str, &'a [String])>,
 }
 
+/// Evidence of a new meter, whose higher count is billed as consumption.
+#[derive(Debug, PartialEq)]
+pub(super) struct Replacement<'a> {
+    /// The last number of the old meter, and the first number of the new meter.
+    pub(super) leap: [f64; 2],
+    /// The member that tells the meters apart, and its values on both sides of the leap.
+    pub(super) member: &'a str,
+    pub(super) values: [&'a str; 2],
+}
+
 #[derive(Debug, Default)]
 struct Member {
     values: Vec<String>,
@@ -52,6 +70,12 @@ struct Sample {
     added: usize,
     time: u64,
     number: f64,
+}
+
+/// Two consecutive readings.
+struct Step {
+    from: Sample,
+    to: Sample,
 }
 
 impl RegisterLog {
@@ -80,19 +104,40 @@ impl RegisterLog {
 
     /// `None` if the readings can be those of one meter.
     pub(super) fn alternation(&self) -> Option<Alternation<'_>> {
-        let numbered = self.readings.iter().enumerate();
-        let mut samples =
-            Vec::from_iter(numbered.map(|(added, &(time, number))| Sample { added, time, number }));
-        samples.sort_by_key(|sample| sample.time);
+        let samples = self.samples();
         let numbers = Vec::from_iter(samples.iter().map(|sample| sample.number));
         let fall = falls(&numbers).next()?;
         let count = falls(&numbers).count();
-        let members = self.members.iter().filter_map(|(name, it)| Some((name, it.as_ref()?)));
-        let member = members
+        let member = self
+            .members()
             .filter(|(_, member)| member.explains(&samples, count))
             .min_by_key(|(_, member)| member.values.len())
             .map(|(name, member)| (name.as_str(), member.values.as_slice()));
         (member.is_some() || has_two_levels(&numbers)).then_some(Alternation { fall, member })
+    }
+
+    /// The first replacement that is billed under a rating of `rated` units per hour.
+    pub(super) fn replacement(&self, rated: f64) -> Option<Replacement<'_>> {
+        let samples = self.samples();
+        self.members().find_map(|(name, member)| {
+            let changes = member.meter_changes(&samples)?;
+            let is_billed = |step: &Step| step.rise() > 0.0 && !step.exceeds(rated);
+            let Step { from, to } = changes.into_iter().find(is_billed)?;
+            let values = [member.value(&from)?, member.value(&to)?];
+            Some(Replacement { leap: [from.number, to.number], member: name, values })
+        })
+    }
+
+    fn samples(&self) -> Vec<Sample> {
+        let numbered = self.readings.iter().enumerate();
+        let mut samples =
+            Vec::from_iter(numbered.map(|(added, &(time, number))| Sample { added, time, number }));
+        samples.sort_by_key(|sample| sample.time);
+        samples
+    }
+
+    fn members(&self) -> impl Iterator<Item = (&String, &Member)> {
+        self.members.iter().filter_map(|(name, member)| Some((name, member.as_ref()?)))
     }
 }
 
@@ -113,20 +158,55 @@ impl Member {
         (self.values.len() <= COMPARED_MAX).then_some(self)
     }
 
+    fn value(&self, sample: &Sample) -> Option<&str> {
+        let index = (*self.indexes.get(sample.added)?)?;
+        self.values.get(usize::from(index)).map(String::as_str)
+    }
+
+    /// The steps in which the value changes. `None` unless the values name successive meters: no
+    /// value returns, and the register falls or leaps at each change.
+    fn meter_changes(&self, samples: &[Sample]) -> Option<Vec<Step>> {
+        let pairs = samples.iter().zip(samples.iter().skip(1));
+        let (within, changes): (Vec<_>, Vec<_>) = pairs
+            .map(|(from, to)| Step { from: *from, to: *to })
+            .partition(|step| self.value(&step.from) == self.value(&step.to));
+        let timed = within.iter().filter(|step| step.hours() > 0.0);
+        let fastest = timed.map(|step| step.rise() / step.hours()).fold(0.0, f64::max);
+        // Only a second reading with the new value tells a leap from the start of a heavy load.
+        let mut runs = samples.chunk_by(|one, next| self.value(one) == self.value(next));
+        let has_rates = fastest > 0.0 && runs.all(|run| run.len() > 1);
+        let is_break = |step: &Step| step.rise() < 0.0 || step.exceeds(fastest * LEAP_FACTOR);
+        let never_returns = changes.len() < self.values.len();
+        (has_rates && never_returns && changes.iter().all(is_break)).then_some(changes)
+    }
+
     /// Whether the values take turns, and the register falls for none of them.
     fn explains(&self, samples: &[Sample], all_falls: usize) -> bool {
-        let index = |sample: &Sample| self.indexes.get(sample.added).copied().flatten();
         let mut meters = BTreeMap::<_, Vec<_>>::new();
         for sample in samples {
-            meters.entry(index(sample)).or_default().push(sample.number);
+            meters.entry(self.value(sample)).or_default().push(sample.number);
         }
         // A replaced meter does not return.
-        let take_turns =
-            samples.chunk_by(|one, next| index(one) == index(next)).count() > meters.len();
+        let take_turns = samples.chunk_by(|one, next| self.value(one) == self.value(next)).count()
+            > meters.len();
         // A measurement, such as the power, has another value in most readings.
         let is_repeated = meters.len() <= samples.len().div_ceil(2);
         let falls_left: usize = meters.values().map(|numbers| falls(numbers).count()).sum();
         self.is_independent && take_turns && is_repeated && falls_left * FALLS_PER_FAULT < all_falls
+    }
+}
+
+impl Step {
+    fn rise(&self) -> f64 {
+        self.to.number - self.from.number
+    }
+
+    fn hours(&self) -> f64 {
+        (self.to.time - self.from.time) as f64 / HOUR_MS
+    }
+
+    fn exceeds(&self, units_per_hour: f64) -> bool {
+        self.rise() > units_per_hour * self.hours() + RESOLUTION
     }
 }
 
@@ -164,10 +244,10 @@ mod tests {
 
     use super::*;
 
-    /// Each reading has its register in `total`, and a further member `x`.
+    /// Hourly readings, each with its register in `total`, and a further member `x`.
     fn log(readings: impl IntoIterator<Item = (u32, u32)>) -> RegisterLog {
         let mut log = RegisterLog::default();
-        for (time, (total, x)) in (0..).zip(readings) {
+        for (time, (total, x)) in (0..).step_by(3_600_000).zip(readings) {
             let members = [("total", total), ("x", x)].map(|(name, number)| NamedValue {
                 name: name.to_owned(),
                 value: Some(number.into()),
@@ -197,7 +277,41 @@ mod tests {
         assert_eq!(log([(3100, 1), (3110, 1), (2, 2), (12, 2)]).alternation(), None);
     }
 
+    #[test]
+    fn a_change_of_the_load_is_no_replacement() {
+        for (kind, totals, members, expected) in [
+            ("new meter", [100, 101, 102, 150, 151, 152], [1, 1, 1, 2, 2, 2], true),
+            ("lower, then higher", [100, 101, 5, 6, 50, 51], [1, 1, 2, 2, 3, 3], true),
+            ("new tariff", [100, 101, 102, 103, 104, 105], [1, 1, 1, 2, 2, 2], false),
+            ("switched on", [100, 101, 102, 150, 198, 246], [1, 1, 1, 2, 2, 2], false),
+            ("just switched on", [100, 101, 102, 103, 104, 150], [1, 1, 1, 1, 1, 2], false),
+            ("peak", [100, 101, 102, 150, 151, 152], [1; 6], false),
+            ("peak at one midnight", [100, 101, 102, 103, 150, 151], [1, 1, 2, 2, 3, 3], false),
+            ("totals of sessions", [100, 100, 100, 150, 150, 150], [1, 1, 1, 2, 2, 2], false),
+            ("state", [100, 101, 150, 151, 200, 201], [1, 1, 2, 2, 1, 1], false),
+        ] {
+            let log = log(totals.into_iter().zip(members));
+            assert_eq!(log.replacement(100.0).is_some(), expected, "{kind}");
+        }
+    }
+
     proptest! {
+        #[test]
+        fn a_replacement_is_found_if_its_leap_is_billed(
+            old_readings in 2..20_u32,
+            new_readings in 2..20_u32,
+            usage in 1..5_u32,
+            first in 150..350_u32,
+        ) {
+            let old = (0..old_readings).rev().map(|left| (200 - left * usage, 1));
+            let new = (0..new_readings).map(|at| (first + at * usage, 2));
+            let log = log(old.chain(new));
+            let is_billed_leap = (202 + 4 * usage..=301).contains(&first);
+            let leap = [200.0, first.into()];
+            let found = Replacement { leap, member: "x", values: ["1", "2"] };
+            prop_assert_eq!(log.replacement(100.0), is_billed_leap.then_some(found));
+        }
+
         #[test]
         fn the_member_of_meters_that_take_turns_is_found(
             meters in prop::collection::vec((1..200_u32, 0..3_u32), 2..6),

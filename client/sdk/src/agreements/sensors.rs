@@ -17,7 +17,7 @@ use weft_templates::{Record as _, ValidRange, metered};
 
 use super::{
     field::{counted_unit, in_units},
-    register::{Alternation, RegisterLog},
+    register::{Alternation, RegisterLog, Replacement},
     rules::{Rules, clean},
     term_values::parse_thousandths,
     terms::Terms,
@@ -29,6 +29,9 @@ const COMPARED_MAX: usize = 64;
 /// Most values of a tag that a message lists.
 const LISTED_MAX: usize = 5;
 
+/// The rating of terms that name none: that of engine hours, in thousandths per hour.
+const ENGINE_HOURS_RATED: i64 = 1_020;
+
 /// The tag that can also number the messages of one sensor, unless further tags come with it.
 const DOUBTFUL_TAG: &str = "id";
 
@@ -39,7 +42,8 @@ pub enum SourceKind {
     #[default]
     Measurements,
     /// The numbers rise, apart from those outside of the valid range, which is in thousandths.
-    Register { min: i64, max: i64 },
+    /// A rise of up to `rated` thousandths per hour is billed.
+    Register { min: i64, max: i64, rated: i64 },
     /// The loads of a haul, which can have numbers, and are compared with those of another source.
     Tickets,
 }
@@ -95,11 +99,13 @@ impl SourceKind {
         let options = spec.terms.get(metered::Terms::BYTES..);
         let range = options.and_then(ValidRange::from_bytes).filter(|it| it.min < it.max);
         let (min, max) = range.map(|range| (range.min, range.max)).unzip();
+        let terms = spec.terms.get(..metered::Terms::BYTES).and_then(metered::Terms::from_bytes);
+        let rated = terms.map(|terms| terms.rated.into());
         match rules.template.map(|template| template.name) {
             Some("haul") => Self::Tickets,
             // The engine hours beside a torque.
-            Some("metered") if index > 0 => Self::register(None, None),
-            Some("metered") if spec.sources.len() == 1 => Self::register(min, max),
+            Some("metered") if index > 0 => Self::register(None, None, rated),
+            Some("metered") if spec.sources.len() == 1 => Self::register(min, max, rated),
             _ => Self::Measurements,
         }
     }
@@ -109,16 +115,17 @@ impl SourceKind {
         let limit = |name: &str| parse_thousandths(terms.values.get(name)?.first()?).ok();
         match terms.template.as_str() {
             "haul" => Self::Tickets,
-            "metered" if index > 0 => Self::register(None, None),
+            "metered" if index > 0 => Self::register(None, None, None),
             "metered" if !terms.values.contains_key("band") => {
-                Self::register(limit("min"), limit("max"))
+                Self::register(limit("min"), limit("max"), limit("rated"))
             }
             _ => Self::Measurements,
         }
     }
 
-    fn register(min: Option<i64>, max: Option<i64>) -> Self {
-        Self::Register { min: min.unwrap_or(0), max: max.unwrap_or(i64::MAX) }
+    fn register(min: Option<i64>, max: Option<i64>, rated: Option<i64>) -> Self {
+        let rated = rated.unwrap_or(ENGINE_HOURS_RATED);
+        Self::Register { min: min.unwrap_or(0), max: max.unwrap_or(i64::MAX), rated }
     }
 }
 
@@ -183,7 +190,7 @@ impl Sensors {
 
     /// Adds the number that counts at `time`, with the payload from which it comes.
     pub fn add_number(&mut self, time: u64, number: f64, payload: Option<&Decoded>) {
-        if let SourceKind::Register { min, max } = self.kind
+        if let SourceKind::Register { min, max, .. } = self.kind
             && (in_units(min)..=in_units(max)).contains(&number)
         {
             self.register.add(time, number, payload.into_iter().flat_map(Decoded::leaves));
@@ -267,6 +274,25 @@ impl Sensors {
     /// `None` for one quantity of one sensor.
     pub fn mix(&self, examined: Examined) -> Option<Mix> {
         self.named_mix().or_else(|| self.doubt(examined))
+    }
+
+    /// As [`Self::mix`], for readings that are billed. A meter that was replaced before a proposal
+    /// does no harm.
+    pub fn billed_mix(&self, examined: Examined) -> Option<Mix> {
+        self.mix(examined).or_else(|| self.replacement())
+    }
+
+    fn replacement(&self) -> Option<Mix> {
+        let SourceKind::Register { rated, .. } = self.kind else { return None };
+        let Replacement { leap: [from, to], member, values: [old, new] } =
+            self.register.replacement(in_units(rated))?;
+        let cause = format!(
+            "the meter seems to be replaced: {member} changes from {old:?} to {new:?}, and the \
+             step from {from} to {to} counts as consumption"
+        );
+        let example = Tags::from_iter([(member, old)]);
+        let next = format!("give each meter its own agreement, as with {TAG} {example}");
+        Some(Mix { cause: clean(&cause), next: clean(&next) })
     }
 
     /// A mix that no tag and no name of a record shows.
@@ -389,7 +415,7 @@ mod tests {
         let decoded =
             texts.iter().flat_map(|it| decode("a/b", guess(it.as_bytes()), it.as_bytes(), 0));
         Sensors::of(
-            SourceKind::Register { min: 0, max: 60_000_000 },
+            SourceKind::Register { min: 0, max: 60_000_000, rated: 100_000 },
             &Field::new(path, None, None),
             "a/b",
             &Vec::from_iter(decoded),

@@ -178,7 +178,7 @@ impl Tally {
             let doubt = match kind {
                 // The loads of a haul can come from each truck.
                 SourceKind::Tickets => sensors.doubt(Examined::Stream),
-                _ => sensors.mix(Examined::Stream),
+                _ => sensors.billed_mix(Examined::Stream),
             };
             examined.push(sensors);
             one.mix = doubt.or_else(|| Mix::between(&examined));

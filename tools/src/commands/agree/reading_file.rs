@@ -168,7 +168,7 @@ impl FileFormat {
             return Err(Failure::usage(format!("{name} has no readings")).next(next));
         }
         let in_file = |mix: Mix| Mix { cause: format!("in {name}, {}", mix.cause), ..mix };
-        self.refuse(sensors.mix(Examined::File).map(in_file))?;
+        self.refuse(sensors.billed_mix(Examined::File).map(in_file))?;
         if ignored > 0 {
             output.note(&format!("note: {name}: ignored {ignored} rows without the value"));
         }
