@@ -14,18 +14,17 @@ use weft_client::host::{
     ClientError, MarketPage,
     devices::GrantInfo,
     machine_time,
-    names::PublishedName,
     time_text::{self, TimeZone},
 };
 use weft_core::{
-    device::{Actions, Grant, GrantState, Receiver},
+    device::{Actions, Grant, Receiver},
     time::Time,
 };
 use weft_registry::{DeviceFiles, DeviceRecord, parse_address};
 use weft_sdk::{
     Error, ErrorKind, NewGrant,
     devices::{PAGE, for_each},
-    grants::start_of,
+    grants::{is_in_force, is_share, start_of},
     site::api::{Changed, EndedShares, ListedShare, ShareRequest},
 };
 
@@ -273,9 +272,7 @@ async fn in_force<F: Future<Output = Result<MarketPage<GrantInfo>, ClientError>>
     let mut grants = Vec::new();
     for_each(page, |info| {
         let grant = info.decoded();
-        let has_ended = grant.expiry.is_some_and(|expiry| expiry <= now)
-            || access.ending.contains(&grant.id.to_string());
-        if !has_ended && !info.void && grant.state != GrantState::Requested {
+        if is_in_force(&info, now) && !access.ending.contains(&grant.id.to_string()) {
             grants.push(grant.clone());
         }
         Ok(())
@@ -295,13 +292,9 @@ async fn group(
     let access = site.access.get();
     let giver = parse_address(giver).map_err(Error::failed)?;
     let mut by_device = BTreeMap::<_, Vec<_>>::new();
-    for grant in grants.iter().filter(|grant| grant.giver == giver) {
-        let actions = grant.rights.actions;
-        let is_name = PublishedName::of(grant).is_some();
-        if !is_name && (actions.includes(Actions::READ) || actions.includes(Actions::COMMAND)) {
-            let address = grant.rights.device.map(|device| device.address.text(site.plan.kind));
-            by_device.entry(address.unwrap_or(ALL_DEVICES.to_owned())).or_default().push(grant);
-        }
+    for grant in grants.iter().filter(|grant| grant.giver == giver && is_share(grant)) {
+        let address = grant.rights.device.map(|device| device.address.text(site.plan.kind));
+        by_device.entry(address.unwrap_or(ALL_DEVICES.to_owned())).or_default().push(grant);
     }
     let mut shares = Vec::new();
     for (address, grants) in by_device {

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use weft_client::host::{devices::GrantInfo, names::PublishedName};
 use weft_core::{
     address::{Address, NetworkKind},
-    device::{Actions, Purpose, Receiver, Rights, Scope},
+    device::{Actions, Grant, GrantState, Purpose, Receiver, Rights, Scope},
     digest::BodyId,
     time::Time,
     tx::{GrantIssuance, GrantUpdate, Payload},
@@ -141,6 +141,20 @@ fn derived_start(parent: &Scope, wanted: Option<Time>) -> Result<Option<Time>, E
 /// The earliest reading time that a Grant opens; `None` for all history, and for other actions.
 pub fn start_of(rights: &Rights) -> Option<Time> {
     ReadScope::of(&rights.scope).since.filter(|_| rights.actions.includes(Actions::READ))
+}
+
+/// Whether a Grant gives its rights at `now`.
+pub fn is_in_force(info: &GrantInfo, now: Time) -> bool {
+    let grant = info.decoded();
+    let has_expired = grant.expiry.is_some_and(|expiry| expiry <= now);
+    !has_expired && !info.void && grant.state != GrantState::Requested
+}
+
+/// Whether a Grant opens readings or commands to its receiver.
+pub fn is_share(grant: &Grant) -> bool {
+    let actions = grant.rights.actions;
+    let is_name = PublishedName::of(grant).is_some();
+    !is_name && (actions.includes(Actions::READ) || actions.includes(Actions::COMMAND))
 }
 
 /// The streams that a Grant to read opens, without its start.
