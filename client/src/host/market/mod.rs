@@ -37,6 +37,7 @@ mod offer_keeper;
 mod other_work;
 mod prove;
 mod purchase_driver;
+mod recent_verifier;
 mod restart;
 mod resume;
 mod sale_settings;

@@ -17,13 +17,15 @@ use weft_core::{
     address::Address,
     digest::{BodyId, TxId},
     epoch::{EpochProof, InclusionProof, Trust},
-    keys::HostVerifier,
     outcome::Outcome,
     tx::Data,
 };
 use weft_market::drive::LedgerError;
 
-use super::ledger::{ledger_error, refused};
+use super::{
+    ledger::{ledger_error, refused},
+    recent_verifier::RecentVerifier,
+};
 use crate::host::{ClientError, NodeClient, codes};
 
 /// Interval and time limit of polls for the proof of an uncertified commit. The caller decides on
@@ -32,12 +34,15 @@ const POLL: Duration = Duration::from_millis(100);
 const CERTIFIED_WITHIN: Duration = Duration::from_secs(10);
 
 /// Verifies batches. Follows the handovers in proofs, so that later proofs need none.
-pub struct BatchProver(Mutex<Trust>);
+pub struct BatchProver {
+    trust: Mutex<Trust>,
+    verifier: RecentVerifier,
+}
 
 impl BatchProver {
     /// Trusts this committee and its verified successors.
     pub const fn new(trust: Trust) -> Self {
-        Self(Mutex::new(trust))
+        Self { trust: Mutex::new(trust), verifier: RecentVerifier::new() }
     }
 
     /// Returns the batch in `body` and its issuer. `None` if the body is unknown, not certified
@@ -91,7 +96,7 @@ impl BatchProver {
         trust: &Trust,
         body: BodyId,
     ) -> Result<Option<InclusionProof>, LedgerError> {
-        let verdict = inclusion.verify(trust, &HostVerifier);
+        let verdict = inclusion.verify(trust, &self.verifier);
         let proof = &inclusion.linked;
         let (proven, _) = verdict.map_err(|error| not_proven(body, error))?;
         if proven.body != body {
@@ -109,7 +114,7 @@ impl BatchProver {
     }
 
     fn trust(&self) -> MutexGuard<'_, Trust> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.trust.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
