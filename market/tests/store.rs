@@ -5,7 +5,18 @@
 use std::{fs, sync::Arc};
 
 use bytes::Bytes;
-use weft_market::store::{FjallStore, MemoryStore, Store, StoreError, Table, WriteBatch};
+use weft_core::{
+    address::Address,
+    digest::{BodyId, KeyId},
+    market::terms::Unit,
+    time::Time,
+    tx::{NetworkId, StreamName},
+    units::Amount,
+};
+use weft_market::{
+    bill::{Entry, Month, Side, Trade},
+    store::{FjallStore, MemoryStore, Store, StoreError, StoredBill, Table, WriteBatch},
+};
 
 /// Store under test that can be restarted.
 trait Subject: Sized {
@@ -160,4 +171,41 @@ fn a_directory_with_other_files_is_not_changed() {
     let refused = FjallStore::open(dir.path()).unwrap_err().to_string();
     assert!(refused.contains("thesis.tex"), "{refused}");
     assert!(!dir.path().join("format").exists() && !dir.path().join("data").exists());
+}
+
+#[test]
+fn the_bill_file_stays_small_and_has_each_payment() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = FjallStore::open(dir.path()).unwrap();
+    let trade = Trade {
+        network: NetworkId([1; 4]),
+        side: Side::Seller,
+        account: Address::of(KeyId::ZERO),
+        partner: Address::of(KeyId::ZERO),
+        stream: StreamName::parse("s").unwrap(),
+        unit: Unit::Reading,
+        is_net: false,
+        price: Amount(2),
+    };
+    // Channel N makes its last payment in round N. Each second channel then ends.
+    for round in 1..=100 {
+        let mut batch = WriteBatch::default();
+        for number in round..=100 {
+            let channel = BodyId([number; 32]);
+            let month = Month::of(Time::ZERO);
+            batch.bill(channel, Entry::Opened { trade: trade.clone(), paid: 0 });
+            batch.bill(channel, Entry::Paid { index: round.into(), chunks: Vec::new(), month });
+            if number == round && number % 2 == 0 {
+                batch.bill(channel, Entry::Ended(None));
+            }
+        }
+        store.write(&batch).unwrap();
+    }
+    assert!(fs::metadata(dir.path().join("bill")).unwrap().len() < 300 << 10);
+    let bill = StoredBill::read(dir.path()).unwrap().unwrap();
+    assert!(bill.open.iter().map(|(_, tally)| tally.paid()).eq((1..100).step_by(2)));
+    assert_eq!(bill.lines[0].ticks.paid, 2_550);
+    drop(store);
+    FjallStore::open(dir.path()).unwrap();
+    assert_eq!(StoredBill::read(dir.path()).unwrap(), Some(bill), "the store has the same");
 }

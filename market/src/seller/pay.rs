@@ -1,15 +1,29 @@
 //! Payments of the seller: verifies them, writes them, and sends the keys afterwards.
 
 use super::{Code, Connection, Out, Refusal, Seller, Stage, Ticket, Timer, ToBuyer};
-use crate::frame::{Key, Tick};
+use crate::{
+    frame::{Key, Tick},
+    window::WINDOW_MAX,
+};
+
+/// Number of unpaid chunks with which a buyer is busy until the write of its payment ends.
+const CHUNKS_IN_STOCK: usize = WINDOW_MAX / 2;
 
 impl Seller {
     /// Handles a payment, and sends further chunks.
     pub(super) fn handle_tick(&mut self, from: Connection, tick: Tick, out: &mut Out) {
         match self.accept_payment(from, tick, out) {
+            Ok(()) if self.can_serve_with_key(from) => {}
             Ok(()) => self.serve(from, out),
             Err(refusal) => self.record_flaw(from, Some(refusal), out),
         }
+    }
+
+    /// Whether further chunks can wait for the next key, and so need no packet of their own.
+    fn can_serve_with_key(&mut self, connection: Connection) -> bool {
+        self.serving_mut(connection).is_some_and(|serving| {
+            !serving.unsynced.is_empty() && serving.unpaid.len() >= CHUNKS_IN_STOCK
+        })
     }
 
     /// Verifies a payment and adds it to the counter.
@@ -69,7 +83,8 @@ impl Seller {
         Ok(())
     }
 
-    /// Sends the keys of all payments that are on disk with this batch of writes.
+    /// Sends the keys of all payments that are on disk with this batch of writes, and the chunks
+    /// that have waited for those keys.
     pub(super) fn handle_synced(&mut self, ticket: Ticket, out: &mut Out) {
         for (channel, index) in self.writer.handle_synced(ticket) {
             let Self { sessions, channels, settings, .. } = self;
@@ -84,6 +99,7 @@ impl Seller {
                 let key = Key { index: paid.index, key: settings.secret.key(paid.sequence) };
                 out.send(to, ToBuyer::Key(key));
             }
+            self.serve(to, out);
         }
     }
 }

@@ -86,28 +86,46 @@ impl BillChange {
         Self { records: [(vec![START], value)].into(), has_payment: false }
     }
 
-    /// Adds the effect of an entry. `stored` reads a value, which is empty for a missing record.
+    /// Adds the effect of `entries`. `stored` reads a value, which is empty for a missing record.
     pub(super) fn apply(
         &mut self,
-        channel: &BodyId,
-        entry: &Entry,
+        entries: &[(BodyId, Entry)],
         stored: impl Fn(&[u8]) -> Result<Vec<u8>, StoreError>,
     ) -> Result<(), StoreError> {
-        let key = [&[TALLY][..], channel.as_bytes()].concat();
-        let mut tally: ChannelTally = match (self.find(&key, &stored)?, entry) {
-            (Some(tally), _) => tally,
-            (None, Entry::Opened { trade, .. }) => ChannelTally::new(trade.clone()),
-            // The channel has no payment, or only an earlier version has used it.
-            (None, _) => return Ok(()),
-        };
-        let paid = tally.paid();
-        tally.apply(entry);
-        if !matches!(entry, Entry::Ended(_)) {
-            self.has_payment |= tally.paid() > paid;
-            self.records.insert(key, tally.to_bytes());
-            return Ok(());
+        // A payment has several entries, for which its tally is decoded and encoded once.
+        for group in entries.chunk_by(|one, next| one.0 == next.0) {
+            let Some((channel, _)) = group.first() else { continue };
+            let key = [&[TALLY][..], channel.as_bytes()].concat();
+            let mut open: Option<ChannelTally> = self.find(&key, &stored)?;
+            for (_, entry) in group {
+                if let Entry::Opened { trade, .. } = entry {
+                    open.get_or_insert_with(|| ChannelTally::new(trade.clone()));
+                }
+                // The channel has no payment, or only an earlier version has used it.
+                let Some(tally) = &mut open else { continue };
+                let paid = tally.paid();
+                tally.apply(entry);
+                if matches!(entry, Entry::Ended(_)) {
+                    self.add_lines(tally, &stored)?;
+                    self.records.insert(key.clone(), Vec::new());
+                    open = None;
+                } else {
+                    self.has_payment |= tally.paid() > paid;
+                }
+            }
+            if let Some(tally) = open {
+                self.records.insert(key, tally.to_bytes());
+            }
         }
-        self.records.insert(key, Vec::new());
+        Ok(())
+    }
+
+    /// Adds the ticks of an ended channel to the sums.
+    fn add_lines(
+        &mut self,
+        tally: &ChannelTally,
+        stored: impl Fn(&[u8]) -> Result<Vec<u8>, StoreError>,
+    ) -> Result<(), StoreError> {
         for mut line in tally.lines() {
             let mut key = vec![LINE];
             encode_option(line.month.as_ref(), &mut key);

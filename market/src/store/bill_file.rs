@@ -49,6 +49,11 @@ impl BillFile {
         self.room_bytes == 0
     }
 
+    /// Writes the file in `dir` anew, with only the last value of each record.
+    pub(super) fn compact(dir: &Path) -> io::Result<Self> {
+        Self::create(dir, &read(dir)?)
+    }
+
     /// Returns the open file, for a sync.
     pub(super) fn append(&mut self, change: &BillRecords) -> io::Result<File> {
         let frame = encode_frame(change);

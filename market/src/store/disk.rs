@@ -178,9 +178,7 @@ impl Store for FjallStore {
         }
         let mut change = BillChange::default();
         if bill_file.is_some() {
-            for (channel, entry) in &batch.entries {
-                change.apply(channel, entry, |key| self.read_bill_record(key))?;
-            }
+            change.apply(&batch.entries, |key| self.read_bill_record(key))?;
         }
         self.write_records(records, &change.records)?;
         let needs_sync = !batch.records.is_empty();
@@ -194,8 +192,12 @@ impl Store for FjallStore {
             let is_last = needs_sync && !change.has_payment;
             let appended = file.append(&change.records);
             let synced = appended.and_then(|open| if is_last { open.sync_data() } else { Ok(()) });
-            if synced.is_err() || file.is_full() {
+            if synced.is_err() {
                 *file = self.create_bill_file()?;
+            } else if file.is_full() {
+                // A scan of the store visits each version in the memtable, and so each payment.
+                let compacted = BillFile::compact(self.directory.path());
+                *file = compacted.or_else(|_| self.create_bill_file())?;
             }
         }
         Ok(())

@@ -1,5 +1,7 @@
 //! Limits, terms, samples, and refusals with their reasons.
 
+use std::collections::BTreeMap;
+
 use weft_core::{
     market::{batch::SealLevel, chain::Salt},
     time::{Span, Time},
@@ -259,4 +261,23 @@ fn a_stopping_buyer_waits_for_the_keys_of_paid_chunks() {
     world.run();
     assert!(world.events.contains(&Event::Ended(EndReason::Stopped)));
     assert_eq!(world.delivered(), [0]);
+}
+
+#[test]
+fn a_chunk_waits_for_the_key_only_if_the_buyer_has_a_stock() {
+    let mut world = World::new(Scenario::default());
+    (0..100).for_each(|_| world.publish(1));
+    world.connect();
+    // The number of frames that each write of the seller releases, by the chunks delivered before.
+    let mut released = BTreeMap::new();
+    loop {
+        while world.deliver_all() | world.sync_buyer() | world.look() | world.ledger() {}
+        if !world.sync_seller() {
+            break;
+        }
+        released.insert(world.delivered().len(), world.waiting_for_buyer().len());
+    }
+    assert_eq!(released[&5], 1, "in a small window, the chunk has left before the key");
+    assert_eq!(released[&80], 2, "in a full window, key and chunk leave together");
+    assert_eq!(world.delivered(), Vec::from_iter(0..100));
 }

@@ -25,8 +25,8 @@ use crate::{
         settlement::describe_lapse,
     },
     seller::{
-        Connection, Input, LedgerRequest, Out, OutboundFrame, Revenue, Seller, Ticket, Write,
-        Writes,
+        Collected, Connection, Input, LedgerRequest, Out, OutboundFrame, Revenue, Seller, Ticket,
+        Write, Writes,
     },
     store::{put_closing, put_collected, write_items},
 };
@@ -46,6 +46,8 @@ pub(super) struct SellerActor {
     pub(super) unsynced_payments: Vec<(Ticket, SellerServiceEvent)>,
     /// The claimed ticks of settled channels, until the write that deletes their records.
     pub(super) final_claims: HashMap<BodyId, u32>,
+    /// The claims that this run has written, so that a payment does not write them again.
+    pub(super) written_claims: HashMap<BodyId, Collected>,
     pub(super) writer: GroupCommitWriter,
     pub(super) ledger_tasks: LedgerTasks,
     pub(super) ciphertexts: Arc<CiphertextCache>,
@@ -301,6 +303,7 @@ impl SellerActor {
         let mut batch = write_items(&items);
         for item in &items {
             if let Write::Forget(channel) = item {
+                self.written_claims.remove(channel);
                 batch.bill(*channel, Entry::Ended(self.final_claims.remove(channel)));
             }
             let Write::Counter(counter) = item else { continue };
@@ -308,7 +311,9 @@ impl SellerActor {
             for entry in self.seller.bill_entries(counter, self.pricing.is_net) {
                 batch.bill(channel, entry);
             }
-            if let Some((_, Some(collected))) = self.seller.earnings(&channel) {
+            if let Some((_, Some(collected))) = self.seller.earnings(&channel)
+                && self.written_claims.insert(channel, collected) != Some(collected)
+            {
                 put_collected(&mut batch, &channel, collected);
             }
             if self.seller.has_new_payment(counter) {

@@ -138,6 +138,7 @@ impl SellerService {
             connections: HashMap::new(),
             unsynced_payments: Vec::new(),
             final_claims: HashMap::new(),
+            written_claims: HashMap::new(),
             writer: writer.clone(),
             ledger_tasks: LedgerTasks::new(ledger, task_sender.clone(), permits),
             ciphertexts: port.ciphertexts.clone(),
