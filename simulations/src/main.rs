@@ -4,6 +4,10 @@
 
 use std::process::ExitCode;
 
+/// A run allocates small blocks for each message, and the system's allocator is slow at that.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> ExitCode {
     weft_simulations::cli::main()
 }

@@ -27,7 +27,7 @@ use crate::{
         campaign, chart,
         config::Scenario,
         plan::{Plan, Shard},
-        read,
+        points, read,
         sample::{Outcome, Sample},
         shipped,
     },
@@ -161,6 +161,8 @@ fn write(
         events_per_s: if wall_s > 0.0 { events as f64 / wall_s } else { 0.0 },
         threads: rayon::current_num_threads(),
     };
+    let points = points::table(plan, &kept.samples).map_err(WriteError::from)?;
+    folder::write(&out.join("points.csv"), &points)?;
     Ok(folder::report(out, figures, &kept.config, &meta)?)
 }
 
@@ -180,9 +182,8 @@ fn reproduce_command(scenario: &Scenario) -> String {
     }
 }
 
-/// Prints the values of each point.
-fn print(figures: &Figures, samples: &[Sample]) {
-    say(format!("{}: {}", figures.title, figures.purpose));
+fn print_values(figures: &Figures) {
+    let overloaded = figures.overloaded_points();
     let mut point = None;
     for value in &figures.values {
         if point != Some(&value.point) && !value.point.is_empty() {
@@ -192,7 +193,16 @@ fn print(figures: &Figures, samples: &[Sample]) {
         let spread = value.interval.map_or_else(String::new, |[low, high]| {
             format!("  ({} .. {})", shown(low), shown(high))
         });
-        say(format!("    {:<20} {:>12} {:<8}{spread}", value.name, shown(value.mean), value.unit));
+        let unit = value.marked_unit(&overloaded);
+        say(format!("    {:<20} {:>12} {unit:<8}{spread}", value.name, shown(value.mean)));
+    }
+}
+
+/// Prints the values of each point, and the notes. The notes alone answer a saturating load.
+fn print(figures: &Figures, samples: &[Sample]) {
+    say(format!("{}: {}", figures.title, figures.purpose));
+    if !figures.is_saturated() {
+        print_values(figures);
     }
     for note in &figures.notes {
         say(format!("  {note}"));

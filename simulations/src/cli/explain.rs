@@ -1,9 +1,10 @@
-//! `explain`: describes a value, a figure or a scenario.
+//! `explain`: describes a key, a fault, a value, a figure or a scenario.
 
 use crate::{
     cli::exit::{Failure, say},
     scenario::{
         config::Engine,
+        heading, keys,
         metrics::METRICS,
         read::{self, nearest},
         shipped::SHIPPED,
@@ -12,11 +13,19 @@ use crate::{
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
-    /// A value (finality_p99_ms), a figure (fig:orphans) or a scenario [default: all values]
+    /// A key (net.rtt), a table (net), a fault (crash), a value (finality_p99_ms), a figure
+    /// (fig:orphans) or a scenario [default: all values]
     topic: Option<String>,
+    /// Print all keys, faults and values as a Markdown page
+    #[arg(long, conflicts_with = "topic")]
+    reference: bool,
 }
 
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
+    if args.reference {
+        say(keys::reference().trim_end());
+        return Ok(());
+    }
     let Some(topic) = &args.topic else {
         METRICS.iter().for_each(|metric| say(line(metric)));
         return Ok(());
@@ -24,14 +33,19 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     if let Some(id) = topic.strip_prefix("fig:") {
         return figure(id);
     }
-    if let Some(metric) = METRICS.iter().find(|metric| metric.name == topic) {
-        say(line(metric));
-        return Ok(());
-    }
-    if SHIPPED.iter().any(|(name, _)| name == topic) {
+    // A word can have several meanings: `partition` is a fault and a scenario.
+    let metric = METRICS.iter().find(|metric| metric.name == topic);
+    let mut lines = Vec::from_iter(metric.map(line));
+    let keys = keys::all();
+    lines.extend(keys.iter().filter(|key| key.matches(topic)).map(keys::Key::text));
+    lines.iter().for_each(say);
+    if metric.is_none() && SHIPPED.iter().any(|(name, _)| name == topic) {
         return scenario(topic);
     }
-    let known = METRICS.iter().map(|metric| metric.name);
+    if !lines.is_empty() {
+        return Ok(());
+    }
+    let known = METRICS.iter().map(|metric| metric.name).chain(keys.iter().map(|key| key.path));
     let near = nearest(topic, known.chain(SHIPPED.iter().map(|(name, _)| *name)));
     let near = near.unwrap_or_default();
     Err(Failure::usage(format!("unknown topic `{topic}`; did you mean `{near}`?")))
@@ -48,9 +62,14 @@ fn line(metric: &crate::scenario::metrics::Metric) -> String {
 
 fn scenario(name: &str) -> Result<(), Failure> {
     let scenario = read::open(name)?;
-    say(format!("{name}: {}", scenario.scenario.purpose));
+    say(format!("{name}: {}", heading::purpose(&scenario)));
     for spec in &scenario.figures {
-        say(format!("\nfig:{}  {}\n  {}", spec.id, spec.title, spec.meaning));
+        say(format!(
+            "\nfig:{}  {}\n  {}",
+            spec.id,
+            spec.title,
+            heading::render(&scenario, &spec.meaning)
+        ));
     }
     say("\nexpected");
     scenario.expect.iter().for_each(|(name, bound)| say(format!("  {name} {bound}")));

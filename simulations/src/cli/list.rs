@@ -2,7 +2,7 @@
 
 use crate::{
     cli::exit::{Failure, say},
-    scenario::{config::Engine, read, shipped},
+    scenario::{config::Engine, heading, read, shipped},
 };
 
 #[derive(Debug, clap::Args)]
@@ -15,8 +15,8 @@ pub(super) fn run(_: &Args) -> Result<(), Failure> {
             Engine::Node => "node",
             Engine::Tangle => "tangle",
         };
-        let head = scenario.scenario;
-        say(format!("{name:<20} {engine:<7} {:<6} {}", head.runtime, head.purpose));
+        let purpose = heading::purpose(&scenario);
+        say(format!("{name:<20} {engine:<7} {:<6} {purpose}", scenario.scenario.runtime));
     }
     Ok(())
 }

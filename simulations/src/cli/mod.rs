@@ -16,6 +16,7 @@ mod report;
 mod run;
 mod shrink;
 mod sweep;
+mod throughput;
 mod validate;
 
 use std::process::ExitCode;
@@ -41,6 +42,8 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
+    /// Find the throughput of committees on given links, and the resource that limits it
+    Throughput(throughput::Args),
     /// Run a scenario and write its report
     Run(run::Args),
     /// Run a scenario over a grid of parameters, or one shard of it
@@ -59,7 +62,7 @@ enum Command {
     List(list::Args),
     /// Write the report of a run again from its samples
     Report(report::Args),
-    /// Explain a value, a figure or a scenario
+    /// Explain a key, a fault, a value, a figure or a scenario
     Explain(explain::Args),
 }
 
@@ -89,6 +92,7 @@ pub fn main() -> ExitCode {
 fn dispatch(command: Option<Command>) -> Result<(), Failure> {
     match command {
         None => run::first_look(),
+        Some(Command::Throughput(args)) => throughput::run(&args),
         Some(Command::Run(args)) => run::run(&args),
         Some(Command::Sweep(args)) => sweep::run(&args),
         Some(Command::Merge(args)) => merge::run(&args),

@@ -9,7 +9,7 @@ use crate::{
     },
     scenario::{
         config::{Engine, Scenario},
-        overrides,
+        heading, overrides,
         plan::{Plan, Shard},
         read,
     },
@@ -61,7 +61,9 @@ impl Change {
     }
 
     pub(super) fn apply(&self, scenario: &Scenario) -> Result<Scenario, Failure> {
-        let mut scenario = overrides::fix(scenario, &self.sets()?)?;
+        let sets = self.sets()?;
+        let mut scenario = overrides::fix(scenario, &sets)?;
+        heading::cite_changes(&mut scenario, sets.iter().map(|(path, _)| path));
         scenario.run.first_seed = self.seed.unwrap_or(scenario.run.first_seed);
         scenario.run.seeds = self.seeds.unwrap_or(scenario.run.seeds);
         Ok(scenario)

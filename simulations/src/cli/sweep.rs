@@ -11,7 +11,7 @@ use crate::{
     scenario::{
         added,
         config::{Engine, FigureSpec, Scenario, View},
-        overrides,
+        heading, overrides,
         plan::{Plan, Shard},
         read,
     },
@@ -52,15 +52,24 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
             return Err(Failure::usage(text));
         }
         given.push(path.clone());
-        scenario.sweep.insert(path, values.split(',').map(overrides::value).collect());
+        scenario.sweep.insert(path, grid_values(values));
     }
     if !args.grid.is_empty() {
+        heading::cite_changes(&mut scenario, given.iter());
         redraw(&mut scenario);
         overrides::narrow(&before, &mut scenario);
     }
     let out = folder(args.out.as_ref(), &scenario);
     let plan = Plan::new(scenario)?;
     execute(&plan, Order { out: &out, shard: args.shard.unwrap_or(Shard::WHOLE), twice: false })
+}
+
+/// The values of `--grid`. A comma within a range, as in `[10,40],[50,80]`, separates no values.
+fn grid_values(text: &str) -> Vec<toml::Value> {
+    match overrides::value(&format!("[{text}]")) {
+        toml::Value::Array(values) => values,
+        _ => text.split(',').map(overrides::value).collect(),
+    }
 }
 
 /// Replaces plots over parameters that are no longer swept.

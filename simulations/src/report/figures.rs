@@ -3,6 +3,8 @@
 //! Invariant: the data does not depend on the time, machine or number of threads of a run. Left out
 //! on purpose: all formatting.
 
+use std::collections::BTreeSet;
+
 use crate::report::dag::Dag;
 
 /// Contents of one report.
@@ -24,6 +26,19 @@ pub struct Figures {
     pub dag: Option<Dag>,
 }
 
+impl Figures {
+    /// The points at which a run was overloaded.
+    pub(crate) fn overloaded_points(&self) -> BTreeSet<&str> {
+        let overloaded = self.values.iter().filter(|it| it.name == "overloaded" && it.mean > 0.0);
+        overloaded.map(|value| value.point.as_str()).collect()
+    }
+
+    /// Whether the load saturated the network on purpose.
+    pub(crate) fn is_saturated(&self) -> bool {
+        self.values.iter().any(|value| value.name == "steady")
+    }
+}
+
 /// One named value at one point of a sweep.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Value {
@@ -39,6 +54,14 @@ pub struct Value {
     pub interval: Option<[f64; 2]>,
     /// Number of runs.
     pub runs: usize,
+}
+
+impl Value {
+    /// The unit, with a mark for a time at one of the `overloaded` points.
+    pub(crate) fn marked_unit(&self, overloaded: &BTreeSet<&str>) -> &str {
+        let is_marked = self.unit == "ms" && overloaded.contains(self.point.as_str());
+        if is_marked { "ms, uncalibrated" } else { &self.unit }
+    }
 }
 
 /// Result of one expectation at one point of a sweep.

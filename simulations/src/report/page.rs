@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 
 use crate::report::{
     dag::Dag,
-    figures::{Figure, Figures, Value},
+    figures::{Figure, Figures},
     scale::shown,
 };
 
@@ -38,7 +38,7 @@ pub(crate) fn page(figures: &Figures, plots: &[String]) -> String {
     if let Some(dag) = &figures.dag {
         player(&mut page, dag);
     }
-    values(&mut page, &figures.values);
+    values(&mut page, figures);
     expectations(&mut page, figures);
     page.push_str(HOW_TO_READ);
     page.push_str("</main>\n");
@@ -53,10 +53,14 @@ fn head(page: &mut String, figures: &Figures) {
     let failed = figures.expectations.iter().filter(|expectation| !expectation.is_met).count();
     let passed = figures.expectations.len() - failed;
     let class = if failed > 0 { "bad" } else { "good" };
+    let is_carried = figures.is_saturated() || figures.overloaded_points().is_empty();
+    let overload =
+        if is_carried { "" } else { "<span class=\"chip bad\">load not carried</span> " };
     let _ = write!(
         page,
         "<header>\n<h1>{}</h1>\n<p>{}</p>\n<p class=\"chips\">\
-         <span class=\"chip {class}\">{passed} passed, {failed} failed</span> \
+         <span class=\"chip {class}\">{passed} passed, {failed} failed</span> {overload}\
+         <a href=\"points.csv\">points.csv</a> \
          <a href=\"metrics.csv\">metrics.csv</a> <a href=\"config.toml\">config.toml</a> \
          <a href=\"meta.json\">meta.json</a> <a href=\"#read\">how to read this page</a></p>\n",
         escaped(&figures.title),
@@ -114,8 +118,9 @@ fn player(page: &mut String, dag: &Dag) {
          </label><label>speed <select id=\"dag-speed\"><option>0.25</option>\
          <option>0.5</option><option selected>1</option><option>2</option><option>4</option>\
          </select></label></div>\n<p id=\"dag-line\" aria-live=\"polite\"></p>\n\
-         <figcaption><p>Time runs to the right, each issuer has a row, and lines lead to \
-         approved transactions. <span class=\"key tx\"></span> transaction \
+         <figcaption><p>Time runs to the right, each issuer or node has a row, and lines lead to \
+         approved transactions. Frequent commits share a vertex. \
+         <span class=\"key tx\"></span> transaction \
          <span class=\"key final\"></span> \
          committed <span class=\"key validator\"></span> committee \
          <span class=\"key attacker\"></span> attacker <span class=\"key orphan\"></span> \
@@ -126,14 +131,15 @@ fn player(page: &mut String, dag: &Dag) {
     );
 }
 
-fn values(page: &mut String, values: &[Value]) {
+fn values(page: &mut String, figures: &Figures) {
     let _ = write!(
         page,
         "<section class=\"wide\">\n<h2>All values</h2>\n<div class=\"scroll\"><table>\n<tr>\
          <th>point</th><th>value</th><th class=\"number\">mean</th><th>unit</th>\
          <th class=\"number\">95 % interval</th><th class=\"number\">runs</th></tr>\n"
     );
-    for value in values {
+    let overloaded = figures.overloaded_points();
+    for value in &figures.values {
         let interval = value
             .interval
             .map_or_else(String::new, |[low, high]| format!("{} .. {}", shown(low), shown(high)));
@@ -144,7 +150,7 @@ fn values(page: &mut String, values: &[Value]) {
             escaped(&value.point),
             escaped(&value.name),
             shown(value.mean),
-            escaped(&value.unit),
+            escaped(value.marked_unit(&overloaded)),
             value.runs,
         );
     }

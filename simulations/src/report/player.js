@@ -13,6 +13,8 @@
   const first = vertices[0].at;
   const ends = vertices.map((v) => Math.max(v.at, v.committed ?? v.at));
   const last = ends.reduce((most, end) => Math.max(most, end), first + 1e-9);
+  // Commits can come long after the last vertex, so the view stops there.
+  const newest = Math.max(vertices.at(-1).at, first + 1e-9);
   const approvedAt = vertices.map(() => Infinity);
   vertices.forEach((v) => v.parents.forEach((p) => {
     approvedAt[p] = Math.min(approvedAt[p], v.at);
@@ -44,10 +46,10 @@
     const width = canvas.clientWidth;
     // As much time as leaves about seven pixels to a vertex.
     const share = Math.min(1, (width - LEFT) / (7 * vertices.length));
-    const shown = (last - first) * Math.max(share, 0.15);
-    const to = Math.max(first + shown, now);
+    const shown = (newest - first) * Math.max(share, 0.15);
+    const to = Math.max(first + shown, Math.min(now, newest));
     const scale = (width - LEFT - 14) / shown;
-    return { width, from: to - shown, x: (at) => LEFT + (at - to + shown) * scale, y: (l) => 14 + LANE * (l + 0.5) };
+    return { width, shown, from: to - shown, x: (at) => LEFT + (at - to + shown) * scale, y: (l) => 14 + LANE * (l + 0.5) };
   };
 
   const draw = () => {
@@ -192,5 +194,7 @@
   const refresh = () => { readColours(); draw(); };
   matchMedia("(prefers-color-scheme: dark)").addEventListener("change", refresh);
   new ResizeObserver(refresh).observe(canvas.parentElement);
+  // Opens on the first full screen, which has the begin of a fault.
+  now = first + layout().shown;
   refresh();
 })();

@@ -19,8 +19,9 @@ use super::{config::Scenario, selector::number};
 use crate::world::transport::Transport;
 
 /// The full path of each parameter, and its valid values.
-const PARAMETERS: [(&str, Valid); 6] = [
+const PARAMETERS: [(&str, Valid); 7] = [
     ("nodes.protocol", Valid::Whole(PROTOCOL_GENESIS as i64, PROTOCOL_NEWEST as i64)),
+    ("load.saturate", Valid::Flag),
     ("net.link_bytes_per_ms", Valid::Whole(1, 125_000_000)),
     ("net.queue_ms", Valid::Whole(1, 60_000)),
     ("net.loss_burst", Valid::Number(1.0, 1_000.0)),
@@ -40,6 +41,8 @@ enum Valid {
 pub(super) struct AddedParameters {
     /// Protocol version. Default: the newest one that allows `nodes.round_min`.
     pub(super) protocol: Option<u16>,
+    /// Whether the issuers submit as fast as the nodes admit, until the rate is steady.
+    pub(super) saturates: bool,
     /// Bandwidth of each direction of each link. Default: unlimited.
     pub(super) link_bytes_per_ms: Option<u64>,
     pub(super) transport: Transport,
@@ -60,7 +63,8 @@ impl From<&Scenario> for AddedParameters {
             transport.loss_burst_permille = (burst * 1e3).round() as u64;
         }
         let protocol = whole("nodes.protocol").and_then(|version| version.try_into().ok());
-        Self { protocol, link_bytes_per_ms: whole("net.link_bytes_per_ms"), transport }
+        let saturates = first("load.saturate").and_then(Value::as_bool).unwrap_or(false);
+        Self { protocol, saturates, link_bytes_per_ms: whole("net.link_bytes_per_ms"), transport }
     }
 }
 

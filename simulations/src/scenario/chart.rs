@@ -8,9 +8,12 @@ use std::collections::BTreeSet;
 use crate::{
     report::figures::{Axis, Bar, Caption, Curve, Figure, Figures, Point, Shape, Style, Value},
     scenario::{
+        added::AddedParameters,
         claims,
         config::{FigureSpec, View},
+        heading,
         metrics::{self, METRICS, Metric},
+        notes::UNCALIBRATED,
         plan::{Plan, plain},
         sample::Sample,
         selector,
@@ -23,13 +26,11 @@ const LINES_MAX: usize = 6;
 
 /// The figures of `samples`. `reproduce` is the command that creates them again.
 pub fn figures(plan: &Plan, samples: &[Sample], reproduce: &str) -> Figures {
-    let mut samples: Vec<&Sample> = samples.iter().collect();
-    samples.sort_by_key(|sample| (sample.point, sample.seed));
-    let found = PlanSamples { plan, samples };
+    let found = PlanSamples::new(plan, samples);
     let head = &plan.scenario.scenario;
     Figures {
         title: head.name.clone(),
-        purpose: head.purpose.clone(),
+        purpose: heading::purpose(&plan.scenario),
         notes: found.notes(),
         values: found.values(),
         figures: plan.scenario.figures.iter().map(|spec| found.figure(spec, reproduce)).collect(),
@@ -44,8 +45,14 @@ pub(super) struct PlanSamples<'a> {
     pub(super) samples: Vec<&'a Sample>,
 }
 
-impl PlanSamples<'_> {
-    fn metrics(&self) -> impl Iterator<Item = &'static Metric> {
+impl<'a> PlanSamples<'a> {
+    pub(super) fn new(plan: &'a Plan, samples: &'a [Sample]) -> Self {
+        let mut samples = Vec::from_iter(samples);
+        samples.sort_by_key(|sample| (sample.point, sample.seed));
+        Self { plan, samples }
+    }
+
+    pub(super) fn metrics(&self) -> impl Iterator<Item = &'static Metric> {
         let engine = self.plan.scenario.scenario.engine;
         METRICS.iter().filter(move |metric| metric.engine == engine)
     }
@@ -99,7 +106,10 @@ impl PlanSamples<'_> {
             }
             View::Bars => (Shape::Bars(self.bars(spec)), String::new(), up),
         };
-        let meaning = self.meaning(spec, &mut shape);
+        let mut meaning = self.meaning(spec, &mut shape);
+        if unit == "ms" && self.has_overload() {
+            meaning = format!("{meaning} {UNCALIBRATED}");
+        }
         let log = |axis: &str| spec.log.iter().any(|log| log == axis);
         Figure {
             id: spec.id.clone(),
@@ -119,7 +129,8 @@ impl PlanSamples<'_> {
     /// The meaning with the verdicts of its claims. Also limits the lines of `shape`, and says what
     /// the plot leaves out.
     fn meaning(&self, spec: &FigureSpec, shape: &mut Shape) -> String {
-        let mut parts = vec![claims::render(&spec.meaning, |key| self.verdict(key))];
+        let meaning = heading::render(&self.plan.scenario, &spec.meaning);
+        let mut parts = vec![claims::render(&meaning, |key| self.verdict(key))];
         parts.extend(self.measured_verdict(&spec.id));
         let is_empty = match shape {
             Shape::Curves(curves) => curves.is_empty(),
@@ -168,6 +179,9 @@ impl PlanSamples<'_> {
                     fixed("fleet.interval", &fleet.interval),
                     fixed("fleet.gateways", &fleet.gateways),
                 ),
+                None if AddedParameters::from(scenario).saturates => {
+                    format!("readings of {bytes} B by {}", fixed("load.posters", &load.posters))
+                }
                 None => {
                     format!("{tps} tx/s of {bytes} B by {}", fixed("load.posters", &load.posters))
                 }
@@ -176,7 +190,7 @@ impl PlanSamples<'_> {
         if let Some(net) = &scenario.net {
             let [low, high] = net.delay_ms;
             let delay = if net.rtt.is_empty() {
-                format!("{low} to {high} ms one way")
+                format!("{} ms one way", fixed("net.delay_ms", &format!("{low} to {high}")))
             } else {
                 format!("round trips of {}", net.rtt)
             };
@@ -184,13 +198,13 @@ impl PlanSamples<'_> {
             let loss = fixed("net.loss", &net.loss);
             parts.push(format!("{delay}, jitter {jitter} ms, loss {loss}"));
             let uplink = Some(net.uplink_bytes_per_ms).filter(|rate| *rate > 0);
-            let link = super::added::AddedParameters::from(scenario).link_bytes_per_ms;
+            let link = AddedParameters::from(scenario).link_bytes_per_ms;
             for (name, rate) in [("link", link), ("uplink", uplink)] {
                 let rate = rate.map(|rate| fixed(&format!("net.{name}_bytes_per_ms"), &rate));
                 parts.extend(rate.map(|rate| format!("{name}s of {rate} B/ms")));
             }
         }
-        if let Some(time) = &scenario.time {
+        if let Some(time) = scenario.times() {
             parts.push(format!("{} with {} warm-up", time.duration, time.warmup));
         }
         if let Some(model) = &scenario.tangle {
@@ -237,16 +251,18 @@ impl PlanSamples<'_> {
                 let mut rest = Vec::new();
                 for (path, value) in &place.set {
                     if path == horizontal {
-                        x = selector::number(value);
+                        x = selector::coordinate(value);
                     } else {
                         rest.push(format!("{}={}", last(path), plain(value)));
                     }
                 }
                 let (Some(x), Some(found)) = (x, self.mean(point, name)) else { continue };
                 let rest = rest.join(" ");
+                let mut others = place.clone();
+                others.set.retain(|(path, _)| path != horizontal);
                 let label = match style {
                     Style::Theory => THEORY.to_owned(),
-                    _ => label(spec, name, &rest),
+                    _ => label(spec, name, &heading::place(self.plan, &others)),
                 };
                 let name = format!("{name} {rest}").trim_end().to_owned();
                 let points = vec![Point { x, y: found.mean, interval: found.interval }];
@@ -274,9 +290,10 @@ impl PlanSamples<'_> {
         let parts: Vec<String> =
             parts.map(|(path, value)| format!("{}={}", last(path), plain(value))).collect();
         let place = parts.join(" ");
+        let legend = self.plan.points.get(point).map(|point| heading::place(self.plan, point));
         Curve {
             name: format!("{name} {place}").trim_end().to_owned(),
-            label: label(spec, name, &place),
+            label: label(spec, name, &legend.unwrap_or_default()),
             style: Style::Simulated,
             points,
         }
@@ -351,7 +368,7 @@ impl PlanSamples<'_> {
 }
 
 /// The last part of a path.
-fn last(path: &str) -> &str {
+pub(super) fn last(path: &str) -> &str {
     path.rsplit('.').next().unwrap_or(path)
 }
 

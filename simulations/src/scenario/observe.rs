@@ -14,13 +14,18 @@ use crate::{
     Node, World,
     scenario::{
         excerpt,
+        limit::{self, UsageMark},
         on_node::Parts,
         sample::{Sample, quantile},
+        saturation::Saturation,
         setting,
         sizing::Sizing,
     },
     world::measure::Issuer,
 };
+
+/// A network carries a load if this share becomes final while the load lasts.
+const CARRIED_MIN: f64 = 0.95;
 
 /// Record of one body, from the view of its issuer.
 #[derive(Clone, Copy, Debug)]
@@ -59,6 +64,9 @@ pub(super) struct Observer {
     tips: Vec<[f64; 2]>,
     lag: Vec<[f64; 2]>,
     sizing: Option<Sizing>,
+    saturation: Option<Saturation>,
+    /// The counters at both ends of the measured time.
+    marks: [Option<UsageMark>; 2],
 }
 
 impl Observer {
@@ -67,7 +75,33 @@ impl Observer {
         let window = [parts.time.warmup, parts.time.duration].map(|span| begin + span.span());
         let nodes = usize::try_from(parts.nodes.validators + parts.nodes.followers).unwrap_or(0);
         let sizing = parts.fleet.as_ref().map(|_| Sizing::new(nodes, window));
-        Self { begin, window, groups, tips: Vec::new(), lag: Vec::new(), sizing }
+        let saturation = parts.added.saturates.then(Saturation::default);
+        let marks = [None, None];
+        Self { begin, window, groups, tips: Vec::new(), lag: Vec::new(), sizing, saturation, marks }
+    }
+
+    /// Whether a saturating load has reached its steady rate, and can end.
+    pub(super) fn is_steady(&self) -> bool {
+        self.saturation.as_ref().is_some_and(|saturation| saturation.steady_since().is_some())
+    }
+
+    /// Takes the counters that are due. A steady saturation replaces the measured time.
+    fn mark(&mut self, world: &World) {
+        let [from, _] = self.window;
+        if let Some(saturation) = &mut self.saturation
+            && world.now() >= from
+        {
+            saturation.look(world);
+            if let Some(first) = saturation.steady_since() {
+                self.window = [first.at, world.now()];
+                self.marks = [Some(first.clone()), None];
+            }
+        }
+        for (mark, due) in self.marks.iter_mut().zip(self.window) {
+            if mark.is_none() && world.now() >= due {
+                *mark = Some(UsageMark::of(world));
+            }
+        }
     }
 
     /// Seconds since the start.
@@ -88,6 +122,7 @@ impl Observer {
 
     /// Records the current state.
     pub(super) fn look(&mut self, world: &World) {
+        self.mark(world);
         if let Some(sizing) = &mut self.sizing {
             sizing.look(world);
         }
@@ -109,9 +144,12 @@ impl Observer {
         let records: Vec<&BodyRecord> = bodies.values().collect();
         let counted: Vec<&BodyRecord> =
             records.iter().copied().filter(|one| self.within(one.made)).collect();
+        if let [Some(first), Some(last)] = &self.marks {
+            last.sample(first, parts.nodes, &mut sample);
+        }
         match &self.sizing {
             Some(sizing) => sizing.sample(&mut sample, world, parts, &bodies),
-            None => self.load(&mut sample, world, parts),
+            None => self.load(&mut sample, world, parts, &records),
         }
         self.rates(&mut sample, &records, &counted);
         self.latencies(&mut sample, &counted);
@@ -130,15 +168,40 @@ impl Observer {
         for name in ["rejected", "turned_away"] {
             sample.put(name, world.rejected() as f64);
         }
-        let picture = || excerpt::of(world, &bodies, &self.groups, self.begin, self.window);
+        let picture = || excerpt::of(world, parts, &bodies, &self.groups, self.begin, self.window);
         sample.dag = if pictured { picture() } else { None };
         sample
     }
 
-    fn load(&self, sample: &mut Sample, world: &World, parts: &Parts<'_>) {
+    /// The offered load, and whether the network carried it.
+    fn load(&self, sample: &mut Sample, world: &World, parts: &Parts<'_>, records: &[&BodyRecord]) {
+        let seconds = self.window_s();
+        let offered = world.offered(self.window) as f64;
+        sample.put("offered_tps", offered / seconds);
         let load = parts.load;
-        sample.put("stated_tps", load.tps + load.spam_rate() * load.spammers as f64);
-        sample.put("offered_tps", world.offered(self.window) as f64 / self.window_s());
+        let stated_tps = load.tps + load.spam_rate() * load.spammers as f64;
+        if self.saturation.is_none() {
+            sample.put("stated_tps", stated_tps);
+        }
+        // An interrupted run allows no verdict.
+        let [_, Some(_)] = &self.marks else { return };
+        if self.saturation.is_some() {
+            sample.put("steady", f64::from(self.is_steady()));
+            sample.put("overloaded", 1.0);
+            return;
+        }
+        let of_issuers = records.iter().filter(|one| !matches!(one.issuer, Issuer::Client(_)));
+        let done = of_issuers.filter(|one| one.ended.is_some_and(|at| self.within(at))).count();
+        // Issuers that wait for an exhausted node offer less than they should.
+        let stated = stated_tps * seconds;
+        let is_held_back = limit::of(sample).is_some() && offered < stated - 4.0 * stated.sqrt();
+        let due = if is_held_back { stated } else { offered };
+        // The bodies in flight at both ends of the measured time differ by chance.
+        let chance = 3.0 * stated_tps.max(1.0).sqrt();
+        if due > 0.0 {
+            sample.put("carried", (done as f64 / due).min(1.0));
+        }
+        sample.put("overloaded", f64::from(done as f64 + chance < CARRIED_MIN * due));
     }
 
     fn rates(&self, sample: &mut Sample, records: &[&BodyRecord], counted: &[&BodyRecord]) {
@@ -155,7 +218,11 @@ impl Observer {
         let is_early = |at: Time| self.seconds(at) < self.seconds(from) + seconds / 2.0;
         let early = done.iter().filter(|one| one.ended.is_some_and(is_early)).count() as f64;
         sample.put("final_trend", (done.len() as f64 - early) / early);
-        let of = |issuer: &Issuer| done.iter().filter(|one| one.issuer == *issuer).count() as f64;
+        let mut by_issuer: BTreeMap<Issuer, f64> = BTreeMap::new();
+        for one in &done {
+            *by_issuer.entry(one.issuer).or_default() += 1.0;
+        }
+        let of = |issuer: &Issuer| by_issuer.get(issuer).copied().unwrap_or_default();
         let honest: Vec<f64> = self.groups.honest.iter().map(of).collect();
         sample.put("honest_tps", honest.iter().sum::<f64>() / seconds);
         sample.put("jain", jain(&honest));

@@ -44,8 +44,8 @@ pub(super) struct Parts<'a> {
     pub(super) fleet: Option<Fleet>,
     pub(super) costs: &'a Costs,
     protocol: u16,
-    faults: &'a [FaultPlan],
-    added: AddedParameters,
+    pub(super) faults: &'a [FaultPlan],
+    pub(super) added: AddedParameters,
 }
 
 /// Runs one seed. `moved` receives the progress in permille.
@@ -57,7 +57,7 @@ pub(super) fn run(
     moved: &dyn Fn(u64),
 ) -> Sample {
     let (Some(time), Some(nodes), Some(net), Some(load), Some(costs)) =
-        (&scenario.time, &scenario.nodes, &scenario.net, &scenario.load, &scenario.costs)
+        (&scenario.times(), &scenario.nodes, &scenario.net, &scenario.load, &scenario.costs)
     else {
         return failed("the scenario lacks default tables".into());
     };
@@ -140,7 +140,7 @@ fn settings(parts: &Parts<'_>, seed: u64) -> Result<Settings, String> {
     settings.limits.peers_target = usize::try_from(nodes.seeks).unwrap_or(0);
     settings.limits.rounds.min = nodes.round_min.span();
     settings.limits.rounds.leader_timeout = nodes.leader_timeout.span();
-    settings.stream_funds = funds(load);
+    settings.stream_funds = funds(parts);
     if nodes.take_bytes_per_s > 0 {
         let take_bytes_per_s = nodes.take_bytes_per_s;
         settings.limits = Limits {
@@ -154,8 +154,9 @@ fn settings(parts: &Parts<'_>, seed: u64) -> Result<Settings, String> {
 }
 
 /// Initial balances of streams, in the order in which [`groups`] adds them.
-fn funds(load: &Load) -> Vec<Amount> {
-    if load.waits {
+fn funds(parts: &Parts<'_>) -> Vec<Amount> {
+    let load = parts.load;
+    if load.waits && !parts.added.saturates {
         return Vec::new();
     }
     let honest = std::iter::repeat_n(Amount(load.owns), count(load.posters));
@@ -220,6 +221,7 @@ fn groups(world: &mut World, parts: &Parts<'_>, homes: &[usize]) -> IssuerGroups
     let interval = Interval::at_rate(load.tps / load.posters as f64);
     let bytes = count(load.bytes);
     let add_honest = |home: &usize| match load.waits {
+        _ if parts.added.saturates => world.add_saturating_stream(*home, bytes, span),
         true => world.add_scheduled_poster(*home, interval, bytes, span),
         false => world.add_stream(Some(*home), interval, bytes, span),
     };
@@ -237,6 +239,7 @@ fn gateways(world: &mut World, parts: &Parts<'_>, fleet: &Fleet, homes: &[usize]
             interval: fleet.interval.span(),
             bytes: count(fleet.bytes),
             bundles: parts.protocol >= PROTOCOL_BUNDLES,
+            proof_interval: fleet.gathering(),
         };
         world.add_gateway(*home, sensors, parts.time.duration.span())
     };
@@ -273,6 +276,10 @@ fn proceed(
         moved(world.now().since(begin).as_millis() * 1_000 / whole);
         if stop.is_asked() {
             return (Outcome::Interrupted, "interrupted under load".into());
+        }
+        if observer.is_steady() {
+            world.end_streams();
+            break;
         }
     }
     if let Err(what) = world.check_finality() {

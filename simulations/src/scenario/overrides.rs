@@ -160,7 +160,7 @@ pub(super) fn paths(table: &Table) -> Vec<String> {
 }
 
 /// Collects the paths of all parameters below `path`.
-fn leaves(path: &str, value: &Value, paths: &mut Vec<String>) {
+pub(super) fn leaves(path: &str, value: &Value, paths: &mut Vec<String>) {
     match value {
         Value::Table(table) => {
             for (name, value) in table {

@@ -125,7 +125,9 @@ pub(crate) fn meant(message: &str) -> String {
     let kind = if message.starts_with("unknown variant") { "value" } else { "key" };
     let mut known: Vec<&str> = quoted.collect();
     // The parser names no table, so one released key identifies it.
-    for (table, released) in [("nodes", "round_min"), ("net", "uplink_bytes_per_ms")] {
+    for (table, released) in
+        [("nodes", "round_min"), ("net", "uplink_bytes_per_ms"), ("load", "posters")]
+    {
         if known.contains(&released) {
             known.extend(added::keys(table));
         }

@@ -61,7 +61,15 @@ pub(super) fn number(value: &Value) -> Option<f64> {
     value.as_float().or_else(|| value.as_integer().map(|whole| whole as f64))
 }
 
+/// The place of a value on an axis: a number, or a range with equal ends.
+pub(super) fn coordinate(value: &Value) -> Option<f64> {
+    match value.as_array().map(Vec::as_slice) {
+        Some([low, high]) if low == high => number(low),
+        _ => number(value),
+    }
+}
+
 /// Whether two values are equal; 2 equals 2.0.
 pub(super) fn is_same(one: &Value, other: &Value) -> bool {
-    one == other || number(one).is_some() && number(one) == number(other)
+    one == other || coordinate(one).is_some() && coordinate(one) == coordinate(other)
 }

@@ -8,11 +8,11 @@ mod fleet;
 
 use std::path::Path;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use weft_core::time::Span;
 
 use crate::{
-    scenario::{config::Scenario, shipped, span::Duration},
+    scenario::{added::AddedParameters, config::Scenario, shipped, span::Duration},
     world::links::Regions,
 };
 
@@ -94,6 +94,16 @@ impl Default for Nodes {
     }
 }
 
+impl Nodes {
+    /// The name of the node with this number.
+    pub(super) fn name(&self, number: usize) -> String {
+        match (number as u64).checked_sub(self.validators) {
+            Some(follower) => format!("f{follower}"),
+            None => format!("v{number}"),
+        }
+    }
+}
+
 /// Links between nodes. A file can also set `link_bytes_per_ms`, `queue_ms`, `loss_burst` and
 /// `window` in this table; [`Scenario::sweep`] holds their values.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -103,6 +113,7 @@ pub struct Net {
     /// regions round robin. Empty: `delay_ms` applies.
     pub rtt: String,
     /// One-way delay, drawn once per pair from this range. Default 10 to 40 ms.
+    #[serde(deserialize_with = "number_or_range")]
     pub delay_ms: [u64; 2],
     /// Maximum additional delay per frame, in ms. Default 5.
     pub jitter_ms: u64,
@@ -110,6 +121,19 @@ pub struct Net {
     pub loss: f64,
     /// Upload bandwidth of a node, in bytes per ms; 1,250 are 10 Mbit/s. Default 0: unlimited.
     pub uplink_bytes_per_ms: u64,
+}
+
+fn number_or_range<'de, D: Deserializer<'de>>(deserializer: D) -> Result<[u64; 2], D::Error> {
+    #[derive(Deserialize)]
+    #[serde(untagged, expecting = "write a whole number such as 50, or a range such as [10, 40]")]
+    enum Delay {
+        Fixed(u64),
+        Range([u64; 2]),
+    }
+    Ok(match Delay::deserialize(deserializer)? {
+        Delay::Fixed(ms) => [ms; 2],
+        Delay::Range(range) => range,
+    })
 }
 
 impl Default for Net {
@@ -352,6 +376,13 @@ pub(crate) fn check(scenario: &Scenario) -> Result<(), String> {
     within("load.spam_factor", load.spam_factor, 0.001, 1e4)?;
     if load.home == Home::Followers && nodes.followers == 0 {
         return Err("load.home is \"followers\", but nodes.followers is 0".into());
+    }
+    let has_timed_parts = !scenario.faults.is_empty() || load.clients > 0;
+    if AddedParameters::from(scenario).saturates && (has_timed_parts || scenario.fleet().is_some())
+    {
+        return Err("load.saturate ends a run once its rate is steady, so it excludes faults, \
+                    load.clients and [fleet]; remove those, or state a rate with load.tps"
+            .into());
     }
     for fault in &scenario.faults {
         let of = numbers(nodes, &fault.nodes)?;

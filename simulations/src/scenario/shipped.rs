@@ -31,11 +31,12 @@ pub const SHIPPED: [(&str, &str); 23] = [
     ("cover", include_str!("../../scenarios/cover.toml")),
 ];
 
+/// The measured costs of a node.
+pub(super) const COSTS: &str = include_str!("../../scenarios/costs.toml");
+
 /// Other files by name.
-const FILES: [(&str, &str); 2] = [
-    ("costs.toml", include_str!("../../scenarios/costs.toml")),
-    ("wan10.csv", include_str!("../../scenarios/wan10.csv")),
-];
+const FILES: [(&str, &str); 2] =
+    [("costs.toml", COSTS), ("wan10.csv", include_str!("../../scenarios/wan10.csv"))];
 
 /// The text of a shipped scenario.
 pub(crate) fn text(name: &str) -> Option<&'static str> {

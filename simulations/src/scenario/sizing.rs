@@ -3,7 +3,8 @@
 //! Traffic counts as in `weft bench fleet`, without the headers of IP, UDP and TCP. The hardware of
 //! the fleet does not limit the run, so a need can exceed its capacity.
 //!
-//! Left out on purpose: memory, queries of readers, and the writes of journals and compactions.
+//! Left out on purpose: memory, queries of readers, the writes of journals and compactions, and
+//! the encryption and storage of private readings at their gateway.
 
 mod counts;
 #[cfg(test)]
@@ -11,7 +12,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use weft_core::{digest::BodyId, time::Time};
+use weft_core::{digest::BodyId, market::batch::SealedBatch, time::Time};
 
 use self::counts::{Counts, NodeCounts};
 use super::{
@@ -35,7 +36,8 @@ const FILE_FACTOR: f64 = 1.5;
 /// Bytes of PUBLISH and PUBACK beyond the reading, with a topic of one character.
 const MQTT_BYTES: f64 = 11.0;
 
-/// A network carries a fleet if 99 % of the readings are final within this time.
+/// A network carries a fleet if 99 % of the readings are final within this time, beyond the proof
+/// interval.
 const STEADY_P99_MS: f64 = 5_000.0;
 
 /// The values that compare a need with a capacity, with the name of the resource.
@@ -84,10 +86,17 @@ impl Sizing {
         let readings = published as f64 * 1_000.0 / last.at.since(first.at).as_millis() as f64;
         sample.put("readings_per_s", readings);
         latencies(sample, world, window, published, bodies);
+        let p99 = sample.values.get("reading_p99_ms");
+        let is_carried = p99.is_some_and(|p99| *p99 <= steady_p99_ms(fleet));
+        sample.put("overloaded", f64::from(published > 0 && !is_carried));
         let needs = Needs { fleet, costs, parts, readings, rates: last.rates(first) };
         needs.per_host(sample);
         needs.per_reading(sample);
     }
+}
+
+fn steady_p99_ms(fleet: &Fleet) -> f64 {
+    STEADY_P99_MS + fleet.gathering().unwrap_or_default().as_millis() as f64
 }
 
 /// Times from the publication of readings until their node reports them final.
@@ -127,44 +136,47 @@ impl Needs<'_> {
         us * self.fleet.hardware.slowdown / 1e6
     }
 
-    /// Microseconds per second for all readings, at `each_us` without their bytes.
-    fn readings_us(&self, each_us: f64) -> f64 {
-        self.readings * (each_us + self.fleet.bytes as f64 * self.costs.byte_ns / 1_000.0)
+    fn bytes_us(&self, bytes: u64) -> f64 {
+        bytes as f64 * self.costs.byte_ns / 1_000.0
+    }
+
+    /// Members of bundles per second: one per public reading, or one per private chunk.
+    fn members(&self) -> f64 {
+        let gathering_s = self.fleet.gathering().unwrap_or_default().as_millis() as f64 / 1e3;
+        self.readings / (gathering_s / self.fleet.interval.seconds()).max(1.0)
     }
 
     fn node_cores(&self, node: &NodeCounts) -> f64 {
-        let stages = self.parts.costs;
-        let transaction_us = stages.verify_us + stages.hash_us + stages.handle_us + stages.store_us;
+        let is_private = self.fleet.gathering().is_some();
+        let member_bytes = if is_private { SealedBatch::BYTES as u64 } else { self.fleet.bytes };
         self.cores(
-            node.transactions * transaction_us as f64
+            node.transactions * self.parts.costs.transaction_us()
                 + self.costs.rest_us_per_s
                 + self.rates.checkpoints * self.costs.checkpoint_us
-                + self.readings_us(self.costs.reading_us),
+                + self.members() * (self.costs.reading_us + self.bytes_us(member_bytes)),
         )
     }
 
     /// Cores of all gateways together.
     fn gateway_cores(&self) -> f64 {
-        self.cores(self.readings_us(self.costs.gateway_reading_us))
+        self.cores(
+            self.readings * (self.costs.gateway_reading_us + self.bytes_us(self.fleet.bytes)),
+        )
     }
 
     /// Bytes per second that stay on the disk of a node.
     fn lasting(&self, node: &NodeCounts) -> f64 {
-        node.lasting + self.readings * INDEX_BYTES
+        node.lasting + self.members() * INDEX_BYTES
     }
 
     /// The values of the busiest node or gateway, and the bars of all nodes.
     fn per_host(&self, sample: &mut Sample) {
-        let validators = usize::try_from(self.parts.nodes.validators).unwrap_or(usize::MAX);
-        let label = |number: usize| match number.checked_sub(validators) {
-            Some(follower) => format!("f{follower}"),
-            None => format!("v{number}"),
-        };
         let mut put = |name: &str, bars: Option<&str>, need: &dyn Fn(&NodeCounts) -> f64| {
             let needs = self.rates.nodes.iter().map(need);
             let highest = needs.clone().fold(0.0, f64::max);
             sample.put(name, highest);
-            let each = needs.enumerate().map(|(number, need)| (label(number), need));
+            let each =
+                needs.enumerate().map(|(number, need)| (self.parts.nodes.name(number), need));
             sample.bars.extend(bars.map(|bars| (bars.to_owned(), each.collect())));
             highest
         };
@@ -200,19 +212,28 @@ impl Needs<'_> {
         sample.put("reading_cpu_us", cores * 1e6 / self.readings);
         let wire = sum(&|node| node.sent + node.submitted) / self.readings;
         sample.put("reading_wire_bytes", wire + self.fleet.bytes as f64 + MQTT_BYTES);
+        let rounds = sum(&|node| node.sent + node.received - node.relayed);
+        let traffic = sum(&|node| node.sent + node.received + node.submitted);
+        sample.put("round_traffic", 100.0 * rounds / traffic);
         let lasting = sum(&|node| self.lasting(node)) / nodes.len() as f64;
         sample.put("reading_disk_bytes", lasting / self.readings);
     }
 }
 
 /// The answer for one point, from the means that `value` returns. `None` without a complete run.
-pub(super) fn verdict(fleet: &Fleet, value: &dyn Fn(&str) -> Option<f64>) -> Option<String> {
+/// `limit` names the cause if the network does not keep up.
+pub(super) fn verdict(
+    fleet: &Fleet,
+    limit: &str,
+    value: &dyn Fn(&str) -> Option<f64>,
+) -> Option<String> {
     let rate = brief(value("readings_per_s")?);
     let load = format!("{rate} readings per second of the stated {}", brief(fleet.rate()));
-    let Some(p99) = value("reading_p99_ms").filter(|p99| *p99 <= STEADY_P99_MS) else {
+    let bound = steady_p99_ms(fleet);
+    let Some(p99) = value("reading_p99_ms").filter(|p99| *p99 <= bound) else {
         return Some(format!(
-            "the simulated network does not make 99 % of {load} final within {STEADY_P99_MS} ms, \
-             so the needs are lower bounds; check [net], [costs] and the faults"
+            "the simulated network does not make 99 % of {load} final within {bound} ms, \
+             so the needs are lower bounds; {limit}"
         ));
     };
     let uses = RESOURCES.iter().filter_map(|(name, resource)| Some((value(name)?, resource)));
@@ -235,4 +256,21 @@ pub(super) fn verdict(fleet: &Fleet, value: &dyn Fn(&str) -> Option<f64>) -> Opt
         brief(percent),
         brief(100.0 / percent),
     ))
+}
+
+/// Advice for a fleet whose traffic is mostly that of rounds, with their share in percent.
+pub(super) fn traffic_advice(fleet: &Fleet, percent: f64) -> Option<String> {
+    let advice = match fleet.gathering() {
+        None => {
+            "Each transaction starts rounds. Private readings can gather instead, which trades \
+             latency for traffic: try --set fleet.proof_interval=1min (queue.proof_interval at a \
+             gateway)."
+        }
+        Some(_) => {
+            "A longer fleet.proof_interval or fewer gateways start fewer rounds, down to the one \
+             round per second of an idle committee."
+        }
+    };
+    (percent > 50.0)
+        .then(|| format!("Consensus rounds cause {percent:.0} % of the traffic. {advice}"))
 }

@@ -5,7 +5,7 @@ use super::{
     campaign::{self, Stop, Unwatched},
     chart,
     config::Scenario,
-    overrides,
+    heading, overrides,
     plan::{Plan, Shard},
     read, shipped,
 };
@@ -40,7 +40,7 @@ fn error(text: &str) -> String {
     read::parse("my.toml", text).unwrap_err().to_string()
 }
 
-fn node(text: &str) -> String {
+pub(super) fn node(text: &str) -> String {
     format!("[scenario]\nname = \"x\"\n{text}")
 }
 
@@ -275,7 +275,7 @@ fn a_set_parameter_replaces_its_sweep() {
     }
 }
 
-fn figures_of(text: &str) -> crate::report::figures::Figures {
+pub(super) fn figures_of(text: &str) -> crate::report::figures::Figures {
     let plan = Plan::new(read::parse("my.toml", text).unwrap()).unwrap();
     chart::figures(&plan, &campaign::run(&plan, &plan.jobs, &Stop::new(), &Unwatched), "again")
 }
@@ -310,7 +310,7 @@ fn caption_shows_the_verdicts_of_its_claims_and_measurements() {
 }
 
 /// The mean of a value in a scenario without a sweep.
-fn value(figures: &crate::report::figures::Figures, name: &str) -> f64 {
+pub(super) fn value(figures: &crate::report::figures::Figures, name: &str) -> f64 {
     figures.values.iter().find(|value| value.name == name).unwrap().mean
 }
 
@@ -341,4 +341,51 @@ fn nodes_get_the_stated_load() {
 fn closed_loop_that_cannot_offer_its_load_is_reported() {
     let figures = load(true, 2e3, 1);
     assert!(figures.notes[1].contains("of the stated 2000 tx/s"), "{:?}", figures.notes);
+}
+
+#[test]
+fn a_delay_is_an_axis_and_a_column_as_one_number_or_as_an_equal_pair() {
+    let text = node(
+        "[time]\nduration = '3s'\nwarmup = '1s'\n[sweep]\n'net.delay_ms' = [10, [80, 80]]\n\
+         'load.tps' = [20]\n[[figure]]\nid = 'd'\nx = 'net.delay_ms'\ny = ['finality_p50_ms']\n",
+    );
+    let plan = Plan::new(read::parse("my.toml", &text).unwrap()).unwrap();
+    let samples = campaign::run(&plan, &plan.jobs, &Stop::new(), &Unwatched);
+    assert!(samples[1].values["finality_p50_ms"] > 2.0 * samples[0].values["finality_p50_ms"]);
+    let metrics = String::from_utf8(written(&plan, &samples).remove(0)).unwrap();
+    assert!(metrics.contains("simulated,d,finality_p50_ms tps=20,80,"), "{metrics}");
+    let points = String::from_utf8(super::points::table(&plan, &samples).unwrap()).unwrap();
+    assert!(points.starts_with("load.tps,net.delay_ms,stated_tps,"), "{points}");
+    assert!(points.contains("\n20,10,20,") && points.lines().count() == 3, "{points}");
+    assert!(error(&node("[net]\ndelay_ms = -1\n")).contains("a whole number such as 50"));
+}
+
+#[test]
+fn a_heading_states_each_changed_parameter_once() {
+    let sets = [("sensors", "20000"), ("loss", "0.01"), ("window", "false")];
+    let sets = sets.map(|(path, value)| (path.to_owned(), overrides::value(value)));
+    let mut scenario = overrides::fix(&read::open("fleet").unwrap(), &sets).unwrap();
+    heading::cite_changes(&mut scenario, sets.iter().map(|(path, _)| path));
+    assert_eq!(
+        heading::purpose(&scenario),
+        "What do 7 validators need for 20000 sensors with one reading every 60s? \
+         Changed: net.loss = 0.01; net.window = false."
+    );
+    for (name, _) in shipped::SHIPPED {
+        assert!(!heading::purpose(&read::open(name).unwrap()).contains('{'), "{name}");
+    }
+}
+
+#[test]
+fn the_excerpt_of_a_partition_shows_both_sides_around_the_fault() {
+    let fault = "[[fault]]\nkind = 'partition'\nnodes = ['v3']\nat = '4s'\n";
+    let text = node(&format!("[time]\nduration = '8s'\nwarmup = '1s'\n{fault}"));
+    let dag = figures_of(&text).dag.unwrap();
+    for (name, continues) in
+        [("commits v0", true), ("commits v3", false), ("at v1", true), ("at v3, fault", true)]
+    {
+        let row = dag.vertices.iter().filter(|vertex| dag.lanes[vertex.lane] == name);
+        assert!(row.clone().any(|vertex| vertex.at < 4_000.0), "{name}");
+        assert_eq!(row.clone().any(|vertex| vertex.at > 7_000.0), continues, "{name}");
+    }
 }

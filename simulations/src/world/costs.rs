@@ -59,13 +59,20 @@ pub(crate) const fn micros(span: Span) -> u64 {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Worker {
     free: Micros,
+    busy_us: u64,
 }
 
 impl Worker {
     /// Time at which a task that arrived at `since` and takes `us` is finished.
     pub(crate) fn does(&mut self, since: Time, us: u64) -> Micros {
+        self.busy_us = self.busy_us.saturating_add(us);
         self.free = self.free.max(Micros::of(since)).plus(us);
         self.free
+    }
+
+    /// Duration of all tasks so far.
+    pub(crate) const fn busy_us(&self) -> u64 {
+        self.busy_us
     }
 
     /// Time at which all tasks are finished.

@@ -98,6 +98,11 @@ impl IngestQueues {
         self.peak
     }
 
+    /// Duration of all batches of checks so far.
+    pub(crate) const fn busy_us(&self) -> u64 {
+        self.cores.busy_us()
+    }
+
     /// Whether the node reads from its peers.
     pub(crate) const fn reads(&self) -> bool {
         self.lengths.events < self.limits.events_max

@@ -296,6 +296,7 @@ impl Node {
         let live = self.live.as_mut()?;
         let Output { outbox: mut out, status, trap, .. } = live.writer.next_written(now)?;
         let shares_sync = live.writer.is_writing();
+        self.queueing.set(now, status.queued_count > 0);
         live.status = status;
         // Messages may name transactions that this batch drops.
         let stored = |_| outgoing::stored(&out.messages, self.disk.store(), &self.shared);

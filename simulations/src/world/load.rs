@@ -5,6 +5,9 @@
 //! registration is an exception, because later bodies cannot be verified without it. Bodies that
 //! are due before its acknowledgement leave right after it. After a rejection, the registration
 //! takes the place of the next body.
+//!
+//! A saturating issuer instead submits its next body as soon as the last one has a result. So the
+//! admission queue never runs empty, and no backlog grows.
 
 pub(crate) mod gateway;
 pub(crate) mod schedule;
@@ -59,14 +62,21 @@ pub(crate) struct Stream {
     victim: Option<Address>,
     /// The first body, until it is acknowledged.
     registration: Option<SealedBody>,
-    /// Whether the last submission of the registration has no result yet.
+    /// Whether the issuer waits for the result of its last submission.
     is_unanswered: bool,
+    is_saturating: bool,
     rejected: u64,
     dice: Dice,
 }
 
 /// Delay before a registration without a result is submitted again.
 const RETRY_DELAY: Span = Span::from_secs(1);
+
+/// The same for each body of a saturating issuer, which can wait long in the admission queue.
+const SATURATING_RETRY_DELAY: Span = Span::from_secs(20);
+
+/// Shortest time between two bodies of a saturating issuer.
+const SATURATING_GAP: Span = Span::from_millis(1);
 
 /// Time after a registration in which an issuer keeps its node, because the others lack its key.
 const SPREAD_TIME: Span = Span::from_secs(1);
@@ -116,6 +126,7 @@ impl World {
             victim: None,
             registration: None,
             is_unanswered: false,
+            is_saturating: false,
             rejected: 0,
             dice,
         });
@@ -123,12 +134,37 @@ impl World {
         Issuer::Stream(number)
     }
 
+    /// Adds a saturating issuer, for at most the time `span`.
+    pub(crate) fn add_saturating_stream(
+        &mut self,
+        home: usize,
+        bytes: usize,
+        span: Span,
+    ) -> Issuer {
+        let issuer = self.add_stream(Some(home), Interval::of(SATURATING_GAP), bytes, span);
+        if let Some(stream) = self.streams.last_mut() {
+            stream.is_saturating = true;
+        }
+        issuer
+    }
+
+    /// Ends the load of all these issuers now.
+    pub(crate) fn end_streams(&mut self) {
+        for stream in &mut self.streams {
+            stream.schedule.end(self.now);
+            stream.planned = None;
+        }
+    }
+
     /// Schedules the next submission of an issuer.
     fn plan_stream(&mut self, number: usize) {
         let now = self.now;
         let Some(stream) = self.streams.get_mut(number) else { return };
         stream.planned = if stream.is_unanswered {
-            Some(now + RETRY_DELAY).filter(|at| *at < stream.schedule.until())
+            let delay = if stream.is_saturating { SATURATING_RETRY_DELAY } else { RETRY_DELAY };
+            Some(now + delay).filter(|at| *at < stream.schedule.until())
+        } else if stream.is_saturating {
+            stream.schedule.next(now + SATURATING_GAP)
         } else {
             stream.schedule.next(now)
         };
@@ -173,8 +209,8 @@ impl World {
         let sealed = stream.registration.clone().unwrap_or_else(new);
         if stream.registered.is_none() {
             stream.registration = Some(sealed.clone());
-            stream.is_unanswered = true;
         }
+        stream.is_unanswered = stream.registered.is_none() || stream.is_saturating;
         self.plan_stream(number);
         let Some(at) = at else { return };
         let Some((tips, anchor, rules)) = self.attach_point(at) else { return };

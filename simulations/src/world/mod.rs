@@ -40,6 +40,7 @@ pub mod traffic;
 pub mod transition;
 pub mod transport;
 mod twins;
+pub(crate) mod usage;
 mod wire;
 mod writer;
 

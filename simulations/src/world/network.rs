@@ -22,7 +22,9 @@ use weft_core::{
 
 use self::sending::Direction;
 pub(crate) use self::sending::TooSlow;
-use crate::world::{costs::Micros, links::LinkModel, shared::Encoded, transport::Stream};
+use crate::world::{
+    costs::Micros, links::LinkModel, shared::Encoded, transport::Stream, usage::LinkUsage,
+};
 
 /// Length prefix of each frame, in bytes.
 pub(crate) const LENGTH_BYTES: usize = 4;
@@ -74,6 +76,8 @@ pub(crate) struct Network {
     next: u64,
     /// Connections with unread frames, by receiver, in order of reading.
     unread: BTreeMap<usize, VecDeque<ConnId>>,
+    /// Counters by sender and receiver.
+    pub(super) usage: BTreeMap<[usize; 2], LinkUsage>,
 }
 
 impl Network {
@@ -85,6 +89,7 @@ impl Network {
             blocked: BTreeSet::new(),
             next: 0,
             unread: BTreeMap::new(),
+            usage: BTreeMap::new(),
         }
     }
 

@@ -34,6 +34,7 @@ use crate::{
         shared::SharedValues,
         signer::{Key, Scheme, Verifier},
         transition::Transition,
+        usage::Stopwatch,
         writer::Writer,
     },
 };
@@ -62,6 +63,10 @@ pub struct Node {
     pub(super) number: u64,
     /// Number of transactions attached by the last step.
     pub(crate) attached_last: u64,
+    /// Size of all attached transactions, as the admission rate counts it.
+    pub(super) attached_bytes: u64,
+    /// Time for which transactions waited in the admission queue.
+    pub(super) queueing: Stopwatch,
     /// Time of the scheduled next step.
     pub(crate) planned: Option<Time>,
     pub(crate) events: NodeEvents,
@@ -142,6 +147,8 @@ impl Node {
             seed,
             number,
             attached_last: 0,
+            attached_bytes: 0,
+            queueing: Stopwatch::default(),
             planned: None,
             events: NodeEvents::default(),
             stale_noticed: 0,

@@ -25,7 +25,7 @@ use weft_core::{machine::WindowBudget, time::Span};
 
 pub(crate) use self::{
     path::{Bottleneck, Line, Medium, Path},
-    sender::Sender,
+    sender::{Sender, Wait},
     streams::Stream,
 };
 

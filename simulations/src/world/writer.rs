@@ -40,6 +40,10 @@ pub(super) struct Writer {
     end: Micros,
     /// Copies of the first batches, made when the machine reads.
     unwritten: Unwritten,
+    /// Duration of all writes so far, without their syncs.
+    pub(super) write_us: u64,
+    /// Duration of all syncs so far.
+    pub(super) sync_us: u64,
 }
 
 impl Writer {
@@ -80,7 +84,11 @@ impl Writer {
         let syncs = first.outbox.durable;
         let joins = |output: &Output| syncs && output.outbox.durable && output.ready <= start;
         self.writing = 1 + self.outputs.iter().rposition(joins).unwrap_or(0);
-        self.end = start.plus(disk.latency_us(self.current_batches(), syncs));
+        let write_us = disk.latency_us(self.current_batches(), false);
+        let sync_us = disk.latency_us(std::iter::empty(), syncs);
+        self.write_us += write_us;
+        self.sync_us += sync_us;
+        self.end = start.plus(write_us + sync_us);
         Some(self.end.rounded())
     }
 

@@ -39,7 +39,7 @@ pub(super) fn check(points: &[&Scenario]) -> Result<(), String> {
 
 /// Values that leave nothing to draw from, or to measure.
 fn ranges(scenario: &Scenario) -> Result<(), String> {
-    let (Some(time), Some(net)) = (&scenario.time, &scenario.net) else { return Ok(()) };
+    let (Some(time), Some(net)) = (&scenario.times(), &scenario.net) else { return Ok(()) };
     let [low, high] = net.delay_ms;
     if low > high {
         let setting = format!("net.delay_ms = [{low}, {high}]");
@@ -96,7 +96,9 @@ fn of_nodes(scenario: &Scenario) -> Vec<Ignored> {
     let is_unlimited =
         net.uplink_bytes_per_ms == 0 && AddedParameters::from(scenario).link_bytes_per_ms.is_none();
     let checks_are_free = costs.source.is_empty() && costs.verify_us == 0 && costs.hash_us == 0;
+    let saturates = AddedParameters::from(scenario).saturates;
     vec![
+        (saturates, &["load.tps", "load.waits"], "load.saturate submits as fast as nodes admit"),
         (scenario.fleet().is_some(), issuers, "[fleet] replaces these issuers"),
         (is_alone, &["net.", "nodes.seeks"], "a single node has no links"),
         (!net.rtt.is_empty(), &["net.delay_ms"], "net.rtt gives the delays"),
@@ -107,7 +109,7 @@ fn of_nodes(scenario: &Scenario) -> Vec<Ignored> {
         (has_other_round, &["nodes.round_min"], "the selected protocol has no such round time"),
         (load.spammers == 0, &["load.spam_"], "load.spammers is 0"),
         (load.spam_tps > 0.0, &["load.spam_factor"], "load.spam_tps gives the rate"),
-        (load.waits, &["load.owns", "load.spam_owns"], "load.waits is true"),
+        (load.waits && !saturates, &["load.owns", "load.spam_owns"], "load.waits is true"),
         (load.clients == 0, &["load.client_every"], "load.clients is 0"),
         (checks_are_free, &["costs.cores"], "costs.verify_us and costs.hash_us are 0"),
     ]

@@ -69,7 +69,7 @@ fn horizontal_axis(scenario: &Scenario, spec: &FigureSpec) -> Result<(), String>
         (View::Sweep, "") => Err("`x` is missing; name a parameter of [sweep]".into()),
         (View::Sweep, x) => {
             let (_, values) = selector::swept(scenario, x)?;
-            match values.iter().find(|value| selector::number(value).is_none()) {
+            match values.iter().find(|value| selector::coordinate(value).is_none()) {
                 Some(text) => Err(format!("{text} of `{x}` is no number; choose another `x`")),
                 None => Ok(()),
             }

@@ -100,6 +100,20 @@ impl Costs {
         Ok(fleet)
     }
 
+    /// CPU time of a transaction at a node.
+    pub(crate) fn transaction_us(&self) -> f64 {
+        [self.verify_us, self.hash_us, self.handle_us, self.store_us]
+            .map(|us| us as f64)
+            .iter()
+            .sum()
+    }
+
+    /// CPU time of a transaction, relative to the measured one of `costs.toml`.
+    pub(crate) fn slowdown(&self) -> f64 {
+        let measured: Measured = toml::from_str(shipped::COSTS).expect("a valid shipped file");
+        self.transaction_us() / measured.costs.transaction_us()
+    }
+
     /// One line for captions.
     pub(crate) fn line(&self) -> String {
         let Self { verify_us, hash_us, work_us, handle_us, store_us, batch_us, sync_us, .. } =

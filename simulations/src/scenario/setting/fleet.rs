@@ -1,9 +1,13 @@
 //! The table `[fleet]`: sensors behind gateways, the hardware of a host, and the costs for sizing.
 
 use serde::{Deserialize, Serialize};
+use weft_core::time::Span;
 
-use super::within;
-use crate::scenario::span::Duration;
+use super::{Times, within};
+use crate::{
+    scenario::{config::Scenario, span::Duration},
+    world::load::gateway::CHUNK_READINGS_MAX,
+};
 
 /// Sensors that publish to gateways. A fleet replaces the issuers of `[load]`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -17,6 +21,8 @@ pub(crate) struct Fleet {
     pub(crate) bytes: u64,
     /// Number of gateways, at the nodes of `load.home` round robin.
     pub(crate) gateways: u64,
+    /// Time for which private readings gather. 0: the readings are public.
+    pub(crate) proof_interval: Duration,
     pub(crate) hardware: Hardware,
     /// By default, the table `[fleet]` of the file `costs.source`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -31,6 +37,7 @@ impl Default for Fleet {
             interval: Duration::from_millis(30_000),
             bytes: 61,
             gateways: 1,
+            proof_interval: Duration::default(),
             hardware: Hardware::default(),
             costs: None,
         }
@@ -79,7 +86,19 @@ impl Fleet {
         self.sensors as f64 / self.interval.seconds()
     }
 
+    /// The time for which private readings wait: the proof interval, or less if a chunk is full.
+    pub(crate) fn gathering(&self) -> Option<Span> {
+        let full_ms = self.interval.span().as_millis().saturating_mul(CHUNK_READINGS_MAX);
+        let ms = self.proof_interval.span().as_millis().min(full_ms);
+        (ms > 0).then_some(Span::from_millis(ms))
+    }
+
     pub(super) fn check(&self) -> Result<(), String> {
+        if let Some(gathering) = self.gathering() {
+            within("fleet.proof_interval in s", self.proof_interval.seconds(), 1.0, 3_600.0)?;
+            let readings = self.rate() * gathering.as_millis() as f64 / 1e3;
+            within("readings of the fleet per proof interval", readings, 0.0, 1e7)?;
+        }
         within("fleet.sensors", self.sensors as f64, 1.0, 1e8)?;
         within("fleet.interval in s", self.interval.seconds(), 0.001, 86_400.0)?;
         within("readings per second of the fleet", self.rate(), 0.0, 100_000.0)?;
@@ -105,5 +124,25 @@ impl Fleet {
         [checkpoint_us, rest_us_per_s, reading_us, gateway_reading_us, byte_ns]
             .into_iter()
             .try_for_each(|cost| within("a value of fleet.costs", cost, 0.0, 1e6))
+    }
+}
+
+impl Scenario {
+    /// The durations of a run. Private readings leave in bursts, so a run measures whole proof
+    /// intervals, after one in which the gateways start.
+    pub(crate) fn times(&self) -> Option<Times> {
+        let time = self.time.clone()?;
+        let Some(gathering) = self.fleet().and_then(|fleet| fleet.gathering()) else {
+            return Some(time);
+        };
+        let ms = |duration: Duration| duration.span().as_millis();
+        let cycle = gathering.as_millis();
+        let warmup = ms(time.warmup) + cycle;
+        let measured = ms(time.duration).saturating_sub(ms(time.warmup)).next_multiple_of(cycle);
+        Some(Times {
+            duration: Duration::from_millis(warmup + measured),
+            warmup: Duration::from_millis(warmup),
+            patience: Duration::from_millis(ms(time.patience).saturating_add(cycle)),
+        })
     }
 }

@@ -43,6 +43,8 @@ pub(super) struct NodeCounts {
     pub(super) sent: f64,
     /// Bytes of frames from peers.
     pub(super) received: f64,
+    /// Bytes of the frames to and from peers that carry transactions.
+    pub(super) relayed: f64,
     /// Bytes of transactions from gateways and clients.
     pub(super) submitted: f64,
     /// Bytes of keys and values that stay, without the indexes of readings.
@@ -54,11 +56,13 @@ impl Counts {
     pub(super) fn of(world: &World, nodes: usize) -> Self {
         let of_node = |number: usize| {
             let submitted = world.submissions().values().filter(|one| one.node == number);
+            let frames = [world.sent(number), world.traffic(number)].map(|it| it.of("transaction"));
             NodeCounts {
                 transactions: world.node(number).store().log(Position::ZERO, usize::MAX).len()
                     as f64,
                 sent: world.sent(number).total().bytes as f64,
                 received: world.traffic(number).total().bytes as f64,
+                relayed: frames.iter().map(|count| count.bytes as f64).sum(),
                 submitted: submitted.map(|one| one.bytes as f64).sum(),
                 lasting: lasting_bytes(world.node(number)) as f64,
             }
@@ -80,6 +84,7 @@ impl Counts {
             transactions: rate(now.transactions, then.transactions),
             sent: rate(now.sent, then.sent),
             received: rate(now.received, then.received),
+            relayed: rate(now.relayed, then.relayed),
             submitted: rate(now.submitted, then.submitted),
             lasting: rate(now.lasting, then.lasting),
         });

@@ -43,3 +43,18 @@ fn verdict_names_the_resource_that_runs_out_first() {
         assert!(figures.notes[1].contains(expected), "{path}: {}", figures.notes[1]);
     }
 }
+
+#[test]
+fn a_proof_interval_trades_latency_for_the_traffic_of_rounds() {
+    let [public, private] = ["0s", "20s"].map(|interval| {
+        let small =
+            [("validators", "4"), ("sensors", "200"), ("gateways", "1"), ("duration", "15s")];
+        run("fleet", &[&small[..], &[("proof_interval", interval)]].concat())
+    });
+    let value = |of: &Figures, name| of.values.iter().find(|it| it.name == name).unwrap().mean;
+    assert!(public.purpose.contains("4 validators need for 200 sensors"), "{}", public.purpose);
+    assert!(public.notes[2].contains("--set fleet.proof_interval"), "{:?}", public.notes);
+    assert!(value(&private, "node_traffic_gb") < value(&public, "node_traffic_gb") / 4.0);
+    assert!((19_000.0..21_000.0).contains(&value(&private, "reading_p99_ms")));
+    assert!(private.expectations.iter().all(|it| it.is_met), "{:?}", private.expectations);
+}

@@ -28,8 +28,12 @@ impl Node {
         let mut keys = Vec::new();
         let mut outcomes = Vec::new();
         for event in events {
-            if let Event::Attached { tx, .. } = &event {
+            if let Event::Attached { tx, source, .. } = &event {
                 live.ingest.attached(&tx.id());
+                let bytes = tx.bytes().len() as u64;
+                // The scheduler charges a local submission a quarter more.
+                let surcharge = if matches!(source, Source::Local) { bytes / 4 } else { 0 };
+                self.attached_bytes += bytes + surcharge;
             }
             match event {
                 Event::Attached { source: Source::Local, tx, .. } => {

@@ -1,14 +1,16 @@
 //! Gateway model: sensors publish at a fixed interval, and the gateway signs their readings.
 //!
-//! The rules of gathering are those of `gateway/src/queue/backlog/bundles.rs`. The sensors are
-//! spread evenly over their interval, and have no keys.
+//! The rules of gathering are those of `gateway/src/queue/backlog/bundles.rs`, and for private
+//! readings those of `interval.rs` beside it. The sensors are spread evenly over their interval,
+//! and have no keys.
 //!
-//! Left out on purpose: private readings, quotas, and batches of one stream, which need a backlog.
+//! Left out on purpose: encryption, quotas, and batches of one stream, which need a backlog.
 
-use std::ops::Range;
+use std::{collections::VecDeque, ops::Range};
 
 use weft_core::{
     digest::BodyId,
+    market::batch::SealedBatch,
     time::{Span, Time},
     tx::{Bundle, BundleMember, ContentType, Data, Payload, SealedBody, StreamName},
 };
@@ -22,6 +24,12 @@ const WINDOW: Span = Span::from_secs(1);
 /// Age of a reading at which its bundle is due.
 const GATHER: Span = Span::from_millis(900);
 
+/// Private readings of one stream that end the proof interval early.
+pub(crate) const CHUNK_READINGS_MAX: u64 = 1_024;
+
+/// Private readings whose batches share one bundle.
+const BODY_READINGS_MAX: u64 = 4_095;
+
 /// The sensors of one gateway.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Sensors {
@@ -33,7 +41,13 @@ pub(crate) struct Sensors {
     pub(crate) bytes: usize,
     /// Whether the protocol has bundles.
     pub(crate) bundles: bool,
+    /// Time for which the readings gather, if they are private.
+    pub(crate) proof_interval: Option<Span>,
 }
+
+/// The readings of one body. Consecutive readings have consecutive sensors, so the chunks of
+/// several sensors have one range for each reading of a sensor.
+type Readings = Vec<Range<u64>>;
 
 /// A gateway. Its readings are numbered in the order of their publication.
 #[derive(Debug)]
@@ -45,18 +59,38 @@ pub(crate) struct Gateway {
     /// Number of readings that fill a bundle.
     members_max: u64,
     /// The signed bodies with their readings.
-    bodies: Vec<(BodyId, Range<u64>)>,
+    bodies: Vec<(BodyId, Readings)>,
+    /// The bodies that are due, and not signed yet.
+    due: VecDeque<Readings>,
+    /// Number of readings in signed and due bodies.
+    packed: u64,
+}
+
+impl Sensors {
+    /// Size of the content of a member. A private chunk has only its batch on the ledger.
+    const fn member_bytes(&self) -> usize {
+        if self.proof_interval.is_some() { SealedBatch::BYTES } else { self.bytes }
+    }
 }
 
 impl Gateway {
     pub(crate) fn new(sensors: Sensors, [start, until]: [Time; 2], dice: &mut Dice) -> Self {
         // The random phase keeps gateways from sealing in lock-step.
         let gap_ms = sensors.interval.as_millis() / sensors.count;
-        let first = start + Span::from_millis(dice.below(gap_ms.max(GATHER.as_millis())));
-        let largest = member(sensors.count - 1, Time::ZERO, vec![0; sensors.bytes]);
+        let gather_ms = sensors.proof_interval.unwrap_or(GATHER).as_millis();
+        let first = start + Span::from_millis(dice.below(gap_ms.max(gather_ms)));
+        let largest = member(sensors.count - 1, Time::ZERO, vec![0; sensors.member_bytes()]);
         let fitting = Bundle::MEMBERS_BYTES_MAX / largest.encoded_bytes();
         let members_max = fitting.clamp(1, Bundle::MEMBERS_MAX) as u64;
-        Self { sensors, first, until, members_max, bodies: Vec::new() }
+        Self {
+            sensors,
+            first,
+            until,
+            members_max,
+            bodies: Vec::new(),
+            due: VecDeque::new(),
+            packed: 0,
+        }
     }
 
     /// Time at which a reading is published.
@@ -74,8 +108,7 @@ impl Gateway {
 
     /// The numbers of the readings that are published by `now`, and are in no body.
     fn waiting(&self, now: Time) -> Range<u64> {
-        let oldest = self.bodies.last().map_or(0, |(_, readings)| readings.end);
-        oldest..self.published_before(now + Span::from_millis(1))
+        self.packed..self.published_before(now + Span::from_millis(1))
     }
 
     fn is_gathering(&self, now: Time) -> bool {
@@ -87,8 +120,14 @@ impl Gateway {
 
     /// The next time at which a body can be due. `None` after the last reading has left.
     pub(crate) fn next(&self, now: Time) -> Option<Time> {
-        let oldest = self.waiting(now).start;
+        if !self.due.is_empty() {
+            return Some(now);
+        }
+        let oldest = self.packed;
         let published = Some(self.published(oldest)).filter(|at| *at < self.until)?;
+        if let Some(proof_interval) = self.sensors.proof_interval {
+            return Some((published + proof_interval).max(now));
+        }
         if published > now || !self.is_gathering(now) {
             return Some(published.max(now));
         }
@@ -105,12 +144,14 @@ impl Gateway {
         dice: &mut Dice,
     ) -> Option<SealedBody> {
         self.next(now).filter(|next| *next == now)?;
-        let Range { start, end } = self.waiting(now);
-        let room = if self.is_gathering(now) { self.members_max } else { 1 };
-        let readings = start..end.min(start + room);
-        let Sensors { count, bytes, .. } = self.sensors;
+        if self.due.is_empty() {
+            self.pack(now);
+        }
+        let readings = self.due.pop_front()?;
+        let count = self.sensors.count;
+        let bytes = self.sensors.member_bytes();
         let of = |reading| member(reading % count, self.published(reading), dice.bytes(bytes));
-        let members = Vec::from_iter(readings.clone().map(of));
+        let members = Vec::from_iter(readings.first()?.clone().map(of));
         let payload = if let [only] = members.as_slice() {
             Payload::Data(only.data.clone())
         } else {
@@ -123,6 +164,29 @@ impl Gateway {
         Some(sealed)
     }
 
+    /// Makes one body of public readings due, or the chunks of a whole proof interval.
+    fn pack(&mut self, now: Time) {
+        let Range { start, end } = self.waiting(now);
+        if self.sensors.proof_interval.is_none() {
+            let room = if self.is_gathering(now) { self.members_max } else { 1 };
+            self.packed = end.min(start + room);
+            self.due.push_back(Vec::from_iter(std::iter::once(start..self.packed)));
+            return;
+        }
+        let end = self.published_before(now);
+        let count = self.sensors.count;
+        let streams = count.min(end - start);
+        let per_stream = (end - start).div_ceil(count).max(1);
+        let members_max = if self.sensors.bundles { self.members_max } else { 1 };
+        let room = (BODY_READINGS_MAX / per_stream).clamp(1, members_max);
+        for offset in (0..streams.div_ceil(room)).map(|body| body * room) {
+            let members = room.min(streams - offset);
+            let firsts = (0..per_stream).map(|round| start + round * count + offset);
+            self.due.push_back(firsts.map(|first| first..end.min(first + members)).collect());
+        }
+        self.packed = end;
+    }
+
     /// Number of readings that are published in `from..to`.
     pub(crate) fn published_within(&self, [from, to]: [Time; 2]) -> u64 {
         self.published_before(to) - self.published_before(from)
@@ -130,7 +194,9 @@ impl Gateway {
 
     /// Each signed body, with the times at which its readings were published.
     pub(crate) fn bodies(&self) -> impl Iterator<Item = (BodyId, Vec<Time>)> {
-        let times = |readings: &Range<u64>| readings.clone().map(|n| self.published(n)).collect();
+        let times = |readings: &Readings| {
+            readings.iter().cloned().flatten().map(|n| self.published(n)).collect()
+        };
         self.bodies.iter().map(move |(id, readings)| (*id, times(readings)))
     }
 }
@@ -151,9 +217,13 @@ mod tests {
 
     /// The readings of each body after the first second, with the wait of the oldest one in ms.
     fn bodies(per_second: u64, bytes: usize, bundles: bool) -> Vec<(usize, u64)> {
+        let interval = Span::from_secs(1);
+        bodies_of(Sensors { count: per_second, interval, bytes, bundles, proof_interval: None })
+    }
+
+    fn bodies_of(sensors: Sensors) -> Vec<(usize, u64)> {
         let network = Genesis::without_finality("gateway", Params::dev()).network();
         let (mut device, mut dice) = (Device::new(&[1; 32], network), Seed::new(1).dice("test", 0));
-        let sensors = Sensors { count: per_second, interval: Span::from_secs(1), bytes, bundles };
         let span = [0, 5_000].map(Time::from_millis);
         let mut gateway = Gateway::new(sensors, span, &mut dice);
         let (mut now, mut signed) = (Time::ZERO, Vec::new());
@@ -165,6 +235,24 @@ mod tests {
         assert_eq!(readings as u64, gateway.published_within(span), "each reading leaves once");
         let steady = gateway.bodies().zip(signed).filter(|(_, at)| *at > Time::from_millis(2_000));
         steady.map(|((_, times), at)| (times.len(), at.since(times[0]).as_millis())).collect()
+    }
+
+    #[test]
+    fn private_readings_leave_once_at_the_end_of_their_proof_interval() {
+        for count in [1, 7, 30, 1_000] {
+            for interval in [70, 1_000, 1_900].map(Span::from_millis) {
+                let proof_interval = Some(Span::from_secs(2));
+                let bodies = bodies_of(Sensors {
+                    count,
+                    interval,
+                    bytes: 61,
+                    bundles: true,
+                    proof_interval,
+                });
+                assert_eq!(bodies.iter().map(|(_, wait_ms)| *wait_ms).max(), Some(2_000));
+                assert!(count > 30 || bodies.len() <= 3, "one bundle per interval: {bodies:?}");
+            }
+        }
     }
 
     #[test]

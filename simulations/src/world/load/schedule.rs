@@ -65,6 +65,11 @@ impl Schedule {
         self.until
     }
 
+    /// Creates no body from `until` on.
+    pub(crate) fn end(&mut self, until: Time) {
+        self.until = self.until.min(until);
+    }
+
     /// The time of the next body, but not before `now`. `None` if the load has ended by then.
     pub(crate) fn next(&self, now: Time) -> Option<Time> {
         let due = self.start + Span::from_millis(self.due_ns / NS_PER_MS);

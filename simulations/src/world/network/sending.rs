@@ -79,9 +79,12 @@ impl Network {
         let from = if to == *first { *second } else { *first };
         let [direction, reverse] = towards(directions, to == *first);
         direction.planned.take_if(|planned| *planned <= now);
+        let usage = self.usage.entry([from, to]).or_default();
         if self.blocked.contains(&[from, to]) {
+            usage.set_wait(now, None);
             return;
         }
+        let sent_before = direction.sender.sent_bytes();
         let start = Micros::of(now);
         let mut path = self.links.path(start, [from, to], &mut direction.line, reverse.line);
         let next = direction.sender.transmit(start, &mut path, |left, (frame, travels_us)| {
@@ -89,6 +92,8 @@ impl Network {
             *latest = left.plus(travels_us).max(*latest);
             put(latest.rounded().max(now), WorldEvent::Arrives(frame));
         });
+        usage.sent_bytes += direction.sender.sent_bytes() - sent_before;
+        usage.set_wait(now, direction.sender.wait());
         let Some(next) = next.map(|next| Time::from_millis(next.0.div_ceil(1_000))) else { return };
         if direction.planned.is_none_or(|planned| planned > next) {
             direction.planned = Some(next);

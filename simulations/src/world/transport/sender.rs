@@ -31,6 +31,15 @@ struct OpenPacket {
     is_lost: bool,
 }
 
+/// The reason for which a sender holds data back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Wait {
+    /// The receive window is full.
+    FlowControl,
+    /// The congestion window or its pacer allows no packet.
+    Congestion,
+}
+
 /// A sender of frames of the type `T`.
 #[derive(Debug)]
 pub(crate) struct Sender<T> {
@@ -133,6 +142,19 @@ impl<T> Sender<T> {
             self.streams.sent(piece, left.is_none(), |frame| leave(left.unwrap_or(now), frame));
         };
         [resumes, self.recovery.deadline()].into_iter().flatten().min()
+    }
+
+    /// Why the last [`Self::transmit`] left data unsent, if it did.
+    pub(crate) fn wait(&self) -> Option<Wait> {
+        if self.is_limited {
+            return Some(Wait::Congestion);
+        }
+        self.streams.has_unsent().then_some(Wait::FlowControl)
+    }
+
+    /// Bytes of all packets so far.
+    pub(crate) const fn sent_bytes(&self) -> u64 {
+        self.sent_bytes
     }
 
     fn handle_feedback(&mut self, now: Micros) {

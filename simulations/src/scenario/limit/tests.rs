@@ -1,0 +1,59 @@
+//! A report names the resource whose doubling raises the rate, and only under overload.
+
+use crate::{
+    report::{figures::Figures, page::page},
+    scenario::tests::{figures_of, node, value},
+};
+
+fn run(settings: &str) -> Figures {
+    figures_of(&node(&format!(
+        "[time]\nduration = '8s'\nwarmup = '4s'\npatience = '5min'\n{settings}"
+    )))
+}
+
+#[test]
+fn more_of_the_named_resource_raises_the_saturated_rate() {
+    for (limit, key, scarce, doubled) in [
+        ("admission rate of v", "[nodes]\ntake_bytes_per_s", 600_000, 1_200_000),
+        ("CPU for checks of v", "[costs]\nverify_us", 8_000, 4_000),
+        ("machine thread of v", "[costs]\nhandle_us", 6_000, 3_000),
+        ("writer thread of v", "[costs]\nstore_us", 10_000, 5_000),
+        ("uplink of v", "[net]\nuplink_bytes_per_ms", 750, 1_500),
+        ("bandwidth of link v", "[net]\nlink_bytes_per_ms", 250, 500),
+    ] {
+        let [scarce, doubled] = [scarce, doubled]
+            .map(|it| run(&format!("[load]\nsaturate = true\nbytes = 4000\n{key} = {it}\n")));
+        assert!(scarce.notes[1].contains(&format!("limit: {limit}")), "{:?}", scarce.notes);
+        let gain = value(&doubled, "final_tps") / value(&scarce, "final_tps");
+        assert!(gain > 1.4, "{limit}: {gain}");
+    }
+}
+
+#[test]
+fn a_load_that_is_not_carried_is_named_and_its_latencies_are_marked() {
+    for (net, waits, limit) in [
+        ("loss = 0.0", false, None),
+        ("loss = 0.2", false, Some("limit: congestion window of link v")),
+        ("uplink_bytes_per_ms = 750", true, Some("limit: uplink of v")),
+    ] {
+        let load = format!("[load]\ntps = 150\nbytes = 16000\nwaits = {waits}");
+        let figures = run(&format!("{load}\n[net]\n{net}\n"));
+        let page = page(&figures, &[]);
+        for part in ["of the load became final in time", "ms, uncalibrated", ">load not carried<"] {
+            assert_eq!(page.contains(part), limit.is_some(), "{net}: {part}");
+        }
+        assert!(limit.is_none_or(|limit| page.contains(limit)), "{:?}", figures.notes);
+        assert!(!page.contains("raise load.posters"));
+    }
+}
+
+#[test]
+fn a_saturating_load_ends_at_its_steady_rate_or_says_that_it_did_not() {
+    let network = "[nodes]\nvalidators = 1\ntake_bytes_per_s = 500_000\n[load]\nsaturate = true\n";
+    let steady = figures_of(&node(&format!("[time]\nduration = '1h'\n{network}")));
+    // A local submission costs a quarter more than its size.
+    let bytes_per_s = 1.25 * value(&steady, "final_tps") * value(&steady, "tx_bytes");
+    assert!((bytes_per_s / 500_000.0 - 1.0).abs() < 0.03, "{bytes_per_s}");
+    assert!(steady.notes[1].contains(" tx/s; limit: admission rate"), "{:?}", steady.notes);
+    assert!(run(network).notes[1].contains("not steady"));
+}

@@ -1,0 +1,59 @@
+//! Steady state of a saturating load: divides a run into periods, until two have the same rate.
+//!
+//! The admission window and the congestion windows open gradually, so no fixed warm-up fits all
+//! networks. Periods are short at a high rate, where each simulated second is expensive.
+
+use std::ops::RangeInclusive;
+
+use weft_core::time::Span;
+
+use super::limit::UsageMark;
+use crate::{Node, World};
+
+/// A period ends after this time if it has enough transactions, and else after the longer time.
+const PERIOD_MIN: Span = Span::from_secs(2);
+const PERIOD_MAX: Span = Span::from_secs(10);
+const PERIOD_TRANSACTIONS: f64 = 4_000.0;
+
+/// Ratios of the rates of two consecutive periods that count as steady.
+const STEADY: RangeInclusive<f64> = 0.9..=1.07;
+
+/// The begin of a period.
+struct Boundary {
+    mark: UsageMark,
+    /// Committed transactions, as the mean over the nodes.
+    committed: f64,
+}
+
+/// The last two periods after the warm-up.
+#[derive(Default)]
+pub(super) struct Saturation {
+    boundaries: Vec<Boundary>,
+}
+
+impl Saturation {
+    pub(super) fn look(&mut self, world: &World) {
+        let of_node = |node: &Node| -> usize {
+            node.events().commits.iter().map(|commit| commit.leaves.len()).sum()
+        };
+        let total: usize = world.nodes().map(of_node).sum();
+        let committed = total as f64 / world.nodes().count() as f64;
+        let is_due = self.boundaries.last().is_none_or(|last| {
+            let is_full = committed - last.committed >= PERIOD_TRANSACTIONS;
+            world.now().since(last.mark.at) >= if is_full { PERIOD_MIN } else { PERIOD_MAX }
+        });
+        if is_due {
+            self.boundaries.drain(..self.boundaries.len().saturating_sub(2));
+            self.boundaries.push(Boundary { mark: UsageMark::of(world), committed });
+        }
+    }
+
+    /// The begin of the last two periods, if their rates are equal.
+    pub(super) fn steady_since(&self) -> Option<&UsageMark> {
+        let [first, middle, last] = self.boundaries.as_slice() else { return None };
+        let rate = |from: &Boundary, to: &Boundary| {
+            (to.committed - from.committed) / to.mark.at.since(from.mark.at).as_millis() as f64
+        };
+        STEADY.contains(&(rate(middle, last) / rate(first, middle))).then_some(&first.mark)
+    }
+}
