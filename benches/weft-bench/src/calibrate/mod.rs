@@ -1,5 +1,5 @@
 //! `weft bench calibrate`: runs the same shapes on real validators and in the simulator, and
-//! compares the median times to final.
+//! compares the median times to final, or the rates of overloaded shapes.
 //!
 //! All real runs come first, each on a new network, so the simulator takes no CPU time from them.
 
@@ -29,7 +29,7 @@ const COST_READINGS: usize = 5_000;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Compare only these shapes, or those with the role fit or check [default: all]
+    /// Compare only these shapes, or the groups fit, check and overloaded [default: all]
     #[arg(long, value_name = "NAME,NAME..", value_delimiter = ',')]
     only: Vec<String>,
     /// Write the results of the real validators to this file
@@ -51,13 +51,15 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let known = args.measured.as_deref().map(|path| Recording::load(path, setup)).transpose()?;
     require(SIMULATOR)?;
     let folder = args.folder.create("calibrate")?;
-    let simulation = |shape: &Shape, costs: &Value| Simulation {
+    let simulation = |shape: &Shape, name: &str, settings: &[String], costs: &Value| Simulation {
         scenario: include_str!("scenario.toml"),
-        settings: [&costs::settings(costs)[..], &shape.settings(setup), &args.set].concat(),
-        dir: folder.path().join(&shape.name).join("simulated"),
+        settings: [&costs::settings(costs)[..], settings, &args.set].concat(),
+        dir: folder.path().join(&shape.name).join(name),
     };
     // A wrong setting must not show only after the minutes of the real runs.
-    let checked = shapes.iter().try_for_each(|shape| simulation(shape, &Value::Null).check());
+    let checked = shapes.iter().try_for_each(|shape| {
+        simulation(shape, "simulated", &shape.settings(setup), &Value::Null).check()
+    });
     checked.inspect_err(|_| folder.remove_if_temporary())?;
 
     let recording = record(&args, setup, &shapes, known, folder.path(), output).await?;
@@ -68,8 +70,16 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
                 .next("add --save FILE to measure the missing shapes, or select others with --only")
         })?;
         output.note(&format!("simulating the shape {}", shape.name));
-        let samples = block_in_place(|| simulation(shape, &recording.costs).run(u64::MAX))?;
-        rows.push(Row::new(shape, real, &samples.unwrap_or_default()));
+        let simulate = |name, settings: Vec<String>| {
+            let simulation = simulation(shape, name, &settings, &recording.costs);
+            block_in_place(|| simulation.run(u64::MAX)).map(Option::unwrap_or_default)
+        };
+        let samples = simulate("simulated", shape.settings(setup))?;
+        let saturated = match shape.throughput_settings() {
+            Some(settings) => simulate("throughput", settings)?,
+            None => Vec::new(),
+        };
+        rows.push(Row::new(shape, real, &samples, &saturated));
     }
     let comparison = Comparison { rows, set: args.set };
     output.show(&comparison.value(), || comparison.text())?;
@@ -86,11 +96,15 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 
 /// The shapes with one of these names or roles; all shapes without any.
 fn select(mut shapes: Vec<Shape>, only: &[String]) -> Result<Vec<Shape>, Failure> {
-    let matches = |shape: &Shape, name: &String| shape.name == *name || shape.role.name() == name;
+    let matches = |shape: &Shape, name: &String| {
+        shape.name == *name
+            || shape.role.name() == name
+            || name == "overloaded" && shape.overload.is_some()
+    };
     if let Some(name) = only.iter().find(|name| !shapes.iter().any(|shape| matches(shape, name))) {
         let names = Vec::from_iter(shapes.iter().map(|shape| shape.name.as_str())).join(", ");
         return Err(Failure::usage(format!("unknown shape {name:?}"))
-            .next(format!("pass fit, check, or some of {names}")));
+            .next(format!("pass fit, check, overloaded, or some of {names}")));
     }
     shapes.retain(|shape| only.is_empty() || only.iter().any(|name| matches(shape, name)));
     Ok(shapes)

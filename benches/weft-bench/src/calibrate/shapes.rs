@@ -12,7 +12,7 @@ use crate::wide_area::{Conditions, Issuing, Load, Plan};
 /// Longest wait for commits after the load, on both sides.
 const DRAIN_SECONDS: u32 = 120;
 
-/// Parameters that all shapes share.
+/// Parameters that most shapes share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Setup {
@@ -54,6 +54,9 @@ pub(super) struct Shape {
     bytes: usize,
     #[serde(default)]
     links: Conditions,
+    /// The setup of a shape whose load fills its links.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) overload: Option<Setup>,
 }
 
 /// Contents of `shapes.toml`.
@@ -75,6 +78,7 @@ impl Table {
 impl Shape {
     /// The run on real validators.
     pub(super) fn plan(&self, setup: Setup) -> Plan {
+        let setup = self.overload.unwrap_or(setup);
         let load = Load {
             rate: self.rate,
             bytes: self.bytes,
@@ -90,15 +94,32 @@ impl Shape {
 
     /// The same run as settings of a scenario.
     pub(super) fn settings(&self, setup: Setup) -> Vec<String> {
+        let setup = self.overload.unwrap_or(setup);
+        let mut settings = self.network_settings(setup);
+        settings.extend([
+            format!("time.duration={}s", setup.warmup_seconds + setup.seconds),
+            format!("load.tps={}", self.rate),
+            "load.waits=false".to_owned(),
+        ]);
+        settings
+    }
+
+    /// For an overloaded shape: the same network under the load of `weft-simulations throughput`.
+    pub(super) fn throughput_settings(&self) -> Option<Vec<String>> {
+        let mut settings = self.network_settings(self.overload?);
+        settings
+            .extend(["load.saturate=true", "time.duration=90s", "run.seeds=1"].map(String::from));
+        Some(settings)
+    }
+
+    fn network_settings(&self, setup: Setup) -> Vec<String> {
         let Conditions { loss, loss_burst, jitter_ms, link_mbit, uplink_mbit, queue_ms: _ } =
             self.links;
         let bytes_per_ms = |mbit: f64| (mbit * 125.0).round();
         let always = [
             format!("nodes.validators={}", setup.validators),
             format!("time.warmup={}s", setup.warmup_seconds),
-            format!("time.duration={}s", setup.warmup_seconds + setup.seconds),
             format!("time.patience={DRAIN_SECONDS}s"),
-            format!("load.tps={}", self.rate),
             format!("load.posters={}", setup.issuers),
             format!("load.bytes={}", self.bytes),
             format!("net.delay_ms=[{0},{0}]", self.delay_ms),
@@ -117,6 +138,7 @@ impl Shape {
     pub(super) fn describe(&self) -> String {
         let mut parts = vec![format!("{}/s of {} B, {} ms", self.rate, self.bytes, self.delay_ms)];
         parts.extend(self.links.describe());
+        parts.extend(self.overload.map(|setup| format!("{} validators", setup.validators)));
         parts.join(", ")
     }
 }
@@ -133,17 +155,17 @@ mod tests {
         for shape in &shapes {
             shape.links.check().unwrap();
         }
-        assert_eq!(BTreeSet::from_iter(shapes.iter().map(|shape| &shape.name)).len(), 12);
-        for role in Role::ALL {
-            assert_eq!(shapes.iter().filter(|shape| shape.role == role).count(), 6);
-        }
+        assert_eq!(BTreeSet::from_iter(shapes.iter().map(|shape| &shape.name)).len(), shapes.len());
+        assert!(
+            2 * shapes.iter().filter(|shape| shape.role == Role::Check).count() >= shapes.len()
+        );
     }
 
     #[test]
     fn the_simulator_gets_the_links_in_its_own_units() {
         let Table { setup, shapes } = Table::shipped();
         for (name, expected) in [
-            ("overload", ["net.link_bytes_per_ms=250", "net.queue_ms=50", "time.duration=12s"]),
+            ("overload", ["net.link_bytes_per_ms=250", "net.queue_ms=50", "time.duration=30s"]),
             ("uplink", ["net.uplink_bytes_per_ms=1250", "net.jitter_ms=0", "load.bytes=8000"]),
             ("bursts", ["net.loss=0.03", "net.loss_burst=4", "net.delay_ms=[75,75]"]),
         ] {

@@ -198,6 +198,8 @@ pub(super) struct Tally {
     pub(super) unanswered: u64,
     /// Measured readings that were applied.
     pub(super) finals: u64,
+    /// Readings that were applied within the measured time, also those of the warm-up.
+    pub(super) steady: u64,
     /// Longest time in which the validator reported no commit of any transaction.
     pub(super) commit_gap_max: Duration,
 }
@@ -227,6 +229,7 @@ impl Tally {
         self.last_commit = now;
         let due =
             applied.and_then(|id| self.open.remove(&id).or_else(|| self.abandoned.remove(&id)));
+        self.steady += u64::from(due.is_some() && self.window.contains(&now));
         if let Some(due) = due.filter(|due| self.window.contains(due)) {
             self.finals += 1;
             self.latencies.record(now.saturating_sub(due));
@@ -267,6 +270,16 @@ mod tests {
                 assert_eq!([measured, times.len()], [5, 7].map(|s| s * rate as usize), "{load:?}");
             }
         }
+    }
+
+    #[test]
+    fn the_steady_rate_counts_neither_the_warmup_nor_the_drain() {
+        let mut tally = Tally::new(seconds(2)..seconds(5));
+        for (number, due, applied) in [(0, 0, 1), (1, 1, 2), (2, 2, 5), (3, 3, 9)] {
+            tally.handle_post(BodyId([number; 32]), seconds(due), seconds(due));
+            tally.handle_commit(Some(BodyId([number; 32])), seconds(applied));
+        }
+        assert_eq!([tally.steady, tally.finals], [1, 2]);
     }
 
     #[test]

@@ -155,6 +155,7 @@ pub(crate) async fn measure(
     let gap = tallies.iter().map(|tally| tally.commit_gap_max).max().unwrap_or_default();
     Ok(Measurement {
         posted_per_second: tenths(sum(|tally| tally.posted) as f64 / f64::from(load.seconds)),
+        steady_per_second: tenths(sum(|tally| tally.steady) as f64 / f64::from(load.seconds)),
         finals: sum(|tally| tally.finals),
         unfinished,
         unanswered: sum(|tally| tally.unanswered),

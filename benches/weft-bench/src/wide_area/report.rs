@@ -10,11 +10,14 @@ use super::{
 };
 use crate::stats::tenths;
 
-/// Figures of one run. Latencies and the posted rate leave out the warm-up; all others last from
-/// the start of the load until all readings are final.
+/// Figures of one run. Latencies and the rates of readings leave out the warm-up; all others last
+/// from the start of the load until all readings are final.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Measurement {
     pub(crate) posted_per_second: f64,
+    /// Readings that became final within the measured time.
+    #[serde(default)]
+    pub(crate) steady_per_second: f64,
     #[serde(rename = "final")]
     pub(crate) finals: u64,
     /// Readings that were neither refused for good nor applied within the drain time.
@@ -80,6 +83,7 @@ pub(crate) fn text(value: &Value) -> String {
     format!(
         "{}\n\
          posted         {} readings per second; {} refusals were repeated\n\
+         final          {} readings per second while the load lasted\n\
          time to final  p50 {} ms, p99 {} ms, of {} readings; {} rounds per second\n\
          progress       at most {} ms without a commit; {end}\n\
          links          {} passed, {} lost, {} above the MTU\n\
@@ -89,6 +93,7 @@ pub(crate) fn text(value: &Value) -> String {
         heading.join(", "),
         of("posted_per_second"),
         of("refusals"),
+        of("steady_per_second"),
         of("p50_ms"),
         of("p99_ms"),
         of("final"),
