@@ -111,6 +111,8 @@ fi
 python3 -c 'import ensurepip, venv' >/dev/null 2>&1 || want "test the Python package" python3-venv
 has npm || want "check JavaScript" nodejs npm
 has chromium || want "test console and explorer" chromium
+[ "$(uname -sm)" != "Linux x86_64" ] || [ -f /usr/lib32/crt1.o ] ||
+    want "test the portable client" libc6-dev-i386 "lib32gcc-$(cc -dumpversion)-dev"
 unpack prometheus usr/bin/promtool
 
 components=

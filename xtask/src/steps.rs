@@ -110,6 +110,14 @@ pub(crate) const STEPS: &[Step] = &[
     artefact("c-library", "the tiny client for this machine", artefacts::c_library)
         .after(&["tiny"])
         .share(50),
+    submission(
+        "portable",
+        "the generated C builds and signs alike",
+        inputs::CLIENT,
+        tiny::portable,
+    )
+    .after(&["c-library"])
+    .share(50),
     artefact("npm-archive", "the TypeScript package", artefacts::npm_archive)
         .after(&["js-tools"])
         .share(50),

@@ -30,6 +30,10 @@ const LIBRARY: &str = if cfg!(target_os = "macos") {
 } else {
     "target/tiny/release/libweft_client.a -lpthread -Wl,--gc-sections"
 };
+/// Sources of the test of payments.
+const PAYMENTS: &str = "client/c/tests/payments.c client/c/examples/sensor/ram_flash.c";
+/// Inputs on which the portable client is compared. The step `firmware` has 10,000.
+const SIGNATURES: usize = 200;
 /// Functions that a firmware calls to start, register and sign.
 const SEALS: &str = "-u weft_device_init -u weft_device_register -u weft_device_seal";
 /// Further functions if this library signs.
@@ -56,8 +60,7 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
         let made = format!("target/tiny/{example}");
         shell.run(&Command::new(&format!("{COMPILE} {source} {LIBRARY} -o {made}")))?;
     }
-    let sources = "client/c/tests/payments.c client/c/examples/sensor/ram_flash.c";
-    shell.run(&Command::new(&format!("{COMPILE} {sources} {LIBRARY} -o target/tiny/payments")))?;
+    shell.run(&Command::new(&format!("{COMPILE} {PAYMENTS} {LIBRARY} -o target/tiny/payments")))?;
     shell.run(&Command::new("target/tiny/payments"))?;
     let measure = Command::new("target/tiny/stack");
     let (measured, figures) = shell.output(&measure)?;
@@ -84,6 +87,34 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     let note =
         format!("{items} items as in the headers; {figures} (this machine); {code}; {verified}");
     Ok(Passed { note, unchecked })
+}
+
+/// Generates the portable client. Built for 32-bit x86, it must sign as the library does, and pass
+/// the test of payments.
+pub(crate) fn portable(shell: &Shell) -> Result<Passed> {
+    let run = |line: &str| shell.run(&Command::new(line));
+    let has_libc = std::path::Path::new("/usr/lib32/crt1.o").exists();
+    if !has_libc || !crate::wasm::has_target(shell, crate::wasm::TARGET)? {
+        let line = "not checked: the portable client; on x86-64, run `sh xtask/setup.sh check`";
+        return Ok(Passed { note: "not run".to_owned(), unchecked: Some(line.to_owned()) });
+    }
+    let made = "target/tiny/portable";
+    let compile32 = format!("{COMPILE} -m32 -malign-double -Os");
+    run(&format!("sh client/c/generate.sh {made}.c"))?;
+    run(&format!("{compile32} -c {made}.c -o {made}.o"))?;
+    let sensor = "-Iclient/c/archive/include client/c/archive/src/weft_sensor.c";
+    run(&format!("{compile32} {PAYMENTS} {sensor} {made}.o -o {made}"))?;
+    run(made)?;
+    let sign = |compile: &str, client: &str| {
+        let source = format!("-DINPUTS={SIGNATURES} client/c/tests/signatures.c");
+        run(&format!("{compile} {source} {client} -o {made}"))?;
+        shell.read(&Command::new(made))
+    };
+    let native = sign(COMPILE, LIBRARY)?;
+    if native.lines().count() != SIGNATURES || sign(&compile32, &format!("{made}.o"))? != native {
+        bail!("{made}.c signs differently from the library; check client/portable");
+    }
+    Ok(Passed { note: format!("{SIGNATURES} signatures equal the native ones"), unchecked: None })
 }
 
 /// Builds the feature `verify`, runs its vectors, and returns its figures.

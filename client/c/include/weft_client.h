@@ -57,6 +57,8 @@ extern "C" {
 #define WEFT_SIGNATURE_BYTES 2420u
 /* Size of the memory for a derived key. */
 #define WEFT_KEY_BYTES 4520u
+/* Room for the text of an address, with its zero byte. */
+#define WEFT_ADDRESS_TEXT_BYTES 65u
 
 typedef struct weft_device weft_device;
 typedef struct weft_key weft_key;
@@ -137,6 +139,8 @@ int weft_device_init(weft_device *device, size_t size, const uint8_t network[4],
 int weft_device_sign_for(weft_device *device, const uint8_t address[32], uint64_t next);
 /* Writes the bytes of an address such as weft1... or tweft1... */
 int weft_address_parse(const char *text, size_t text_bytes, uint8_t address[32]);
+/* Writes an address as weft1..., or for a test network such as that of `weft dev` as tweft1... */
+int weft_address_format(const uint8_t address[32], int is_test_network, char *text, size_t room);
 /* Writes the address of the device, which is the id of its first key. */
 int weft_device_address(const weft_device *device, uint8_t address[32]);
 /* Writes the registration, with the same bytes each time. Send it until it is final. */

@@ -106,7 +106,19 @@ static void check_pairing(void) {
     assert(!memcmp(out + 1, seed, 32) && !memcmp(out + WEFT_PAIRING_ANSWER_BYTES, network, 4));
 }
 
+static void check_address(void) {
+    char text[WEFT_ADDRESS_TEXT_BYTES];
+    assert(weft_address_format(seed, 0, text, sizeof text - 1) == WEFT_ROOM);
+    assert(weft_address_format(NULL, 0, text, sizeof text) == WEFT_NULL);
+    for (int is_test = 0; is_test < 2; is_test++) {
+        assert(weft_address_format(seed, is_test, text, sizeof text) == WEFT_OK);
+        assert(!strncmp(text + is_test, "weft1", 5) && memchr(text, 0, sizeof text));
+        assert(weft_address_parse(text, strlen(text), out) == WEFT_OK && !memcmp(out, seed, 32));
+    }
+}
+
 int main(void) {
+    check_address();
     check_order();
     check_report();
     check_pairing();

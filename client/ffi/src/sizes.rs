@@ -40,6 +40,8 @@ pub const WEFT_PUBLIC_KEY_BYTES: usize = 1312;
 pub const WEFT_SIGNATURE_BYTES: usize = 2420;
 /// Size of the memory for a derived key.
 pub const WEFT_KEY_BYTES: usize = 4520;
+/// Room for the text of an address, with its zero byte.
+pub const WEFT_ADDRESS_TEXT_BYTES: usize = 65;
 
 /// Length of the stream name's length field and of the content type, which precede the reading.
 const FRAME_BYTES: usize = 3;
