@@ -57,7 +57,7 @@ jobs:
           rm -f packages/weft packages/weft.exe
       # Two uploads of one name would be written to the same file at once.
       - if: matrix.name != 'linux-x86_64'
-        run: rm -f packages/weft_ledger-*.tar.gz packages/weft-client-* packages/weft-tiny-*
+        run: rm -f packages/weft_ledger-*.tar.gz packages/weft-client-* packages/weft-tiny-* packages/weft-arduino-*
       - uses: actions/upload-artifact@v6
         with:
           name: ${{ matrix.name }}

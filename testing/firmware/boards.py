@@ -22,6 +22,9 @@ class Board:
     qemu: str
     tools: str = "arm-none-eabi"
     settings_address: int = 0x1F000
+    # Options of QEMU that load a firmware, and that connect it to standard input and output.
+    loader: str = "-kernel {}"
+    console: tuple[str, ...] = ("-serial", "stdio")
 
     def build(self, source: Path, folder: Path, *options: str) -> Path:
         """Builds a project with CMake, without warnings, and returns its first firmware."""
@@ -29,7 +32,8 @@ class Board:
         run("cmake", "-S", str(source), "-B", str(folder), f"-DBOARD={self.name}", *options)
         output = run("cmake", "--build", str(folder), "--verbose")
         require("warning" not in output, f"the build for {self.name} warns: {output}")
-        require(f"/{self.target}/" in output, f"{self.name} does not link {self.target}: {output}")
+        library = "libweft_portable.a" if self.target == "portable" else f"/{self.target}/"
+        require(library in output, f"{self.name} does not link {self.target}: {output}")
         return min(folder.glob("*.elf"))
 
     def sizes(self, firmware: Path) -> tuple[int, int]:
@@ -41,8 +45,9 @@ class Board:
     @contextmanager
     def start(self, firmware: Path, *options: str) -> Iterator[subprocess.Popen[bytes]]:
         """Runs the firmware until the block ends."""
-        common = ["-display", "none", "-monitor", "none", "-nic", "none", "-kernel", str(firmware)]
-        command = [*self.qemu.split(), *common, *options]
+        common = ["-display", "none", "-monitor", "none", "-nic", "none"]
+        loader = [word.format(firmware) for word in self.loader.split()]
+        command = [*self.qemu.split(), *common, *loader, *options]
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as qemu:
             try:
                 yield qemu

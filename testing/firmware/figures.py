@@ -25,6 +25,8 @@ LOOP_INSTRUCTIONS = range(2_000_000 - 200, 2_000_000 + 300)
 STACK_BYTES_MAX = 10_000
 SEED_STACK_BYTES_MAX = 15_000
 OVERHEAD_BYTES_MAX = 45
+# client/c/README.md promises this stack.
+PORTABLE_STACK_BYTES_MAX = 12_000
 # Limits for the Cortex-M4.
 FLASH_BYTES_MAX = 24_000
 SEAL_INSTRUCTIONS_MAX = 12_000_000
@@ -100,6 +102,20 @@ def measure(board: Board, firmware: Path, sensor: Path) -> Figures:
         record_instructions=sum(record.instructions for record in records) // BATCH_READINGS,
         overhead_bytes=math.ceil(len(batch.output) / BATCH_READINGS) - READING_BYTES,
     )
+
+
+def describe_seals(board: Board, firmware: Path) -> str:
+    """Seals the readings of `measure` with a derived key, and returns their cost."""
+    with connect(board, firmware, *COUNT_INSTRUCTIONS) as probe:
+        counted = probe.call(Call.CALIBRATE).instructions
+        require(counted in LOOP_INSTRUCTIONS, f"{board.name}: the timer counts {counted}")
+        probe.call(Call.DERIVE, SEED)
+        probe.call(Call.START)
+        _, *seals = _register_and_seal(board, probe)
+    millions = sum(seal.instructions for seal in seals) / SEALS / 1_000_000
+    stack_bytes = max(seal.stack_bytes for seal in seals)
+    require(stack_bytes <= PORTABLE_STACK_BYTES_MAX, f"{board.name}: {stack_bytes} bytes of stack")
+    return f"a seal takes {millions:.1f} million instructions and {stack_bytes:,} bytes of stack"
 
 
 def check_limits(board: Board, figures: Figures) -> None:

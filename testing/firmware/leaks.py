@@ -77,7 +77,7 @@ def _functions(board: Board, firmware: Path) -> dict[int, tuple[int, str]]:
     symbols = run(f"{board.tools}-nm", "--demangle", "--print-size", str(firmware))
     for address, size, name in re.findall(r"^(\w{8}) (\w{8}) [tTwW] (.*)$", symbols, re.MULTILINE):
         start = int(address, 16) & ~1
-        functions.update(dict.fromkeys(range(start, start + int(size, 16), 2), (start, name)))
+        functions.update(dict.fromkeys(range(start, start + int(size, 16)), (start, name)))
     return functions
 
 

@@ -52,7 +52,7 @@ static int start_journal(void) {
 /* A loop of two instructions. */
 static int calibrate(void) {
     int turns = TURNS;
-#if defined(__riscv)
+#if defined(__riscv) || defined(__XTENSA__)
     __asm__ volatile("1: addi %0, %0, -1\n bnez %0, 1b" : "+r"(turns));
 #else
     __asm__ volatile(".syntax unified\n 1: subs %0, #1\n bne 1b" : "+l"(turns) : : "cc");

@@ -80,6 +80,6 @@ class Probe:
 @contextmanager
 def connect(board: Board, firmware: Path, *options: str) -> Iterator[Probe]:
     """Runs the firmware until the block ends."""
-    with board.start(firmware, "-serial", "stdio", *options) as qemu:
+    with board.start(firmware, *board.console, *options) as qemu:
         assert qemu.stdin is not None and qemu.stdout is not None
         yield Probe(qemu.stdin, qemu.stdout)

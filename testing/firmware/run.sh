@@ -3,12 +3,15 @@
 #
 #     sh testing/firmware/run.sh                      all parts
 #     sh testing/firmware/run.sh figures leaks        some of: figures, leaks, gateway, agreement,
-#                                                     payments
+#                                                     payments, guest; for the portable client:
+#                                                     portable-leaks, portable-payments,
+#                                                     power-cuts, signatures, examples
 #     sh testing/firmware/run.sh gateway --port PORT  with the ports from PORT to PORT + 100
 #     sh testing/firmware/run.sh journal              only the long campaigns of the journal
 #     sh testing/firmware/run.sh signer               only signatures and proofs, on the host
 #
 # WEFT names the program for node and gateway. Only in ./check --release, because it takes minutes.
+# PORTABLE_INPUTS replaces the 10,000 inputs of the part `signatures`.
 set -eu
 cd "$(dirname "$0")/../.."
 tools=$PWD/target/tools/firmware
@@ -25,6 +28,7 @@ fi
 
 sh testing/firmware/install.sh "$tools"
 archive=$(sh client/c/pack.sh target/tiny)
+cargo build --release --locked --manifest-path client/c/Cargo.toml --target-dir target/tiny
 # The archive lacks this feature, and the step `tiny` builds it only with atomic instructions.
 for target in thumbv6m-none-eabi riscv32imc-unknown-none-elf; do
     [ $# -gt 0 ] || cargo build --release --locked --manifest-path client/c/Cargo.toml \

@@ -78,6 +78,7 @@ def main(folder: Path) -> None:
 
     firmware = Package(folder, "weft-tiny-*.tar.gz")
     firmware.expect("NOTICES.txt", *RUST)
+    firmware.expect("src/weft_client.c", "weft_journal_sync")
     firmware.expect("library.json", url, name, email)
     firmware.expect("idf_component.yml", url, name, email)
     print(f"{folder}: each package has its notices, URL and maintainer")

@@ -18,5 +18,5 @@ elif any(f"-mcpu={core}" in command for core in CORES_WITH_DSP):
 elif "-mcpu=cortex-m" in command:
     target = "thumbv6m-none-eabi"
 else:
-    sys.exit(f"weft: no library fits `{command}`; choose a board with Cortex-M or RV32IMC")
+    sys.exit(f"weft: no library fits `{command}`; name weft-arduino-VERSION.zip in lib_deps")
 environment.Append(LIBPATH=[str(Path.cwd() / "lib" / target)], LIBS=["weft_client"])

@@ -27,13 +27,13 @@ endif()
 # add_firmware(NAME SOURCE...) makes NAME.elf, without a C library.
 function(add_firmware name)
   set(here ${CMAKE_CURRENT_FUNCTION_LIST_DIR})
-  add_executable(${name} ${ARGN} ${here}/start.c ${here}/boards/${drivers}.c)
+  add_executable(${name} ${ARGN} ${here}/memory.c ${here}/start.c ${here}/boards/${drivers}.c)
   set_target_properties(${name} PROPERTIES C_STANDARD 99 SUFFIX .elf)
   target_include_directories(${name} PRIVATE ${here})
   target_compile_options(${name} PRIVATE
     -Os -ffreestanding -ffunction-sections -Wall -Wextra -pedantic)
   list(TRANSFORM memory PREPEND LINKER:--defsym=)
   target_link_options(${name} PRIVATE
-    -nostdlib ${memory} LINKER:-z,noexecstack LINKER:-T,${here}/firmware.ld)
+    -nostdlib ${memory} LINKER:-T,${here}/firmware.ld)
   target_link_libraries(${name} PRIVATE Weft::client gcc)
 endfunction()
