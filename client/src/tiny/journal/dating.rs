@@ -29,6 +29,8 @@ const WRAP_GAP_MS_MAX: u64 = 1 << 27;
 const TIME_ERROR_MS: u64 = 1_000;
 /// A slow counter loses at most one in so many ms. A greater loss shows a restart.
 const DRIFT_DIVISOR: u64 = 16;
+/// A step back by less than one in so many ms is no restart: two readings have changed places.
+const DISORDER_DIVISOR: u64 = 64;
 
 /// Returns the time with which a reading is sent.
 pub(super) fn time_ms(state: &State, reading: &StoredReading) -> u64 {
@@ -52,9 +54,14 @@ pub(super) fn date_until(
     state: &mut State,
     now: KnownTime,
 ) -> Result<(), JournalError> {
-    let mut runs = Runs::read(flash, log, state)?;
+    let mut runs = Runs::read(flash, log, state, WRAP_GAP_MS_MAX)?;
     runs.count(now.counter_ms);
     let known = state.known_time;
+    if runs.last.wrapped_ms > 0 && runs.is_ahead(known, now) {
+        // Too little time has passed for a wrap, so the counter has restarted shortly before one.
+        runs = Runs::read(flash, log, state, 0)?;
+        runs.count(now.counter_ms);
+    }
     if runs.cells.is_empty() && predicts(known, now) {
         // A firmware may set the time every second, which must not wear the flash.
         return Ok(());
@@ -89,7 +96,7 @@ pub(super) fn date_forwards(
     if !known.is_set() {
         return Ok(());
     }
-    let runs = Runs::read(flash, log, state)?;
+    let runs = Runs::read(flash, log, state, WRAP_GAP_MS_MAX)?;
     let forwards = Line::through(known.counter_ms, known.time_ms, RATE_ONE);
     runs.first.as_ref().unwrap_or(&runs.last).date(state, forwards);
     // The known time moves on, because these readings will be gone when the counter restarts.
@@ -102,6 +109,10 @@ pub(super) fn date_forwards(
         },
     };
     Ok(())
+}
+
+const fn with_drift(duration_ms: u64) -> u64 {
+    duration_ms + duration_ms / DRIFT_DIVISOR + 2 * TIME_ERROR_MS
 }
 
 fn predicts(known: KnownTime, now: KnownTime) -> bool {
@@ -201,11 +212,17 @@ struct Runs {
     /// Sum of the newest values of all runs before the last.
     earlier_ms: u64,
     has_real_time: bool,
+    wrap_gap_ms_max: u64,
 }
 
 impl Runs {
-    fn read(flash: Driver<'_>, log: &Log, state: &State) -> Result<Self, JournalError> {
-        let mut runs = Self::default();
+    fn read(
+        flash: Driver<'_>,
+        log: &Log,
+        state: &State,
+        wrap_gap_ms_max: u64,
+    ) -> Result<Self, JournalError> {
+        let mut runs = Self { wrap_gap_ms_max, ..Self::default() };
         runs.last.counter_ms = state.known_time.counter_ms;
         let mut cursor = Cursor::new(log, state.fixed_end()..log.end());
         while let Some(StoredReading { record, time_ms, .. }) = cursor.next(flash)? {
@@ -236,10 +253,10 @@ impl Runs {
     /// Takes the next value of the counter.
     fn count(&mut self, shown_ms: u64) {
         let before_ms = self.last.shown_ms();
-        if before_ms < WRAP_MS && shown_ms + WRAP_MS - before_ms <= WRAP_GAP_MS_MAX {
+        if before_ms < WRAP_MS && shown_ms + WRAP_MS - before_ms <= self.wrap_gap_ms_max {
             self.last.wrapped_ms += WRAP_MS;
             self.last.wrap_position = self.last.cells.end;
-        } else if shown_ms < before_ms {
+        } else if shown_ms < before_ms - before_ms / DISORDER_DIVISOR {
             self.restart();
         }
         self.last.counter_ms = self.last.wrapped_ms + shown_ms;
@@ -254,16 +271,30 @@ impl Runs {
         }
     }
 
+    fn counted_ms(&self, known: KnownTime) -> u64 {
+        self.earlier_ms.saturating_add(self.last.counter_ms).saturating_sub(known.counter_ms)
+    }
+
+    /// Whether the counter has gained more between two times than ordinary drift explains.
+    fn is_ahead(&self, known: KnownTime, now: KnownTime) -> bool {
+        self.counted_ms(known) > with_drift(now.time_ms.saturating_sub(known.time_ms))
+    }
+
     /// Returns the rate of the counter between two times, or `None` if they contradict the counter.
     fn rate(&self, known: KnownTime, now: KnownTime) -> Option<u32> {
         let passed_ms = now.time_ms.checked_sub(known.time_ms)?;
-        let counted_ms = self.earlier_ms.saturating_add(self.last.counter_ms) - known.counter_ms;
-        if !known.is_set() || counted_ms > 2 * (passed_ms + TIME_ERROR_MS) {
+        let counted_ms = self.counted_ms(known);
+        let first = self.first.as_ref().unwrap_or(&self.last);
+        if !known.is_set() || first.counter_ms > known.counter_ms + 2 * (passed_ms + TIME_ERROR_MS)
+        {
             return None;
         }
-        // A device that has restarted was off for the missing time.
-        let drift_ms = counted_ms / DRIFT_DIVISOR + 2 * TIME_ERROR_MS;
-        if passed_ms > counted_ms + if self.first.is_some() { 0 } else { drift_ms } {
+        // Missing time shows that the device was off, and much surplus that a run began above 0.
+        let is_drift = match self.first {
+            None => passed_ms <= with_drift(counted_ms),
+            Some(_) => passed_ms <= counted_ms && !self.is_ahead(known, now),
+        };
+        if !is_drift {
             return Some(RATE_ONE);
         }
         u32::try_from(passed_ms.checked_mul(RATE_ONE.into())?.checked_div(counted_ms)?).ok()

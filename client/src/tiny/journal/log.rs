@@ -10,28 +10,32 @@
 //!
 //! Worn flash costs only its own room. A cell that stays unreadable counts as damaged, a record
 //! that the flash does not keep is written again, and a page without a header is skipped.
+//! The log of states cannot skip one of its two pages, so it borrows a page of the readings. The
+//! headers of that page have the version 2.
 //!
 //! Invariants: a record is read whole or not at all. A cell is written only while it is erased. No
 //! page is erased while it contains the position that the caller keeps, or a later one.
 
-use core::ops::Range;
+use core::{num::NonZeroU16, ops::Range};
 
 use weft_core::codec::Sink;
 
 use super::{
-    JournalError, JournalFlash, PAGES_MIN,
+    JournalError, JournalFlash, PAGES_MIN, STATE_PAGES,
     cell::{CELL_BYTES, Cell, DATA_BYTES, Kind, is_blank},
     flash::Layout,
 };
 
 const VERSION: u8 = 1;
+const BORROWED_VERSION: u8 = 2;
 /// Position in the checksum of each header, whose own position is unknown before it is read.
 const HEADER_POSITION: u32 = u32::MAX;
 const ERASED: [u8; CELL_BYTES] = [0xff; CELL_BYTES];
 /// Stands for the content of an unreadable cell: neither blank nor valid.
 const UNREADABLE: [u8; CELL_BYTES] = [0; CELL_BYTES];
-/// Failed reads after which a cell counts as damaged.
-const READ_TRIES: usize = 3;
+/// Failed reads after which a cell counts as damaged. Random faults pass for damage at most once
+/// in 2^32 reads.
+const READ_TRIES: usize = 16;
 
 /// The driver, as a trait object, so that firmware contains the code of the journal once.
 pub(super) type Driver<'a> = &'a mut dyn JournalFlash;
@@ -59,28 +63,66 @@ pub(super) enum Slot {
 pub(super) struct Log {
     layout: Layout,
     first_page: u16,
-    pages: u32,
+    pages: u16,
+    loan: Option<Loan>,
     /// A multiple of the page length means that the page is not begun.
     end: u32,
+}
+
+/// A page of the readings that replaces a worn page of the states.
+#[derive(Clone, Copy, Debug)]
+struct Loan {
+    worn: u16,
+    spare: NonZeroU16,
+}
+
+/// Header of a page, with the number of that page.
+enum Header {
+    Own(u32),
+    Lent(u32),
+    Missing,
 }
 
 /// Buffer of a driver, aligned for DMA.
 #[repr(align(4))]
 struct Aligned<T>(T);
 
+impl Loan {
+    /// Describes the loan of `spare` for the page of the states with this `number`.
+    fn new(number: u32, spare: u32) -> Option<Self> {
+        let worn = (number % u32::from(STATE_PAGES)).try_into().ok()?;
+        Some(Self { worn, spare: NonZeroU16::new(spare.try_into().ok()?)? })
+    }
+}
+
 impl Log {
-    /// Finds the end of the log in `pages`. Writes nothing.
-    pub(super) fn open(
+    /// Returns the logs of the states and of the readings. Writes nothing.
+    pub(super) fn open_both(flash: Driver<'_>, layout: Layout) -> Result<[Self; 2], JournalError> {
+        let readings = Self::open(flash, layout, STATE_PAGES..layout.pages, None)?;
+        Ok([Self::open(flash, layout, 0..STATE_PAGES, readings.loan)?, readings])
+    }
+
+    /// Finds the end of the log in `pages`.
+    fn open(
         flash: Driver<'_>,
         layout: Layout,
         pages: Range<u16>,
+        loan: Option<Loan>,
     ) -> Result<Self, JournalError> {
         let first_page = pages.start;
-        let pages = u32::from(pages.end - pages.start);
-        let mut log = Self { layout, first_page, pages, end: 0 };
+        let pages = pages.end - pages.start;
+        let mut log = Self { layout, first_page, pages, loan, end: 0 };
         let mut newest = None;
+        let mut newest_lent = None;
         for index in 0..pages {
-            newest = newest.max(log.read_header(flash, index)?);
+            match log.read_header(flash, index.into())? {
+                Header::Own(number) => newest = newest.max(Some(number)),
+                Header::Lent(number) if Some(number) > newest_lent => {
+                    newest_lent = Some(number);
+                    log.loan = Loan::new(number, (first_page + index).into());
+                }
+                Header::Lent(_) | Header::Missing => {}
+            }
         }
         let Some(number) = newest else { return Ok(log) };
         let start = number * log.page_cells();
@@ -101,7 +143,7 @@ impl Log {
 
     /// Position of the oldest page that can still exist.
     pub(super) fn start(&self) -> u32 {
-        self.end.div_ceil(self.page_cells()).saturating_sub(self.pages) * self.page_cells()
+        self.end.div_ceil(self.page_cells()).saturating_sub(self.pages()) * self.page_cells()
     }
 
     /// Position of the page that contains `position`.
@@ -117,7 +159,7 @@ impl Log {
     /// Cells that records can use before the page of `keep` would be erased.
     pub(super) fn room(&self, keep: u32) -> u32 {
         let begun = self.end.div_ceil(self.page_cells());
-        let unused = (keep / self.page_cells()).saturating_add(self.pages).saturating_sub(begun);
+        let unused = (keep / self.page_cells()).saturating_add(self.pages()).saturating_sub(begun);
         unused * self.page_room() + (begun * self.page_cells() - self.end)
     }
 
@@ -170,7 +212,7 @@ impl Log {
         }
         let first = self.end.div_ceil(self.page_cells());
         let mut number = first;
-        while number.saturating_sub(keep / self.page_cells()) < self.pages && self.fits(number) {
+        while number.saturating_sub(keep / self.page_cells()) < self.pages() && self.fits(number) {
             self.end = first * self.page_cells();
             if self.begin_page(flash, number)? {
                 self.end = number * self.page_cells() + 2 * self.unit_cells();
@@ -181,7 +223,11 @@ impl Log {
             number += 1;
         }
         // If most pages have failed, a delivery would not help.
-        Err(if number - first > self.pages / 2 { JournalError::Flash } else { JournalError::Full })
+        Err(if number - first > self.pages() / 2 {
+            JournalError::Flash
+        } else {
+            JournalError::Full
+        })
     }
 
     /// Calls `write` until it returns that the flash has kept its record: twice, and then once in a
@@ -201,11 +247,43 @@ impl Log {
         Err(JournalError::Flash)
     }
 
-    /// Counts the pages that lack a header of their last use.
+    /// Replaces the page after that of `newest` by a page of `lender` that has no position from
+    /// `keep` on. A journal has at most one such loan.
+    pub(super) fn borrow_page(
+        &mut self,
+        flash: Driver<'_>,
+        newest: u32,
+        lender: &mut Self,
+        keep: u32,
+    ) -> Result<(), JournalError> {
+        if self.loan.is_some() {
+            return Err(JournalError::Flash);
+        }
+        self.require_driver(flash)?;
+        let cells = self.page_cells();
+        let number = newest / cells + 1;
+        self.end = number * cells;
+        for free in lender.end.div_ceil(cells)..keep / cells + lender.pages() {
+            self.loan = Loan::new(number, lender.place(free));
+            lender.loan = self.loan;
+            if self.begin_page(flash, number)? {
+                self.end += 2 * self.unit_cells();
+                return Ok(());
+            }
+        }
+        self.loan = None;
+        lender.loan = None;
+        Err(JournalError::Flash)
+    }
+
+    /// Counts the pages that lack a header of their last use, or are replaced.
     pub(super) fn count_worn_pages(&self, flash: Driver<'_>) -> Result<u32, JournalError> {
         let mut count = 0;
         for number in self.start() / self.page_cells()..self.end.div_ceil(self.page_cells()) {
-            let mut is_worn = false;
+            if self.is_lent(number) {
+                continue;
+            }
+            let mut is_worn = self.spare_for(number).is_some();
             for copy in [0, self.unit_cells()] {
                 let raw = self.read(flash, number * self.page_cells() + copy)?;
                 is_worn |= Cell::decode(raw, HEADER_POSITION) != Some(self.header(number));
@@ -303,8 +381,8 @@ impl Log {
     /// Erases a page and writes its headers. Returns whether the page has kept at least one.
     fn begin_page(&self, flash: Driver<'_>, number: u32) -> Result<bool, JournalError> {
         let start = number * self.page_cells();
-        if flash.erase(self.offset(start)).is_err() {
-            return self.require_driver(flash).map(|()| false);
+        if self.is_lent(number) || flash.erase(self.offset(start)).is_err() {
+            return self.require_driver(flash).map(|_| false);
         }
         let mut has_header = false;
         for copy in [start, start + self.unit_cells()] {
@@ -316,26 +394,30 @@ impl Log {
         Ok(has_header)
     }
 
-    /// Returns the number of the page at `index`, unless both of its headers are unreadable.
-    fn read_header(&self, flash: Driver<'_>, index: u32) -> Result<Option<u32>, JournalError> {
+    /// Returns the first readable header of the page at `index`.
+    fn read_header(&self, flash: Driver<'_>, index: u32) -> Result<Header, JournalError> {
         for copy in [0, self.unit_cells()] {
             let raw = self.read(flash, index * self.page_cells() + copy)?;
             let Some(found) = Cell::decode(raw, HEADER_POSITION) else { continue };
-            let [.., a, b, c, d, _] = found.data;
+            let [version, .., a, b, c, d, _] = found.data;
             let number = u32::from_le_bytes([a, b, c, d]);
-            let is_ours = found == self.header(number) && number % self.pages == index;
+            if version == BORROWED_VERSION && self.first_page > 0 {
+                return Ok(Header::Lent(number));
+            }
+            let is_ours = found == self.header(number) && number % self.pages() == index;
             return (is_ours && self.fits(number))
-                .then_some(Some(number))
+                .then_some(Header::Own(number))
                 .ok_or(JournalError::Format);
         }
-        Ok(None)
+        Ok(Header::Missing)
     }
 
-    const fn header(&self, number: u32) -> Cell {
+    fn header(&self, number: u32) -> Cell {
         let [a, b] = self.layout.pages.to_le_bytes();
         let [c, d] = self.layout.page_cells.to_le_bytes();
         let [e, f, g, h] = number.to_le_bytes();
-        let data = [VERSION, a, b, c, d, self.layout.unit_cells, e, f, g, h, 0xff];
+        let version = if self.spare_for(number).is_some() { BORROWED_VERSION } else { VERSION };
+        let data = [version, a, b, c, d, self.layout.unit_cells, e, f, g, h, 0xff];
         Cell { kind: Kind::Header, is_last: true, length: 10, data }
     }
 
@@ -369,30 +451,55 @@ impl Log {
     }
 
     /// Flash with error correction fails to read a word whose write was interrupted. A fault of
-    /// the bus must not pass for such damage, so another cell must be readable after each failure.
+    /// the bus must not pass for such damage, so one other cell must be readable each time.
     fn read(&self, flash: Driver<'_>, position: u32) -> Result<[u8; CELL_BYTES], JournalError> {
         let mut raw = Aligned(ERASED);
+        if self.is_lent(position / self.page_cells()) {
+            return Ok(ERASED);
+        }
+        let mut probe = None;
         for _ in 0..READ_TRIES {
             if flash.read(self.offset(position), &mut raw.0).is_ok() {
                 return Ok(raw.0);
             }
-            self.require_driver(flash)?;
+            match probe {
+                None => probe = Some(self.require_driver(flash)?),
+                Some(offset) => flash.read(offset, &mut raw.0)?,
+            }
         }
         Ok(UNREADABLE)
     }
 
-    /// Fails unless the driver can read the start of one of the first pages.
-    fn require_driver(&self, flash: Driver<'_>) -> Result<(), JournalError> {
+    /// Fails unless the driver can read the start of one of the first pages, which it returns.
+    fn require_driver(&self, flash: Driver<'_>) -> Result<u32, JournalError> {
         let mut raw = Aligned(ERASED);
         let page_bytes = self.page_cells() << CELL_BYTES.ilog2();
-        let is_working =
-            (0..PAGES_MIN).any(|page| flash.read(page * page_bytes, &mut raw.0).is_ok());
-        if is_working { Ok(()) } else { Err(JournalError::Flash) }
+        let mut starts = (0..PAGES_MIN).map(|page| page * page_bytes);
+        starts.find(|start| flash.read(*start, &mut raw.0).is_ok()).ok_or(JournalError::Flash)
     }
 
     fn offset(&self, position: u32) -> u32 {
-        let cell = position % (self.pages * self.page_cells());
-        (u32::from(self.first_page) * self.page_cells() + cell) << CELL_BYTES.ilog2()
+        let number = position / self.page_cells();
+        let page = self.spare_for(number).unwrap_or(self.place(number));
+        (page * self.page_cells() + position % self.page_cells()) << CELL_BYTES.ilog2()
+    }
+
+    /// The page of the flash that has page `number` of this log, without regard to a loan.
+    fn place(&self, number: u32) -> u32 {
+        u32::from(self.first_page) + number % self.pages()
+    }
+
+    fn spare_for(&self, number: u32) -> Option<u32> {
+        let loan = self.loan?;
+        (self.place(number) == u32::from(loan.worn)).then_some(loan.spare.get().into())
+    }
+
+    fn is_lent(&self, number: u32) -> bool {
+        self.loan.is_some_and(|loan| self.place(number) == u32::from(loan.spare.get()))
+    }
+
+    fn pages(&self) -> u32 {
+        self.pages.into()
     }
 
     fn page_cells(&self) -> u32 {

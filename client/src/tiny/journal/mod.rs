@@ -131,8 +131,7 @@ impl<F: JournalFlash> Journal<F> {
     /// and its content is erased page by page.
     pub fn open(mut flash: F) -> Result<Self, JournalError> {
         let layout = Layout::new(flash.geometry())?;
-        let states = Log::open(&mut flash, layout, 0..STATE_PAGES)?;
-        let mut readings = Log::open(&mut flash, layout, STATE_PAGES..layout.pages)?;
+        let [states, mut readings] = Log::open_both(&mut flash, layout)?;
         let (states, state) = StateLog::open(&mut flash, states)?;
         // A new reading at a position that the state refers to would count as sent, or as dated.
         readings.skip_to(state.fixed_end())?;
@@ -274,7 +273,7 @@ impl<F: JournalFlash> Journal<F> {
     }
 
     fn save(&mut self, state: &State) -> Result<(), JournalError> {
-        self.states.save(&mut self.flash, state)?;
+        self.states.save(&mut self.flash, state, &mut self.readings, self.state.tail)?;
         self.state = *state;
         Ok(())
     }

@@ -245,13 +245,29 @@ impl StateLog {
         Ok((Self { newest: log.end(), log }, State::default()))
     }
 
-    pub(super) fn save(&mut self, flash: Driver<'_>, state: &State) -> Result<(), JournalError> {
+    /// Writes `state`. If that fails twice, a page of `readings` before `keep` replaces a worn one.
+    pub(super) fn save(
+        &mut self,
+        flash: Driver<'_>,
+        state: &State,
+        readings: &mut Log,
+        keep: u32,
+    ) -> Result<(), JournalError> {
+        if (0..2).any(|_| self.write(flash, state).is_ok()) {
+            return Ok(());
+        }
+        self.log.borrow_page(flash, self.newest, readings, keep)?;
+        // No delivery would make room in this log, so it never counts as full.
+        self.write(flash, state).map_err(|_| JournalError::Flash)
+    }
+
+    fn write(&mut self, flash: Driver<'_>, state: &State) -> Result<(), JournalError> {
         let (bytes, length) = state.encode();
         let record = bytes.get(..length).unwrap_or_default();
         let cells = self.log.cells(length);
         let newest = self.newest;
         let mut start = 0;
-        let written = self.log.write_with_retries(&mut |log| {
+        self.log.write_with_retries(&mut |log| {
             start = match log.make_room(flash, cells, newest) {
                 // Interrupted writes have filled the page after that of the newest state.
                 Err(JournalError::Full) if newest < log.page_start(log.end().saturating_sub(1)) => {
@@ -261,9 +277,7 @@ impl StateLog {
                 start => start?,
             };
             log.append(flash, start, Kind::State, record, &[])
-        });
-        // This log is full only if its other page is worn out, and no delivery changes that.
-        written.map_err(|_| JournalError::Flash)?;
+        })?;
         self.newest = start;
         Ok(())
     }

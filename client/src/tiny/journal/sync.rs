@@ -184,8 +184,12 @@ impl<F: JournalFlash> Journal<F> {
     fn learn_time(&mut self, link: &mut dyn GatewayLink) -> Result<(), SyncError> {
         let mut response = Response::EMPTY;
         let now_ms = match send(link, Request::Time, &mut response)? {
-            404 => http_date::parse(&response.date),
-            _ => member(response.body(), b"time").and_then(decimal),
+            200..300 => member(response.body(), b"time").and_then(decimal),
+            // Another server at the gateway's address, such as a router, can have any date.
+            404 if member(response.body(), b"code") == Some(b"not_found") => {
+                http_date::parse(&response.date)
+            }
+            _ => None,
         };
         // The counter is read last, because a radio can take many seconds to connect.
         let (now_ms, counter) = now_ms.zip(link.counter()).ok_or(SyncError::NoTime)?;

@@ -25,7 +25,7 @@ pub(super) struct Chip<const PAGE: usize, const UNIT: usize> {
     pub(super) unreadable: BTreeSet<usize>,
     /// Number of reads so far, and the numbers of those that a fault of the bus spoils.
     pub(super) reads: usize,
-    pub(super) failing_reads: Range<usize>,
+    pub(super) failing_reads: BTreeSet<usize>,
     /// Worn bytes, with their fault.
     pub(super) wear: Option<(Range<usize>, Wear)>,
 }

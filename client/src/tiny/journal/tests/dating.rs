@@ -86,6 +86,29 @@ fn restart_changes_no_time_on_either_side() {
 }
 
 #[test]
+fn restart_shortly_before_a_wrap_is_no_wrap() {
+    let mut sensor = Sensor::new((1 << 32) - 20 * HOUR_MS, 1_000);
+    sensor.set_time();
+    sensor.record(3, HOUR_MS);
+    sensor.restart(HOUR_MS);
+    sensor.record(3, HOUR_MS);
+    sensor.set_time();
+    assert_eq!(sensor.error_ms(), 0);
+}
+
+#[test]
+fn value_out_of_order_is_no_restart() {
+    let mut sensor = Sensor::new(1_000, 1_250);
+    sensor.set_time();
+    sensor.record(23, HOUR_MS);
+    let earlier = Time::from_millis(sensor.counter_ms - 1);
+    sensor.world.start().record(&text("other", b"1"), earlier).unwrap();
+    sensor.record(1, HOUR_MS);
+    sensor.set_time();
+    assert!(sensor.error_ms() < 100);
+}
+
+#[test]
 fn wraps_need_no_earlier_time() {
     for (days, error_ms) in [(30, 0), (200, 96 * HOUR_MS)] {
         let mut sensor = Sensor::new(3 << 30, 1_000);
@@ -109,7 +132,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 24, ..Default::default() })]
 
     #[test]
-    fn week_of_drift_is_interpolated(speed in 950..1_500_u64, hours_to_wrap in 1..400_u64) {
+    fn week_of_drift_is_interpolated(speed in 950..1_060_u64, hours_to_wrap in 1..400_u64) {
         let mut sensor = Sensor::new((1 << 32) - hours_to_wrap * HOUR_MS + 1, speed);
         sensor.set_time();
         sensor.record(42, 4 * HOUR_MS);

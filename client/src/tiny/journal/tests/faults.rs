@@ -144,13 +144,30 @@ fn worn_cell_in_any_page_loses_no_reading() {
 }
 
 #[test]
-fn worn_page_of_readings_is_skipped_and_reported() {
+fn worn_page_loses_no_reading_and_is_reported() {
     for wear in CELL_WEAR.into_iter().chain([Wear::EraseFails]) {
-        for page in [2, 5] {
+        for page in [0, 1, 2, 5] {
             assert_eq!(live_with::<4>(256 * page..256 * (page + 1), wear), 1, "{wear:?}");
             live_with::<4>(256 * page + 32..256 * (page + 1), wear);
         }
     }
+}
+
+#[test]
+fn no_power_cut_harms_a_borrowed_page() {
+    let mut world = World::<256, 4>::new(6);
+    world.chip.has_ecc = true;
+    for index in 0..110 {
+        if index == 30 {
+            world.chip.wear = Some((0..256, Wear::EraseFails));
+        }
+        let before = world.clone();
+        step(&mut world, index).unwrap();
+        if index >= 30 && index % 5 >= 2 && world.chip.erasures > before.chip.erasures {
+            cut_at_each_byte(&before, index, 0);
+        }
+    }
+    assert_eq!(world.start().worn_pages(), Ok(1));
 }
 
 #[test]
@@ -169,21 +186,23 @@ fn fault_of_the_bus_is_not_taken_for_damage() {
     let mut world = World::<256, 4>::new(4);
     (0..7).for_each(|index| step(&mut world, index).unwrap());
     world.chip.reads = 0;
+    let mut random = TestRng::from_seed(RngAlgorithm::ChaCha, &[1; 32]);
     let mut healthy = world.clone();
     healthy.send().unwrap();
     for first in 1..=healthy.chip.reads {
-        for length in [1, 4, 1_000] {
+        for (length, percent) in [(1, 100), (4, 100), (99, 100), (99, 50), (999, 10)] {
             let mut world = world.clone();
-            world.chip.failing_reads = first..first + length;
+            world.chip.failing_reads =
+                (first..first + length).filter(|_| random.next_u32() % 100 < percent).collect();
             let out = &mut [0; 4_400];
             let sent =
                 Journal::open(&mut world.chip).and_then(|mut it| it.next_message(&sender(), out));
-            world.chip.failing_reads = 0..0;
+            world.chip.failing_reads.clear();
             if let Ok(Some(message)) = sent {
                 world.network.post(&out[..message.bytes], message.body);
             }
             world.drain();
-            world.assert_arrived(&format!("{length} failed reads from {first}"));
+            world.assert_arrived(&format!("{percent} % of {length} reads from {first}"));
         }
     }
 }

@@ -154,11 +154,11 @@ fn format_2_is_frozen() {
     for counter_ms in [9_000, 4_000, 2_000] {
         journal.record(&text("t", b"1"), Time::from_millis(counter_ms)).unwrap();
     }
-    journal.set_time(Span::from_millis(4_000), Time::from_millis(START_MS + 12_000)).unwrap();
+    journal.set_time(Span::from_millis(4_000), Time::from_millis(START_MS + 14_000)).unwrap();
     assert!(world.chip.bytes == frozen(include_str!("format-2.txt")), "other bytes are written");
     world.drain();
     let times = Vec::from_iter(world.network.rows["t"].iter().map(|row| row.0 - START_MS));
-    assert_eq!(times, [6_000, 7_500, 10_500]);
+    assert_eq!(times, [7_000, 8_750, 12_250]);
 }
 
 /// A message in flight must keep its id over an update of the firmware, so the id is frozen too.

@@ -48,17 +48,15 @@ impl GatewayLink for Gateway {
         if let Some(body) = body {
             self.receipt = self.network.post(body, body_id(body));
         }
+        let date = format!("Thu, 09 Oct 2025 08:53:{} GMT", 20 + self.counter_ms / 1_000);
+        out.date[..date.len()].copy_from_slice(date.as_bytes());
         match self.faults.pop() {
             None | Some(200) => {}
             Some(0) => return None,
             status => return status,
         }
         let answer = match path {
-            TIME if self.is_old => {
-                let date = format!("Thu, 09 Oct 2025 08:53:{} GMT", 20 + self.counter_ms / 1_000);
-                out.date[..date.len()].copy_from_slice(date.as_bytes());
-                return Some(404);
-            }
+            TIME if self.is_old => br#"{"code":"not_found"}"#.into(),
             TIME => format!(r#"{{"time":{}}}"#, START_MS + self.counter_ms).into_bytes(),
             POST if self.is_old => ACCEPTED.into(),
             _ if self.is_stalled => ACCEPTED.into(),
@@ -66,7 +64,7 @@ impl GatewayLink for Gateway {
         };
         out.answer[..answer.len()].copy_from_slice(&answer);
         out.answer_bytes = answer.len();
-        Some(200)
+        Some(if path == TIME && self.is_old { 404 } else { 200 })
     }
 }
 
