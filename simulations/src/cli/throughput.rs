@@ -21,7 +21,7 @@ use crate::{
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
-    /// Sizes of the committee [default: 4,10]
+    /// Sizes of the committee [default: 4,7]
     #[arg(long, value_name = "N,..", value_delimiter = ',')]
     validators: Vec<u32>,
     /// Upload bandwidths of a validator, in Mbit/s [default: 20,1000]
@@ -110,7 +110,7 @@ mod tests {
 
     #[test]
     fn options_become_the_points_and_the_heading() {
-        let stated = plan("--validators 4,10 --uplink-mbit 20,1000").unwrap().scenario;
+        let stated = plan("--validators 4,7 --uplink-mbit 20,1000").unwrap().scenario;
         assert_eq!(plan("").unwrap().scenario.sweep, stated.sweep, "the defaults of the help");
         assert_eq!(stated.costs.unwrap().slowdown(), 1.0);
         let changed = plan("--validators 7 --uplink-mbit 2.4 --delay-ms 5,50").unwrap();

@@ -32,7 +32,12 @@ pub(crate) fn render(scenario: &Scenario, text: &str) -> String {
 
 fn values(scenario: &Scenario, path: &str) -> Option<String> {
     if let Ok((_, values)) = selector::swept(scenario, path) {
-        return Some(Vec::from_iter(values.iter().map(value_text)).join(" or "));
+        let mut texts = Vec::from_iter(values.iter().map(value_text));
+        let last = texts.pop()?;
+        if texts.is_empty() {
+            return Some(last);
+        }
+        return Some(format!("{} or {last}", texts.join(", ")));
     }
     Some(value_text(overrides::slot(&mut Table::try_from(scenario).ok()?, path)?))
 }

@@ -1,7 +1,8 @@
-//! Steady state of a saturating load: divides a run into periods, until two have the same rate.
+//! Steady state of a saturating load: divides a run into periods, until its rate settles.
 //!
 //! The admission window and the congestion windows open gradually, so no fixed warm-up fits all
-//! networks. Periods are short at a high rate, where each simulated second is expensive.
+//! networks. Periods are short at a high rate, where each simulated second is expensive. A
+//! longer run compares more periods, so that the bursts of an uneven rate even out.
 
 use std::ops::RangeInclusive;
 
@@ -15,7 +16,7 @@ const PERIOD_MIN: Span = Span::from_secs(2);
 const PERIOD_MAX: Span = Span::from_secs(10);
 const PERIOD_TRANSACTIONS: f64 = 4_000.0;
 
-/// Ratios of the rates of two consecutive periods that count as steady.
+/// Ratios of the rates of both halves of the measured time that count as steady.
 const STEADY: RangeInclusive<f64> = 0.9..=1.07;
 
 /// The begin of a period.
@@ -25,7 +26,7 @@ struct Boundary {
     committed: f64,
 }
 
-/// The last two periods after the warm-up.
+/// The periods after the warm-up.
 #[derive(Default)]
 pub(super) struct Saturation {
     boundaries: Vec<Boundary>,
@@ -43,14 +44,17 @@ impl Saturation {
             world.now().since(last.mark.at) >= if is_full { PERIOD_MIN } else { PERIOD_MAX }
         });
         if is_due {
-            self.boundaries.drain(..self.boundaries.len().saturating_sub(2));
             self.boundaries.push(Boundary { mark: UsageMark::of(world), committed });
         }
     }
 
-    /// The begin of the last two periods, if their rates are equal.
+    /// The begin of the last two thirds of the periods, if both thirds have the same rate.
     pub(super) fn steady_since(&self) -> Option<&UsageMark> {
-        let [first, middle, last] = self.boundaries.as_slice() else { return None };
+        let third = (self.boundaries.len() / 3).max(1);
+        let mut newest = self.boundaries.iter().rev().step_by(third);
+        let last = newest.next()?;
+        let middle = newest.next()?;
+        let first = newest.next()?;
         let rate = |from: &Boundary, to: &Boundary| {
             (to.committed - from.committed) / to.mark.at.since(from.mark.at).as_millis() as f64
         };

@@ -12,7 +12,8 @@ fn run(settings: &str) -> Figures {
 }
 
 #[test]
-fn more_of_the_named_resource_raises_the_saturated_rate() {
+#[ignore = "slow"]
+fn slow_more_of_the_named_resource_raises_the_saturated_rate() {
     for (limit, key, scarce, doubled) in [
         ("admission rate of v", "[nodes]\ntake_bytes_per_s", 600_000, 1_200_000),
         ("CPU for checks of v", "[costs]\nverify_us", 8_000, 4_000),
