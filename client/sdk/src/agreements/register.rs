@@ -120,9 +120,7 @@ impl RegisterLog {
     pub(super) fn replacement(&self, rated: f64) -> Option<Replacement<'_>> {
         let samples = self.samples();
         self.members().find_map(|(name, member)| {
-            let changes = member.meter_changes(&samples)?;
-            let is_billed = |step: &Step| step.rise() > 0.0 && !step.exceeds(rated);
-            let Step { from, to } = changes.into_iter().find(is_billed)?;
+            let Step { from, to } = member.billed_leap(&samples, rated)?;
             let values = [member.value(&from)?, member.value(&to)?];
             Some(Replacement { leap: [from.number, to.number], member: name, values })
         })
@@ -163,21 +161,29 @@ impl Member {
         self.values.get(usize::from(index)).map(String::as_str)
     }
 
-    /// The steps in which the value changes. `None` unless the values name successive meters: no
-    /// value returns, and the register falls or leaps at each change.
-    fn meter_changes(&self, samples: &[Sample]) -> Option<Vec<Step>> {
-        let pairs = samples.iter().zip(samples.iter().skip(1));
-        let (within, changes): (Vec<_>, Vec<_>) = pairs
-            .map(|(from, to)| Step { from: *from, to: *to })
-            .partition(|step| self.value(&step.from) == self.value(&step.to));
-        let timed = within.iter().filter(|step| step.hours() > 0.0);
-        let fastest = timed.map(|step| step.rise() / step.hours()).fold(0.0, f64::max);
-        // Only a second reading with the new value tells a leap from the start of a heavy load.
-        let mut runs = samples.chunk_by(|one, next| self.value(one) == self.value(next));
-        let has_rates = fastest > 0.0 && runs.all(|run| run.len() > 1);
-        let is_break = |step: &Step| step.rise() < 0.0 || step.exceeds(fastest * LEAP_FACTOR);
-        let never_returns = changes.len() < self.values.len();
-        (has_rates && never_returns && changes.iter().all(is_break)).then_some(changes)
+    /// The first change of the value at which a rise is billed. `None` unless the values name
+    /// successive meters: no value returns, and the register falls or leaps at each change.
+    fn billed_leap(&self, samples: &[Sample], rated: f64) -> Option<Step> {
+        let named = Vec::from_iter(samples.iter().copied().filter(|it| self.value(it).is_some()));
+        let meters =
+            Vec::from_iter(named.chunk_by(|one, next| self.value(one) == self.value(next)));
+        if meters.len() > self.values.len() {
+            return None;
+        }
+        let fastest = meters.iter().map(|meter| fastest_rise(meter, rated)).fold(0.0, f64::max);
+        let mut leap = None;
+        for (old, new) in meters.iter().zip(meters.iter().skip(1)) {
+            let step = Step { from: *old.last()?, to: *new.first()? };
+            if step.rise() >= 0.0 && !step.exceeds(fastest * LEAP_FACTOR) {
+                return None;
+            }
+            // Only a second reading on each side tells a leap from a heavy load.
+            let has_rates = fastest > 0.0 && old.len() > 1 && new.len() > 1;
+            if has_rates && step.is_billed(rated) {
+                leap.get_or_insert(step);
+            }
+        }
+        leap
     }
 
     /// Whether the values take turns, and the register falls for none of them.
@@ -205,9 +211,23 @@ impl Step {
         (self.to.time - self.from.time) as f64 / HOUR_MS
     }
 
+    fn is_billed(&self, rated: f64) -> bool {
+        self.rise() > 0.0 && !self.exceeds(rated)
+    }
+
     fn exceeds(&self, units_per_hour: f64) -> bool {
         self.rise() > units_per_hour * self.hours() + RESOLUTION
     }
+}
+
+/// The fastest billed rise of one meter, in units per hour.
+fn fastest_rise(samples: &[Sample], rated: f64) -> f64 {
+    let pairs = samples.iter().zip(samples.iter().skip(1));
+    pairs
+        .map(|(from, to)| Step { from: *from, to: *to })
+        .filter(|step| step.hours() > 0.0 && step.is_billed(rated))
+        .map(|step| step.rise() / step.hours())
+        .fold(0.0, f64::max)
 }
 
 fn falls(numbers: &[f64]) -> impl Iterator<Item = [f64; 2]> {
@@ -282,6 +302,8 @@ mod tests {
         for (kind, totals, members, expected) in [
             ("new meter", [100, 101, 102, 150, 151, 152], [1, 1, 1, 2, 2, 2], true),
             ("lower, then higher", [100, 101, 5, 6, 50, 51], [1, 1, 2, 2, 3, 3], true),
+            ("after a spike", [100, 9000, 102, 150, 151, 152], [1, 1, 1, 2, 2, 2], true),
+            ("third meter", [100, 101, 150, 151, 152, 5], [1, 1, 2, 2, 2, 3], true),
             ("new tariff", [100, 101, 102, 103, 104, 105], [1, 1, 1, 2, 2, 2], false),
             ("switched on", [100, 101, 102, 150, 198, 246], [1, 1, 1, 2, 2, 2], false),
             ("just switched on", [100, 101, 102, 103, 104, 150], [1, 1, 1, 1, 1, 2], false),
@@ -293,6 +315,9 @@ mod tests {
             let log = log(totals.into_iter().zip(members));
             assert_eq!(log.replacement(100.0).is_some(), expected, "{kind}");
         }
+        let mut log = log([(100, 1), (101, 1), (150, 2), (151, 2)]);
+        log.add(1_000, 100.0, [].iter());
+        assert!(log.replacement(100.0).is_some(), "one reading lacks the member");
     }
 
     proptest! {
