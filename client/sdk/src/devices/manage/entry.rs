@@ -6,6 +6,7 @@ use std::{fmt, net::SocketAddr};
 
 use serde::{Deserialize, Serialize};
 use weft_client::host::machine_time;
+use weft_core::device::Actions;
 use weft_registry::{
     DeviceChange, DeviceName, InputSettings, NewEntry, Quota, Token, parse_address,
 };
@@ -133,7 +134,10 @@ impl Manager {
         for_each(page, |info| {
             let grant = info.decoded();
             let is_on_device = grant.rights.device.is_some_and(|it| it.address == address);
-            if !(is_on_device && is_share(grant) && is_in_force(&info, machine_time())) {
+            let allows = |action| grant.rights.actions.includes(action);
+            let gives_access =
+                is_share(grant) || allows(Actions::MANAGE) || allows(Actions::DISABLE);
+            if !(is_on_device && gives_access && is_in_force(&info, machine_time())) {
                 return Ok(());
             }
             let cause = format!(
@@ -141,9 +145,9 @@ impl Manager {
                  be shared too"
             );
             Err(Error::new(ErrorKind::Refused, cause).next(format!(
-                "choose another name, or first end the shares: `weft share {name} --end` at a \
-                 site, or `weft grant revoke {}`; `weft device on {name}` brings the device back \
-                 with its shares",
+                "choose another name, or end each share and wait until that is final: \
+                 `weft share {name} --end` at a site, or `weft grant revoke {}`; \
+                 `weft device on {name}` brings the device back with its shares",
                 short(grant.id)
             )))
         })
