@@ -39,7 +39,11 @@ impl Seller {
                 Err(refusal) => refusal,
             };
             if refusal.code == Code::Expiring {
-                return self.close(connection, refusal, out);
+                // The end of a write sends the keys of its payments, and then comes here again.
+                if serving.unsynced.is_empty() {
+                    self.close(connection, refusal, out);
+                }
+                return;
             }
             let Some(serving) = self.serving_mut(connection) else { return };
             if serving.reported.replace(refusal.code) != Some(refusal.code) {

@@ -31,7 +31,8 @@ const CHANGE_BYTES_MAX: usize = 256 << 10;
 /// Appends to the file. It keeps no descriptor, because a process can have many stores.
 pub(super) struct BillFile {
     path: PathBuf,
-    room_bytes: usize,
+    written_bytes: usize,
+    bytes_max: usize,
 }
 
 impl BillFile {
@@ -42,22 +43,26 @@ impl BillFile {
         if !weft_durable::read_file(&path).is_ok_and(|found| found == bytes) {
             weft_durable::replace_file(&path, &bytes)?;
         }
-        Ok(Self { path, room_bytes: bytes.len() + CHANGE_BYTES_MAX })
+        Ok(Self { path, written_bytes: bytes.len(), bytes_max: 2 * bytes.len() + CHANGE_BYTES_MAX })
     }
 
     pub(super) const fn is_full(&self) -> bool {
-        self.room_bytes == 0
+        self.written_bytes >= self.bytes_max
     }
 
-    /// Writes the file in `dir` anew, with only the last value of each record.
-    pub(super) fn compact(dir: &Path) -> io::Result<Self> {
+    /// Writes the file in `dir` anew, with only the last value of each record. Fails if the file
+    /// is damaged, cut or replaced.
+    pub(super) fn compact(&self, dir: &Path) -> io::Result<Self> {
+        if self.path.metadata()?.len() != self.written_bytes as u64 {
+            return Err(io::ErrorKind::InvalidData.into());
+        }
         Self::create(dir, &read(dir)?)
     }
 
     /// Returns the open file, for a sync.
     pub(super) fn append(&mut self, change: &BillRecords) -> io::Result<File> {
         let frame = encode_frame(change);
-        self.room_bytes = self.room_bytes.saturating_sub(frame.len());
+        self.written_bytes += frame.len();
         let mut file = File::options().append(true).open(&self.path)?;
         file.write_all(&frame)?;
         Ok(file)

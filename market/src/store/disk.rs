@@ -196,7 +196,7 @@ impl Store for FjallStore {
                 *file = self.create_bill_file()?;
             } else if file.is_full() {
                 // A scan of the store visits each version in the memtable, and so each payment.
-                let compacted = BillFile::compact(self.directory.path());
+                let compacted = file.compact(self.directory.path());
                 *file = compacted.or_else(|_| self.create_bill_file())?;
             }
         }
