@@ -40,9 +40,9 @@ use weft_core::{
     units::Amount,
 };
 use weft_market::{
-    buyer::{Exposure, PurchaseOptions},
+    buyer::{Event, Exposure, PurchaseOptions},
     drive::{
-        BuyerChannel, BuyerSession, ChannelSettings, GroupCommitWriter, Ledger, LedgerError,
+        BuyerSession, BuyerSessionEvent, ChannelSettings, GroupCommitWriter, Ledger, LedgerError,
         LedgerFuture, open_channel, request_terms,
     },
     ledger::OpenChannel,
@@ -56,6 +56,9 @@ use weft_cli::{
 
 /// Channels to open concurrently.
 const OPENING_AT_ONCE: usize = 64;
+
+/// Buyers that connect concurrently. A seller refuses more than 64 handshakes of one network.
+const CONNECTING_AT_ONCE: usize = 32;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -114,15 +117,10 @@ impl Order {
     }
 }
 
-/// Shared state of all buyers.
+/// The sessions of all buyers.
 pub(crate) struct Purchase {
-    /// The options for each offer, and whether it is net. The buyers take them in order.
-    offers: Vec<(PurchaseOptions, bool)>,
-    ledger: Arc<dyn Ledger>,
-    endpoint: Arc<BuyerEndpoint>,
-    account: Account,
-    store: Arc<dyn Store>,
-    channels: Vec<BuyerChannel>,
+    sessions: Vec<BuyerSession>,
+    writer: GroupCommitWriter,
     /// First chunk of each buyer.
     first: u64,
 }
@@ -172,25 +170,33 @@ impl Purchase {
         output
             .note(&format!("opened in {:.1} s; buying from chunk {first}", secs(begun.elapsed())));
 
-        Ok(Self { offers, ledger, endpoint, account, store, channels, first })
-    }
-
-    /// Runs a buyer for each channel until all are done, or a shutdown signal arrives.
-    pub(crate) async fn run(self, output: Output) -> Result<Tally, Failure> {
-        let Self { channels, first, .. } = self;
-        let writer = GroupCommitWriter::start(self.store);
-        let tally = Arc::new(Mutex::new(Tally::new(channels.len(), first)));
-        let mut buyers = JoinSet::new();
-        let offers = self.offers.iter().cloned().cycle();
-        for (number, (channel, (wanted, is_net))) in channels.into_iter().zip(offers).enumerate() {
-            let key = self.account.signer();
-            let ledger = self.ledger.clone();
-            let endpoint = self.endpoint.clone();
+        let writer = GroupCommitWriter::start(store);
+        let mut sessions = Vec::new();
+        for (channel, (wanted, is_net)) in channels.into_iter().zip(offers.into_iter().cycle()) {
+            let key = account.signer();
+            let dial = endpoint.clone();
             let mut session =
-                BuyerSession::new(wanted, channel, key, ledger, endpoint, writer.clone());
+                BuyerSession::new(wanted, channel, key, ledger.clone(), dial, writer.clone());
             if is_net {
                 session.count_net_readings();
             }
+            sessions.push(session);
+        }
+        Ok(Self { sessions, writer, first })
+    }
+
+    /// Waits until the seller has welcomed each buyer. No buyer pays before [`Self::run`].
+    pub(crate) async fn connect(&mut self) -> Result<(), Failure> {
+        let sessions = stream::iter(&mut self.sessions).map(Ok);
+        sessions.try_for_each_concurrent(CONNECTING_AT_ONCE, wait_for_welcome).await
+    }
+
+    /// Runs the buyers until all are done, or a shutdown signal arrives.
+    pub(crate) async fn run(self, output: Output) -> Result<Tally, Failure> {
+        let Self { sessions, writer, first } = self;
+        let tally = Arc::new(Mutex::new(Tally::new(sessions.len(), first)));
+        let mut buyers = JoinSet::new();
+        for (number, session) in sessions.into_iter().enumerate() {
             buyers.spawn(take(number, session, tally.clone()));
         }
         let mut asked = pin!(shutdown_signal());
@@ -209,6 +215,17 @@ impl Purchase {
         tally.writes = writer.counts();
         Ok(tally)
     }
+}
+
+async fn wait_for_welcome(session: &mut BuyerSession) -> Result<(), Failure> {
+    while let Some(event) = session.next().await {
+        match event.map_err(Failure::failed)? {
+            BuyerSessionEvent::Event(Event::Began { .. }) => break,
+            BuyerSessionEvent::Event(Event::Ended(end)) => return Err(Failure::failed(end)),
+            _ => {}
+        }
+    }
+    Ok(())
 }
 
 /// A ledger that requests each batch once for all buyers.

@@ -2,19 +2,20 @@
 //!
 //! The seller is `weft market sell` with its defaults, so each reading is a chunk with a payment of
 //! its own. The buyers are those of [`market`](crate::market). All chunks are for sale, and all
-//! channels are open, before the measurement. The handshakes of the buyers are part of it.
+//! buyers are connected, before the measurement.
 
 use std::{
     fs::{self, File},
     io,
     path::PathBuf,
+    pin::pin,
     time::{Duration, Instant},
 };
 
 use clap::value_parser;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use tokio::time::sleep;
+use tokio::time::timeout;
 use weft_benches::cpu::process_time;
 use weft_cli::{failure::Failure, output::Output};
 use weft_core::digest::BodyId;
@@ -110,7 +111,8 @@ async fn measure(
         dir: net.path("buyers").into(),
         key: Some(net.path(BUYER_KEY).into()),
     };
-    let purchase = Purchase::open(&order, net.client(net.nodes.len() - 1), output).await?;
+    let mut purchase = Purchase::open(&order, net.client(net.nodes.len() - 1), output).await?;
+    seller.watch_during(net, purchase.connect()).await?;
     let payee = Account::load(net.network(), SELLER_KEY)?.address();
     let balance_before = net.balance(SELLER_NODE, payee).await?;
 
@@ -118,11 +120,7 @@ async fn measure(
     let seller_before = Usage::of(seller.process.id())?;
     let own_before = process_time();
     let start = Instant::now();
-    let tally = tokio::select! {
-        tally = purchase.run(output) => tally?,
-        // Buyers would reconnect without an end.
-        failure = seller.wait_for_failure(net) => return Err(failure),
-    };
+    let tally = seller.watch_during(net, purchase.run(output)).await?;
     let seconds = start.elapsed().as_secs_f64();
     let own = process_time().saturating_sub(own_before);
     let seller_after = Usage::of(seller.process.id())?;
@@ -191,12 +189,18 @@ impl Seller {
         offer.ok_or_else(|| net.failure("the seller has printed no offer"))
     }
 
-    async fn wait_for_failure(&mut self, net: &Testnet) -> Failure {
+    /// Fails if the seller ends during `work`, whose buyers would reconnect for ever.
+    async fn watch_during<T>(
+        &mut self,
+        net: &Testnet,
+        work: impl Future<Output = Result<T, Failure>>,
+    ) -> Result<T, Failure> {
+        let mut work = pin!(work);
         loop {
-            if let Err(failure) = self.check_running(net) {
-                return failure;
+            if let Ok(result) = timeout(Duration::from_secs(1), &mut work).await {
+                return result;
             }
-            sleep(Duration::from_secs(1)).await;
+            self.check_running(net)?;
         }
     }
 
