@@ -37,11 +37,10 @@ export function showAdd(context) {
   const fields = [field("Name",
     { name: "title", required: true, pattern: ".*\\S.*", maxlength: 64, placeholder: "Freezer" },
     "Only you see its readings, until you share them. Partners see its name."),
-  checkbox("Its firmware signs with the tiny client", [
+  checkbox("Its firmware signs with the tiny client", el("div", {},
     el("input", { type: "hidden", name: "signs", value: "yes" }),
     el("p", { class: "notice warn" }, "Signed readings are public: each node of the network,"
-      + " also that of a partner, has them for good."),
-  ])];
+      + " also that of a partner, has them for good.")))];
   context.page.show(el("section", { class: "panel form narrow" }, el("h1", {}, "Add a device"),
     form({ fields, action: "Add device", submit })));
   context.page.element.querySelector("input").focus();

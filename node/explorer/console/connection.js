@@ -46,7 +46,7 @@ export function connectionSettings(status, name, token, network, first = "MQTT")
     ],
   };
   if (network) {
-    const bytes = network.match(/../g).map((byte) => `0x${byte}`).join(", ");
+    const bytes = [0, 2, 4, 6].map((at) => `0x${network.slice(at, at + 2)}`).join(", ");
     protocols.Firmware = () => [
       note("For a board that signs with the tiny client, put these lines into its program."),
       copyable("Lines", [`HOST "${host}"`, `PORT ${ports.http}`, `DEVICE "${name}"`,
