@@ -96,6 +96,10 @@ impl CloseFrame {
         Self::new(CloseCode::Full, "only invited nodes are peers; ask its owner for a ticket")
     }
 
+    pub(crate) fn window_withdrawn() -> Self {
+        Self::new(CloseCode::Dropped, "the committee changed and the window shrinks; connect again")
+    }
+
     pub(crate) fn shutdown() -> Self {
         Self::new(CloseCode::Shutdown, "the node is shutting down")
     }

@@ -2,8 +2,9 @@
 //!
 //! Worst-case memory: per connection `send_queue_bytes` + `send_window_bytes` +
 //! `receive_window_bytes` + the answers being written (at most twice `requests_max`), times
-//! `peers_max`; plus `events_bytes` once. A node adds at most its window budget to each of the
-//! first three, for all validators and fixed peers together.
+//! `peers_max`; plus `events_bytes` once. A node adds its window budget to each of the first three,
+//! and a seventh more to the receive windows, for all validators and fixed peers together. When the
+//! committee grows, open connections keep the limits of their larger shares.
 
 use std::{
     net::{Ipv4Addr, SocketAddr},

@@ -175,12 +175,12 @@ pub(crate) async fn run(
     }
 }
 
-async fn announce(shared: &Shared, peer: &Peer) -> bool {
+async fn announce(shared: &Shared, peer: &Arc<Peer>) -> bool {
     shared.windows.apply(peer);
     // Must precede the event, since the node may address the peer at once.
     peer.queue.open();
     peer.up.store(true, Ordering::Relaxed);
-    let Peer { id, address, remote, fixed, inbound, .. } = *peer;
+    let Peer { id, address, remote, fixed, inbound, .. } = **peer;
     let event = FromNet::PeerUp { peer: id, address, remote, fixed, inbound };
     if shared.events.send(event, 0).await.is_err() {
         peer.close(CloseFrame::shutdown());

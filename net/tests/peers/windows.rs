@@ -63,6 +63,11 @@ async fn connect(a: &mut Node, b: &mut Node) {
     b.until_up(a.id).await;
 }
 
+/// Whether the peer of `node` has acknowledged all bytes that left the send queue.
+fn is_blocked(node: &Node) -> bool {
+    node.net.link_loads()[0].backlog == node.net.peers()[0].waiting as u64
+}
+
 /// Sends frames while `b` reads no gossip, until at least `expected` bytes have left. Checks that
 /// a control message passes and that all frames arrive in order. Returns the bytes that had left.
 async fn fill_window(a: &Node, b: &mut Node, numbers: Range<u32>, expected: u64) -> u64 {
@@ -71,8 +76,7 @@ async fn fill_window(a: &Node, b: &mut Node, numbers: Range<u32>, expected: u64)
     b.net.send(ToNet::Hold { peer: a.id, waits: true });
     numbers.clone().for_each(|number| a.say(b.id, transaction(number, FRAME_BYTES)));
     until("the window", || sent() >= expected).await;
-    let is_blocked = || a.net.link_loads()[0].backlog == a.net.peers()[0].waiting as u64;
-    until("the end of the credit", is_blocked).await;
+    until("the end of the credit", || is_blocked(a)).await;
     let window = sent();
 
     a.say(b.id, Message::Peers(vec![]));
@@ -109,19 +113,36 @@ async fn a_peer_has_a_wide_window_only_while_it_is_a_validator() {
     assert!(validator <= BASE.connection_bytes() + BUDGET_BYTES, "{validator}");
 
     b.net.widen_windows(BUDGET_BYTES, &[]);
-    // The credit of the wide window is used up first.
-    fill_window(&a, &mut b, 350..600, 1).await;
-    let former = fill_window(&a, &mut b, 600..700, 1).await;
+    b.until_down(a.id).await;
+    a.until_down(b.id).await;
+    connect(&mut a, &mut b).await;
+    let former = fill_window(&a, &mut b, 0..100, BASE.stream_bytes()).await;
     assert!(former <= BASE.connection_bytes(), "{former}");
 }
 
+/// Six full streams leave less credit than quinn needs for an update, unless the window has more.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_connection_of_a_validator_has_a_wide_window() {
+async fn control_messages_pass_paused_gossip_in_a_wide_window_also_after_the_share_shrinks() {
+    let budget_bytes = 5 * BASE.stream_bytes();
     let mut a = Node::open(1).await;
     let mut b = Node::open(2).await;
-    b.net.widen_windows(BUDGET_BYTES, &[a.id]);
+    b.net.widen_windows(budget_bytes, &[a.id]);
     connect(&mut a, &mut b).await;
-    fill_window(&a, &mut b, 0..200, 5 * LinkWindow::SEGMENT_BYTES).await;
+    b.net.send(ToNet::Hold { peer: a.id, waits: true });
+    (0..800).for_each(|number| a.say(b.id, transaction(number, 3_100)));
+    until("the window", || a.net.peers()[0].frames_sent >= 6 * LinkWindow::SEGMENT_BYTES).await;
+    until("the end of the credit", || is_blocked(&a)).await;
+
+    b.net.widen_windows(budget_bytes, &[a.id, identity(3).node_id()]);
+    let checkpoint = Message::Checkpoint(vec![0; 3_000].into());
+    (0..400).for_each(|_| a.say(b.id, checkpoint.clone()));
+    for _ in 0..400 {
+        b.until(|event| match event {
+            FromNet::Message { message: Message::Checkpoint(_), .. } => Some(()),
+            _ => None,
+        })
+        .await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -147,9 +168,11 @@ proptest! {
         let mut granted = 0;
         for (peer, ms) in listed.iter().zip(round_trips_ms) {
             let own = window(peer, ms);
-            granted += own.connection_bytes() - BASE.connection_bytes();
+            granted += own.extra_bytes();
             let gossip = own.gossip_streams() * own.stream_bytes();
-            prop_assert!(own.connection_bytes() >= gossip + (192 << 10));
+            // quinn can withhold an eighth of the window.
+            let credit = own.connection_bytes() - own.connection_bytes() / 8;
+            prop_assert_eq!((credit - gossip) >> 10, 128);
             prop_assert!(window(peer, 2 * ms).gossip_bytes() >= own.gossip_bytes());
             prop_assert_eq!(window(peer, ms % 10), BASE);
             prop_assert_eq!(window(&strangers[0], ms), BASE);
