@@ -24,6 +24,8 @@ READINGS = 1_000
 READINGS_PER_SYNC = 40
 PAGES = 6
 PAGE_BYTES = 4096
+# The journal estimates times across a restart, from a time that may have whole seconds.
+TIME_ERROR_MS = 1_000
 SECOND_COPY = 64
 RAM_BYTES_MAX = 32_000
 # Chances of a power cut. Each kind also has one at its second occasion, so that none is missing.
@@ -207,10 +209,14 @@ def _check_refusal(firmware: Path, hardware: Hardware) -> None:
 
 
 def _read_numbers(weft: Weft, hardware: Hardware, seed: bytes) -> list[int]:
+    """Returns the readings in the order in which the sensor has signed them."""
     key = weft.folder / "attic.seed"
     key.touch(0o600)
     key.write_bytes(seed)
     issuer = weft.run("address", "--key", key.name).ok().out.decode().strip()
     require(hardware.addresses == {issuer}, f"the sensor is {hardware.addresses}, not {issuer}")
     read = weft.run("--json", "read", "attic/temp", "--issuer", issuer, "--since", "1h").ok()
-    return [int(line["text"]) for line in read.lines()]
+    lines = sorted(read.lines(), key=lambda line: (line["sequence"], line.get("item") or 0))
+    back_ms = max((old["time"] - new["time"] for old, new in zip(lines, lines[1:])), default=0)
+    require(back_ms <= TIME_ERROR_MS, f"the times of the readings step back by {back_ms} ms")
+    return [int(line["text"]) for line in lines]
