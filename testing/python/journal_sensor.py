@@ -46,6 +46,7 @@ class Sensor:
         self.power = UNLIMITED
         """Bytes and erasures until the power fails."""
         self.erasures = 0
+        self._is_off = False
         self._faulty_cells: set[int] = set()
         self._network = bytes.fromhex(network)
         self._seed = ctypes.create_string_buffer(os.urandom(32), 32)
@@ -87,6 +88,7 @@ class Sensor:
             self.flash[bit // 8] ^= 1 << bit % 8
 
     def _start(self) -> ctypes.Array[c_uint64]:
+        self._is_off = False
         memory = (c_uint64 * 64)()
         size = c_size_t(ctypes.sizeof(memory))
         assert LIBRARY.weft_journal_init(memory, size, byref(self._driver)) == OK
@@ -99,7 +101,7 @@ class Sensor:
 
     def _read(self, _context: int, offset: int, target: int, count: int) -> int:
         ctypes.memmove(target, bytes(self.flash[offset : offset + count]), count)
-        return 0
+        return int(self._is_off)
 
     def _write(self, _context: int, offset: int, source: int, count: int) -> int:
         written = min(count, self.power)
@@ -107,12 +109,14 @@ class Sensor:
         for index, byte in enumerate(ctypes.string_at(source, written)):
             self.flash[offset + index] &= byte
         if written < count:
+            self._is_off = True
             self._faulty_cells.add(offset // 16)
         return int(written < count)
 
     def _erase(self, _context: int, offset: int) -> int:
         self.erasures += 1
         if self.power == 0:
+            self._is_off = True
             self.flash[offset : offset + PAGE_BYTES // 2] = b"\xff" * (PAGE_BYTES // 2)
             return 1
         self.power -= 1
