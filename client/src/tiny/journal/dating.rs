@@ -31,6 +31,8 @@ const TIME_ERROR_MS: u64 = 1_000;
 const DRIFT_DIVISOR: u64 = 16;
 /// A step back by less than one in so many ms is no restart: two readings have changed places.
 const DISORDER_DIVISOR: u64 = 64;
+/// Below this value each step back is a restart, because short runs end at similar values.
+const DISORDER_FROM_MS: u64 = 600_000;
 
 /// Returns the time with which a reading is sent.
 pub(super) fn time_ms(state: &State, reading: &StoredReading) -> u64 {
@@ -253,10 +255,11 @@ impl Runs {
     /// Takes the next value of the counter.
     fn count(&mut self, shown_ms: u64) {
         let before_ms = self.last.shown_ms();
+        let disorder_ms = before_ms.saturating_sub(DISORDER_FROM_MS) / DISORDER_DIVISOR;
         if before_ms < WRAP_MS && shown_ms + WRAP_MS - before_ms <= self.wrap_gap_ms_max {
             self.last.wrapped_ms += WRAP_MS;
             self.last.wrap_position = self.last.cells.end;
-        } else if shown_ms < before_ms - before_ms / DISORDER_DIVISOR {
+        } else if shown_ms < before_ms - disorder_ms {
             self.restart();
         }
         self.last.counter_ms = self.last.wrapped_ms + shown_ms;

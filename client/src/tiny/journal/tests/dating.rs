@@ -109,6 +109,18 @@ fn value_out_of_order_is_no_restart() {
 }
 
 #[test]
+fn short_runs_with_similar_values_are_restarts() {
+    let mut sensor = Sensor::new(1_000, 1_000);
+    sensor.set_time();
+    for uptime_ms in [5_002, 5_001, 5_000] {
+        sensor.record(1, uptime_ms);
+        sensor.restart(HOUR_MS);
+    }
+    sensor.set_time();
+    assert!(sensor.error_ms() < 10_000);
+}
+
+#[test]
 fn wraps_need_no_earlier_time() {
     for (days, error_ms) in [(30, 0), (200, 96 * HOUR_MS)] {
         let mut sensor = Sensor::new(3 << 30, 1_000);
