@@ -18,6 +18,7 @@ use crate::{
     Error,
     account::address_of,
     devices::{Ledger, PAGE, for_each, names::DeviceNames},
+    site::LOGIN_PREFIX,
 };
 
 /// A device of [`Client::devices`](crate::Client::devices).
@@ -82,7 +83,9 @@ impl Manager {
         if names.claims().is_empty() && owner.is_none() {
             return BTreeMap::new();
         }
-        let gateway = self.registry.account().await.ok().flatten();
+        // The gateway of a site keeps its account, so another signer there is the owner's choice.
+        let is_site = self.registry.remote_token().is_some_and(|it| it.starts_with(LOGIN_PREFIX));
+        let gateway = if is_site { None } else { self.registry.account().await.ok().flatten() };
         let fetched = async { fetch_all(&self.ledger().await?, owner, gateway, taken).await };
         fetched.await.unwrap_or_else(|error| {
             let cause = error.cause();
@@ -173,7 +176,8 @@ async fn fetch_all(
             if is_here && gateway.is_some_and(|own| ![own, device.address].contains(signer)) {
                 ledger.notes.note(&format!(
                     "warning: the published signer of {name} is not this gateway, so readers miss \
-                     its readings; after a change of its key, run `weft device name {name}`"
+                     the readings that the gateway signs; unless the firmware of {name} signs \
+                     them itself, run `weft device name {name}`"
                 ));
             }
         }
