@@ -18,6 +18,7 @@ jobs:
     timeout-minutes: 20
     steps:
       - uses: actions/checkout@v5
+      - uses: ./.github/actions/rust
       - run: cargo install mdbook --locked --version 0.5.2 --debug
       - run: python3 xtask/book
       - uses: actions/upload-pages-artifact@v4
