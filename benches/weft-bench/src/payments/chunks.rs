@@ -1,6 +1,6 @@
 //! `weft bench chunks`: measures the paid chunks per second of one seller, for one and many buyers.
 //!
-//! The seller is `weft market sell` with its defaults, so each reading is a chunk with a payment of
+//! The seller is `weft market sell` with its default chunks, so each reading has a payment of
 //! its own. The buyers are those of [`market`](crate::market). All chunks are for sale, and all
 //! buyers are connected, before the measurement.
 
@@ -164,9 +164,10 @@ impl Seller {
         let input = dir.join("readings.txt");
         let events = dir.join("seller.jsonl");
         fs::write(&input, readings.join("\n"))?;
+        // A description would lock a further bond between the two readings of the balance.
         let line = format!(
             "market sell bench/chunks - --json --price {PRICE} --listen 127.0.0.1:0 \
-             --key {SELLER_KEY} --node {}",
+             --no-describe --key {SELLER_KEY} --node {}",
             net.client(SELLER_NODE).url()
         );
         let mut command = weft();
