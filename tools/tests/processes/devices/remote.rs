@@ -1,8 +1,13 @@
 //! Devices are managed from another folder, and from a machine that shares no file.
 
 use std::{
-    io::{self, Read as _},
+    collections::HashSet,
+    io::{Read as _, Write as _},
     net::{Shutdown, TcpListener, TcpStream},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering::SeqCst},
+    },
 };
 
 use super::*;
@@ -89,23 +94,40 @@ fn no_registry_is_created_beside_two_gateways_and_a_killed_one_does_not_count() 
     assert!(add("y").ok().contains("devices.toml"));
 }
 
-/// Starts a proxy for two connections. The first one ends when `target` begins to answer.
+/// Starts a proxy that loses the first answer of `target` to each HTTP method.
 fn lose_first_answer(target: &str) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let target = target.to_owned();
     thread::spawn(move || {
-        for (number, client) in listener.incoming().take(2).enumerate() {
+        let methods = Arc::new(Mutex::new(HashSet::new()));
+        for client in listener.incoming() {
             let mut client = client.unwrap();
             let mut server = TcpStream::connect(&target).unwrap();
             let [mut from, mut to] = [&client, &server].map(|one| one.try_clone().unwrap());
-            thread::spawn(move || io::copy(&mut from, &mut to).and(to.shutdown(Shutdown::Both)));
-            if number == 0 {
-                server.read_exact(&mut [0]).unwrap();
-                client.shutdown(Shutdown::Both).unwrap();
-            } else {
-                let _ = io::copy(&mut server, &mut client);
-            }
+            let is_lost = Arc::new(AtomicBool::new(false));
+            let loses = is_lost.clone();
+            let methods = methods.clone();
+            thread::spawn(move || {
+                let mut buffer = [0; 4_096];
+                while let Ok(length @ 1..) = from.read(&mut buffer) {
+                    let text = String::from_utf8_lossy(&buffer[..length]);
+                    if let Some((method, _)) = text.split_once(" /admin") {
+                        loses.store(methods.lock().unwrap().insert(method.to_owned()), SeqCst);
+                    }
+                    to.write_all(&buffer[..length])?;
+                }
+                to.shutdown(Shutdown::Both)
+            });
+            thread::spawn(move || {
+                let mut buffer = [0; 4_096];
+                while let Ok(length @ 1..) = server.read(&mut buffer)
+                    && !is_lost.load(SeqCst)
+                {
+                    client.write_all(&buffer[..length])?;
+                }
+                client.shutdown(Shutdown::Both)
+            });
         }
     });
     address

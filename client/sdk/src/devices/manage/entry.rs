@@ -22,7 +22,6 @@ use crate::{
         registry::{RegistryAccess, explain},
     },
     grants::{is_in_force, is_share},
-    site::LOGIN_PREFIX,
 };
 
 /// A device of [`Client::add_device`](crate::Client::add_device).
@@ -120,10 +119,7 @@ impl Manager {
     /// A new entry takes over the claim of a removed device with its name. The Grants on that claim
     /// would open the readings and commands of a sensor that nobody has shared.
     async fn refuse_inherited_shares(&self, name: &DeviceName) -> Result<(), Error> {
-        // With an operator token, an addition is one request, which outlasts a lost answer.
-        let is_operator =
-            self.registry.remote_token().is_some_and(|token| !token.starts_with(LOGIN_PREFIX));
-        if is_operator || !self.registry.is_listed(name).await? {
+        if !self.registry.is_listed(name).await? {
             return Ok(());
         }
         let removed = self.registry.record(name).await?.filter(|record| record.removed);

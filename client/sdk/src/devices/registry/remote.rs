@@ -21,7 +21,7 @@ use crate::{
 /// Scheme by which the user accepts plain HTTP to another host.
 pub(crate) const INSECURE: &str = "http+insecure://";
 
-/// Pauses before the repeats of a change that got no answer.
+/// Pauses before the repeats of a request that got no answer.
 const PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(1)];
 
 /// Maximum records of a list: ten times the entries of a gateway. More are an error.
@@ -142,21 +142,15 @@ impl Remote {
 
     /// Sends a change, and again if its answer is lost. A repeat has no further effect.
     pub(super) async fn send(&self, name: &DeviceName, request: &Request) -> Result<(), Error> {
-        let mut pauses = PAUSES.into_iter();
-        loop {
-            let error = match self.send_once(name, request).await {
-                Ok(outcome) => return outcome,
-                Err(error) if error.kind() == ErrorKind::Unreachable => error,
-                Err(error) => return Err(error),
-            };
-            let Some(pause) = pauses.next() else {
-                let step = error.next_step().unwrap_or_default().to_owned();
-                return Err(error.next(format!(
-                    "{step}; the change of {name} may apply, so check with `weft device list`"
-                )));
-            };
-            sleep(pause).await;
-        }
+        repeated(|| self.send_once(name, request)).await.map_err(|error| {
+            if error.kind() != ErrorKind::Unreachable {
+                return error;
+            }
+            let step = error.next_step().unwrap_or_default().to_owned();
+            error.next(format!(
+                "{step}; the change of {name} may apply, so check with `weft device list`"
+            ))
+        })?
     }
 
     /// Returns the outcome that the gateway states, or an error if it states none.
@@ -185,8 +179,26 @@ impl Remote {
         path: &[&str],
         query: &[(&'static str, String)],
     ) -> Result<T, Error> {
-        self.client.admin_get(path, query).await.map_err(|error| failure(self.url(), error))
+        let request = || async move {
+            self.client.admin_get(path, query).await.map_err(|error| failure(self.url(), error))
+        };
+        repeated(request).await
     }
+}
+
+/// Makes a request, and again while it gets no answer.
+async fn repeated<T, F>(request: impl Fn() -> F) -> Result<T, Error>
+where
+    F: Future<Output = Result<T, Error>>,
+{
+    for pause in PAUSES {
+        match request().await {
+            Err(error) if error.kind() == ErrorKind::Unreachable => {}
+            answered => return answered,
+        }
+        sleep(pause).await;
+    }
+    request().await
 }
 
 /// The name as a part of a URL, which cannot be `.` or `..`.
