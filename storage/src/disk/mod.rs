@@ -10,6 +10,7 @@
 //! Invariant: the first failure ends all writing ([`Disk::stop`]). After a failed sync the content
 //! of the disk is unknown until the next start reads everything again.
 
+mod changed_marks;
 mod check;
 mod damage;
 pub(crate) mod database;
@@ -45,8 +46,9 @@ use weft_core::{
 use weft_durable::Database;
 
 use self::{
-    damage::Damage, database::open_database, entries::Entries, extent::Extent, read::ReadError,
-    recent_bodies::RecentBodies, record_cache::RecordCache, space::Turnover, writeback::Writeback,
+    changed_marks::ChangedMarks, damage::Damage, database::open_database, entries::Entries,
+    extent::Extent, read::ReadError, recent_bodies::RecentBodies, record_cache::RecordCache,
+    space::Turnover, writeback::Writeback,
 };
 use crate::{
     StoreError, Totals,
@@ -116,6 +118,7 @@ struct Disk {
     entries: Entries,
     recent_bodies: Mutex<RecentBodies>,
     record_cache: Mutex<RecordCache>,
+    changed_marks: Mutex<ChangedMarks>,
     failure: OnceLock<String>,
     damage: Damage,
     turnover: Turnover,
@@ -144,6 +147,7 @@ impl FjallStore {
             entries: Entries::default(),
             recent_bodies: Mutex::default(),
             record_cache: Mutex::default(),
+            changed_marks: Mutex::default(),
             failure: OnceLock::new(),
             damage: Damage::default(),
             turnover: Turnover::default(),
@@ -219,7 +223,6 @@ impl Disk {
             encode_list(addresses, &mut value);
             records.insert(&self.records, record::ADDRESSES, value);
         }
-        let mut changed = Vec::new();
         for (table, key, value) in batch.records.iter() {
             let key = record::of_table(table, key);
             if pieces::covers(table) {
@@ -235,14 +238,12 @@ impl Disk {
                 Some(value) => records.insert(&self.records, &key[..], &value[..]),
                 None => records.remove(&self.records, &key[..]),
             }
-            if is_cached {
-                changed.push((key, value.cloned()));
-            }
         }
         self.database
             .write(records)
             .map_err(|error| self.stop_writing("a batch was not written", &error))?;
-        lock(&self.record_cache).finish_writes(changed);
+        lock(&self.record_cache).finish_writes();
+        lock(&self.changed_marks).apply(&batch.records);
         lock(&self.recent_bodies).remember(bodies);
         *lock(&self.extent) = extent;
         self.turnover.add_written(batch);

@@ -289,7 +289,11 @@ impl Reads for FjallStore {
     }
 
     fn records(&self, table: Table, from: &[u8], limit: usize) -> Vec<(Vec<u8>, Bytes)> {
-        self.answer(self.disk.try_records(table, from, limit))
+        let load = || self.disk.try_records(table, from, limit);
+        if self.request.is_none() && table == Table::Changed {
+            return self.answer(lock(&self.disk.changed_marks).scan(from, limit, load));
+        }
+        self.answer(load())
     }
 }
 

@@ -8,29 +8,32 @@
 //!
 //! Left out on purpose: reads for clients, which would evict the records of the machine.
 
+use std::collections::HashMap;
+
 use bytes::Bytes;
 use quick_cache::{Weighter, unsync::Cache};
 use weft_core::machine::Table;
 
 /// Capacity of the cache, in bytes: the records of about 10,000 active accounts.
-const CACHE_BYTES: u64 = 8 << 20;
+const CACHE_BYTES: u64 = 16 << 20;
 
 /// Memory of an entry beside its key and value, in bytes.
 const ENTRY_BYTES: usize = 128;
 
 /// Expected number of entries.
-const ENTRIES: usize = 40_000;
+const ENTRIES: usize = 80_000;
 
 /// Values by database key. `None` stands for a record that does not exist.
 pub(super) struct RecordCache {
     values: Cache<Vec<u8>, Option<Bytes>, EntrySize>,
-    /// Whether a batch is being written, which can outdate a loaded value at any moment.
-    is_writing: bool,
+    /// The values that are being written. Each can outdate a loaded one at any moment.
+    writing: HashMap<Vec<u8>, Option<Bytes>>,
 }
 
 impl Default for RecordCache {
     fn default() -> Self {
-        Self { values: Cache::with_weighter(ENTRIES, CACHE_BYTES, EntrySize), is_writing: false }
+        let values = Cache::with_weighter(ENTRIES, CACHE_BYTES, EntrySize);
+        Self { values, writing: HashMap::new() }
     }
 }
 
@@ -51,7 +54,7 @@ impl RecordCache {
             return Ok(value.clone());
         }
         let value = load()?;
-        if !self.is_writing {
+        if !self.writing.contains_key(key) {
             self.values.insert(key.to_vec(), value.clone());
         }
         Ok(value)
@@ -62,17 +65,16 @@ impl RecordCache {
         let is_change = self.values.get(key).is_none_or(|cached| cached.as_ref() != value);
         if is_change {
             self.values.remove(key);
-            self.is_writing = true;
+            self.writing.insert(key.to_vec(), value.cloned());
         }
         is_change
     }
 
     /// Caches the announced values, which the store has now.
-    pub(super) fn finish_writes(&mut self, written: Vec<(Vec<u8>, Option<Bytes>)>) {
-        for (key, value) in written {
+    pub(super) fn finish_writes(&mut self) {
+        for (key, value) in std::mem::take(&mut self.writing) {
             self.values.insert(key, value);
         }
-        self.is_writing = false;
     }
 }
 
@@ -100,7 +102,7 @@ mod tests {
             steps in vec((0..8_u8, any::<bool>(), option::of(0..12_u32)), 0..200),
         ) {
             let values = Cache::with_weighter(4, 1_024, EntrySize);
-            let mut cache = RecordCache { values, is_writing: false };
+            let mut cache = RecordCache { values, writing: HashMap::new() };
             let (mut stored, mut plain) = (BTreeMap::new(), BTreeMap::new());
             for (key, is_write, size) in steps {
                 if is_write {
@@ -111,7 +113,7 @@ mod tests {
                             let read = cache.read::<()>(&[key], || Ok(loaded.clone()));
                             prop_assert_eq!(read, Ok(loaded), "reads follow the store meanwhile");
                         }
-                        cache.finish_writes(vec![(vec![key], value.clone())]);
+                        cache.finish_writes();
                     }
                     plain.insert(key, value);
                 } else {
