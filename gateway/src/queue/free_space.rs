@@ -7,20 +7,23 @@ use std::{fmt, path::Path};
 
 use weft_durable::{DiskSpace, FREE_BYTES_MIN};
 
-/// Largest memtable, in bytes: fjall's default, with which all queues were created.
-const MEMTABLE_BYTES_MAX: u64 = 64 << 20;
-/// Memtable on a small disk, as a fraction of its size.
-const MEMTABLE_PART: u64 = 16;
+/// Largest memtable, in bytes. Its small records take twice as much memory.
+const MEMTABLE_BYTES_MAX: u64 = 16 << 20;
+/// Largest flush, in bytes: the journal that a start reads into one memtable.
+const FLUSH_BYTES_MAX: u64 = 64 << 20;
+/// Largest flush on a small disk, as a fraction of its size.
+const FLUSH_PART: u64 = 16;
 /// Copies of a new message that can exist at once: journal, table, signed body and merge.
 const COPIES: u64 = 4;
 
 /// Size of a memtable for the disk that contains `dir`.
 pub(super) fn memtable_bytes(dir: &Path) -> u64 {
-    DiskSpace::of(dir).map_or(MEMTABLE_BYTES_MAX, |space| memtable_on(space.total))
+    let flush = DiskSpace::of(dir).map_or(FLUSH_BYTES_MAX, |space| flush_on(space.total));
+    flush.min(MEMTABLE_BYTES_MAX)
 }
 
-fn memtable_on(total: u64) -> u64 {
-    (total / MEMTABLE_PART).min(MEMTABLE_BYTES_MAX)
+fn flush_on(total: u64) -> u64 {
+    (total / FLUSH_PART).min(FLUSH_BYTES_MAX)
 }
 
 /// Free space and reserve of a disk, in bytes.
@@ -39,7 +42,7 @@ impl FreeSpace {
     /// The reserve holds a flush, as much again for the writes of the sender, and a merge, which
     /// copies the queued messages.
     fn new(free: u64, total: u64, queued: u64) -> Self {
-        Self { free, reserve: 2 * memtable_on(total) + queued.min(FREE_BYTES_MIN) }
+        Self { free, reserve: 2 * flush_on(total) + queued.min(FREE_BYTES_MIN) }
     }
 
     /// Whether the free space is below the reserve.
