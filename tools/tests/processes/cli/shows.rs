@@ -36,6 +36,8 @@ async fn status_and_doctor_report_the_state_of_a_node() {
     // For 10 s after an epoch change, a missing quorum is no problem.
     let mut nodes = Nodes::init_old(2).started();
     let url = nodes.url(0);
+    // Both nodes dial, so the first connection may still give way to the second.
+    nodes.reach(1).await;
     nodes.has_peers(0, 1).await;
     nodes.has_peers(1, 1).await;
     let dir = nodes.dir().to_owned();
