@@ -3,6 +3,7 @@ global:
   scrape_interval: 10s
 rule_files: [alerts.yml]
 scrape_configs:
+  # Remove this job for a site, which serves all metrics on the port of the next job.
   - job_name: weft
     metrics_path: /metrics
     static_configs:

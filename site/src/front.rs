@@ -10,9 +10,12 @@ use std::sync::Arc;
 
 use axum::{
     Router,
-    body::{Body, HttpBody as _},
+    body::{Body, HttpBody as _, to_bytes},
     extract::{Request, State},
-    http::{HeaderMap, HeaderValue, header::AUTHORIZATION},
+    http::{
+        HeaderMap, HeaderValue, Method,
+        header::{AUTHORIZATION, CONTENT_LENGTH},
+    },
     response::{IntoResponse as _, Response},
 };
 use futures_util::StreamExt as _;
@@ -28,6 +31,9 @@ use crate::{
     pages,
     site::{Role, Site},
 };
+
+/// Maximum length of the node's metrics, in bytes. Longer ones are left out.
+const NODE_METRICS_BYTES_MAX: usize = 4 << 20;
 
 /// Marks a request with a valid login.
 #[derive(Clone, Copy)]
@@ -73,9 +79,14 @@ async fn handle(
         *request.uri_mut() = file;
     }
     let login = authenticate(site, &request)?;
+    let is_lasting = matches!(site.plan.role, Role::Lasting(_));
+    let is_get = request.method() == Method::GET;
+    if is_lasting && is_get && request.uri().path() == "/metrics" {
+        return Ok(metrics(&front, request).await);
+    }
     let is_status = request.uri().path() == "/v1/status";
     let is_file = request.uri().path().starts_with("/explorer/");
-    let serves_node = login.is_some() || is_file || matches!(site.plan.role, Role::Lasting(_));
+    let serves_node = login.is_some() || is_file || is_lasting;
     let router = match part_of(request.uri().path()) {
         Part::Api => {
             if login.is_some() {
@@ -115,6 +126,32 @@ async fn handle(
         }
         _ => response,
     })
+}
+
+/// The metrics of the node, and then those of the gateway, which remain if the node fails.
+async fn metrics(front: &Front, request: Request) -> Response {
+    let mut for_node = Request::new(Body::empty());
+    for_node.uri_mut().clone_from(request.uri());
+    if let Some(accepted) = request.extensions().get::<Accepted>() {
+        for_node.extensions_mut().insert(accepted.client);
+    }
+    let of_gateway = GatewayRoutes(front.gateway.clone()).call(request).await;
+    if !of_gateway.status().is_success() {
+        return of_gateway;
+    }
+    let Some(of_node) = node_metrics(&front.site, for_node).await else { return of_gateway };
+    let (mut head, rest) = of_gateway.into_parts();
+    head.headers.remove(CONTENT_LENGTH);
+    let both = of_node.into_data_stream().chain(rest.into_data_stream());
+    Response::from_parts(head, Body::from_stream(both))
+}
+
+/// The node's metrics without their end mark; `None` for any other answer.
+async fn node_metrics(site: &Site, request: Request) -> Option<Body> {
+    let router = site.node.router()?;
+    let response = TowerToHyperService::new(router).call(request).await.into_response();
+    let text = to_bytes(response.into_body(), NODE_METRICS_BYTES_MAX).await.ok()?;
+    Some(Body::from(text.strip_suffix(b"# EOF\n")?.to_vec()))
 }
 
 fn part_of(path: &str) -> Part {
