@@ -8,7 +8,7 @@
 
 use std::{
     fs,
-    path::{self, PathBuf},
+    path::{self, Path, PathBuf},
 };
 
 use serde_json::json;
@@ -32,7 +32,9 @@ use weft_sdk::{
     ids::IdKind,
     key_source,
     private::gateway::{RemoteGateway, default_endpoint},
+    site::finder,
 };
+use weft_site::Folder;
 use weft_text::{
     format::{quote, until_text},
     ids::ShortId,
@@ -97,7 +99,7 @@ pub(super) async fn share(
     let stream = partner.stream.clone();
     let gateway = match args.to {
         Some(_) => registry.reader_endpoint(registry.socket().await?, &advertiser).to_string(),
-        None => default_endpoint(registry.location(), None).await?.to_string(),
+        None => default_endpoint(&registry_file(registry)?, None).await?.to_string(),
     };
     let partners = [(name.clone(), partner)].into();
     registry.change(company, DeviceChange { partners, ..DeviceChange::default() }).await?;
@@ -138,13 +140,14 @@ impl ShareArgs {
         find_company(registry, &self.partner).await.map_err(|failure| {
             failure.next("for a partner with its own gateway, pass --to ADDRESS")
         })?;
-        let registry = registry.file(NEEDS_FILES)?;
-        let folder = registry.with_file_name(READER_KEYS_FOLDER);
-        fs::create_dir_all(&folder).map_err(|error| {
-            Failure::failed(format!("cannot create {}: {error}", folder.display()))
-        })?;
-        let file = registry.with_file_name(self.reader_key());
-        Ok(key_source::create_missing_file(&file).map(|_| file)?)
+        write_files(registry, |registry| {
+            let folder = registry.with_file_name(READER_KEYS_FOLDER);
+            fs::create_dir_all(&folder).map_err(|error| {
+                Failure::failed(format!("cannot create {}: {error}", folder.display()))
+            })?;
+            let file = registry.with_file_name(self.reader_key());
+            Ok(key_source::create_missing_file(&file).map(|_| file)?)
+        })
     }
 
     /// Returns the Grant of `partner` if its terms are unchanged, and else issues one.
@@ -203,7 +206,7 @@ pub(super) async fn follow(
     args: &FollowArgs,
     output: Output,
 ) -> Result<(), Failure> {
-    let file = registry.file(NEEDS_FILES)?;
+    let file = registry_file(registry)?;
     find_company(registry, &args.company).await?;
     let node = target.client()?;
     let grant = IdKind::Grant.resolve(&args.grant, &node).await?;
@@ -216,7 +219,7 @@ pub(super) async fn follow(
     })?;
     let endpoint = match &args.gateway {
         Some(endpoint) => endpoint.clone(),
-        None => default_endpoint(file, None).await?,
+        None => default_endpoint(&file, None).await?,
     };
     let (reader, key) = open_unlocked(Some(&args.key), output.notes())?;
     let gateway = RemoteGateway::open(&node, &endpoint, reader, key, None).await?;
@@ -284,18 +287,46 @@ pub(super) async fn unfollow(
 }
 
 /// Changes the settings of `company` under the lock of the registry.
-async fn change<T>(
+async fn change<T: Send>(
     registry: &RegistryAccess,
     company: &DeviceName,
-    change: impl FnOnce(&mut CompanySettings) -> Result<T, Failure>,
+    change: impl FnOnce(&mut CompanySettings) -> Result<T, Failure> + Send,
 ) -> Result<T, Failure> {
-    let file = registry.file(NEEDS_FILES)?;
     let (claim, _) = find_company(registry, company).await?;
-    let registrar = Registrar::open(file)?;
-    let mut all = TraceSettings::load(file)?;
-    let result = change(all.company_mut(company, &claim))?;
-    registrar.store_trace(&all)?;
-    Ok(result)
+    write_files(registry, |file| {
+        let registrar = Registrar::open(file)?;
+        let mut all = TraceSettings::load(file)?;
+        let result = change(all.company_mut(company, &claim))?;
+        registrar.store_trace(&all)?;
+        Ok(result)
+    })
+}
+
+/// Passes the registry file to `write`. At a site, `write` has the rights of the site's user.
+fn write_files<T: Send>(
+    registry: &RegistryAccess,
+    write: impl FnOnce(&Path) -> Result<T, Failure> + Send,
+) -> Result<T, Failure> {
+    match local_site(registry) {
+        Some(folder) => folder.as_owner(|| Ok(write(&folder.registry())))?,
+        None => write(registry.file(NEEDS_FILES)?),
+    }
+}
+
+fn registry_file(registry: &RegistryAccess) -> Result<PathBuf, Failure> {
+    match local_site(registry) {
+        Some(folder) => Ok(folder.registry()),
+        None => Ok(registry.file(NEEDS_FILES)?.to_owned()),
+    }
+}
+
+/// The folder of the site that runs at the URL of `registry`, if this user can open that folder.
+fn local_site(registry: &RegistryAccess) -> Option<Folder> {
+    let is_selected = |folder: &PathBuf| {
+        let url = finder::context_of(folder).and_then(|context| context.devices);
+        url.as_deref() == Some(registry.location())
+    };
+    Folder::at(&finder::folders().into_iter().find(is_selected)?).ok()
 }
 
 /// Claim and record of a company: a private and claimed device of `registry`.

@@ -60,6 +60,11 @@ fn the_owner_issues_tokens_watches_and_sells_without_a_flag() {
     let batch = site.value("grant read vault/temp");
     let proof = format!("/v1/proofs/{}?protocol=8", batch["body"].as_str().unwrap());
     assert_eq!(get(&site, &proof, "").0, 401);
+
+    site.run("device new farm --company").ok();
+    site.run("device new packer --company").ok();
+    assert!(site.run("trace share farm packer").ok().contains("packer follows farm"));
+    site.run("trace unfollow packer farm").ok();
 }
 
 #[test]
