@@ -45,6 +45,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let client = args.target.library(args.key.as_deref(), output)?;
     let name = args.pattern.as_deref().unwrap_or("*");
     if args.series {
+        client.internal().flush_streams(name).await;
         return list_series(&client.series(name, None, &ReadOptions::default()).await?, output);
     }
     let mut is_empty = true;

@@ -161,6 +161,9 @@ async fn write_file(stream: &str, args: &Args, output: Output) -> Result<(), Fai
     let format = Format::select(args, output)?;
     let options = args.query.options()?;
     let client = args.query.target.library(args.source.key.as_deref(), output)?;
+    if args.history.is_none() {
+        client.internal().flush_streams(stream).await;
+    }
     let query = client.internal().query(stream, &options, args.query.committee.as_deref()).await?;
     let (destination, writer) = Destination::open(args.out.clone())?;
     let export = FileExport { args, query: &query, destination: &destination, output };

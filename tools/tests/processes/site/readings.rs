@@ -28,6 +28,12 @@ fn a_private_reading_is_live_at_once_then_proved_in_a_shared_bundle_and_counted(
     assert_eq!(commit("freezer/temp"), commit("fridge/temp"));
     assert_eq!(sequence("freezer/temp"), sequence("fridge/temp"));
 
+    // An export and a list of series also send what waits.
+    site.publish(&site.add_sensor("cellar"), "11.5");
+    assert_eq!(site.run("export cellar/temp --columns temp").ok(), "temp\n11.5\n");
+    site.publish(&freezer, "-17.75");
+    assert!(site.run("streams --series").ok().contains("-17.75"));
+
     // Another user needs one login, and gets no account of its own.
     let laptop = TestSite::stopped();
     let code = site.run("login --new laptop").ok();

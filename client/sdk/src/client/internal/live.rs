@@ -103,6 +103,14 @@ impl Internal<'_> {
         }
     }
 
+    /// Lets a site prove its waiting readings, if `pattern` selects one of its private streams.
+    pub async fn flush_streams(&self, pattern: &str) {
+        // Also after a proved newest reading, because a backlog with older times can wait.
+        if self.newest_live(pattern).await.is_ok_and(|newest| !newest.is_empty()) {
+            self.flush_site().await;
+        }
+    }
+
     /// Tells the reader of final readings that a site has newer ones.
     pub(super) async fn note_unproved(&self, stream: &str) {
         let newest = self.newest_live(stream).await.unwrap_or_default();
