@@ -84,6 +84,12 @@ async fn handle(
     if is_lasting && is_get && request.uri().path() == "/metrics" {
         return Ok(metrics(&front, request).await);
     }
+    if is_lasting && is_get && login.is_some() && request.uri().path() == "/v1/readings.csv" {
+        let uri = request.uri().clone();
+        if let Some(table) = Box::pin(api::export::private_table(site, uri)).await? {
+            return Ok(table);
+        }
+    }
     let is_status = request.uri().path() == "/v1/status";
     let is_file = request.uri().path().starts_with("/explorer/");
     let serves_node = login.is_some() || is_file || is_lasting;

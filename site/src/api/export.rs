@@ -1,19 +1,32 @@
-//! Export: the readings of one stream as CSV, with the cells of `weft export`.
+//! Export: the readings of one device as CSV, with the cells of `weft export`.
 //!
 //! Invariant: a file has all selected readings, private and public. A larger selection is refused.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use axum::{
     extract::{Query, State, rejection::QueryRejection},
-    http::header::CONTENT_TYPE,
+    http::{
+        Uri,
+        header::{CACHE_CONTROL, CONTENT_TYPE},
+    },
     response::{IntoResponse as _, Response},
 };
 use serde::Deserialize;
 use tokio::task::spawn_blocking;
-use weft_client::host::content::table::CellStyle;
+use weft_client::host::{
+    FinalReading,
+    content::table::{CellStyle, WIDE_COLUMNS, parse_columns},
+    machine_time,
+    time_text::{self, TimeZone},
+};
+use weft_core::time::Time;
 use weft_gateway::live::{LiveError, LiveQuery};
 use weft_sdk::{Decoded, Error, ErrorKind, ReadOptions, query::is_sealed};
+use weft_text::parse::wildcard_filter;
 
 use super::{
     Refusal,
@@ -26,6 +39,9 @@ use crate::site::Site;
 /// Maximum length of a file, and of the public readings behind it, in bytes.
 const BYTES_MAX: usize = 32 << 20;
 
+/// Parameters of `/v1/readings.csv` that ask for the positions or the accounts of the ledger.
+const LEDGER_PARAMETERS: [&str; 3] = ["long", "issuer", "caller"];
+
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ExportParams {
@@ -34,34 +50,126 @@ pub(super) struct ExportParams {
     until: Option<u64>,
 }
 
+/// The parameters of `/v1/readings.csv` that apply to private streams.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct TableParams {
+    stream: String,
+    since: Option<String>,
+    until: Option<String>,
+    columns: Option<String>,
+    /// Has no effect, because a file has the readings that remain.
+    #[serde(rename = "partial")]
+    _partial: Option<String>,
+}
+
+struct Reading {
+    decoded: Decoded,
+    stream: String,
+    issuer: String,
+}
+
+enum Columns {
+    /// These columns, and then all fields.
+    AllAfter(&'static [&'static str]),
+    Selected(Vec<String>),
+}
+
 pub(super) async fn download(
     State(site): State<Arc<Site>>,
     params: Result<Query<ExportParams>, QueryRejection>,
 ) -> Result<Response, Refusal> {
     let Query(params) = params.map_err(Error::usage)?;
-    let ExportParams { ref stream, since, until } = params;
-    if parse_filter(stream)?.has_wildcard() {
+    if parse_filter(&params.stream)?.has_wildcard() {
         return Err(Error::usage("a file has one stream").next("write its whole name").into());
     }
-    let record = find_record(&site, stream.split('/').next().unwrap_or_default()).await?;
-    let query = LiveQuery { since, until, rows_max: READINGS_MAX, ..LiveQuery::default() };
-    let private = match site.parts()?.live.read(stream, query).await {
-        Err(LiveError::TooManyRows(_)) => return Err(too_large().into()),
-        page => page.map_err(failure)?,
+    let readings = read(&site, &params, vec![params.stream.clone()]).await?;
+    Ok(respond(readings, Columns::AllAfter(&["time"])).await?)
+}
+
+/// Answers the owner's `/v1/readings.csv` for the private streams of one device, of which the node
+/// has only digests. `None` leaves the request to the node.
+pub(crate) async fn private_table(site: &Site, uri: Uri) -> Result<Option<Response>, Error> {
+    let streams = private_streams(site, &uri).await?;
+    if streams.is_empty() {
+        return Ok(None);
+    }
+    let Query(params) = Query::<TableParams>::try_from_uri(&uri).map_err(|error| {
+        Error::usage(error).next("for other selections of a private stream, use `weft export`")
+    })?;
+    let range = ExportParams {
+        stream: params.stream,
+        since: params.since.as_deref().map(parse_time).transpose()?,
+        until: params.until.as_deref().map(parse_time).transpose()?,
     };
-    let mut readings = Vec::from_iter(private.rows.into_iter().map(|row| row.decoded));
+    let columns = match params.columns {
+        Some(list) => Columns::Selected(parse_columns(&list)),
+        None => Columns::AllAfter(&WIDE_COLUMNS),
+    };
+    let readings = read(site, &range, streams).await?;
+    respond(readings, columns).await.map(Some)
+}
+
+/// The private streams that `uri` selects; none unless its stream begins with the name of a device.
+async fn private_streams(site: &Site, uri: &Uri) -> Result<Vec<String>, Error> {
+    let params = Query::<BTreeMap<String, String>>::try_from_uri(uri);
+    let params = params.map(|query| query.0).unwrap_or_default();
+    let stream = params.get("stream").map_or("", String::as_str);
+    let Ok(filter) = parse_filter(stream) else { return Ok(Vec::new()) };
+    let is_for_ledger = LEDGER_PARAMETERS.iter().any(|name| params.contains_key(*name));
+    if is_for_ledger || wildcard_filter(device_of(stream)).is_some() {
+        return Ok(Vec::new());
+    }
+    let live = &site.parts()?.live;
+    let mut names = live.streams(filter.covering().prefix()).await.map_err(failure)?;
+    names.retain(|name| filter.matches(name));
+    Ok(names)
+}
+
+fn device_of(stream: &str) -> &str {
+    stream.split('/').next().unwrap_or_default()
+}
+
+fn parse_time(text: &str) -> Result<u64, Error> {
+    let time = time_text::parse_past(text, machine_time(), &TimeZone::UTC);
+    time.map(Time::as_millis).map_err(Error::usage)
+}
+
+/// The private readings of `streams` and the public ones of `params`, the oldest first.
+async fn read(
+    site: &Site,
+    params: &ExportParams,
+    streams: Vec<String>,
+) -> Result<Vec<Reading>, Error> {
+    let ExportParams { since, until, .. } = *params;
+    let record = find_record(site, device_of(&params.stream)).await?;
+    let mut readings = Vec::new();
+    for stream in streams {
+        let query = LiveQuery { since, until, rows_max: READINGS_MAX, ..LiveQuery::default() };
+        let page = match site.parts()?.live.read(&stream, query).await {
+            Err(LiveError::TooManyRows(_)) => return Err(too_large()),
+            page => page.map_err(failure)?,
+        };
+        readings.extend(page.rows.into_iter().map(|row| Reading {
+            decoded: row.decoded,
+            stream: stream.clone(),
+            issuer: site.gateway.clone(),
+        }));
+        if readings.len() > READINGS_MAX {
+            return Err(too_large());
+        }
+    }
     if !record.private || record.was_public {
-        match Box::pin(read_public(&site, &params)).await {
+        match Box::pin(read_public(site, params)).await {
             Err(error) if error.kind() == ErrorKind::NotFound => {}
             public => readings.extend(public?),
         }
     }
-    readings.sort_by_key(|reading| reading.time);
-    let file = spawn_blocking(move || encode(&readings)).await.map_err(Error::failed)??;
-    Ok(([(CONTENT_TYPE, "text/csv; charset=utf-8")], file).into_response())
+    readings.sort_by_key(|reading| reading.decoded.time);
+    Ok(readings)
 }
 
-async fn read_public(site: &Site, params: &ExportParams) -> Result<Vec<Decoded>, Error> {
+async fn read_public(site: &Site, params: &ExportParams) -> Result<Vec<Reading>, Error> {
     let mut options = ReadOptions::default();
     options.since = Some(time_as_text(params.since.unwrap_or(0)));
     options.until = params.until.map(time_as_text);
@@ -71,10 +179,10 @@ async fn read_public(site: &Site, params: &ExportParams) -> Result<Vec<Decoded>,
     let mut readings = Vec::new();
     let mut bytes = 0;
     while let Some(reading) = source.next().await? {
-        let decoded = reading.decoded;
+        let FinalReading { decoded, stream, issuer, .. } = reading;
         if !is_sealed(&decoded) {
             bytes += decoded.text.as_ref().or(decoded.data.as_ref()).map_or(0, String::len);
-            readings.push(decoded);
+            readings.push(Reading { decoded, stream, issuer });
         }
         if readings.len() > READINGS_MAX || bytes > BYTES_MAX {
             return Err(too_large());
@@ -83,19 +191,33 @@ async fn read_public(site: &Site, params: &ExportParams) -> Result<Vec<Decoded>,
     Ok(readings)
 }
 
-fn encode(readings: &[Decoded]) -> Result<Vec<u8>, Error> {
+async fn respond(readings: Vec<Reading>, columns: Columns) -> Result<Response, Error> {
+    let file =
+        spawn_blocking(move || encode(&readings, columns)).await.map_err(Error::failed)??;
+    let headers = [(CONTENT_TYPE, "text/csv; charset=utf-8"), (CACHE_CONTROL, "no-store")];
+    Ok((headers, file).into_response())
+}
+
+fn encode(readings: &[Reading], columns: Columns) -> Result<Vec<u8>, Error> {
     let style = CellStyle::Guarded;
-    let rows = readings.iter().flat_map(|reading| style.wide_rows(reading, &[]));
-    let mut fields = BTreeSet::new();
-    rows.for_each(|row| fields.extend(row.into_keys()));
+    let (header, selected) = match columns {
+        Columns::Selected(names) => (names.clone(), names),
+        Columns::AllAfter(first) => {
+            let rows = readings.iter().flat_map(|reading| style.wide_rows(&reading.decoded, &[]));
+            let mut fields = BTreeSet::new();
+            rows.for_each(|row| fields.extend(row.into_keys()));
+            let first = first.iter().copied().map(str::to_owned);
+            (Vec::from_iter(first.chain(fields)), Vec::new())
+        }
+    };
 
     let mut file = csv::Writer::from_writer(Vec::new());
-    file.write_field("time").map_err(Error::failed)?;
-    file.write_record(fields.iter().map(|name| style.name(name))).map_err(Error::failed)?;
-    for reading in readings {
-        for row in style.wide_rows(reading, &[]) {
-            let cells = fields.iter().map(|name| row.get(name).map_or("", String::as_str));
-            file.write_field(time_as_text(reading.time)).map_err(Error::failed)?;
+    file.write_record(header.iter().map(|name| style.name(name))).map_err(Error::failed)?;
+    for Reading { decoded, stream, issuer } in readings {
+        for mut row in style.wide_rows(decoded, &selected) {
+            let origin = [time_as_text(decoded.time), style.name(stream), issuer.clone()];
+            row.extend(WIDE_COLUMNS.map(str::to_owned).into_iter().zip(origin));
+            let cells = header.iter().map(|name| row.get(name).map_or("", String::as_str));
             file.write_record(cells).map_err(Error::failed)?;
             if file.get_ref().len() > BYTES_MAX {
                 return Err(too_large());

@@ -7,7 +7,7 @@ mod alarms;
 mod backups;
 mod bill;
 mod devices;
-mod export;
+pub(crate) mod export;
 mod guests;
 mod keys;
 mod links;

@@ -256,7 +256,8 @@ impl FileExport<'_> {
         let Format::WideCsv(columns) = format else { return None };
         // The names in a header do not tell which columns the fields of `--field` have.
         let has_columns = self.query.filter.selector.fields.is_empty() || !columns.is_empty();
-        if !has_columns || !merged.has_shared_table().await {
+        // The table of a site has the readings of its owner in place of sealed batches.
+        if !has_columns || self.query.private.sealed || !merged.has_shared_table().await {
             return None;
         }
         let spool = self.destination.temporary_file().ok()?;

@@ -98,7 +98,7 @@ fn one_ticket_adds_a_partner_who_reads_only_the_shared_sensor() {
     let batch = acme.value("read vault/temp --sealed");
     let of_owner = walk(&acme, &acme.login(), &batch);
     let of_site = ["/site/v1/readings.csv", "/site/v1/readings/search", "/site/v1/series"];
-    assert_eq!(of_owner, [&["/query"][..], &of_site, &["/v1/series"]].concat());
+    assert_eq!(of_owner, [&["/query"][..], &of_site, &["/v1/readings.csv", "/v1/series"]].concat());
     let link = acme.value("share freezer --link --since 1h");
     let (_, guest) = link["url"].as_str().unwrap().split_once('#').unwrap();
     let (_, shown) = acme.http("GET", "/site/v1/guest/series?stream=*", guest, "").unwrap();

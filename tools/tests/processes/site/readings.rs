@@ -34,6 +34,14 @@ fn a_private_reading_is_live_at_once_then_proved_in_a_shared_bundle_and_counted(
     site.publish(&freezer, "-17.75");
     assert!(site.run("streams --series").ok().contains("-17.75"));
 
+    let table = |query: &str| {
+        let path = format!("/v1/readings.csv?stream=cellar/{query}");
+        site.http("GET", &path, &site.login(), "").unwrap()
+    };
+    assert_eq!(table("temp").1, site.run("export cellar/temp").ok());
+    assert_eq!(table("*&since=1h&columns=stream,temp").1, "stream,temp\ncellar/temp,11.5\n");
+    assert_eq!(table("temp&last=1").0, 400);
+
     // Another user needs one login, and gets no account of its own.
     let laptop = TestSite::stopped();
     let code = site.run("login --new laptop").ok();
