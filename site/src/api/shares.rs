@@ -44,7 +44,7 @@ const REVOCATION_TIME: Duration = Duration::from_secs(20);
 #[serde(deny_unknown_fields)]
 pub(super) struct EndParams {
     device: String,
-    /// The name of a partner or of a link, or the address of another receiver.
+    /// The name of a partner, a link or a guest, or the address of another receiver.
     with: Option<String>,
     /// Whether only links end.
     #[serde(default)]
@@ -122,10 +122,7 @@ pub(super) async fn end(
     let (record, address) = find_device(&site, &device)?;
     let mut shares = given(&site).await?;
     if let Some(name) = with {
-        shares.retain(|share| share.partner == name);
-        if shares.is_empty() && !name.starts_with(links::NAME_PREFIX) {
-            site.access.get().partner(&name)?;
-        }
+        shares.retain(|share| share.partner == name || share.guest.as_ref() == Some(&name));
     }
     shares.retain(|share| share.address == address && (share.link || !link));
     if shares.is_empty() {

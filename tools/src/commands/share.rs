@@ -9,6 +9,7 @@ use crate::{failure::Failure, output::Output, print::list::List, target::open_cl
 
 #[derive(Debug, clap::Args)]
 #[command(group = ArgGroup::new("receiver").args(["with", "link"]).requires("device"))]
+#[command(group = ArgGroup::new("guest_action").args(["link", "end"]).multiple(true))]
 pub(crate) struct Args {
     /// Name of your device. Without --with, --link or --end, its shares are listed [default: list
     /// all shares, also those of partners with you]
@@ -19,8 +20,9 @@ pub(crate) struct Args {
     /// Print a new link, with which anybody sees the device in a browser
     #[arg(long)]
     link: bool,
-    /// With --link: your name for its holder, which lists and the console show
-    #[arg(long, value_name = "NAME", requires = "link", conflicts_with_all = ["with", "end"])]
+    /// With --link: your name for its holder, which lists and the console show. With --end: the
+    /// guest whose links end
+    #[arg(long, value_name = "NAME", requires = "guest_action", conflicts_with = "with")]
     guest: Option<String>,
     /// Also open the readings from this time on: a span such as 30d, or a time in UTC
     /// [default: now]
@@ -33,8 +35,8 @@ pub(crate) struct Args {
     #[arg(long, value_name = "PATTERN", requires = "receiver", num_args = 0..=1)]
     #[arg(default_missing_value = "*")]
     commands: Option<String>,
-    /// End the shares of the device at once: that of --with, which can also name a link, all
-    /// links with --link, or all
+    /// End the shares of the device at once: that of --with, which can also name a link or a
+    /// guest, all links with --link, or all
     #[arg(long, requires = "device", conflicts_with_all = ["since", "until", "commands"])]
     end: bool,
     /// After a restore: put all suspended shares and other Grants in force again
@@ -50,8 +52,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     }
     match (device, with) {
         (Some(device), with) if end => {
-            let shares = match link {
-                true => client.internal().end_links(&device).await?,
+            let shares = match link || guest.is_some() {
+                true => client.internal().end_links(&device, guest.as_deref()).await?,
                 false => client.internal().end_shares(&device, with.as_deref()).await?,
             };
             for share in shares.ended {

@@ -94,6 +94,13 @@ fn a_link_opens_only_the_final_readings_of_its_own_grant() {
     assert_eq!(get(&site, series, secret).0, 401);
     assert_eq!(site.value("share")["device"], "vault");
 
+    for flag in ["--with", "--guest"] {
+        site.value("share vault --link --guest Ann");
+        site.run(&format!("share vault {flag} Bob --end")).fails(5, &["no such share"]);
+        assert_eq!(site.value(&format!("share vault {flag} Ann --end"))["guest"], "Ann");
+        assert_eq!(site.run("share vault --json").ok().lines().count(), 1);
+    }
+
     // A Grant to an account that is no partner is listed and ended too.
     site.run("key new other.key").ok();
     let other = site.value("address --key other.key");

@@ -152,9 +152,10 @@ impl Internal<'_> {
         self.require_site()?.post(&["links"], &request).await
     }
 
-    /// Ends all links to `device`.
-    pub async fn end_links(&self, device: &str) -> Result<EndedShares, Error> {
-        let query = [("device", device.to_owned()), ("link", true.to_string())];
+    /// Ends the links to `device` of one guest, or of all.
+    pub async fn end_links(&self, device: &str, guest: Option<&str>) -> Result<EndedShares, Error> {
+        let mut query = vec![("device", device.to_owned()), ("link", true.to_string())];
+        query.extend(guest.map(|guest| ("with", guest.to_owned())));
         Ok(self.noted(self.require_site()?.delete(&["shares"], &query).await?))
     }
 
