@@ -8,12 +8,12 @@
 
 use std::{fs, io, path::Path, time::Duration};
 
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use weft_client::host::machine_time;
 use weft_core::time::Time;
 use weft_registry::OperatorToken;
 use weft_sdk::{
-    Error,
+    Error, ErrorKind,
     market::{context::ENDPOINT_FILE, restores},
 };
 use weft_text::{files::canonical_path, format::date};
@@ -31,6 +31,9 @@ use crate::{
 
 /// Pause between two looks at a ledger that is behind.
 const LEDGER_POLL: Duration = Duration::from_millis(200);
+
+/// Longest wait of a request for a ledger that is behind. At rest, two commits take about 6 s.
+const CATCH_UP_TIME: Duration = Duration::from_secs(20);
 
 /// The result of [`restore`].
 pub struct RestoredSite {
@@ -156,6 +159,17 @@ fn remove(path: &Path) -> Result<(), Error> {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(cannot_use(path, &error)),
         _ => Ok(()),
     }
+}
+
+/// Waits a moment for the end of [`await_ledger`], and fails if the site is still behind.
+pub(crate) async fn require_caught_up(site: &Site) -> Result<(), Error> {
+    let mut changes = site.access.changes();
+    if timeout(CATCH_UP_TIME, changes.wait_for(|access| !access.is_behind)).await.is_ok() {
+        return Ok(());
+    }
+    let cause = "the site has not caught up with the ledger, which can have later shares and sales";
+    Err(Error::new(ErrorKind::Refused, cause)
+        .next("retry later; `weft doctor` shows what the site waits for"))
 }
 
 /// Returns once the ledger of a copied site has a commit from after this call. It then has all

@@ -19,6 +19,7 @@ use weft_text::parse::wildcard_filter;
 
 use super::{Answer, JsonBody, readings::prove_waiting, shares::find_device};
 use crate::{
+    restore::require_caught_up,
     sales::StoredSales,
     site::{Site, stalled_since},
 };
@@ -137,11 +138,7 @@ fn check_streams(site: &Site, terms: &SaleTerms, streams: &[String]) -> Result<(
 }
 
 async fn require_ledger(site: &Site) -> Result<(), Error> {
-    if site.access.get().is_behind {
-        let cause = "the site has not caught up with the ledger, which can have later sales";
-        return Err(Error::new(ErrorKind::Refused, cause)
-            .next("retry soon; `weft doctor` shows what the site waits for"));
-    }
+    require_caught_up(site).await?;
     site.require_progress().await
 }
 

@@ -31,6 +31,7 @@ use weft_sdk::{
 use super::{Answer, JsonBody, links, readings::prove_waiting};
 use crate::{
     access::Partner,
+    restore::require_caught_up,
     site::{Site, stalled_since},
 };
 
@@ -136,10 +137,16 @@ pub(super) async fn end(
 pub(super) async fn confirm(State(site): State<Arc<Site>>) -> Answer<Vec<ListedShare>> {
     let access = site.access.get();
     if access.suspension.is_some() && access.is_behind {
-        let cause = "the site has not caught up with the ledger, which can have further shares";
-        let next =
-            "wait, and check `weft share` again; `weft doctor` shows what the site waits for";
-        return Err(Error::new(ErrorKind::Refused, cause).next(next).into());
+        let listed = given(&site).await.unwrap_or_default();
+        require_caught_up(&site).await?;
+        // The owner cannot have reviewed a share that arrived during the wait.
+        let is_listed = |id: &String| listed.iter().any(|share| share.grants.contains(id));
+        let shares = given(&site).await?;
+        if !shares.iter().flat_map(|share| &share.grants).all(is_listed) {
+            let cause = "the ledger has further shares, which the site has just learned of";
+            let next = "review them with `weft share`, and confirm again";
+            return Err(Error::new(ErrorKind::Refused, cause).next(next).into());
+        }
     }
     site.access.update(|access| Ok(access.suspension.take()))?;
     list(State(site)).await

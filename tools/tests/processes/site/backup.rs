@@ -45,6 +45,7 @@ fn a_restore_keeps_readings_and_sensors_and_ends_logins_and_tickets() {
     site.run(&format!("restore {file}")).fails(2, &["--replace"]);
     site.up("");
     site.publish(&freezer, "3");
+    site.run("share --confirm").ok();
     site.flush_after_restore();
     assert_eq!(values(&site), ["1", "2", "3"]);
     assert_eq!(site.value("proof freezer/temp --out all.range")["count"], 3);
