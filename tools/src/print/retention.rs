@@ -57,10 +57,11 @@ impl RetentionStatus {
         );
         let full = match self.days_until_full {
             _ if self.state != "keeping" => "full".to_owned(),
-            None if self.max_age_ms.is_some() => "not expected to fill".to_owned(),
+            None if self.max_age_ms.is_some() => "no sign of filling up".to_owned(),
             None => "growth not known yet".to_owned(),
             Some(days) if days < 0.08 => "full within 2 hours".to_owned(),
             Some(days) if days < 2.0 => format!("full in about {:.0} hours", days * 24.0),
+            Some(days) if days > 3_653.0 => "room for more than 10 years".to_owned(),
             Some(days) => format!("full in about {days:.0} days"),
         };
         format!("{used} used, limit {limit} ({origin}), {each}, {full}")
@@ -106,6 +107,8 @@ mod tests {
             "1.5 GB used, limit 20.0 GB (30.0 GB free), 3.1 kB per reading or batch, full in about \
              69 days"
         );
+        let idle = RetentionStatus { days_until_full: Some(90_000.0), ..node("keeping", None) };
+        assert!(idle.usage().ends_with("room for more than 10 years"));
         let acts =
             |state| [None, Some(20_000_000_000)].map(|max| node(state, max).next_step().is_some());
         assert_eq!(

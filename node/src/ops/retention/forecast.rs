@@ -13,8 +13,8 @@ const SAMPLE_EVERY: Span = Span::from_secs(3_600);
 /// Samples kept: one day. The oldest one is evicted.
 const SAMPLES_MAX: usize = 25;
 
-/// Shortest history that gives a growth rate.
-const AGE_MIN: Span = Span::from_secs(10);
+/// Shortest history that gives a growth rate. A younger store consists mostly of its initial files.
+const AGE_MIN: Span = SAMPLE_EVERY;
 
 /// Fewest transactions that give an average size.
 const TRANSACTIONS_MIN: u64 = 100;
@@ -81,6 +81,8 @@ mod tests {
         let at_start =
             |policy, history| forecast.seconds_until_full(start, &policy, &disk, &history);
         assert_eq!(at_start(policy, StoredHistory::default()), None);
+        let young = StoredHistory { age: Span::from_secs(600), ..history };
+        assert_eq!(at_start(policy, young), None);
         assert_eq!(at_start(policy, history), Some(80 * DAY));
         let keeps = |days| Policy { max_age: Some(Span::from_secs(days * DAY)), ..policy };
         assert_eq!(at_start(keeps(89), history), None);

@@ -15,6 +15,9 @@ use crate::failure::Failure;
 
 pub(super) const NAME: &str = "expiry";
 
+/// Distance from which an expiry stands for none, as in the certificate of a site: 100 years.
+const NEVER_SECONDS: i64 = 100 * 365 * 86_400;
+
 /// Checks the expiries in the metrics of a running node or gateway.
 pub(super) fn of_metrics(metrics: Result<String, ClientError>) -> Vec<Finding> {
     match metrics.map(|text| expiry::parse_metrics(&text)) {
@@ -40,6 +43,9 @@ pub(super) fn of_files(tls: &TlsConfig) -> Option<Finding> {
 
 fn finding((kind, seconds): (ExpiryKind, i64)) -> Finding {
     let (thing, next) = kind.describe();
+    if seconds > NEVER_SECONDS {
+        return Finding::fine(NAME, format!("{thing} does not expire"));
+    }
     let distance_ms = seconds.unsigned_abs().saturating_mul(1_000);
     if seconds < 0 {
         let detail = format!("{thing} expired {} ago", span(distance_ms));

@@ -27,7 +27,8 @@ fn a_restore_keeps_readings_and_sensors_and_ends_logins_and_tickets() {
     let mut lost = TestSite::start("");
     let freezer = lost.add_sensor("freezer");
     lost.publish(&freezer, "1");
-    lost.await_output("doctor", "has no backup");
+    let checks = lost.await_output("doctor", "has no backup");
+    assert!(checks.contains("the TLS certificate does not expire"), "{checks}");
     let code = |line: &str| lost.value(line)["code"].as_str().unwrap().to_owned();
     let ticket = code("invite carrier");
     let open_code = code("login --new");
