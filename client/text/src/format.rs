@@ -55,6 +55,11 @@ pub fn span(ms: u64) -> String {
     format!("{} {name}", (seconds + unit / 2) / unit)
 }
 
+/// The unit of a price. A net reading is a reading whose chunk costs nothing extra.
+pub fn price_unit(unit: &str) -> &str {
+    unit.strip_prefix("net-").unwrap_or(unit)
+}
+
 /// Lower-case hexadecimal digits.
 pub fn hex(bytes: &[u8]) -> String {
     data_encoding::HEXLOWER.encode(bytes)

@@ -72,7 +72,7 @@ export function splitSource(name) {
 /** @param {string} name of a stream */
 export function sourceText(name) {
   const { stream, tags, field } = splitSource(name);
-  return [stream, tags, field].filter(Boolean).join(" · ");
+  return [stream, tags, !`/${stream}`.endsWith(`/${field}`) && field].filter(Boolean).join(" · ");
 }
 
 /** @param {{account: string, stream: string, selector?: string}} source */

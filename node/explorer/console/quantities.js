@@ -41,9 +41,10 @@ export function quantitiesOf(readings) {
     const units = new Set(values.flatMap(({ unit }) => unit ?? []));
     return (values.length ? values : [{ name: "", text: "data" }]).flatMap((value, at) => {
       if (units.has(value.text ?? "")) return [];
-      const own = stream.endsWith(`/${value.name}`) ? "" : value.name;
-      const label = [(streams.length > 1 || !own) && topic, own.replace(` (${value.unit})`, ""),
-        sensor].filter(Boolean).join(" · ");
+      const field = value.name.replace(` (${value.unit})`, "");
+      const own = stream.endsWith(`/${field}`) ? "" : field;
+      const label = [(streams.length > 1 || !own) && topic, own, sensor]
+        .filter(Boolean).join(" · ");
       return { stream, tags, label, value, time, ageMs, limits: limits?.[at] ?? {} };
     });
   });

@@ -1,8 +1,8 @@
 // Sales: the streams that the site offers on the market, and the form for a new sale.
 
-import { currencyName, money, unitName } from "../market/currency.js";
+import { currencyName, money } from "../market/currency.js";
 import { el } from "../shared/dom.js";
-import { pill, untrusted } from "../shared/words.js";
+import { pill, unitName, untrusted } from "../shared/words.js";
 import { get, post, remove } from "./api.js";
 import {
   ask, button, confirm, field, item, list, menu, note, notices, numberField, optionalNumber,

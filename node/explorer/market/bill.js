@@ -1,12 +1,12 @@
 // Bill of this browser: its payments by month, seller and stream, also as CSV.
 
 import { buyer, library } from "./buyer.js";
-import { currencyName, money, unitName } from "./currency.js";
+import { currencyName, money } from "./currency.js";
 import { el, empty, panel, replace, table } from "../shared/dom.js";
 import { saveFile } from "../shared/download.js";
 import { nameOf } from "../shared/names.js";
 import { walletPanel } from "./wallet.js";
-import { accountLink, amount, untrusted } from "../shared/words.js";
+import { accountLink, amount, unitName, untrusted } from "../shared/words.js";
 
 /** @typedef {import("../../../client/js/src/index.js").Bill} Bill */
 /** @typedef {import("../../../client/js/src/index.js").BillRow} Row */

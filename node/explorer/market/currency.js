@@ -21,9 +21,3 @@ export function money(units) {
   if (BigInt(units) === 1n && currencyName === UNNAMED) return "1 base unit";
   return `${amount(units)} ${currencyName}`;
 }
-
-/**
- * The unit of an offer. A net reading is a reading whose chunk costs nothing extra.
- * @param {string} unit
- */
-export const unitName = (unit) => unit.replace(/^net-/, "");

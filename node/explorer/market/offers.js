@@ -1,11 +1,11 @@
 // Search among the offers, and their cards with sample, freshness and price.
 
 import { KEY_ITEM, buyer, library, sentence, visitor } from "./buyer.js";
-import { money, unitName } from "./currency.js";
+import { money } from "./currency.js";
 import { el, empty, replace } from "../shared/dom.js";
 import { json } from "../shared/node.js";
 import { sparkline } from "../charts/sparkline.js";
-import { accountLink, pill, relativeTime, span, untrusted } from "../shared/words.js";
+import { accountLink, pill, relativeTime, span, unitName, untrusted } from "../shared/words.js";
 
 /** @typedef {import("../../../client/js/src/market/types.js").ListedOffer} Offer */
 

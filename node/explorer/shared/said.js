@@ -3,8 +3,8 @@
 
 import { el } from "./dom.js";
 import { isSealed, valueList } from "./values.js";
-import { accountLink, accountName, agreementLink, amount, bodyLink, bytes, deviceLink, kind,
-  moment, short, streamLink, untrusted, whole } from "./words.js";
+import { accountLink, accountName, agreementLink, amount, bodyLink, bytes, deviceLink, kind, moment,
+  short, streamLink, unitName, untrusted, whole } from "./words.js";
 
 /** Readings listed of those that were put together. */
 export const LISTED = 50;
@@ -20,7 +20,7 @@ export function deal(said) {
     case "offer":
     case "described_offer":
       return [["Title", untrusted(said.title)], ["Stream", streamLink(said.stream)],
-        ["Price", `${amount(said.price)} per ${said.unit}`,
+        ["Price", `${amount(said.price)} per ${unitName(said.unit)}`,
           said.unit === "net-reading" && "The blinding record of a chunk is free."],
         ...listing()];
     case "offer_update":
@@ -83,7 +83,7 @@ export function summary(said) {
     return `${amount(sum)} to ${to}`;
   }
   if (said.kind === "offer" || said.kind === "described_offer") {
-    return `offers ${said.stream} for ${amount(said.price)} per ${said.unit}`;
+    return `offers ${said.stream} for ${amount(said.price)} per ${unitName(said.unit)}`;
   }
   if (said.kind === "channel_open") {
     return `locks ${amount(said.deposit)} for ${accountName(said.payee)}`;

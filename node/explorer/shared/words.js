@@ -153,3 +153,9 @@ const HINTS = {
 
 /** A short label in a colour; `hint` is its tooltip. */
 export const pill = (mood, text, hint) => el("span", { class: `pill ${mood}`, title: hint }, text);
+
+/**
+ * The unit of an offer. A net reading is a reading whose chunk costs nothing extra.
+ * @param {string} unit
+ */
+export const unitName = (unit) => unit.replace(/^net-/, "");

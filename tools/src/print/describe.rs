@@ -8,7 +8,10 @@ use weft_core::{
     digest::TxId,
     tx::{Body, Payload, Transaction},
 };
-use weft_text::{format::values, labels::labelled};
+use weft_text::{
+    format::{price_unit, values},
+    labels::labelled,
+};
 
 /// Maximum length of a summary, in characters.
 const SUMMARY_CHARS_MAX: usize = 160;
@@ -26,7 +29,12 @@ pub(crate) fn summary(content: &ReadingView, time_ms: u64) -> String {
 pub(crate) fn market_operation(payload: &BodyView) -> String {
     match payload {
         BodyView::Offer(offer) => {
-            format!("offered {:?} for {} per {}", offer.stream, offer.price, offer.unit)
+            format!(
+                "offered {:?} for {} per {}",
+                offer.stream,
+                offer.price,
+                price_unit(&offer.unit)
+            )
         }
         BodyView::OfferEnd { offer } => format!("ended offer {offer}"),
         BodyView::ChannelOpen(terms) => {

@@ -5,7 +5,7 @@ use weft_client::host::{Currency, DetailedOffer, ListedOffer, OfferActivity, Str
 use weft_core::units::Amount;
 use weft_sdk::{Area, OfferSearch, Profile};
 use weft_text::{
-    format::{date, grouped, span},
+    format::{date, grouped, price_unit, span},
     labels::labelled,
 };
 
@@ -70,7 +70,7 @@ fn describe(detailed: &DetailedOffer, near: Option<Area>, currency: &Currency) -
     let title = &offer.title;
     let stream = &offer.stream;
     let price = currency.amount(offer.price);
-    let unit = &offer.unit;
+    let unit = price_unit(&offer.unit);
     let expiry = date(offer.expiry);
     let stream = if title == stream { String::new() } else { format!("  stream {stream:?}") };
     let claims = claims(&profile, near).join("; ");

@@ -50,7 +50,7 @@ use weft_sdk::{
     },
 };
 use weft_text::{
-    format::quote,
+    format::{price_unit, quote},
     parse::{Item, parse_content_type, parse_start, wildcard_filter},
 };
 
@@ -311,6 +311,7 @@ async fn sell_at_site(terms: &SaleTerms, client: &Client, output: Output) -> Res
         let buy = format!("weft market buy {offer} --max {max} --from 0 --node {url}");
         let value = json!({ "event": "open", "offer": offer, "stream": stream,
             "price": price.to_string(), "unit": unit, "port": status.ports.buyers, "buy": buy });
+        let unit = price_unit(unit);
         output.show(&value, || match streams.len() {
             1 => format!("selling   {stream:?} for {amount} per {unit}\nbuy it    {buy}"),
             _ => format!("selling   {stream:?} for {amount} per {unit}, offer {offer}"),
@@ -687,6 +688,7 @@ async fn show_offer(
         "price": price.to_string(), "unit": unit, "endpoint": offer.endpoint.to_string(),
         "addresses": offer.addresses, "url": sale.url(), "buy": buy });
     let price = node.currency().await.amount(price);
+    let unit = price_unit(unit);
     output.show(&value, || {
         format!("selling {stream:?} for {price} per {unit}; command for buyers:\n  {buy}")
     })
