@@ -187,4 +187,13 @@ fn commands_of_the_owner_succeed_beside_the_changes_of_the_site() {
         }
     });
     assert_eq!(site.run("share").ok().lines().count(), 4);
+
+    // Here the site's claims compete with changes that a command signs.
+    std::thread::scope(|threads| {
+        threads.spawn(|| (0..6).for_each(|_| drop(run(home, &["send", &address, "1"]).ok())));
+        for index in 2..6 {
+            site.add_sensor(&format!("probe-{index}"));
+        }
+    });
+    assert_eq!(site.run("device list --json").ok().lines().count(), 7);
 }

@@ -21,7 +21,7 @@ use crate::{
     ChangeResult, Error, ErrorKind,
     argument::{DEVICES, KEY, SIGNED_BY},
     devices::{Ledger, Session, registry::RegistryAccess},
-    session::{journal::Journal, once::track},
+    session::{change::Collisions, journal::Journal, once::track},
 };
 
 /// A claimed device with its published name.
@@ -93,8 +93,7 @@ impl Manager {
                 device.reference()
             }
             None => {
-                let id = session.account.keeps_records().then(|| claim_id(name));
-                let (device, body) = track(id.as_deref(), create(name, signer, session)).await?;
+                let (device, body) = create_once(name, signer, session).await?;
                 claim = Some(body);
                 device
             }
@@ -201,6 +200,25 @@ pub(super) async fn withdraw(session: &mut Session, names: &[PublishedName]) -> 
 /// The call id under which a repeat finds an open claim, until the name is published.
 fn claim_id(name: &DeviceName) -> String {
     format!("weft claim {name}")
+}
+
+/// Runs [`create`] with the id of the claim. An id stands for one body, so a claim that has lost
+/// its sequence frees the id before it is signed again.
+async fn create_once(
+    name: &DeviceName,
+    gateway: Address,
+    session: &mut Session,
+) -> Result<(AccountRef, BodyId), Error> {
+    let id = session.account.keeps_records().then(|| claim_id(name));
+    let mut collisions = Collisions::default();
+    loop {
+        let created = track(id.as_deref(), create(name, gateway, session)).await;
+        match created {
+            Ok(created) => return Ok(created),
+            Err(error) => collisions.pass(error, &session.account, &session.poster).await?,
+        }
+        Journal::of(session.account.stem(), &session.poster).forget(&claim_id(name));
+    }
 }
 
 /// Claims a new device, or the device of an earlier call with the same id.
