@@ -27,10 +27,10 @@ use weft_registry::{
 
 use self::remote::Remote;
 use super::{
-    names::{DeviceNames, gateway_account, is_url},
+    names::{DeviceNames, REGISTRY, gateway_account, is_in_use, is_url},
     private,
 };
-use crate::{Error, Notes, Settings, advertise::Advertiser, argument::DEVICES};
+use crate::{Error, Notes, Settings, advertise::Advertiser, argument::DEVICES, site::finder};
 
 /// The devices of one gateway.
 #[derive(Clone)]
@@ -60,7 +60,12 @@ impl RegistryAccess {
     pub fn open(settings: &Settings, notes: Notes) -> Result<Self, Error> {
         let (location, conflict) = match &settings.devices {
             Some(selected) => (selected.clone(), None),
-            None => running::find_registry(notes),
+            None => match running::find_registry(notes) {
+                (file, None) if file == Path::new(REGISTRY) && !is_in_use(&file) => {
+                    (file, finder::registry_conflict())
+                }
+                found => found,
+            },
         };
         let remote = is_url(&location).then(|| Remote::open(&location, settings)).transpose()?;
         Ok(Self { location, remote, conflict, advertise: settings.advertise.clone(), notes })

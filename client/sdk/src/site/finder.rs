@@ -19,7 +19,11 @@ use weft_registry::RunFile;
 use super::{SiteClient, api::SiteStatus, code::fingerprint};
 use crate::{
     Error, ErrorKind,
-    devices::{names::nearby_registry, registry::running},
+    argument::DEVICES,
+    devices::{
+        names::{REGISTRY, nearby_registry},
+        registry::running,
+    },
     files::contexts::{self, Context, Contexts},
 };
 
@@ -148,6 +152,23 @@ pub fn unusable_site() -> Option<Error> {
         Error::usage(format!("this user is not logged in to the site in {}", closed.display()))
             .next(format!("run `weft login $(sudo weft login --new)` once; {other}"))
     })
+}
+
+/// The refusal of an unselected new registry, whose devices the user's site would never admit. It
+/// applies to a stopped site too, which may be starting. [`contexts::VARIABLE`] turns it off.
+pub(crate) fn registry_conflict() -> Option<Error> {
+    if env::var_os(contexts::VARIABLE).is_some() {
+        return None;
+    }
+    let folder = folders().into_iter().next()?;
+    let cause = format!(
+        "this folder has no registry, and your site in {} is not selected",
+        folder.display()
+    );
+    Some(Error::usage(cause).next(format!(
+        "for the site, omit --node and WEFT_NODE, and check `weft context list`; for another \
+         gateway, select {REGISTRY} with {DEVICES}"
+    )))
 }
 
 /// Whether `weft up` without a folder means the system's site, which only root can change. Fails

@@ -54,10 +54,14 @@ fn a_private_reading_is_live_at_once_then_proved_in_a_shared_bundle_and_counted(
     site.run("login --end laptop").ok();
     laptop.run("read fridge/temp").fails(4, &["login has ended"]);
 
+    let at_node = format!("device new other --node http://127.0.0.1:{}", site.port);
+    site.run(&at_node).fails(2, &["is not selected", "--devices"]);
     site.kill();
+    site.run(&at_node).fails(2, &["is not selected"]);
     site.run("device new other").fails(3, &["does not run", "weft up"]);
     site.run("post a/b --data 1").fails(3, &["does not run"]);
     for home in [&site.home, &laptop.home] {
         assert!(!home.path().join(".config/weft/key").exists());
+        assert!(!home.path().join("devices.toml").exists());
     }
 }
