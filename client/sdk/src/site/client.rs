@@ -7,7 +7,7 @@ use std::{path::Path, thread, time::Duration};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::{sleep, timeout};
 use weft_client::host::{ClientError, GatewayClient, SiteAnswer, SiteRequest};
-use weft_core::epoch::Trust;
+use weft_core::{epoch::Trust, tx::NetworkId};
 
 use super::api::{FeedLine, SiteProblem, SiteReading};
 use crate::{Bill, Error, ErrorKind, Notes, Settings, devices::registry::remote, files::contexts};
@@ -156,6 +156,12 @@ impl SiteClient {
     pub(crate) async fn bill(&self, month: Option<&str>) -> Result<Option<Bill>, Error> {
         let query = month.map(|month| ("month", month.to_owned()));
         self.call("GET", &["bill"], query.as_slice(), None).await
+    }
+
+    /// The id of the site's network.
+    pub async fn network(&self) -> Result<NetworkId, Error> {
+        let tips = self.0.site_node().tips().await;
+        Ok(tips.map_err(|error| self.failure(error))?.network)
     }
 
     /// The genesis of the site's network, as the committee that its owner trusts.

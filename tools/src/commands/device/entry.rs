@@ -142,10 +142,11 @@ pub(super) async fn show_token(
     let value = serde_json::Value::from_iter(fields);
     // The token is in force already, so no failure may hide it.
     if epcis.is_none()
+        && let Some(api) = client.internal().site()
         && let Ok(site) = client.internal().site_status().await
     {
         let is_private = endpoint.is_some();
-        let network = client.node().tips().await.ok().map(|tips| tips.network);
+        let network = api.network().await.ok();
         let firmware = firmware_settings(name, token, is_private, &site, network);
         return output.show(&value, || sensor_settings(name, token, is_private, &site) + &firmware);
     }

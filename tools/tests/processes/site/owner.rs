@@ -65,6 +65,13 @@ fn the_owner_issues_tokens_watches_and_sells_without_a_flag() {
     site.run("device new packer --company").ok();
     assert!(site.run("trace share farm packer").ok().contains("packer follows farm"));
     site.run("trace unfollow packer farm").ok();
+    check_firmware_hints(&site);
+}
+
+fn check_firmware_hints(site: &TestSite) {
+    let added = site.run("device new attic --public").ok();
+    let network = added.lines().find(|line| line.starts_with("#define WEFT_NETWORK")).unwrap();
+    assert!(site.run("device token attic").ok().contains(network));
 }
 
 #[test]
