@@ -87,12 +87,13 @@ impl FollowFilter {
         let is_sale = resolution
             .is_some_and(|it| it.other_issuers == 0 && it.owner.as_deref() == Some(issuer));
         if !is_sale && self.reported.len() < NOTES_MAX && self.reported.insert(issuer.to_owned()) {
+            let for_owner = page.as_ref().and_then(|it| self.selector.signer_advice(stream, it));
             let cause = match page.and_then(|page| page.issuer) {
                 Some(signer) => format!("{} is the default issuer of {stream}", labelled(&signer)),
                 None => format!("several accounts post to {stream}"),
             };
             let effect = if self.hides_others { "hidden" } else { "included" };
-            let advice = selection_advice();
+            let advice = selection_advice() + for_owner.as_deref().unwrap_or_default();
             notes.note(&format!(
                 "note: {cause}; readings of {} are {effect}; {advice}",
                 labelled(issuer)

@@ -298,10 +298,11 @@ impl Query {
         {
             notes.note(&format!(
                 "note: {stream} means the sensor for which {} signs, and other accounts post to \
-                 this name; {}{}",
+                 this name; {}{}{}",
                 labelled(issuer),
                 selector::selection_advice(),
-                selector::candidates(page)
+                selector::candidates(page),
+                self.selector.signer_advice(stream.as_str(), page).unwrap_or_default()
             ));
         }
         Ok(())

@@ -17,6 +17,7 @@ use weft_core::{
     address::{Address, NetworkKind},
     time::Time,
 };
+use weft_registry::{DeviceName, parse_address};
 use weft_text::{
     format::date,
     labels::{self, labelled},
@@ -136,6 +137,19 @@ impl Selector {
     pub fn account(&self) -> Option<String> {
         let issuer = self.issuer.as_ref().filter(|issuer| issuer.owner.is_none())?;
         (issuer.address != ALL_ISSUERS).then(|| issuer.address.clone())
+    }
+
+    /// A further line for the owner of the sensor of `page`, whose firmware may be the omitted
+    /// issuer. `None` for other users.
+    pub(super) fn signer_advice(&self, stream: &str, page: &TimePage) -> Option<String> {
+        let owner = parse_address(page.resolution.as_ref()?.owner.as_deref()?).ok()?;
+        let device: DeviceName = stream.split_once('/')?.0.parse().ok()?;
+        self.caller.accounts.contains(&owner).then(|| {
+            format!(
+                "\n  if the firmware of {device} signs by itself, accept the address that it \
+                 prints: weft device name {device} --signed-by ADDRESS"
+            )
+        })
     }
 
     /// Keeps the sensor of `page` for later pages, because another node can have other issuers.

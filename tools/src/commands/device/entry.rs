@@ -226,7 +226,7 @@ fn firmware_settings(
          #define WEFT_DEVICE \"{name}\"\n\
          #define WEFT_TOKEN \"{token}\"\n\
          #define WEFT_NETWORK {{{network}}}\n\
-         After its first delivery, `weft read {name}/temp` shows its address. Accept it with\n\
+         Its readings appear once you accept the address that the firmware prints:\n\
          weft device name {name} --signed-by ADDRESS"
     )
 }

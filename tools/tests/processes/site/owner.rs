@@ -72,6 +72,12 @@ fn check_firmware_hints(site: &TestSite) {
     let added = site.run("device new attic --public").ok();
     let network = added.lines().find(|line| line.starts_with("#define WEFT_NETWORK")).unwrap();
     assert!(site.run("device token attic").ok().contains(network));
+
+    site.run("key new board.key").ok();
+    site.run("post attic/temp --data 7.25 --key board.key").ok();
+    site.await_output("read attic/temp --all-issuers", "7.25");
+    let read = site.run("read attic/temp");
+    assert!(read.err.contains("weft device name attic --signed-by"), "{read:?}");
 }
 
 #[test]
