@@ -162,7 +162,9 @@ pub(super) async fn show_token(
             }
             (Some(_), None) => format!("try     {publish}"),
             (Some(_), Some(_)) => match epcis {
-                Some(url) => format!("epcis   {url}\ntry     weft trace capture FILE"),
+                Some(url) => {
+                    format!("epcis   {url}\ntry     weft trace capture FILE --company {name}")
+                }
                 None => format!("private readers need a grant\ntry     {publish}"),
             },
         });
@@ -281,7 +283,7 @@ impl CompanyArgs {
     }
 }
 
-/// Saves and selects the context of a company.
+/// Saves the context of a company, and selects it. The owner of a site keeps the present context.
 fn save_company(
     name: &DeviceName,
     context: Context,
@@ -289,12 +291,17 @@ fn save_company(
     output: Output,
 ) -> Result<(), Failure> {
     let context = Context { company_token: Some(token.to_owned()), ..context };
+    let is_at_site = context.site().is_some();
     let is_active = Contexts::update(|all| {
         all.contexts.insert(name.to_string(), context);
-        all.selected = Some(name.to_string());
+        if !is_at_site {
+            all.selected = Some(name.to_string());
+        }
         Ok(all.active_name() == all.selected)
     })?;
-    output.note(&if is_active {
+    output.note(&if is_at_site {
+        format!("saved the context {name}; `weft context use {name}` makes it your default company")
+    } else if is_active {
         format!("the context {name} is in use from now on")
     } else {
         format!("saved the context {name}; {VARIABLE} selects another one in this terminal")

@@ -53,7 +53,11 @@ impl CompanyArgs {
             )
         };
         let given = self.company_token.as_deref().filter(|token| !token.is_empty());
-        let (url, token) = match selected.ok_or_else(unknown)? {
+        let selected = match selected {
+            Some(selected) => selected,
+            None => company_of_site(&all)?.ok_or_else(unknown)?,
+        };
+        let (url, token) = match selected {
             url if url.contains("/epcis/") => {
                 let mut saved = [contexts::active()?].into_iter().chain(all.contexts.values());
                 let saved = saved.find(|context| context.company.as_deref() == Some(url));
@@ -76,6 +80,22 @@ impl CompanyArgs {
         })?;
         EpcisClient::new(url, token, self.target.authorities()?).map_err(failure)
     }
+}
+
+/// The name of the saved company at the site in use. Fails if that site has several.
+fn company_of_site(all: &Contexts) -> Result<Option<&str>, Failure> {
+    let Some((url, _)) = contexts::active()?.site() else { return Ok(None) };
+    let mut names = Vec::new();
+    for (name, context) in &all.contexts {
+        if context.company.is_some() && context.node.as_deref() == Some(url) {
+            names.push(name.as_str());
+        }
+    }
+    if names.len() > 1 {
+        let cause = format!("the site has several companies: {}", names.join(", "));
+        return Err(Failure::usage(cause).next("select one with --company NAME"));
+    }
+    Ok(names.pop())
 }
 
 /// Whether the environment pairs `token` with a company that has none of these names.

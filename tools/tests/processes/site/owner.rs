@@ -66,6 +66,15 @@ fn the_owner_issues_tokens_watches_and_sells_without_a_flag() {
     assert!(site.run("trace share farm packer").ok().contains("packer follows farm"));
     site.run("trace unfollow packer farm").ok();
     check_firmware_hints(&site);
+    check_companies(&site);
+}
+
+fn check_companies(site: &TestSite) {
+    site.run("device new packer --company").ok();
+    assert_eq!(site.value("context list")["active"], false);
+    site.run("trace B1217").fails(5, &[]);
+    site.run("device new farm --company").ok();
+    site.run("trace B1217").fails(2, &["farm, packer", "--company"]);
 }
 
 fn check_firmware_hints(site: &TestSite) {
