@@ -7,7 +7,7 @@ use std::{
     collections::BTreeMap,
     env,
     ffi::OsStr,
-    path::{self, PathBuf},
+    path::{self, Path, PathBuf},
     sync::LazyLock,
 };
 
@@ -20,7 +20,7 @@ use weft_text::{
 };
 
 use crate::{
-    Error,
+    Error, ErrorKind,
     devices::names::is_url,
     site::{LOGIN_PREFIX, OWNER_KEY, SiteClient, api::ListedPartner, finder},
 };
@@ -65,10 +65,10 @@ pub struct Context {
 }
 
 /// The reason why a process has its context.
-#[derive(Clone, Copy, PartialEq, Eq)]
 enum Origin {
     Absent,
-    Saved,
+    /// The user has selected the context with this name.
+    Saved(String),
     RunningSite,
 }
 
@@ -77,7 +77,7 @@ static ACTIVE: LazyLock<Result<(Context, Origin), Error>> = LazyLock::new(|| {
     // A variable is more specific than the saved selection.
     let has_folder = finder::selected_folder().is_some() && env::var_os(VARIABLE).is_none();
     let (context, origin) = match all.active_name().filter(|_| !has_folder) {
-        Some(name) => (all.named(&name)?.clone(), Origin::Saved),
+        Some(name) => (all.named(&name)?.clone(), Origin::Saved(name)),
         None => match finder::running_context()? {
             Some(context) => (context, Origin::RunningSite),
             None => (Context::default(), Origin::Absent),
@@ -93,6 +93,22 @@ static ACTIVE: LazyLock<Result<(Context, Origin), Error>> = LazyLock::new(|| {
 /// values if there is neither.
 pub fn active() -> Result<&'static Context, Error> {
     ACTIVE.as_ref().map(|(context, _)| context).map_err(Error::clone)
+}
+
+/// Names the selected context in the error about one of its addresses that does not answer.
+pub fn explain(error: Error) -> Error {
+    if error.kind() != ErrorKind::Unreachable {
+        return error;
+    }
+    let Ok((context, Origin::Saved(name))) = &*ACTIVE else { return error };
+    let nodes = context.node.iter().flat_map(|urls| urls.split(','));
+    let gateway = context.devices.as_deref().and_then(Path::to_str);
+    let mut urls = nodes.chain(gateway).chain(context.company.as_deref());
+    if !urls.any(|url| error.cause().contains(url.trim_end_matches('/'))) {
+        return error;
+    }
+    let step = error.next_step().map(|step| format!("{step}; ")).unwrap_or_default();
+    error.next(format!("{step}the context {name} is in use: see `weft context list`"))
 }
 
 /// Whether the process has no context.

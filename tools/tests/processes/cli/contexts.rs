@@ -18,7 +18,8 @@ fn flag_and_variable_win_over_a_context_that_holds_in_each_folder() {
     run("context save home --key b.key").ok();
     run("context save plant --key a.key --devices plant/devices.toml").ok();
     run(&format!("context save plant --node {node}")).ok();
-    run("status").fails(3, &[&node]);
+    run("status").fails(3, &[&node, "the context plant is in use"]);
+    assert!(!run(&format!("status --node 127.0.0.1:{}", base_port())).err.contains("plant"));
     assert!(run("device new box-7").ok().contains("plant/devices.toml"));
     assert_eq!(ended(command("address").current_dir(dir.path().join("plant"))).ok(), first);
     assert_eq!(run("address --key b.key").ok(), second);
