@@ -299,7 +299,7 @@ fn a_subscription_pays_each_reading_once_over_new_streams_new_prices_and_a_kill(
     let buyer = subscribe("--budget 9000 --max-price 399 --refund");
     wait_until(|| buyer.errors().contains("price_too_high"));
     assert!(busy.terminate().success());
-    let (_busy, offer) = sell("busy", 7);
+    let (mut busy, offer) = sell("busy", 7);
     expect(&buyer, &["6"]);
     assert!(buyer.terminate().success());
 
@@ -312,6 +312,14 @@ fn a_subscription_pays_each_reading_once_over_new_streams_new_prices_and_a_kill(
     assert_eq!(dev.rows("read van/busy --last 9", BUYER).len(), 7);
     let returned = dev.stated(BUYER, "channel", "refund");
     assert_eq!(dev.stated(BUYER, "channel", "lock"), paid + returned);
+
+    // A withdrawal finds the channel of a stopped subscription, beside a purchase of its offer.
+    publish(&mut busy, &["7"]);
+    dev.run(&line("--budget 9000 --max-price 399 --limit 1"), BUYER).ok();
+    let channels = dev.rows("market channels", BUYER);
+    let channel = channels.iter().find(|channel| channel["price"] == "7").unwrap();
+    let withdraw = format!("market withdraw {}", channel["id"].as_str().unwrap());
+    assert_eq!(dev.rows(&withdraw, BUYER)[0]["state"], "closed");
 }
 
 #[test]

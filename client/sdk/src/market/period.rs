@@ -30,6 +30,7 @@ use super::{
     period_rows::first_time,
     purchase::OfferBuyer,
     report_gap, report_repeats,
+    subscription::refund::SubscribedChannel,
 };
 use crate::{
     Error, ErrorKind, Notes,
@@ -325,19 +326,22 @@ pub async fn withdraw(market: &MarketContext, channel: BodyId, notes: Notes) -> 
     // The withdrawal has taken effect, so no later step may fail the call.
     let refund = async {
         let offer = context.node.channel(channel).await?.terms.offer;
+        if let Some(subscribed) = SubscribedChannel::find(&market.dir, offer, channel).await? {
+            return subscribed.refund(context).await;
+        }
         if !market.buyer_dir(offer).exists() {
-            return Err(Error::usage("this directory has not opened the channel"));
+            return Err(Error::usage(
+                "this directory has not opened the channel, or its subscription still runs",
+            ));
         }
         OfferBuyer::with_account(offer, market, context, None, notes)
             .await?
             .refund(Some(channel))
             .await
+            .map(drop)
     };
     if let Err(error) = refund.await {
-        notes.note(&format!(
-            "note: the seller is not asked for a refund at once: {}",
-            error.cause()
-        ));
+        notes.note(&format!("note: no refund at once: {}", error.cause()));
     }
     Ok(())
 }

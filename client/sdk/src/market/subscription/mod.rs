@@ -5,6 +5,7 @@
 //!  coordinator  runs the planner of `weft-market`, and one task for each of its actions
 //!  task         a probe, a purchase or a refund of one offer
 //!  start        the chunk at which a stream continues
+//!  refund       the close of one channel while the subscription is stopped
 //!  reports      the texts of notes
 //! ```
 //!
@@ -14,6 +15,7 @@
 
 mod catalogue;
 mod coordinator;
+pub(super) mod refund;
 mod reports;
 mod start;
 mod task;
