@@ -84,11 +84,13 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             time(start, &zone)
         ));
     }
+    let currency = node.currency().await;
     let value = json!({ "event": "summary", "address": address, "entries": count,
         "opening": opening.to_string(), "change": change.to_string(),
-        "closing": closing.to_string(), "pruned_before": pruned_before });
-    let opening = grouped(Amount(opening));
-    let closing = grouped(Amount(closing));
+        "closing": closing.to_string(), "pruned_before": pruned_before,
+        "currency": currency.name });
+    let opening = currency.amount(grouped(Amount(opening)));
+    let closing = currency.amount(grouped(Amount(closing)));
     let text = format!(
         "opening balance {opening}; {count} entries: {change:+}; closing balance {closing}"
     );

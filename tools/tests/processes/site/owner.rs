@@ -196,7 +196,7 @@ fn a_refused_flag_changes_no_site_and_creates_none() {
 
 #[test]
 fn commands_of_the_owner_succeed_beside_the_changes_of_the_site() {
-    let site = TestSite::start("");
+    let site = TestSite::start("--set node.currency.name=credits");
     site.add_sensor("freezer");
     let address = site.value("address")["address"].as_str().unwrap().to_owned();
     let home = site.home.path();
@@ -218,4 +218,5 @@ fn commands_of_the_owner_succeed_beside_the_changes_of_the_site() {
         }
     });
     assert_eq!(site.run("device list --json").ok().lines().count(), 7);
+    assert!(site.run("statement").ok().ends_with(" credits\n"));
 }
