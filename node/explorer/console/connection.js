@@ -51,9 +51,8 @@ export function connectionSettings(status, name, token, network, first = "MQTT")
       note("For a board that signs with the tiny client, put these lines into its program."),
       copyable("Lines", [`HOST "${host}"`, `PORT ${ports.http}`, `DEVICE "${name}"`,
         `TOKEN "${token}"`, `NETWORK {${bytes}}`].map((line) => `#define WEFT_${line}`).join("\n")),
-      note("After the board's first delivery, the first command shows its address. Its readings"
-        + " appear here once you have accepted that address with the second one."),
-      copyable("Commands", `weft read ${name}/temp\nweft device name ${name} --signed-by ADDRESS`),
+      note("Its readings appear here once you accept the address that the board prints."),
+      copyable("Command", `weft device name ${name} --signed-by ADDRESS`),
     ];
   }
   const shown = el("div", { class: "view" }, protocols[first]());
