@@ -61,10 +61,6 @@ fn the_owner_issues_tokens_watches_and_sells_without_a_flag() {
     let proof = format!("/v1/proofs/{}?protocol=8", batch["body"].as_str().unwrap());
     assert_eq!(get(&site, &proof, "").0, 401);
 
-    site.run("device new farm --company").ok();
-    site.run("device new packer --company").ok();
-    assert!(site.run("trace share farm packer").ok().contains("packer follows farm"));
-    site.run("trace unfollow packer farm").ok();
     check_firmware_hints(&site);
     check_companies(&site);
 }
@@ -75,6 +71,8 @@ fn check_companies(site: &TestSite) {
     site.run("trace B1217").fails(5, &[]);
     site.run("device new farm --company").ok();
     site.run("trace B1217").fails(2, &["farm, packer", "--company"]);
+    assert!(site.run("trace share farm packer").ok().contains("packer follows farm"));
+    site.run("trace unfollow packer farm").ok();
 }
 
 fn check_firmware_hints(site: &TestSite) {
