@@ -123,7 +123,11 @@ pub(super) async fn end(
     let (record, address) = find_device(&site, &device)?;
     let mut shares = given(&site).await?;
     if let Some(name) = with {
-        shares.retain(|share| share.partner == name || share.guest.as_ref() == Some(&name));
+        // A guest can have the name of a partner, and an ended link cannot be given again.
+        let can_be_guest = link || site.access.get().partner(&name).is_err();
+        shares.retain(|share| {
+            share.partner == name || (can_be_guest && share.guest.as_ref() == Some(&name))
+        });
     }
     shares.retain(|share| share.address == address && (share.link || !link));
     if shares.is_empty() {

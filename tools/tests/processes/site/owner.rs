@@ -142,6 +142,9 @@ fn a_partner_becomes_a_validator_and_an_end_needs_no_ledger() {
     let acme = TestSite::start("--name acme");
     let mut carrier = acme.add_partner("carrier", "");
     let freezer = acme.add_sensor("freezer");
+    acme.value("share freezer --link --guest carrier");
+    acme.run("share freezer --with carrier --end").fails(5, &["no such share"]);
+    acme.run("share freezer --guest carrier --end").ok();
     acme.run("command define freezer open").ok();
     let share = acme.value("share freezer --with carrier --commands");
     acme.publish(&freezer, "4.5");
