@@ -326,8 +326,13 @@ pub async fn withdraw(market: &MarketContext, channel: BodyId, notes: Notes) -> 
     // The withdrawal has taken effect, so no later step may fail the call.
     let refund = async {
         let offer = context.node.channel(channel).await?.terms.offer;
-        if let Some(subscribed) = SubscribedChannel::find(&market.dir, offer, channel).await? {
-            return subscribed.refund(context).await;
+        match SubscribedChannel::find(&market.dir, offer, channel).await {
+            Ok(Some(subscribed)) => return subscribed.refund(context).await,
+            Ok(None) => {}
+            // The channel can still be that of a single purchase.
+            Err(error) => {
+                notes.note(&format!("note: cannot read a subscription: {}", error.cause()));
+            }
         }
         if !market.buyer_dir(offer).exists() {
             return Err(Error::usage(

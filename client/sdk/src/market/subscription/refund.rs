@@ -16,7 +16,7 @@ use crate::{
     Error,
     market::{
         bought_file::BoughtFile,
-        context::{AccountContext, subscribed_stem},
+        context::{AccountContext, SUBSCRIPTION_PREFIX, subscribed_stem},
     },
 };
 
@@ -62,7 +62,10 @@ impl SubscribedChannel {
     }
 
     fn search(dir: &Path, offer: BodyId, channel: BodyId) -> Result<Option<Self>, StoreError> {
-        let paths = fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
+        let entries = fs::read_dir(dir).into_iter().flatten().flatten();
+        let paths = entries
+            .filter(|entry| entry.file_name().to_string_lossy().starts_with(SUBSCRIPTION_PREFIX))
+            .map(|entry| entry.path());
         for path in paths.filter(|path| BoughtFile::exists(&subscribed_stem(path, offer))) {
             let store: Arc<dyn Store> = match FjallStore::open_small(&path) {
                 Err(StoreError::Locked { .. }) => continue,
