@@ -4,7 +4,6 @@ use std::{
     fs,
     ops::Range,
     path::{Path, PathBuf},
-    sync::Arc,
 };
 
 use serde_json::{Value, json};
@@ -14,17 +13,18 @@ use weft_core::{digest::BodyId, market::objects::Listing};
 use weft_market::{
     drive::{Dial, Ledger as _},
     purchase::{ChunkMark, ChunkSet, Held, Holdings, Omission, Subscribed},
-    store::{BuyerRecords, FjallStore, StoreError, SubscriptionRecords},
+    store::{BuyerRecords, FjallStore, SubscriptionRecords},
 };
 
 use super::{
+    borrowed_store::borrow_store,
     bought_file::BoughtFile,
     context::{BUYER_PREFIX, SUBSCRIPTION_PREFIX, file_prefix, subscribed_stem},
     describe_gap,
 };
 use crate::Error;
 
-/// Lets one task at a time open the store of another purchase, which would look busy to the rest.
+/// Lets one task at a time borrow a store, so that the other tasks block no threads.
 static STORE_TURN: Mutex<()> = Mutex::const_new(());
 
 /// The files of one stream and source, as one purchase sees them.
@@ -105,12 +105,7 @@ pub(super) async fn awaited_elsewhere(
             let _turn = turn;
             read_awaited(&store, offer)
         });
-        let channels = match found.await.map_err(Error::failed)? {
-            // A running purchase keeps the lock of its stream while it lacks a key.
-            Err(StoreError::Locked { .. }) => continue,
-            channels => channels.map_err(MarketError::from)?,
-        };
-        for (channel, chunks) in channels {
+        for (channel, chunks) in found.await.map_err(Error::failed)?? {
             if ledger.channel(channel).await.map_err(MarketError::from)?.is_some() {
                 awaited.insert(chunks);
             }
@@ -136,17 +131,20 @@ fn stores_beside(store: &Path) -> Vec<PathBuf> {
 }
 
 /// A purchase creates its file before its first payment, so a store without one stays closed.
-fn read_awaited(store: &Path, offer: BodyId) -> Result<Vec<(BodyId, Range<u64>)>, StoreError> {
+fn read_awaited(store: &Path, offer: BodyId) -> Result<Vec<(BodyId, Range<u64>)>, Error> {
     let name = store.file_name().unwrap_or_default().to_string_lossy();
     let is_of_offer = name.strip_prefix(BUYER_PREFIX) == Some(file_prefix(&offer.to_string()));
-    if is_of_offer && BoughtFile::exists(store) {
-        BuyerRecords::new(Arc::new(FjallStore::open(store)?)).awaited(&offer)
+    let records = if is_of_offer && BoughtFile::exists(store) {
+        borrow_store(store, FjallStore::open)?.map(BuyerRecords::new)
     } else if name.starts_with(SUBSCRIPTION_PREFIX)
         && BoughtFile::exists(&subscribed_stem(store, offer))
     {
-        let records = SubscriptionRecords::new(Arc::new(FjallStore::open_small(store)?));
-        records.of_offer(offer).awaited(&offer)
+        let borrowed = borrow_store(store, FjallStore::open_small)?;
+        borrowed.map(|store| SubscriptionRecords::new(store).of_offer(offer))
     } else {
-        Ok(Vec::new())
-    }
+        None
+    };
+    // A running purchase keeps the lock of its stream while it lacks a key.
+    let Some(records) = records else { return Ok(Vec::new()) };
+    Ok(records.awaited(&offer).map_err(MarketError::from)?)
 }
