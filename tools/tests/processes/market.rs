@@ -195,6 +195,8 @@ fn corrected_offer_keeps_its_buyer(mut market: Market, offer: &str, buyer: &Proc
     let seller = market.sell(&["--count", "5"]);
     assert_ne!(event(&seller, "open")["offer"], offer);
     assert!(seller.errors().contains(&format!("offer {offer} has ended")));
+    assert!(seller.errors().contains("no longer has its title"));
+    assert!(seller.errors().contains(", description;"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -245,7 +245,7 @@ impl Seller {
         if stream.start().sealed_until.is_some() && !stream.start().gaps.is_empty() {
             restores::record_other_copy(&self.market.dir)?;
         }
-        offers::report_replaced(node, before, *notes).await;
+        offers::report_changes(node, before, stream.listing().id, &self.options, *notes).await;
         if self.options.is_site {
             self.take_over(name, stream.start()).await?;
         } else {
