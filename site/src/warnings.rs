@@ -1,6 +1,7 @@
 //! Warnings about the loss of data or of the network. Each is a cause, a semicolon and a next step.
 
 use weft_client::host::machine_time;
+use weft_core::keys::Sign as _;
 use weft_durable::DiskSpace;
 use weft_node::config::{ByteSize, Retention};
 use weft_sdk::Error;
@@ -68,6 +69,21 @@ pub(crate) fn of_restore(site: &Site) -> Vec<String> {
         );
     }
     warnings
+}
+
+/// The warning about an owner's key that the ledger has replaced, as after an older backup.
+pub(crate) async fn of_owner_key(site: &Site) -> Option<String> {
+    let path = &site.plan.owner_key;
+    let key = weft_keys::open(path).ok()?.public_key().id();
+    let obstacle = site.node_client().obstacle(&site.owner, key).await.ok()??;
+    obstacle.is_key().then(|| {
+        let path = path.display();
+        format!(
+            "the owner's key is not in force, so the site cannot add devices, share or sell; stop \
+             the site, copy the current key to {path} and its .account file to {path}.account, \
+             and start the site"
+        )
+    })
 }
 
 /// The warnings about disk, backup, partners and committee. A demo has none.

@@ -15,7 +15,7 @@ use super::Answer;
 use crate::{
     backup,
     site::{Role, Site, stalled_since},
-    warnings::{of_queue, of_restore, of_running},
+    warnings::{of_owner_key, of_queue, of_restore, of_running},
 };
 
 pub(super) async fn show(State(site): State<Arc<Site>>) -> Answer<SiteStatus> {
@@ -36,6 +36,7 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
             date(since)
         )
     }));
+    warnings.extend(of_owner_key(site).await);
     warnings.extend(site.sales.warnings());
     warnings.extend(site.alarms.warnings());
     warnings.extend(of_running(site).await?);

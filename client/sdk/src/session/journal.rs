@@ -208,6 +208,15 @@ impl Journal {
         let _ = fs::remove_file(self.folder.join(DONE).join(name_of_id(id)));
     }
 
+    /// Frees the running call's id, whose body stays open without it. Not for a payment, because
+    /// the next call with that id signs a second body.
+    pub(crate) fn detach(&self) -> Result<(), Error> {
+        let Some(record) = self.find()? else { return Ok(()) };
+        let path = self.folder.join(OPEN).join(record.name());
+        self.store(&Record { once: None, ..record })?;
+        fs::remove_file(&path).map_err(|error| unusable(&path, &error))
+    }
+
     /// Fails if too many bodies are open.
     pub(super) fn require_room(&self) -> Result<(), Error> {
         if self.list(OPEN).len() < OPEN_MAX {

@@ -93,6 +93,26 @@ fn a_restored_validator_continues_the_ledger_of_its_partner_and_suspends_shares(
     assert!(!last_words(&carrier.run(shared).out).contains(&"-3"));
     site.run("share --confirm").ok();
     assert_eq!(last_words(&carrier.await_output(shared, " -3")), ["-1", "-3"]);
+    claim_continues_with_the_current_key(site);
+}
+
+/// The site has a replaced key, as after the restore of a backup from before the rotation.
+fn claim_continues_with_the_current_key(mut site: TestSite) {
+    let folder = site.folder();
+    site.run("key new next.key").ok();
+    site.run(&format!("rotate --key {}/owner.key --to next.key", folder.display())).ok();
+    site.await_output("doctor", "key is not in force");
+    site.run("device new cellar").fails(4, &["owner.key"]);
+
+    site.kill();
+    for ending in ["key", "key.account"] {
+        let next = site.home.path().join(format!("next.{ending}"));
+        std::fs::copy(next, folder.join(format!("owner.{ending}"))).unwrap();
+    }
+    site.up("");
+    site.flush_after_restore();
+    site.add_sensor("cellar");
+    assert!(!site.run("doctor").out.contains("key is not in force"));
 }
 
 impl TestSite {

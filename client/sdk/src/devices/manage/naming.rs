@@ -6,7 +6,7 @@
 //! as the device until its owner sets another key.
 
 use serde::Serialize;
-use weft_client::host::names::PublishedName;
+use weft_client::host::{codes, names::PublishedName};
 use weft_core::{
     address::Address,
     device::{AccountRef, Device},
@@ -240,17 +240,34 @@ async fn create(
     let planned = claim(session.poster.next_sequence().await).map_err(Error::failed)?;
     Journal::of(session.account.stem(), &session.poster).recall()?;
     session.announce(&[planned, naming.payload()]).await?;
-    let (sealed, applied) =
-        session.apply_with(claim).await.map_err(|error| match error.result() {
-            Some(ChangeResult::Open) => error.next("repeat the claim, which continues this one"),
-            Some(ChangeResult::Refused) => error.next("check `weft balance`, and repeat the claim"),
-            _ => error,
-        })?;
+    let claimed = session.apply_with(claim).await;
+    let (sealed, applied) = claimed.map_err(|error| handle_failed_claim(error, session))?;
     let address = match &sealed.body.payload {
         Payload::DeviceClaim(signed) => signed.device,
         _ => device.address,
     };
     Ok((AccountRef { address, ..device }, applied.body))
+}
+
+/// Adds the next step. A claim that a replaced key has signed frees its id, because each repeat
+/// would otherwise send that signature again.
+fn handle_failed_claim(error: Error, session: &Session) -> Error {
+    match error.result() {
+        Some(ChangeResult::Open) if error.code() == Some(codes::BAD_KEY) => {
+            // After a failure, the id becomes free when the body expires.
+            let _ = Journal::of(session.account.stem(), &session.poster).detach();
+            if session.account.is_of_site() {
+                error.next(
+                    "replace the site's owner.key as `weft doctor` says, and repeat the claim",
+                )
+            } else {
+                error.next(format!("select the current key with {KEY}, and repeat the claim"))
+            }
+        }
+        Some(ChangeResult::Open) => error.next("repeat the claim, which continues this one"),
+        Some(ChangeResult::Refused) => error.next("check `weft balance`, and repeat the claim"),
+        _ => error,
+    }
 }
 
 impl Naming<'_> {
