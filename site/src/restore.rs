@@ -164,12 +164,21 @@ fn remove(path: &Path) -> Result<(), Error> {
 /// Waits a moment for the end of [`await_ledger`], and fails if the site is still behind.
 pub(crate) async fn require_caught_up(site: &Site) -> Result<(), Error> {
     let mut changes = site.access.changes();
-    if timeout(CATCH_UP_TIME, changes.wait_for(|access| !access.is_behind)).await.is_ok() {
+    let limit = if lacks_partners(site).await { Duration::ZERO } else { CATCH_UP_TIME };
+    if timeout(limit, changes.wait_for(|access| !access.is_behind)).await.is_ok() {
         return Ok(());
     }
     let cause = "the site has not caught up with the ledger, which can have later shares and sales";
     Err(Error::new(ErrorKind::Refused, cause)
         .next("retry later; `weft doctor` shows what the site waits for"))
+}
+
+/// Whether the site needs the ledger of its partners, none of which is connected.
+async fn lacks_partners(site: &Site) -> bool {
+    let has_invited = site.access.get().invited().next().is_some();
+    has_invited
+        && weft_node::copy::is_unchecked(&site.plan.folder.node())
+        && site.node_client().peers().await.is_ok_and(|peers| peers.is_empty())
 }
 
 /// Returns once the ledger of a copied site has a commit from after this call. It then has all
