@@ -197,6 +197,13 @@ impl From<ClientError> for Error {
             {
                 site
             }
+            (ClientError::Unreachable { url, .. }, _)
+                if DEFAULT_NODES.contains(url.as_str())
+                    && let Some(advice) = finder::moved_site_advice() =>
+            {
+                failure
+                    .next(format!("{advice}; or run `weft dev`, or select a node with {NODES:#}"))
+            }
             (ClientError::Unreachable { .. }, _) => failure.next(format!(
                 "run `weft dev` for a local network, or select a node with {NODES:#}"
             )),

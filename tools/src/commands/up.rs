@@ -40,7 +40,7 @@ const CLAIM_TIME: Duration = Duration::from_secs(5);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Folder with all files of the site [default: ~/.local/share/weft/site]
+    /// Folder with all files of the site [default: ~/.local/share/weft/site, or that of your site]
     #[arg(long, value_name = "DIR", env = finder::VARIABLE)]
     dir: Option<PathBuf>,
     /// Name by which partners know the site [default: that of this machine, or of the ticket]
@@ -81,9 +81,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     weft_site::memory::use_small_pages();
     logs::start(log.as_deref(), &LogConfig { filter: "warn".into(), ..LogConfig::default() })?;
     let mut asked = pin!(shutdown_signal());
-    let dir = dir.or_else(finder::default_folder).ok_or_else(|| {
-        Failure::usage("cannot find the default folder: HOME is not set").next("pass --dir DIR")
-    })?;
+    let advice = if dir.is_none() { finder::moved_site_advice() } else { None };
+    let dir = dir.map_or_else(finder::folder_to_start, Ok)?;
     let folder = Folder::at(&dir)?;
     folder.require_own()?;
     let _lock = folder.lock()?;
@@ -92,6 +91,11 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         prepared = weft_site::prepare(&folder, options) => prepared?,
     };
     prepared.notes.iter().for_each(|note| output.note(note));
+    if prepared.is_new
+        && let Some(advice) = advice
+    {
+        output.note(&format!("note: this is a new site; {advice}"));
+    }
 
     let node = Node::open_with(prepared.node.clone()).await;
     let node = node.map_err(|error| with_site_advice(not_started(&error)))?;

@@ -54,7 +54,7 @@ pub fn ignore_sites() {
     IS_OFF.store(true, Ordering::Relaxed);
 }
 
-/// The folder of `weft up` without `--dir`.
+/// The folder of a user's first site.
 pub fn default_folder() -> Option<PathBuf> {
     let set = |name| env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
     let data = set("XDG_DATA_HOME").or_else(|| Some(set("HOME")?.join(".local/share")));
@@ -74,10 +74,40 @@ pub fn folders() -> Vec<PathBuf> {
     if let Some(folder) = selected_folder() {
         return vec![folder];
     }
-    let entries = list_folder().and_then(|list| fs::read_dir(list).ok()).into_iter().flatten();
-    let listed = entries.filter_map(|entry| weft_durable::read_text(entry.ok()?.path()).ok());
-    let all = BTreeSet::from_iter(listed.chain([SERVICE_FOLDER.to_owned()]).map(PathBuf::from));
-    all.into_iter().filter(|folder| folder.join(SETTINGS_FILE).exists()).collect()
+    let mut all = remembered_folders();
+    all.insert(SERVICE_FOLDER.into());
+    all.into_iter().filter(|folder| has_site(folder)).collect()
+}
+
+/// The folder of `weft up` without `--dir`: the default one, unless the user's site is elsewhere.
+pub fn folder_to_start() -> Result<PathBuf, Error> {
+    let default = default_folder().ok_or_else(|| {
+        Error::usage("cannot find the default folder: HOME is not set").next("pass --dir DIR")
+    })?;
+    if has_site(&default) {
+        return Ok(default);
+    }
+    let mut known = folders();
+    if known.len() > 1 {
+        let known = Vec::from_iter(known.iter().map(|folder| folder.display().to_string()));
+        return Err(Error::usage(format!("you have several sites: {}", known.join(", ")))
+            .next("select one, or the folder for a further site, with --dir DIR"));
+    }
+    Ok(known.pop().unwrap_or(default))
+}
+
+/// The advice for a user whose sites have all left their folders. It blocks no command, because
+/// the user may have deleted them.
+pub fn moved_site_advice() -> Option<String> {
+    if !is_wanted() || !folders().is_empty() {
+        return None;
+    }
+    let is_gone = |folder: &PathBuf| matches!(folder.join(SETTINGS_FILE).try_exists(), Ok(false));
+    let folder = remembered_folders().into_iter().find(is_gone)?;
+    Some(format!(
+        "if you have moved your site from {}, start it with `weft up --dir NEW_FOLDER`",
+        folder.display()
+    ))
 }
 
 /// The context of the site in `folder`; `None` unless it runs and this user can read its login.
@@ -174,7 +204,6 @@ pub(crate) fn registry_conflict() -> Option<Error> {
 /// Whether `weft up` without a folder means the system's site, which only root can change. Fails
 /// for another user of that site or of a remote one, because a new site would be a second network.
 pub fn is_service_meant() -> Result<bool, Error> {
-    let has_site = |folder: &Path| folder.join(SETTINGS_FILE).exists();
     if default_folder().is_some_and(|folder| has_site(&folder)) {
         return Ok(false);
     }
@@ -232,6 +261,16 @@ fn is_wanted() -> bool {
 /// The folder that [`VARIABLE`] names.
 pub fn selected_folder() -> Option<PathBuf> {
     env::var_os(VARIABLE).filter(|folder| !folder.is_empty()).map(PathBuf::from)
+}
+
+fn has_site(folder: &Path) -> bool {
+    folder.join(SETTINGS_FILE).exists()
+}
+
+fn remembered_folders() -> BTreeSet<PathBuf> {
+    let entries = list_folder().and_then(|list| fs::read_dir(list).ok()).into_iter().flatten();
+    let listed = entries.filter_map(|entry| weft_durable::read_text(entry.ok()?.path()).ok());
+    listed.map(PathBuf::from).collect()
 }
 
 fn list_folder() -> Option<PathBuf> {

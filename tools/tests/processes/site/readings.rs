@@ -65,4 +65,12 @@ fn a_private_reading_is_live_at_once_then_proved_in_a_shared_bundle_and_counted(
         assert!(!home.path().join(".config/weft/key").exists());
         assert!(!home.path().join("devices.toml").exists());
     }
+
+    // A moved site needs its folder once.
+    weft_durable::rename(&site.folder(), &site.home.path().join("moved")).unwrap();
+    site.up("--dir moved");
+    site.kill();
+    site.up("");
+    assert!(site.run("device list").ok().contains("freezer"));
+    assert!(!site.folder().exists());
 }
