@@ -18,6 +18,7 @@
 
 mod acks;
 mod link;
+mod login_log;
 mod packets;
 mod readers;
 mod refusal_log;
@@ -48,7 +49,7 @@ use weft_core::time::Time;
 use weft_tls::{Accepted, Client, ConnectionHandler};
 
 pub(crate) use self::readers::{OwnDevices, Readers, RetainPolicy};
-use self::wills::Wills;
+use self::{login_log::LoginLog, wills::Wills};
 use crate::{
     clock::Clock, control::Control, device::DeviceName, ingest::Ingest, lock::lock,
     metrics::Metrics, queue::CurrentStore, receipt::Downlink, upload::delivery_key,
@@ -105,6 +106,7 @@ pub(crate) struct Mqtt {
     connections: Arc<Connections>,
     readers: Readers,
     wills: Arc<Wills>,
+    login_log: LoginLog,
 }
 
 impl Mqtt {
@@ -115,7 +117,7 @@ impl Mqtt {
         readers: Readers,
     ) -> Self {
         let wills = Arc::new(Wills::new(ingest.clone()));
-        Self { ingest, control, connections, readers, wills }
+        Self { ingest, control, connections, readers, wills, login_log: LoginLog::default() }
     }
 }
 

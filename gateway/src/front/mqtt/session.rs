@@ -94,6 +94,7 @@ pub(super) async fn run<Io: AsyncRead + AsyncWrite + Unpin + Send>(
         Ok(device) => device,
         Err(refusal) => {
             link.send(Outbound::ConnectRefused(refusal)).await?;
+            mqtt.login_log.warn(&mqtt.ingest.devices, &connect.user, &connect.password);
             return Err("authentication failed");
         }
     };

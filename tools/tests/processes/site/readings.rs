@@ -1,6 +1,26 @@
 //! The owner of a site reads private readings at once, proves them, and logs in from elsewhere.
 
+use std::{
+    io::{Read as _, Write as _},
+    net::TcpStream,
+};
+
 use super::*;
+
+/// Sends a CONNECT of MQTT 3.1.1 without a password, and waits until the site closes the link.
+fn fail_mqtt_login(site: &TestSite, user: &str) {
+    let length = u8::try_from(user.len()).unwrap();
+    let mut packet = vec![0x10, 15 + length];
+    packet.extend(b"\x00\x04MQTT\x04\x82\x00\x3c\x00\x01c");
+    packet.extend([0, length]);
+    packet.extend(user.bytes());
+    let mut link = TcpStream::connect(("127.0.0.1", site.port + 2)).unwrap();
+    link.set_read_timeout(Some(DEADLINE)).unwrap();
+    link.write_all(&packet).unwrap();
+    let mut answer = Vec::new();
+    link.read_to_end(&mut answer).unwrap();
+    assert_eq!(answer, [0x20, 2, 0, 4]);
+}
 
 #[test]
 fn a_private_reading_is_live_at_once_then_proved_in_a_shared_bundle_and_counted() {
@@ -10,6 +30,15 @@ fn a_private_reading_is_live_at_once_then_proved_in_a_shared_bundle_and_counted(
     site.publish(&freezer, "-18.5");
     site.publish(&freezer, "-18.25");
     site.publish(&fridge, "4");
+
+    fail_mqtt_login(&site, &freezer.token);
+    let log = || site.process.as_ref().unwrap().errors();
+    let start = Instant::now();
+    while !log().contains("the token is in the user name") {
+        assert!(start.elapsed() < DEADLINE, "{}", log());
+        sleep(Duration::from_millis(50));
+    }
+    assert!(!log().contains(&freezer.token));
 
     let live = site.run("read freezer/temp --since 1h").ok();
     assert_eq!(live.matches("(not proved yet)").count(), 2, "{live}");
