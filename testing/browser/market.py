@@ -47,6 +47,7 @@ def check(program: Path, screens: Callable[[str], Iterator[Screen]]) -> None:
                     check_bill(screen)
                     check_key(screen, Path(folder, account["key"]))
                     check_return(screen, account["address"])
+                    check_new_price(screen, weft, account["key"])
 
 
 def click(page: Page, name: str) -> None:
@@ -194,6 +195,23 @@ def check_key(screen: Screen, main_key: Path) -> None:
     page.set_input_files("[type=file]", saved)
     expect(balance).to_have_text(before)
     screen.done("market-key")
+
+
+def check_new_price(screen: Screen, weft: Weft, key: str) -> None:
+    """An open page and a reloaded one lead to the offer with the new price."""
+    page = screen.page
+    sell = ("market", "sell", "pond", "-", "--listen", "127.0.0.1:0", "--key", key)
+    with weft.serve("open", *sell, "--price", "2", stdin="1\n") as first:
+        page.evaluate("id => { location.hash = `#/market/${id}`; }", first.ready["offer"])
+        expect_text(page, "A purchase locks a deposit")
+    with weft.serve("open", *sell, "--price", "3", stdin="2\n"):
+        page.get_by_role("combobox").select_option(label="Last hour")
+        expect_text(page, "now asks 3 credits per reading")
+        page.reload()
+        page.get_by_role("link", name="Open the new offer").click()
+        expect_text(page, "A purchase locks a deposit")
+        screen.done("market-new-price", (402, 404))
+    weft.run("market", "end", "pond", "--key", key).ok()
 
 
 def check_return(screen: Screen, address: str) -> None:

@@ -6,6 +6,7 @@ import { nameForm } from "../shared/names.js";
 import { json } from "../shared/node.js";
 import { fieldNames, freshness, perDay, price, sampleOf, sellerState } from "./offers.js";
 import { purchasePanel } from "./purchase.js";
+import { rememberOffer, unlistedNotice } from "./successor.js";
 import { walletPanel } from "./wallet.js";
 import { accountLink, bodyLink, moment, relativeTime, span, streamLink, untrusted }
   from "../shared/words.js";
@@ -24,12 +25,13 @@ export async function offerView(main, id) {
       // This browser can still have readings and a deposit of an ended offer.
       if (error.status !== 404 || !/^[0-9a-f]{64}$/.test(id)) throw error;
     });
+  if (offer) rememberOffer(offer);
   const trade = el("div", { class: "columns trade" });
   replace(main,
     el("div", { class: "title" }, el("h1", {}, offer ? untrusted(offer.title) : "No offer"),
       offer && sellerState(offer), el("a", { href: "#/market" }, "All offers"),
       el("a", { href: "#/market/bill" }, "Your bill")),
-    !offer && el("p", { class: "notice" }, "The ledger has no such offer. It may have ended."),
+    !offer && el("p", { class: "notice" }, unlistedNotice(id)),
     trade,
     offer && el("div", { class: "columns" }, termsPanel(offer), claimsPanel(offer)),
     offer && el("p", { class: "note" }, "Buy with your own key: ",

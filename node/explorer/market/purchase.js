@@ -10,6 +10,7 @@ import { el, panel, replace, table } from "../shared/dom.js";
 import { saveFile } from "../shared/download.js";
 import { ALL, PeriodChoice } from "./period.js";
 import { sparkline } from "../charts/sparkline.js";
+import { unlistedNotice } from "./successor.js";
 import { amount, moment, number, untrusted, whole } from "../shared/words.js";
 
 /** @typedef {import("./buyer.js").Client} Client */
@@ -78,7 +79,7 @@ class Purchase {
       this.period.preset(stock);
       await this.showPrice();
     } catch (error) {
-      replace(this.message, sentence(error));
+      replace(this.message, this.explain(error));
     }
     this.buyButton.disabled = false;
   }
@@ -96,7 +97,7 @@ class Purchase {
         isPart && " They are sold in chunks, which can reach beyond the period.");
       if (!this.hasOwnLimit) this.limit.value = String(suggestLimit(quote));
     } catch (error) {
-      if (isWanted()) replace(this.message, sentence(error));
+      if (isWanted()) replace(this.message, this.explain(error));
     }
   }
 
@@ -161,11 +162,17 @@ class Purchase {
     this.buyButton.disabled = true;
     this.draw();
     replace(this.message, note);
-    const text = await work().catch(sentence);
+    const text = await work().catch((error) => this.explain(error));
     this.running = undefined;
     await Promise.allSettled([this.load(), this.onChange()]);
     this.buyButton.disabled = this.stopButton.disabled = false;
     replace(this.message, text);
+  }
+
+  /** @param {unknown} error */
+  explain(error) {
+    const text = sentence(error);
+    return text.includes(`${this.offer} is not listed`) ? unlistedNotice(this.offer) : text;
   }
 
   /** @param {string} note */

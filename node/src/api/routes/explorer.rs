@@ -131,6 +131,7 @@ static ASSETS: &[Asset] = &assets![
     "market/offers.js" SCRIPT,
     "market/period.js" SCRIPT,
     "market/purchase.js" SCRIPT,
+    "market/successor.js" SCRIPT,
     "market/wallet.js" SCRIPT,
     "network/committee.js" SCRIPT,
     "network/epoch.js" SCRIPT,
