@@ -65,6 +65,7 @@ impl Components {
             }
         } else if self.mempool.solidifier.contains(&id) && source != Source::Local {
             // Known, and its parents are requested. A local submission is told which one lacks.
+            self.network.requests.record_parents(source, true);
         } else if self.has_far_anchor(&tx, cx) {
             self.reject_far(source, &tx, cx);
         } else if self.is_useless(source, &tx) {
@@ -72,8 +73,10 @@ impl Components {
         } else if let missing = self.missing_parents(source, &tx, cx)
             && !missing.is_empty()
         {
+            self.network.requests.record_parents(source, true);
             self.wait_for_parents(source, tx, &missing, cx);
         } else {
+            self.network.requests.record_parents(source, false);
             let ready = ReadyTx { absent_below, ..ReadyTx::new(tx, source, cx.now) };
             self.attach_ready([ready].into(), Vec::new(), cx);
             self.admit_queued(cx);

@@ -16,6 +16,7 @@ mod context;
 mod item;
 mod open_request;
 mod queries;
+mod rewind;
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
@@ -27,7 +28,7 @@ use self::{
 };
 use crate::{
     digest::{NodeId, TxId},
-    machine::interface::{Limits, Outbox, RequestId},
+    machine::interface::{Limits, Outbox, RequestId, Source},
     message::{End, GetCone, Message},
     params::WANTS_MAX,
     time::{Span, Time},
@@ -152,6 +153,13 @@ impl RequestManager {
                 request.new_count += 1;
                 request.last_progress = now;
             }
+        }
+    }
+
+    /// Records whether a transaction that is not attached lacks a parent.
+    pub(crate) fn record_parents(&mut self, source: Source, lacks_parent: bool) {
+        for request in self.open.values_mut().filter(|open| source == Source::Answer(open.to)) {
+            request.rewind.record(lacks_parent);
         }
     }
 

@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use super::Item;
+use super::{Item, rewind::Rewind};
 use crate::{
     digest::{NodeId, TxId},
     time::Time,
@@ -37,6 +37,7 @@ pub(super) struct OpenRequest {
     useless_answers: u32,
     /// The time of the request, or of the last new transaction.
     pub(super) last_progress: Time,
+    pub(super) rewind: Rewind,
 }
 
 impl OpenRequest {
@@ -52,6 +53,7 @@ impl OpenRequest {
             new_count_before: 0,
             useless_answers: 0,
             last_progress: now,
+            rewind: Rewind::NONE,
         }
     }
 
@@ -73,13 +75,14 @@ impl OpenRequest {
         if self.new_count > 0 { 0 } else { self.useless_answers + 1 }
     }
 
-    /// The request that continues at `from` with the remaining items.
-    pub(super) fn after(self, from: Position, items: Vec<Item>, now: Time) -> Self {
+    /// The request that continues with the remaining items: at `next`, or earlier.
+    pub(super) fn after(mut self, next: Position, items: Vec<Item>, now: Time) -> Self {
         let new_count_before = self.new_count_before + self.new_count;
-        let useless_answers = self.useless_answers();
+        let earlier = self.rewind.end_answer(self.from, next);
+        let useless_answers = if earlier.is_some() { 0 } else { self.useless_answers() };
         Self {
             items,
-            from,
+            from: earlier.unwrap_or(next),
             new_count: 0,
             new_count_before,
             useless_answers,
