@@ -24,7 +24,7 @@ pub(super) struct Args {
     /// Sizes of the committee [default: 4,7]
     #[arg(long, value_name = "N,..", value_delimiter = ',')]
     validators: Vec<u32>,
-    /// Upload bandwidths of a validator, in Mbit/s [default: 20,1000]
+    /// Upload bandwidths of a validator, in Mbit/s [default: 20,100]
     #[arg(long, value_name = "MBIT,..", value_delimiter = ',', value_parser = bytes_per_ms)]
     uplink_mbit: Vec<u32>,
     /// One-way delays of all links [default: those between ten regions on all continents]
@@ -110,7 +110,7 @@ mod tests {
 
     #[test]
     fn options_become_the_points_and_the_heading() {
-        let stated = plan("--validators 4,7 --uplink-mbit 20,1000").unwrap().scenario;
+        let stated = plan("--validators 4,7 --uplink-mbit 20,100").unwrap().scenario;
         assert_eq!(plan("").unwrap().scenario.sweep, stated.sweep, "the defaults of the help");
         assert_eq!(stated.costs.unwrap().slowdown(), 1.0);
         let changed = plan("--validators 7 --uplink-mbit 2.4 --delay-ms 5,50").unwrap();

@@ -66,7 +66,8 @@ impl Watch for Unwatched {
 
 /// Runs `jobs` of `plan` on the threads of the current pool.
 pub fn run(plan: &Plan, jobs: &[Job], stop: &Stop, watch: &dyn Watch) -> Vec<Sample> {
-    let samples = jobs.par_iter().filter_map(|job| {
+    // Jobs differ widely in length, so no thread takes several at once.
+    let samples = jobs.par_iter().with_max_len(1).filter_map(|job| {
         if stop.is_asked() {
             return None;
         }
