@@ -79,7 +79,7 @@ impl OpenRequest {
     pub(super) fn after(mut self, next: Position, items: Vec<Item>, now: Time) -> Self {
         let new_count_before = self.new_count_before + self.new_count;
         let earlier = self.rewind.end_answer(self.from, next);
-        let useless_answers = if earlier.is_some() { 0 } else { self.useless_answers() };
+        let useless_answers = self.useless_answers();
         Self {
             items,
             from: earlier.unwrap_or(next),

@@ -10,7 +10,7 @@ use crate::units::Position;
 /// Rewinds of one request. Together they go back by about 400 answers.
 const REWINDS_MAX: u32 = 16;
 
-/// Longest rewind, in answers. The request must outlast as many answers with nothing new.
+/// Longest rewind, in answers. As many answers may bring nothing new, and so may one per rewind.
 const ANSWERS_MAX: u32 = USELESS_ANSWERS_MAX / 2;
 
 /// An answer began too late if more than one in this many transactions waits. The requester has
