@@ -7,7 +7,7 @@
 //! takes the place of the next body.
 //!
 //! A saturating issuer instead submits its next body as soon as the last one has a result. So the
-//! admission queue never runs empty, and no backlog grows.
+//! admission queue never runs empty, and no backlog grows. The issuer pauses if that queue is full.
 
 pub(crate) mod gateway;
 pub(crate) mod schedule;
@@ -65,6 +65,8 @@ pub(crate) struct Stream {
     /// Whether the issuer waits for the result of its last submission.
     is_unanswered: bool,
     is_saturating: bool,
+    /// End of the last [`CROWDED_PAUSE`].
+    paused_until: Time,
     rejected: u64,
     dice: Dice,
 }
@@ -77,6 +79,9 @@ const SATURATING_RETRY_DELAY: Span = Span::from_secs(20);
 
 /// Shortest time between two bodies of a saturating issuer.
 const SATURATING_GAP: Span = Span::from_millis(1);
+
+/// Pause of a saturating issuer that finds the admission queue full. The queue lasts that long.
+const CROWDED_PAUSE: Span = Span::from_secs(1);
 
 /// Time after a registration in which an issuer keeps its node, because the others lack its key.
 const SPREAD_TIME: Span = Span::from_secs(1);
@@ -127,6 +132,7 @@ impl World {
             registration: None,
             is_unanswered: false,
             is_saturating: false,
+            paused_until: now,
             rejected: 0,
             dice,
         });
@@ -164,7 +170,7 @@ impl World {
             let delay = if stream.is_saturating { SATURATING_RETRY_DELAY } else { RETRY_DELAY };
             Some(now + delay).filter(|at| *at < stream.schedule.until())
         } else if stream.is_saturating {
-            stream.schedule.next(now + SATURATING_GAP)
+            stream.schedule.next(stream.paused_until.max(now + SATURATING_GAP))
         } else {
             stream.schedule.next(now)
         };
@@ -233,6 +239,10 @@ impl World {
             }
             Outcome::Refused(SubmitRefusal::Refused(refusal)) => {
                 panic!("a valid body was refused: {refusal}")
+            }
+            Outcome::Refused(SubmitRefusal::Crowded { .. }) => {
+                stream.rejected += 1;
+                stream.paused_until = self.now + CROWDED_PAUSE;
             }
             Outcome::Refused(_) | Outcome::Busy => stream.rejected += 1,
         }
