@@ -142,7 +142,12 @@ pub const METRICS: &[Metric] = &[
     node(Value, "link_use", "%", "Fleet: node_link_mbit over fleet.hardware.link_mbit."),
     node(Value, "disk_use", "%", "Fleet: use of the disk after fleet.hardware.months."),
     node(Value, "gateway_use", "%", "Fleet: gateway_cpu over fleet.hardware.cores."),
-    node(Value, "headroom", "", "Fleet: capacity over need of the resource that runs out first."),
+    node(
+        Value,
+        "headroom",
+        "",
+        "Fleet: capacity over need of the resource that runs out first; absent under overload.",
+    ),
     node(Series, "finality_rate", "tx/s", "Bodies that become final per second, over time."),
     node(Series, "tips", "", "Mean number of tips over nodes, over time."),
     node(
@@ -170,7 +175,12 @@ pub const METRICS: &[Metric] = &[
         "%",
         "Use of each resource, at the node or link where it is highest.",
     ),
-    node(Bars, "limit", "%", "The exhausted resource with its node or link, if there is one."),
+    node(
+        Bars,
+        "limit",
+        "%",
+        "Use of the exhausted resource, if any. In points.csv, its name as text.",
+    ),
     node(Bars, "region_p50_ms", "ms", "Median time until final, by region of the node."),
     node(Bars, "issuer_tps", "tx/s", "Final bodies per second, by issuer."),
     node(Bars, "bytes_by_kind", "%", "Received bytes, by message type."),

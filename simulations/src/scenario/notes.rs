@@ -1,6 +1,6 @@
 //! Notes of a report: the modelled costs, and verdicts that are computed from the samples.
 
-use super::{chart::PlanSamples, heading, limit, sizing};
+use super::{chart::PlanSamples, heading, limit, sample::Outcome, sizing};
 use crate::report::scale::brief;
 
 /// Costs above this multiple of the measured ones describe no current server.
@@ -76,7 +76,9 @@ impl PlanSamples<'_> {
         let rate = self.mean(point, "final_tps")?.mean;
         let result = match self.mean(point, "steady") {
             Some(steady) if steady.mean < 1.0 => {
-                format!("{rate:.0} tx/s, but not steady (raise time.duration)")
+                let is_interrupted = self.at(point).any(|run| run.outcome == Outcome::Interrupted);
+                let hint = if is_interrupted { "interrupted" } else { "raise time.duration" };
+                format!("{rate:.0} tx/s, but not steady ({hint})")
             }
             Some(_) => format!("{rate:.0} tx/s"),
             None => {

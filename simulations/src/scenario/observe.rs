@@ -104,6 +104,20 @@ impl Observer {
         }
     }
 
+    /// Ends the measured time now, so that time that was never simulated is no standstill.
+    pub(super) fn interrupt(&mut self, world: &World) {
+        let now = world.now();
+        self.window = self.window.map(|at| at.min(now));
+        if let [Some(first), last] = &mut self.marks
+            && first.at < now
+        {
+            *last = Some(UsageMark::of(world));
+        }
+        if let Some(sizing) = &mut self.sizing {
+            sizing.interrupt(world);
+        }
+    }
+
     /// Seconds since the start.
     fn seconds(&self, at: Time) -> f64 {
         at.since(self.begin).as_millis() as f64 / 1_000.0
@@ -183,7 +197,7 @@ impl Observer {
         if self.saturation.is_none() {
             sample.put("stated_tps", stated_tps);
         }
-        // An interrupted run allows no verdict.
+        // A run without a measured time allows no verdict.
         let [_, Some(_)] = &self.marks else { return };
         if self.saturation.is_some() {
             sample.put("steady", f64::from(self.is_steady()));

@@ -275,6 +275,7 @@ fn proceed(
         observer.look(world);
         moved(world.now().since(begin).as_millis() * 1_000 / whole);
         if stop.is_asked() {
+            observer.interrupt(world);
             return (Outcome::Interrupted, "interrupted under load".into());
         }
         if observer.is_steady() {

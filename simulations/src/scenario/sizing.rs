@@ -12,7 +12,11 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use weft_core::{digest::BodyId, market::batch::SealedBatch, time::Time};
+use weft_core::{
+    digest::BodyId,
+    market::batch::SealedBatch,
+    time::{Span, Time},
+};
 
 use self::counts::{Counts, NodeCounts};
 use super::{
@@ -38,7 +42,7 @@ const MQTT_BYTES: f64 = 11.0;
 
 /// A network carries a fleet if 99 % of the readings are final within this time, beyond the proof
 /// interval.
-const STEADY_P99_MS: f64 = 5_000.0;
+const STEADY_P99_MS: u64 = 5_000;
 
 /// The values that compare a need with a capacity, with the name of the resource.
 const RESOURCES: [(&str, &str); 4] = [
@@ -54,11 +58,12 @@ pub(super) struct Sizing {
     window: [Time; 2],
     first: Option<Counts>,
     last: Option<Counts>,
+    is_interrupted: bool,
 }
 
 impl Sizing {
     pub(super) const fn new(nodes: usize, window: [Time; 2]) -> Self {
-        Self { nodes, window, first: None, last: None }
+        Self { nodes, window, first: None, last: None, is_interrupted: false }
     }
 
     pub(super) fn look(&mut self, world: &World) {
@@ -67,6 +72,11 @@ impl Sizing {
                 *counts = Some(Counts::of(world, self.nodes));
             }
         }
+    }
+
+    pub(super) fn interrupt(&mut self, world: &World) {
+        self.last = Some(Counts::of(world, self.nodes));
+        self.is_interrupted = true;
     }
 
     /// Adds the values of the fleet.
@@ -81,22 +91,33 @@ impl Sizing {
             return;
         };
         let Some(costs) = &fleet.costs else { return };
-        let window = [first.at, last.at];
+        // The last readings before an interruption had no time to become final.
+        let pending_ms = if self.is_interrupted { steady_p99_ms(fleet) } else { 0 };
+        let measured_ms = last.at.since(first.at).as_millis().saturating_sub(pending_ms);
+        if measured_ms == 0 {
+            return;
+        }
+        let window = [first.at, first.at + Span::from_millis(measured_ms)];
         let published: u64 = world.gateways().map(|one| one.published_within(window)).sum();
-        let readings = published as f64 * 1_000.0 / last.at.since(first.at).as_millis() as f64;
+        let readings = published as f64 * 1_000.0 / measured_ms as f64;
         sample.put("readings_per_s", readings);
         latencies(sample, world, window, published, bodies);
         let p99 = sample.values.get("reading_p99_ms");
-        let is_carried = p99.is_some_and(|p99| *p99 <= steady_p99_ms(fleet));
-        sample.put("overloaded", f64::from(published > 0 && !is_carried));
+        let is_carried = p99.is_some_and(|p99| *p99 <= steady_p99_ms(fleet) as f64);
+        let is_overloaded = published > 0 && !is_carried;
+        sample.put("overloaded", f64::from(is_overloaded));
         let needs = Needs { fleet, costs, parts, readings, rates: last.rates(first) };
         needs.per_host(sample);
         needs.per_reading(sample);
+        if is_overloaded {
+            // The needs are those of the carried part of the load only.
+            sample.values.remove("headroom");
+        }
     }
 }
 
-fn steady_p99_ms(fleet: &Fleet) -> f64 {
-    STEADY_P99_MS + fleet.gathering().unwrap_or_default().as_millis() as f64
+fn steady_p99_ms(fleet: &Fleet) -> u64 {
+    STEADY_P99_MS + fleet.gathering().unwrap_or_default().as_millis()
 }
 
 /// Times from the publication of readings until their node reports them final.
@@ -229,7 +250,7 @@ pub(super) fn verdict(
 ) -> Option<String> {
     let rate = brief(value("readings_per_s")?);
     let load = format!("{rate} readings per second of the stated {}", brief(fleet.rate()));
-    let bound = steady_p99_ms(fleet);
+    let bound = steady_p99_ms(fleet) as f64;
     let Some(p99) = value("reading_p99_ms").filter(|p99| *p99 <= bound) else {
         return Some(format!(
             "the simulated network does not make 99 % of {load} final within {bound} ms, \

@@ -2,7 +2,14 @@
 
 use crate::{
     report::{figures::Figures, page::page},
-    scenario::tests::{figures_of, node, value},
+    scenario::{
+        campaign::{self, Stop, Watch},
+        chart,
+        plan::{Job, Plan},
+        read,
+        sample::Sample,
+        tests::{figures_of, node, value},
+    },
 };
 
 fn run(settings: &str) -> Figures {
@@ -57,4 +64,34 @@ fn a_saturating_load_ends_at_its_steady_rate_or_says_that_it_did_not() {
     assert!((bytes_per_s / 500_000.0 - 1.0).abs() < 0.03, "{bytes_per_s}");
     assert!(steady.notes[1].contains(" tx/s; limit: admission rate"), "{:?}", steady.notes);
     assert!(run(network).notes[1].contains("not steady"));
+}
+
+/// Interrupts a run after a tenth of its duration.
+struct Interrupter(Stop);
+
+impl Watch for Interrupter {
+    fn moved(&self, _: Job, permille: u64) {
+        if permille >= 100 {
+            self.0.ask();
+        }
+    }
+
+    fn ended(&self, _: Job, _: &Sample) {}
+}
+
+#[test]
+fn an_interrupted_run_with_a_full_queue_keeps_its_rate_and_its_limit() {
+    let text = node(
+        "[time]\nduration = '100s'\nwarmup = '4s'\n[load]\nsaturate = true\nposters = 60\n\
+         [nodes]\nvalidators = 1\ntake_bytes_per_s = 100_000\n",
+    );
+    let plan = Plan::new(read::parse("my.toml", &text).unwrap()).unwrap();
+    let watch = Interrupter(Stop::new());
+    let figures = chart::figures(&plan, &campaign::run(&plan, &plan.jobs, &watch.0, &watch), "");
+    let notes = &figures.notes;
+    assert!(notes[1].contains("(interrupted); limit: admission rate"), "{notes:?}");
+    assert!(page(&figures, &[]).contains("ms, uncalibrated"));
+    assert!(value(&figures, "final_tps") > 15.0, "{notes:?}");
+    assert!(value(&figures, "standstill_ms") < 2_000.0);
+    assert!((1.0..=660.0).contains(&value(&figures, "rejected")), "once per issuer and second");
 }

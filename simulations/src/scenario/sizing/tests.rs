@@ -41,6 +41,8 @@ fn verdict_names_the_resource_that_runs_out_first() {
         let small = [("validators", "1"), ("sensors", "6000"), ("duration", "8s"), (path, value)];
         let figures = run("fleet", &small);
         assert!(figures.notes[1].contains(expected), "{path}: {}", figures.notes[1]);
+        let has_headroom = figures.values.iter().any(|it| it.name == "headroom");
+        assert_eq!(has_headroom, path != "costs.store_us", "{path}");
     }
 }
 
