@@ -56,6 +56,11 @@ pub(super) struct Order<'a> {
 
 /// Runs a plan, or one shard of it, and writes the results.
 pub(super) fn execute(plan: &Plan, order: Order<'_>) -> Result<(), Failure> {
+    let config = plan.scenario.text().map_err(Failure::usage)?;
+    check_writable(order.out)?;
+    if order.shard.is_whole() {
+        announce_replacement(order.out, &config);
+    }
     let stop = stop_on_interrupt();
     let jobs = plan.shard(order.shard);
     let bar = Bar::new(jobs.len() * if order.twice { 2 } else { 1 });
@@ -71,7 +76,6 @@ pub(super) fn execute(plan: &Plan, order: Order<'_>) -> Result<(), Failure> {
     if plan.journal {
         write_journal(&order.out.join("events.jsonl"), &samples)?;
     }
-    let config = plan.scenario.text().map_err(Failure::usage)?;
     let kept = Kept { config, planned: plan.jobs.len(), samples };
     if order.shard.is_whole() {
         keep(&order.out.join("samples.json"), &kept)?;
@@ -83,6 +87,25 @@ pub(super) fn execute(plan: &Plan, order: Order<'_>) -> Result<(), Failure> {
     say(format!("{} of {} runs in {}", kept.samples.len(), kept.planned, path.display()));
     say(format!("merge all shards with: merge {}", order.out.display()));
     Ok(())
+}
+
+/// Creates the folder `out`, and fails unless it takes files.
+fn check_writable(out: &Path) -> Result<(), Failure> {
+    // Shards can share the folder.
+    let probe = out.join(format!(".probe-{}", std::process::id()));
+    fs::create_dir_all(out).and_then(|()| fs::write(&probe, b"")).map_err(|error| {
+        Failure::usage(format!("cannot write {}: {error}; choose another --out", out.display()))
+    })?;
+    // An empty file that stays does no harm.
+    let _ = fs::remove_file(probe);
+    Ok(())
+}
+
+/// Prints a line if `out` has the results of other settings than `config`.
+pub(super) fn announce_replacement(out: &Path, config: &str) {
+    if fs::read_to_string(out.join("config.toml")).is_ok_and(|earlier| earlier != config) {
+        say(format!("replacing a different study in {}; --out keeps studies apart", out.display()));
+    }
 }
 
 /// Writes the journal of the first run.

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fs, path::PathBuf};
 
 use crate::{
     cli::{
-        execute::{conclude, keep, kept, plan_of},
+        execute::{announce_replacement, conclude, keep, kept, plan_of},
         exit::{Code, Failure},
     },
     scenario::sample::Sample,
@@ -53,6 +53,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         return Err(Failure::usage(text));
     }
     let out = args.out.clone().unwrap_or_else(|| first.with_file_name(""));
+    announce_replacement(&out, &whole.config);
     keep(&out.join("samples.json"), &whole)?;
     conclude(&plan, &whole, &out, None)
 }
