@@ -57,6 +57,9 @@ fn scenario(args: &Args) -> Result<Scenario, Failure> {
         let purpose = &mut scenario.scenario.purpose;
         *purpose = purpose.replace("in the regions of {net.rtt}", "{net.delay_ms} ms apart");
     }
+    if !args.uplink_mbit.is_empty() {
+        scenario.scenario.purpose.push_str(" Uplinks have {net.uplink_bytes_per_ms:mbit} Mbit/s.");
+    }
     let mut scenario = args.change.apply(&scenario)?;
     let sets = args.change.sets()?;
     let mut changed = Vec::new();
@@ -117,6 +120,10 @@ mod tests {
         let net = changed.points[1].scenario.net.as_ref().unwrap();
         assert_eq!((net.delay_ms, net.uplink_bytes_per_ms), ([50, 50], 300));
         assert!(heading::purpose(&changed.scenario).contains("7 validators 5 or 50 ms apart"));
+        let mixed = plan("--uplink-mbit 2 --loss 0.01 --set load.posters=60").unwrap();
+        let purpose = heading::purpose(&mixed.scenario);
+        let end = "Uplinks have 2 Mbit/s. Changed: load.posters = 60; net.loss = 0.01.";
+        assert!(purpose.ends_with(end), "{purpose}");
         for wrong in ["--validators 0", "--uplink-mbit 0", "--loss 2", "--loss 0 --set loss=0.1"] {
             assert!(plan(wrong).is_err(), "{wrong}");
         }

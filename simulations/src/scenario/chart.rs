@@ -159,10 +159,9 @@ impl<'a> PlanSamples<'a> {
     /// The most important parameters, on one line.
     fn parameters(&self) -> String {
         let scenario = &self.plan.scenario;
-        // Swept parameters follow at the end, with all their values.
         let fixed =
             |path: &str, value: &dyn std::fmt::Display| match selector::swept(scenario, path) {
-                Ok(_) => format!("{} (swept)", last(path)),
+                Ok(_) => heading::render(scenario, &format!("{{{path}}}")),
                 Err(_) => value.to_string(),
             };
         let mut parts = Vec::new();

@@ -16,6 +16,9 @@ use crate::report::scale::shown;
 /// Bytes per millisecond at 1 Mbit/s.
 pub(crate) const BYTES_PER_MS_OF_MBIT: f64 = 125.0;
 
+/// Suffix of a cited path that shows a bandwidth in Mbit/s.
+const IN_MBIT: &str = ":mbit";
+
 /// The purpose of `scenario`, with the values of its parameters.
 pub(crate) fn purpose(scenario: &Scenario) -> String {
     render(scenario, &scenario.scenario.purpose)
@@ -30,16 +33,21 @@ pub(crate) fn render(scenario: &Scenario, text: &str) -> String {
     })
 }
 
-fn values(scenario: &Scenario, path: &str) -> Option<String> {
+fn values(scenario: &Scenario, cited: &str) -> Option<String> {
+    let path = cited.trim_end_matches(IN_MBIT);
+    let text = |value: &Value| match selector::number(value) {
+        Some(rate) if cited.ends_with(IN_MBIT) => shown(rate / BYTES_PER_MS_OF_MBIT),
+        _ => value_text(value),
+    };
     if let Ok((_, values)) = selector::swept(scenario, path) {
-        let mut texts = Vec::from_iter(values.iter().map(value_text));
+        let mut texts = Vec::from_iter(values.iter().map(text));
         let last = texts.pop()?;
         if texts.is_empty() {
             return Some(last);
         }
         return Some(format!("{} or {last}", texts.join(", ")));
     }
-    Some(value_text(overrides::slot(&mut Table::try_from(scenario).ok()?, path)?))
+    Some(text(overrides::slot(&mut Table::try_from(scenario).ok()?, path)?))
 }
 
 fn value_text(value: &Value) -> String {
@@ -54,11 +62,17 @@ fn value_text(value: &Value) -> String {
 pub(crate) fn cite_changes<'a>(scenario: &mut Scenario, paths: impl Iterator<Item = &'a String>) {
     let paths = BTreeSet::from_iter(paths.filter_map(|it| overrides::resolve(scenario, it).ok()));
     let purpose = &mut scenario.scenario.purpose;
-    let uncited = paths.iter().filter(|path| !purpose.contains(&format!("{{{path}}}")));
+    let uncited =
+        paths.iter().filter(|path| !purpose.replace(IN_MBIT, "").contains(&format!("{{{path}}}")));
     let changes = Vec::from_iter(uncited.map(|path| format!("{path} = {{{path}}}")));
-    if !changes.is_empty() {
-        *purpose = format!("{purpose} Changed: {}.", changes.join("; ")).trim_start().to_owned();
+    if changes.is_empty() {
+        return;
     }
+    let start = match purpose.strip_suffix('.') {
+        Some(listed) if listed.contains("Changed: ") => format!("{listed};"),
+        _ => format!("{purpose} Changed:"),
+    };
+    *purpose = format!("{} {}.", start.trim_start(), changes.join("; "));
 }
 
 /// The parameters in which `point` differs from the other points, for a note or a legend.
