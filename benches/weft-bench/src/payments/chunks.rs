@@ -21,7 +21,7 @@ use weft_cli::{failure::Failure, output::Output};
 use weft_core::digest::BodyId;
 use weft_testing::ChildProcess;
 
-use super::{SetupArgs, sum_over_nodes};
+use super::{SetupArgs, counted, sum_over_nodes};
 use crate::{
     agree::Account,
     market::{Order, Purchase},
@@ -73,15 +73,15 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 /// Result of one run as text.
 pub(crate) fn text(value: &Value) -> String {
     format!(
-        "buyers     {}, with {} chunks each; {} nodes on {} cores\n\
+        "buyers     {}, with {} chunks each; {} on {}\n\
          paid       {} chunks per second\n\
          CPU time   us per paid chunk: {}\n\
          seller     {} MiB of memory, {} bytes written per paid chunk\n\
          checked    {} delivered bytes, and {} base units in the seller's balance\n",
         value["buyers"],
         value["chunks"],
-        value["nodes"],
-        value["cores"],
+        counted(&value["nodes"], "node"),
+        counted(&value["cores"], "core"),
         value["paid_per_second"],
         split(&value["cpu_us"], &["seller", "buyers", "nodes"]),
         value["seller_memory_mib"],

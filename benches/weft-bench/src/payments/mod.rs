@@ -43,6 +43,12 @@ impl SetupArgs {
     }
 }
 
+/// A `count` with its `noun`, as "1 node" or "4 nodes".
+fn counted(count: &serde_json::Value, noun: &str) -> String {
+    let ending = if count.as_u64() == Some(1) { "" } else { "s" };
+    format!("{count} {noun}{ending}")
+}
+
 /// Sums a `figure` over all nodes. The figure gets the later and the earlier usage of a node.
 fn sum_over_nodes(
     after: &[NodeSample],

@@ -24,7 +24,7 @@ use weft_core::{
     units::Amount,
 };
 
-use super::{SetupArgs, sum_over_nodes};
+use super::{SetupArgs, counted, sum_over_nodes};
 use crate::{
     agree::Account,
     generator::{Injector, LoadMode, send_load},
@@ -89,13 +89,13 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 /// Result as text.
 pub(crate) fn text(value: &Value) -> String {
     format!(
-        "{} nodes on {} cores, {} transfers among {} accounts\n\
+        "{} on {}, {} transfers among {} accounts\n\
          final      {} transfers per second\n\
          CPU time   {} us per transfer and node: {}\n\
          generator  {} us of CPU time per transfer\n\
          checked    each balance on each node\n",
-        value["nodes"],
-        value["cores"],
+        counted(&value["nodes"], "node"),
+        counted(&value["cores"], "core"),
         value["transfers"],
         value["accounts"],
         value["final_per_second"],
