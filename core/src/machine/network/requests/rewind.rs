@@ -17,7 +17,7 @@ const ANSWERS_MAX: u32 = USELESS_ANSWERS_MAX / 2;
 /// some of the others, and answers to other requests add a few.
 const BLOCKED_PART: u64 = 4;
 
-/// What the current answer has brought, and the rewinds before it.
+/// The transactions of the current answer, and the rewinds before it.
 #[derive(Debug)]
 pub(super) struct Rewind {
     blocked: u64,
