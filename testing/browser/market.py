@@ -206,7 +206,7 @@ def check_new_price(screen: Screen, weft: Weft, key: str) -> None:
         expect_text(page, "A purchase locks a deposit")
     with weft.serve("open", *sell, "--price", "3", stdin="2\n"):
         page.get_by_role("combobox").select_option(label="Last hour")
-        expect_text(page, "now asks 3 credits per reading")
+        expect_text(page, "now asks 3 credits per chunk")
         page.reload()
         page.get_by_role("link", name="Open the new offer").click()
         expect_text(page, "A purchase locks a deposit")
