@@ -1,31 +1,16 @@
 //! Held chunks: those that a directory has from other purchases of the same stream and source.
 
-use std::{
-    fs,
-    ops::Range,
-    path::{Path, PathBuf},
-};
-
 use serde_json::{Value, json};
-use tokio::{sync::Mutex, task::spawn_blocking};
-use weft_client::host::market::{HttpLedger, MarketError, find_held};
-use weft_core::{digest::BodyId, market::objects::Listing};
+use tokio::task::spawn_blocking;
+use weft_client::host::market::{HttpLedger, find_held};
+use weft_core::market::objects::Listing;
 use weft_market::{
-    drive::{Dial, Ledger as _},
+    drive::Dial,
     purchase::{ChunkMark, ChunkSet, Held, Holdings, Omission, Subscribed},
-    store::{BuyerRecords, FjallStore, SubscriptionRecords},
 };
 
-use super::{
-    borrowed_store::borrow_store,
-    bought_file::BoughtFile,
-    context::{BUYER_PREFIX, SUBSCRIPTION_PREFIX, file_prefix, subscribed_stem},
-    describe_gap,
-};
+use super::{bought_file::BoughtFile, describe_gap};
 use crate::Error;
-
-/// Lets one task at a time borrow a store, so that the other tasks block no threads.
-static STORE_TURN: Mutex<()> = Mutex::const_new(());
 
 /// The files of one stream and source, as one purchase sees them.
 #[derive(Clone)]
@@ -91,29 +76,6 @@ impl StreamFiles {
     }
 }
 
-/// The chunks of `offer` that a store beside `own_store` has paid and can still receive, as after
-/// a kill.
-pub(super) async fn awaited_elsewhere(
-    own_store: &Path,
-    offer: BodyId,
-    ledger: &HttpLedger,
-) -> Result<ChunkSet, Error> {
-    let mut awaited = ChunkSet::default();
-    for store in stores_beside(own_store) {
-        let turn = STORE_TURN.lock().await;
-        let found = spawn_blocking(move || {
-            let _turn = turn;
-            read_awaited(&store, offer)
-        });
-        for (channel, chunks) in found.await.map_err(Error::failed)?? {
-            if ledger.channel(channel).await.map_err(MarketError::from)?.is_some() {
-                awaited.insert(chunks);
-            }
-        }
-    }
-    Ok(awaited)
-}
-
 /// The text and the field of the note about `omission`.
 pub(super) fn describe_omission(omission: &Omission) -> (String, (&'static str, Value)) {
     if omission.is_gap() {
@@ -122,29 +84,4 @@ pub(super) fn describe_omission(omission: &Omission) -> (String, (&'static str, 
     } else {
         (format!("note: {omission}"), ("code", json!("not_compared")))
     }
-}
-
-fn stores_beside(store: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(store.parent().unwrap_or(Path::new("."))).into_iter().flatten();
-    let paths = entries.flatten().map(|entry| entry.path());
-    paths.filter(|path| path.file_name() != store.file_name() && path.is_dir()).collect()
-}
-
-/// A purchase creates its file before its first payment, so a store without one stays closed.
-fn read_awaited(store: &Path, offer: BodyId) -> Result<Vec<(BodyId, Range<u64>)>, Error> {
-    let name = store.file_name().unwrap_or_default().to_string_lossy();
-    let is_of_offer = name.strip_prefix(BUYER_PREFIX) == Some(file_prefix(&offer.to_string()));
-    let records = if is_of_offer && BoughtFile::exists(store) {
-        borrow_store(store, FjallStore::open)?.map(BuyerRecords::new)
-    } else if name.starts_with(SUBSCRIPTION_PREFIX)
-        && BoughtFile::exists(&subscribed_stem(store, offer))
-    {
-        let borrowed = borrow_store(store, FjallStore::open_small)?;
-        borrowed.map(|store| SubscriptionRecords::new(store).of_offer(offer))
-    } else {
-        None
-    };
-    // A running purchase keeps the lock of its stream while it lacks a key.
-    let Some(records) = records else { return Ok(Vec::new()) };
-    Ok(records.awaited(&offer).map_err(MarketError::from)?)
 }

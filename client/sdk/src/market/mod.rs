@@ -1,7 +1,7 @@
 //! Paid streams: account, directories, trust, the seller and the buyer.
 
+mod awaited_chunks;
 pub(crate) mod bill;
-mod borrowed_store;
 pub(crate) mod bought_file;
 pub(crate) mod bought_query;
 pub mod context;

@@ -19,18 +19,19 @@ use weft_core::{digest::BodyId, epoch::Trust, market::objects::Listing};
 use weft_market::{
     buyer::EndReason,
     drive::{GroupCommitWriter, Ledger as _, LedgerError, OpenError},
-    purchase::Held,
+    purchase::{ChunkSet, Held},
     store::{BuyerRecords, FjallStore, Store},
 };
 use weft_text::ids::ShortId;
 
 use super::{
     DIRECTORY_LOCKED,
+    awaited_chunks::awaited_elsewhere,
     bought_file::{BoughtFile, BoughtWriter},
     context::{AccountContext, MarketContext},
     ended_offer::describe_ended_offer,
     errors::from_end,
-    held_chunks::{StreamFiles, awaited_elsewhere, describe_omission},
+    held_chunks::{StreamFiles, describe_omission},
     report_gap, restores,
     stream_lock::StreamLock,
     trust::BatchTrust,
@@ -201,7 +202,12 @@ impl OfferBuyer {
         let find = async {
             let listing = ledger.listing(self.offer).await.map_err(MarketError::from)?;
             let Some(listing) = listing else { return Ok(Held::default()) };
-            let awaited = awaited_elsewhere(&self.dir, self.offer, ledger).await?;
+            // A quote beside a subscription buys nothing, and cannot read that store.
+            let awaited = if self.is_subscribed {
+                ChunkSet::default()
+            } else {
+                awaited_elsewhere(&self.dir, self.offer, ledger).await?
+            };
             let files = StreamFiles::around(self.file(&listing));
             files.find_held(None, awaited, &listing, ledger, &*self.dial).await
         };

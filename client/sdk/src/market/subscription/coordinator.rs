@@ -33,7 +33,10 @@ use crate::{
     Error, ErrorKind, Notes, addresses,
     argument::{BUDGET, SELLER, SINCE, parse_positional},
     devices::resolver,
-    market::{SPENDING_LIMIT, context::MarketContext, restores, trust::BatchTrust},
+    market::{
+        SPENDING_LIMIT, awaited_chunks::AwaitedMark, context::MarketContext, restores,
+        trust::BatchTrust,
+    },
 };
 
 /// Interval of plans while no task ends.
@@ -108,6 +111,8 @@ impl Coordinator {
         let mut bought = Vec::new();
         for listing in records.offers().map_err(store_error)? {
             let funds = records.funds(listing.id).map_err(store_error)?;
+            AwaitedMark::of(&store_dir, listing.id)
+                .review(&records.of_offer(listing.id), listing.id)?;
             bought.push((terms_of(&listing, ledger.kind()), funds));
         }
         let mut planner = Planner::new(terms, state.month, bought);

@@ -9,19 +9,18 @@ use weft_client::host::market::{BuyerEndpoint, MarketBuyer, MarketError};
 use weft_core::digest::BodyId;
 use weft_market::{
     drive::GroupCommitWriter,
-    store::{FjallStore, Store, SubscriptionRecords},
+    store::{FjallStore, Store, StoreError, SubscriptionRecords},
 };
 
 use crate::{
     Error,
     market::{
-        borrowed_store::borrow_store,
         bought_file::BoughtFile,
         context::{AccountContext, SUBSCRIPTION_PREFIX, subscribed_stem},
     },
 };
 
-/// A channel, with the borrowed store of the subscription that has opened it.
+/// A channel, with the locked store of the subscription that has opened it.
 pub(crate) struct SubscribedChannel {
     store: Arc<dyn Store>,
     offer: BodyId,
@@ -37,7 +36,7 @@ impl SubscribedChannel {
     ) -> Result<Option<Self>, Error> {
         let dir = dir.to_owned();
         let found = spawn_blocking(move || Self::search(&dir, offer, channel)).await;
-        found.map_err(Error::failed)?
+        Ok(found.map_err(Error::failed)?.map_err(MarketError::from)?)
     }
 
     /// Asks the seller to close the channel, and waits for that.
@@ -62,15 +61,17 @@ impl SubscribedChannel {
         Ok(results.into_iter().try_for_each(|(_, closed)| closed)?)
     }
 
-    fn search(dir: &Path, offer: BodyId, channel: BodyId) -> Result<Option<Self>, Error> {
+    fn search(dir: &Path, offer: BodyId, channel: BodyId) -> Result<Option<Self>, StoreError> {
         let entries = fs::read_dir(dir).into_iter().flatten().flatten();
         let paths = entries
             .filter(|entry| entry.file_name().to_string_lossy().starts_with(SUBSCRIPTION_PREFIX))
             .map(|entry| entry.path());
         for path in paths.filter(|path| BoughtFile::exists(&subscribed_stem(path, offer))) {
-            let Some(store) = borrow_store(&path, FjallStore::open_small)? else { continue };
-            let records = SubscriptionRecords::new(store.clone()).of_offer(offer);
-            let purchases = records.purchases().map_err(MarketError::from)?;
+            let store: Arc<dyn Store> = match FjallStore::open_small(&path) {
+                Err(StoreError::Locked { .. }) => continue,
+                store => Arc::new(store?),
+            };
+            let purchases = SubscriptionRecords::new(store.clone()).of_offer(offer).purchases()?;
             if purchases.iter().any(|purchase| purchase.channel() == channel) {
                 return Ok(Some(Self { store, offer, channel }));
             }

@@ -43,9 +43,9 @@ use super::{
 use crate::{
     Error, ErrorKind, Notes,
     market::{
+        awaited_chunks::{AwaitedMark, awaited_elsewhere},
         bought_file::BoughtFile,
         context::subscribed_stem,
-        held_chunks::awaited_elsewhere,
         purchase::{ChunkFiles, GAP_CAUSES, file_of},
         stream_lock::StreamLock,
     },
@@ -166,6 +166,8 @@ impl Task {
             sleep(WRITE_POLL).await;
         }
         let funds = self.context.records.funds(self.offer)?;
+        let mark = AwaitedMark::of(&self.context.store_dir, self.offer);
+        let end = end.and_then(|end| mark.review(&self.records, self.offer).map(|()| end));
         if funds.exposed == Amount::ZERO {
             self.context.locks.lock().await.remove(&self.offer);
         }
@@ -213,6 +215,8 @@ impl Task {
         }
         let records = context.records.clone();
         spawn_blocking(move || records.put_offer(&listing)).await.map_err(Error::failed)??;
+        let mark = AwaitedMark::of(&context.store_dir, self.offer);
+        spawn_blocking(move || mark.set()).await.map_err(Error::failed)??;
 
         let from = context.records.first_chunk(self.offer, held.start)?;
         let budget = Budget { level: context.level, from, ..Budget::of(limit.0) };
