@@ -70,8 +70,8 @@ pub(crate) struct Tangle {
     childless: BTreeMap<Position, TxId>,
     /// The evicted ones of `childless`.
     evicted_childless: BTreeMap<TxId, Position>,
-    /// Redundant attachments: rejected because their body has enough. Oldest first.
-    redundant: VecDeque<TxId>,
+    /// Rejected attachments, oldest first. A redundant one has its body, which has enough others.
+    redundant: VecDeque<(TxId, Option<BodyId>)>,
     /// Transactions that are neither ordered nor stale, live or evicted.
     unordered: BTreeSet<Position>,
     /// `bodies` lists every attachment at or above this position. A void attachment below it is
@@ -180,10 +180,12 @@ impl Tangle {
         self.unordered.remove(&position);
     }
 
-    /// Marks an attachment as void: its body may be attached again in its place.
+    /// Marks an attachment as void: its body may be attached again in its place, also by an
+    /// attachment that was redundant. The node that has that one waits for its outcome.
     pub(crate) fn mark_void(&mut self, id: &TxId) {
         if let Some(body) = self.vertices.get(id).map(|vertex| vertex.body) {
             self.remove_attachment(&body, id);
+            self.redundant.retain(|(_, of)| *of != Some(body));
             self.bodies_complete_from = self.next;
         }
     }
@@ -218,17 +220,18 @@ impl Tangle {
         self.bodies.get(body).map_or(&[], Vec::as_slice)
     }
 
-    /// Remembers a redundant attachment, so that it is not requested without need.
-    pub(crate) fn mark_redundant(&mut self, id: TxId) {
+    /// Remembers a rejected attachment, so that it is not requested without need. With its `body`,
+    /// the attachment is forgotten when that body has room again.
+    pub(crate) fn mark_redundant(&mut self, id: TxId, body: Option<BodyId>) {
         if self.redundant.len() == REDUNDANT_MAX {
             self.redundant.pop_front();
         }
-        self.redundant.push_back(id);
+        self.redundant.push_back((id, body));
     }
 
     /// Whether an attachment was recently rejected as redundant.
     pub(crate) fn is_redundant(&self, id: &TxId) -> bool {
-        self.redundant.contains(id)
+        self.redundant.iter().any(|(rejected, _)| rejected == id)
     }
 
     /// Attaches the transaction of the next position.

@@ -40,8 +40,10 @@ impl Components {
             match allowed.and_then(|()| self.dag.attach(&tx, flow, flags, absent_below, cx)) {
                 Ok(attached) => attached,
                 Err(reason) => {
+                    let is_redundant = matches!(reason, SubmitRefusal::EnoughAttachments { .. });
                     cx.refuse(id, source, reason);
-                    self.reject(id);
+                    self.network.end_requests(id);
+                    self.dag.tangle.mark_redundant(id, is_redundant.then(|| tx.body_id()));
                     return false;
                 }
             };
@@ -233,7 +235,7 @@ impl Components {
     /// Ends the requests for a transaction that is not attached.
     pub(super) fn reject(&mut self, id: TxId) {
         self.network.end_requests(id);
-        self.dag.tangle.mark_redundant(id);
+        self.dag.tangle.mark_redundant(id, None);
     }
 
     /// Rejects an expired transaction, and all ancestors that its sender was asked for, unless
