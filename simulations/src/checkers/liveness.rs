@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::{Rule, Violation, expect};
-use crate::world::Node;
+use weft_core::{machine::LogEntry, params::ATTACHMENTS_MAX};
+
+use super::{Rule, Violation, expect, integrity::log};
+use crate::world::{Node, clients::Finals};
 
 /// C7: each body that any node acknowledged has a settled outcome in the chain of `node`. A
 /// snapshot can have skipped that commit, so the reports of `all` nodes count; by C1 they agree.
@@ -29,4 +31,16 @@ pub fn acknowledged_are_ordered<'a>(
         }
     }
     Ok(())
+}
+
+/// Counts the attachments of `node` that are neither ordered nor stale, although their bodies have
+/// as many settled attachments as a node accepts.
+pub(super) fn redundant_attachments(node: &Node, finals: &Finals) -> usize {
+    let is_redundant = |entry: &LogEntry| {
+        let leaves = finals.bodies.get(&entry.body).map_or(&[][..], Vec::as_slice);
+        leaves.iter().filter(|leaf| !leaf.outcome.is_void()).count() >= ATTACHMENTS_MAX
+            && leaves.iter().all(|leaf| leaf.tx != entry.id)
+            && !node.events().stale.contains(&entry.id)
+    };
+    log(node).into_iter().filter(is_redundant).count()
 }

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use weft_core::{
     digest::NodeId,
-    machine::{Archive, Status},
+    machine::{Archive, Signing, Status},
+    params::{ANCHOR_LAG, RoundTime},
     time::Span,
 };
 use weft_storage::Store as _;
@@ -45,9 +46,16 @@ impl World {
     /// Runs until every submitted body is final on all nodes.
     ///
     /// # Errors
-    /// The state is not reached within `patience`.
+    /// The state is not reached within `patience`. Only a redundant attachment gets the further
+    /// time in which it becomes stale.
     pub fn run_until_final(&mut self, patience: Span) -> Result<(), Violation> {
         self.run_until(self.now + patience, Self::is_final)?;
+        if !self.is_final() && self.awaits_only_redundant_attachments() {
+            let rounds = RoundTime::MIN.scale(2 * ANCHOR_LAG);
+            let until_stale =
+                Span::from_millis(rounds * self.settings.limits.rounds.idle.as_millis());
+            self.run_until(self.now + until_stale, Self::is_final)?;
+        }
         if self.is_final() {
             return Ok(());
         }
@@ -75,12 +83,31 @@ impl World {
     }
 
     fn is_final(&self) -> bool {
+        self.live().filter_map(Node::status).all(|status| status.unordered == 0)
+            && self.has_all_outcomes()
+            && (self.is_settled() || self.differ_by_stale_attachments())
+    }
+
+    /// Whether some attachments are unordered, and the body of each has enough ordered ones. A
+    /// follower can have such an attachment first. Validators reject it, so it must become stale
+    /// (docs/spec/transactions.md, "Further attachments").
+    fn awaits_only_redundant_attachments(&self) -> bool {
+        let unordered = |node: &Node| node.status().map_or(0, |status| status.unordered);
+        let is_follower =
+            |node: &Node| node.status().is_some_and(|it| it.signing == Signing::Follower);
+        let has_only_redundant = |node: &Node| {
+            is_follower(node)
+                && unordered(node) == liveness::redundant_attachments(node, self.finals())
+        };
+        self.has_all_outcomes()
+            && self.live().any(|node| unordered(node) > 0)
+            && self.live().all(|node| unordered(node) == 0 || has_only_redundant(node))
+    }
+
+    fn has_all_outcomes(&self) -> bool {
         // A node that is syncing admits no transactions yet.
         let is_open = |status: &Status| {
-            status.unordered > 0
-                || status.waiting_count > 0
-                || status.queued_count > 0
-                || status.sync.is_some()
+            status.waiting_count > 0 || status.queued_count > 0 || status.sync.is_some()
         };
         let last = |node: &Node| node.events().commits.last().map_or(0, |last| last.record.index.0);
         let mut chains = self.live().map(last);
@@ -90,7 +117,6 @@ impl World {
             && chains.all(|length| length + 20 > longest)
             && !self.live().filter_map(Node::status).any(is_open)
             && self.live().all(|node| node.open_bodies() == 0)
-            && (self.is_settled() || self.differ_by_stale_attachments())
     }
 
     /// Whether nodes without unordered transactions have ordered the same ones, and an attachment

@@ -89,3 +89,11 @@ fn slow_gossip_does_not_starve_a_state_sync() {
     let report = Plan::draw(CampaignKind::Agreements, 475).end().unwrap();
     assert!(report.counts["jumped by a snapshot"] > 0);
 }
+
+/// Five nodes attach a body again after `compute_limit`, and the validators reject the last one.
+#[test]
+#[ignore = "slow"]
+fn slow_redundant_attachment_does_not_outlast_the_run() {
+    let report = Plan::draw(CampaignKind::Agreements, 352).end().unwrap();
+    assert!(report.counts["attached again after compute_limit"] > 0);
+}

@@ -19,6 +19,9 @@ use weft_simulations::{
 
 use crate::{ms, secs};
 
+const VALIDATOR: usize = 0;
+const FOLLOWER: usize = 1;
+
 fn world(seed: u64) -> World {
     World::new(Settings { validators: 4, clients: 3, copies: true, ..Settings::new(seed) })
 }
@@ -179,4 +182,44 @@ fn excess_attachments_do_not_block_checkpoints() {
         world.run(ms(500)).unwrap();
     }
     world.finish_and_check(secs(10)).unwrap();
+}
+
+/// A follower attaches a body before it learns that its validator has enough attachments of it,
+/// whose anchors are invalid if `are_void`. Returns the world, and the follower's attachment.
+fn with_redundant_attachment(are_void: bool) -> (World, Transaction) {
+    let mut settings = Settings { validators: 1, ..Settings::new(36) };
+    settings.limits.rounds.min = ms(400);
+    settings.limits.rounds.idle = ms(400);
+    let mut world = World::new(settings);
+    world.mesh(2);
+    world.run(secs(2)).unwrap();
+    let sealed = Device::new(&[9; 32], world.genesis().network()).body(vec![1], Time::ZERO);
+    let valid = world.node(FOLLOWER).status().unwrap().anchor;
+    let anchor = if are_void { CommitRef { tag: [7; 16], ..valid } } else { valid };
+    for nonce in 1..=ATTACHMENTS_MAX as u64 {
+        let tx = attach_to(&sealed, [TxId::ZERO; 2], anchor, world.rules(), nonce << 32);
+        world.submit_transaction(VALIDATOR, &tx);
+    }
+    let redundant = anchored(&world, &sealed, TxId::ZERO, valid);
+    world.submit_transaction(FOLLOWER, &redundant);
+    world.run(secs(15)).unwrap();
+    (world, redundant)
+}
+
+#[test]
+fn redundant_attachment_of_a_follower_becomes_stale() {
+    let (mut world, redundant) = with_redundant_attachment(false);
+    assert_eq!(world.finals().outcome(&redundant.body.id()), Some(Outcome::Applied));
+    assert_eq!(world.node(FOLLOWER).status().unwrap().unordered, 1);
+    world.finish_and_check(secs(1)).unwrap();
+    assert_eq!(world.node(FOLLOWER).events().stale, [redundant.id()]);
+    assert!(world.node(VALIDATOR).store().entry(&redundant.id()).is_none());
+}
+
+#[test]
+fn redundant_attachment_takes_the_place_of_a_void_one() {
+    let (mut world, redundant) = with_redundant_attachment(true);
+    let leaves = &world.finals().bodies[&redundant.body.id()];
+    assert!(leaves.iter().any(|leaf| leaf.tx == redundant.id()), "{leaves:?}");
+    world.finish_and_check(secs(1)).unwrap();
 }
