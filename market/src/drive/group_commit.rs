@@ -68,9 +68,18 @@ impl GroupCommitWriter {
         if batch.is_empty() {
             return Ok(());
         }
+        self.enqueue(self.scope.iter().fold(batch, |batch, scope| scope.apply(batch))).await
+    }
+
+    /// Returns once all earlier batches are on disk, also those of callers that have given up.
+    #[doc(hidden)]
+    pub async fn flush(&self) -> Result<(), StoreError> {
+        self.enqueue(WriteBatch::default()).await
+    }
+
+    async fn enqueue(&self, batch: WriteBatch) -> Result<(), StoreError> {
         let stopped = |cause: String| StoreError::Stopped { cause };
         let (done, result) = oneshot::channel();
-        let batch = self.scope.iter().fold(batch, |batch, scope| scope.apply(batch));
         let request = WriteRequest { batch, done };
         self.requests.send(request).await.map_err(|_| stopped(SHUTDOWN.to_owned()))?;
         result.await.map_err(|_| stopped(SHUTDOWN.to_owned()))?.map_err(stopped)
@@ -183,6 +192,26 @@ mod tests {
         }
         assert_eq!(writer.counts(), (100, 2), "the first alone, the rest together");
         assert_eq!(store.read(Table::Counter, b"k").unwrap().unwrap(), [99][..], "in order");
+    }
+
+    #[tokio::test]
+    async fn a_flush_waits_for_the_batch_of_a_cancelled_caller() {
+        let store = Arc::new(BlockedStore::default());
+        let writer = GroupCommitWriter::start(store.clone());
+        tokio::select! {
+            _ = writer.write(batch(1)) => panic!("the store is blocked"),
+            () = store.entered.notified() => {}
+        }
+        let open = async {
+            tokio::task::yield_now().await;
+            *store.is_open.lock().unwrap() = true;
+            store.opened.notify_all();
+        };
+        let flush_and_read = async {
+            writer.flush().await.unwrap();
+            store.read(Table::Counter, b"k").unwrap()
+        };
+        assert!(tokio::join!(flush_and_read, open).0.is_some());
     }
 
     #[tokio::test]

@@ -5,11 +5,9 @@
 use std::{
     ops::Range,
     path::{Path, PathBuf},
-    time::{Duration, Instant},
     vec,
 };
 
-use tokio::time::sleep;
 use weft_client::host::{
     DetailedOffer, ListedOffer,
     content::Decoded,
@@ -25,16 +23,13 @@ use crate::{
     Error, Notes, SubscribeOptions, Subscription,
     devices::{PAGE, for_each},
     market::{
-        DIRECTORY_DEFAULT, DIRECTORY_LOCKED, SPENDING_LIMIT, offers,
+        DIRECTORY_DEFAULT, SPENDING_LIMIT, await_release, offers,
         period::{KeptReading, parse_period},
         period_rows::rows_at,
         purchase::{OfferBuyer, Purchase},
         trust::BatchTrust,
     },
 };
-
-/// Time in which a cancelled purchase releases its directory.
-const RELEASE_TIME: Duration = Duration::from_secs(3);
 
 /// The limits of a purchase.
 #[derive(Clone, Debug)]
@@ -217,22 +212,6 @@ impl BoughtStream {
             chunk,
             place,
         }))
-    }
-}
-
-/// Repeats `open` while a cancelled call may still hold its directory.
-async fn await_release<T, F>(open: impl Fn() -> F) -> Result<T, Error>
-where
-    F: Future<Output = Result<T, Error>>,
-{
-    let start = Instant::now();
-    loop {
-        match open().await {
-            Err(error)
-                if error.code() == Some(DIRECTORY_LOCKED) && start.elapsed() < RELEASE_TIME => {}
-            opened => return opened,
-        }
-        sleep(RELEASE_TIME / 30).await;
     }
 }
 

@@ -26,7 +26,7 @@ use weft_market::{
 use weft_text::files::beside;
 
 use super::{
-    DIRECTORY_LOCKED,
+    DIRECTORY_LOCKED, await_release,
     bought_file::BoughtFile,
     context::{BUYER_PREFIX, SUBSCRIPTION_PREFIX, file_prefix, subscribed_stem},
 };
@@ -76,18 +76,22 @@ pub(super) async fn awaited_elsewhere(
 ) -> Result<ChunkSet, Error> {
     let mut awaited = ChunkSet::default();
     for store in stores_beside(own_store) {
-        let turn = STORE_TURN.lock().await;
-        let found = spawn_blocking(move || {
-            let _turn = turn;
-            read_awaited(&store, offer)
-        });
-        for (channel, chunks) in found.await.map_err(Error::failed)?? {
+        for (channel, chunks) in await_release(|| read_in_turn(store.clone(), offer)).await? {
             if ledger.channel(channel).await.map_err(MarketError::from)?.is_some() {
                 awaited.insert(chunks);
             }
         }
     }
     Ok(awaited)
+}
+
+async fn read_in_turn(store: PathBuf, offer: BodyId) -> Result<Vec<(BodyId, Range<u64>)>, Error> {
+    let turn = STORE_TURN.lock().await;
+    let found = spawn_blocking(move || {
+        let _turn = turn;
+        read_awaited(&store, offer)
+    });
+    found.await.map_err(Error::failed)?
 }
 
 fn stores_beside(store: &Path) -> Vec<PathBuf> {

@@ -27,13 +27,17 @@ mod stream_lock;
 pub mod subscription;
 pub mod trust;
 
-use std::ops::Range;
+use std::{
+    ops::Range,
+    time::{Duration, Instant},
+};
 
 use serde_json::{Value, json};
+use tokio::time::sleep;
 pub use weft_market::drive::LAPSE_WARNING;
 use weft_market::purchase::SeenReadings;
 
-use crate::Notes;
+use crate::{Error, Notes};
 
 /// The directory with the records of sales and purchases, unless the user names another one.
 pub const DIRECTORY_DEFAULT: &str = "weft-market";
@@ -46,6 +50,25 @@ pub const SPENDING_LIMIT: &str = "spending_limit";
 
 /// Code of the failure of a sale whose offer has expired.
 pub const OFFER_EXPIRED: &str = "offer_expired";
+
+/// Time in which a cancelled purchase releases its directory.
+const RELEASE_TIME: Duration = Duration::from_secs(3);
+
+/// Repeats `open` while a cancelled call or a short command may still hold a store.
+pub(crate) async fn await_release<T, F>(open: impl Fn() -> F) -> Result<T, Error>
+where
+    F: Future<Output = Result<T, Error>>,
+{
+    let start = Instant::now();
+    loop {
+        match open().await {
+            Err(error)
+                if error.code() == Some(DIRECTORY_LOCKED) && start.elapsed() < RELEASE_TIME => {}
+            opened => return opened,
+        }
+        sleep(RELEASE_TIME / 30).await;
+    }
+}
 
 /// Reports missing `chunks`. The JSON form of the note has their first and last number.
 pub fn report_gap(notes: Notes, chunks: &Range<u64>, cause: &str) {

@@ -165,6 +165,10 @@ impl Task {
         while Arc::strong_count(self.records.store()) > 1 {
             sleep(WRITE_POLL).await;
         }
+        // A failed session can have left a payment in the queue of the writer.
+        if !matches!(kind, TaskKind::Probe) {
+            self.context.writer.flush().await?;
+        }
         let funds = self.context.records.funds(self.offer)?;
         let mark = AwaitedMark::of(&self.context.store_dir, self.offer);
         let end = end.and_then(|end| mark.review(&self.records, self.offer).map(|()| end));
