@@ -1,7 +1,7 @@
 //! Awaited chunks: those that another purchase of the directory has paid and not yet received.
 //!
 //! A buyer reads them from the stores of the other purchases, so that it does not pay them again.
-//! It cannot read a store that another command has open.
+//! A store that another command has open cannot be read.
 //!
 //! Invariant: a buyer passes over an open store only if that store awaits no chunk of the offer. A
 //! subscription says so by the absence of its [`AwaitedMark`].
