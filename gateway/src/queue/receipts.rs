@@ -9,10 +9,12 @@
 //! t | slot 4 BE -> id 8 | 1 | device | newline | JSON
 //! ```
 
+use fjall::Readable as _;
+
 use super::{
     Store, StoreError,
     entry::FLEET,
-    store::{key, little, waiting},
+    store::{decode_entry, key, little, waiting},
 };
 use crate::{
     device::DeviceName,
@@ -41,14 +43,19 @@ impl Store {
         device: &DeviceName,
         id: MessageId,
     ) -> Result<Option<Vec<u8>>, StoreError> {
-        let in_fleet = self.entries(&FLEET, &[id])?.iter().any(|entry| entry.device == *device);
-        if in_fleet || self.records.contains_key(waiting(device, id))? {
+        // A direct read can see half of the batch that replaces the message by its receipt.
+        let view = self.database.snapshot();
+        let of_fleet = view.get(&self.records, waiting(&FLEET, id))?;
+        let of_fleet = of_fleet.as_deref().map(decode_entry).transpose()?;
+        if of_fleet.is_some_and(|entry| entry.device == *device)
+            || view.contains_key(&self.records, waiting(device, id))?
+        {
             let device = device.clone();
             let messages = vec![id];
             let stage = Stage::Accepted(Remarks::default());
             return Ok(Some(Receipt { device, messages, stage }.to_json()));
         }
-        let get = |id: MessageId| self.records.get(slot(id));
+        let get = |id: MessageId| view.get(&self.records, slot(id));
         let mut record = get(id)?;
         let mut found = record.as_deref().and_then(|record| read(record, id));
         if let Some(Record::With(other)) = found {
@@ -58,7 +65,7 @@ impl Store {
         if let Some(Record::Receipt(receipt)) = found {
             return Ok(json(receipt, device));
         }
-        let old = self.records.get(key(b'f', &id.0.to_be_bytes()))?;
+        let old = view.get(&self.records, key(b'f', &id.0.to_be_bytes()))?;
         Ok(old.and_then(|old| json(&old, device)))
     }
 }

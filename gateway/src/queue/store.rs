@@ -381,6 +381,6 @@ fn entry(item: fjall::Guard) -> Result<Entry, StoreError> {
     decode_entry(&item.value()?)
 }
 
-fn decode_entry(value: &[u8]) -> Result<Entry, StoreError> {
+pub(super) fn decode_entry(value: &[u8]) -> Result<Entry, StoreError> {
     Entry::from_bytes(value).map_err(|error| StoreError::Record(error.to_string()))
 }

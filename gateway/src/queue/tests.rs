@@ -285,3 +285,28 @@ fn a_bundle_of_several_devices_is_in_flight_after_a_restart() {
     assert_eq!(Vec::from_iter(store.outgoing().map(Result::unwrap)), [(BodyId([1; 32]), bundle)]);
     assert_eq!(Vec::from_iter(store.waiting().unwrap().map(Result::unwrap)), [entry(4, "a")]);
 }
+
+#[test]
+fn a_message_has_a_receipt_while_it_becomes_final() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = Store::open(dir.path()).unwrap();
+    let body = outgoing((1..=256).map(|id| entry(id, "a")).collect(), 0);
+    let mut writes = store.write_batch();
+    body.entries.iter().for_each(|entry| writes.add_message(entry));
+    writes.commit(None).unwrap();
+
+    let receipt = last(&body);
+    let read = || store.receipt(&receipt.device, MessageId(1)).unwrap().expect("a receipt");
+    std::thread::scope(|threads| {
+        let writer = threads.spawn(|| {
+            let mut writes = store.write_batch();
+            writes.finish(BodyId([4; 32]), &body);
+            writes.keep_receipt(&receipt);
+            writes.commit(None).unwrap();
+        });
+        while !writer.is_finished() {
+            read();
+        }
+    });
+    assert_eq!(read(), receipt.to_json());
+}
