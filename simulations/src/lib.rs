@@ -1,31 +1,17 @@
-//! Network simulator: real Weft nodes in virtual time, under faults.
+//! The simulator: scenarios, their reports and the program.
 //!
-//! A [`World`] holds nodes, clients and Byzantine parties, and a network between them. A node is
-//! the machine of `weft-core`, the checks in front of it and a store that can lose power. There is
-//! no mock inside a node and no feature flag; only its environment is simulated. All events are in
-//! one queue, ordered by time and then by insertion, and all randomness comes from one seed, so a
-//! seed determines a run to the byte.
+//! - [`scenario`]: runs described in TOML, on a [`World`] of real nodes or on the abstract Tangle of
+//!   `weft-research`.
+//! - [`report`] draws their results, and [`cli`] is the program.
+//! - [`validate`] compares the results with derived values.
 //!
-//! - [`checkers`]: the invariants that every run must keep.
-//! - [`world::faults`]: the faults. [`dst`] combines all of them, seed by seed.
-//! - [`world::costs`], [`world::links`], [`world::transport`], [`world::disk`]: models of
-//!   processing time, links, QUIC and disks. Latencies and rates are results of these models.
-//! - [`scenario`]: runs described in TOML, on these nodes or on the abstract Tangle of
-//!   `weft-research`. [`report`] draws their results, and [`cli`] is the program.
-//! - [`market`]: a buyer and a seller of a paid stream on these nodes.
-//!
-//! Left out on purpose: sockets and TLS (`weft-net` has tests of its own) and real disks
-//! (`weft-storage`). Signatures are simulated unless a world asks for ML-DSA ([`world::signer`]).
+//! The modules [`world`], [`checkers`], [`dst`] and [`market`] are those of `weft-sim-network`. Runs
+//! spend their time there, so the dev profile optimises that package and not this one.
 
-pub mod checkers;
 pub mod cli;
-pub mod dst;
-pub mod market;
 pub mod report;
 pub mod scenario;
 pub mod validate;
-pub mod world;
 
 pub use weft_sim_kernel as kernel;
-
-pub use self::world::{Links, Node, Posting, Settings, World};
+pub use weft_sim_network::{Links, Node, Posting, Settings, World, checkers, dst, market, world};

@@ -23,7 +23,7 @@ const BINARIES: &str = "target/test-binaries.json";
 const PACKAGES: &str = "target/test-packages.json";
 
 /// The packages of the simulator.
-const CAMPAIGNS: &str = "(package(weft-simulations)+package(weft-research))";
+const CAMPAIGNS: &str = "(package(weft-sim*)+package(weft-research))";
 
 /// Builds the tests of all packages.
 pub(crate) fn build(shell: &Shell) -> Result<Passed> {

@@ -52,8 +52,8 @@ impl From<&Scenario> for AddedParameters {
     fn from(scenario: &Scenario) -> Self {
         let first = |path| values(scenario, path).first();
         let whole = |path| u64::try_from(first(path)?.as_integer()?).ok();
-        let queue = whole("net.queue_ms").map(Span::from_millis);
-        let mut transport = Transport { queue, ..Transport::default() };
+        let mut transport = Transport::default();
+        transport.queue = whole("net.queue_ms").map(Span::from_millis);
         transport.window = first("net.window").and_then(Value::as_bool).unwrap_or(transport.window);
         if let Some(bytes) = whole("net.window_budget_bytes") {
             transport.window_budget_bytes = bytes;

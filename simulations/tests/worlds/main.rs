@@ -31,6 +31,10 @@ mod validate;
 use weft_core::time::Span;
 use weft_simulations::{Posting, World};
 
+// As in the program, because nodes allocate much.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 const fn secs(secs: u64) -> Span {
     Span::from_secs(secs)
 }

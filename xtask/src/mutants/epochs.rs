@@ -97,7 +97,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "epoch-stops-at-the-switch",
         invariant: "E7 operators stop a removed validator after the first certified commit",
-        package: "simulations",
+        package: "simulations/network",
         function: "may_stop",
         change: Swap("status.certified >= epoch.first_commit", "true"),
         tests: "--test worlds epochs::boundary::removed",

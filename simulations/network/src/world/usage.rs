@@ -11,7 +11,7 @@ use super::{World, costs::micros, transport::Wait};
 /// Something that can limit the throughput. A cause comes before its symptoms: a busy node fills
 /// the windows of its links, and full links close the admission window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Resource {
+pub enum Resource {
     AdmissionRate,
     Checks,
     Machine,
@@ -28,13 +28,13 @@ pub(crate) enum Resource {
 
 /// Owner of a resource, by the numbers of parties.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Place {
+pub enum Place {
     Node(usize),
     Link { from: usize, to: usize },
 }
 
 /// Microseconds of full use. The threads of a node count from its last start.
-pub(crate) type Usage = BTreeMap<(Resource, Place), u64>;
+pub type Usage = BTreeMap<(Resource, Place), u64>;
 
 /// Sums the time for which a condition holds.
 #[derive(Clone, Copy, Debug, Default)]
@@ -72,7 +72,8 @@ impl LinkUsage {
 
 impl World {
     /// The use of the running honest nodes, and of the links between them.
-    pub(crate) fn usage(&self) -> Usage {
+    #[doc(hidden)]
+    pub fn usage(&self) -> Usage {
         let mut usage = Usage::new();
         let mut nodes = self.honest_numbers();
         nodes.retain(|number| self.runs(*number));

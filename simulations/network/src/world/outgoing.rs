@@ -25,7 +25,8 @@ pub struct SignedCheckpoints {
 
 impl SignedCheckpoints {
     /// The highest round.
-    pub(crate) fn last(&self) -> Round {
+    #[doc(hidden)]
+    pub fn last(&self) -> Round {
         self.rounds.last_key_value().map_or(Round::ZERO, |(round, _)| *round)
     }
 

@@ -22,7 +22,7 @@ const DEPTH_MAX: u8 = 2;
 
 /// The code of the test module.
 pub(super) fn code() -> Vec<u8> {
-    let text = include_str!("../../../../core/tests/data/scripted.wat");
+    let text = include_str!("../../../../../core/tests/data/scripted.wat");
     let text = parser::ParseBuffer::new(text);
     let code = text.and_then(|text| parser::parse::<Wat<'_>>(&text)?.encode());
     code.expect("the test module is valid")

@@ -102,7 +102,8 @@ impl World {
     }
 
     /// Makes changes one after the other in a world without clients. No measurement includes them.
-    pub(crate) fn prepare(&mut self, changes: Vec<Change>) -> Result<(), Violation> {
+    #[doc(hidden)]
+    pub fn prepare(&mut self, changes: Vec<Change>) -> Result<(), Violation> {
         for change in changes {
             self.propose(Proposal { changes: vec![change], ..Proposal::default() });
             self.run_until_changed(CHANGE_TIME_MAX)?;

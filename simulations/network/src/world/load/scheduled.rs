@@ -45,7 +45,8 @@ impl Scheduled {
 
 impl World {
     /// Adds a poster of readings of exactly `bytes` bytes, for the time `span`.
-    pub(crate) fn add_scheduled_poster(
+    #[doc(hidden)]
+    pub fn add_scheduled_poster(
         &mut self,
         home: usize,
         interval: Interval,
@@ -58,7 +59,8 @@ impl World {
     }
 
     /// Adds a gateway whose sensors publish for the time `span`.
-    pub(crate) fn add_gateway(&mut self, home: usize, sensors: Sensors, span: Span) -> Issuer {
+    #[doc(hidden)]
+    pub fn add_gateway(&mut self, home: usize, sensors: Sensors, span: Span) -> Issuer {
         self.add_source(home, span, |times, dice| {
             Source::Gateway(Gateway::new(sensors, times, dice))
         })
@@ -125,7 +127,8 @@ impl World {
     }
 
     /// All gateways.
-    pub(crate) fn gateways(&self) -> impl Iterator<Item = &Gateway> {
+    #[doc(hidden)]
+    pub fn gateways(&self) -> impl Iterator<Item = &Gateway> {
         self.sources().filter_map(|source| match source {
             Source::Gateway(gateway) => Some(gateway),
             Source::Readings(..) => None,
@@ -133,7 +136,8 @@ impl World {
     }
 
     /// Number of bodies that issuers with a stated rate created within `window`.
-    pub(crate) fn offered(&self, window: [Time; 2]) -> usize {
+    #[doc(hidden)]
+    pub fn offered(&self, window: [Time; 2]) -> usize {
         let closed = self.sources().filter_map(|source| match source {
             Source::Readings(schedule, _) => Some(schedule),
             Source::Gateway(_) => None,

@@ -20,7 +20,7 @@ pub(crate) enum Arrivals {
 
 /// Mean time between two bodies, in nanoseconds.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Interval(u64);
+pub struct Interval(u64);
 
 impl Interval {
     pub(crate) fn of(span: Span) -> Self {
@@ -29,7 +29,7 @@ impl Interval {
 
     /// The interval of `rate` bodies per second, at most three years.
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "clamped")]
-    pub(crate) fn at_rate(rate: f64) -> Self {
+    pub fn at_rate(rate: f64) -> Self {
         Self((1e9 / rate).round().clamp(1.0, 1e17) as u64)
     }
 }

@@ -25,24 +25,24 @@ const WINDOW: Span = Span::from_secs(1);
 const GATHER: Span = Span::from_millis(900);
 
 /// Private readings of one stream that end the proof interval early.
-pub(crate) const CHUNK_READINGS_MAX: u64 = 1_024;
+pub const CHUNK_READINGS_MAX: u64 = 1_024;
 
 /// Private readings whose batches share one bundle.
 const BODY_READINGS_MAX: u64 = 4_095;
 
 /// The sensors of one gateway.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Sensors {
+pub struct Sensors {
     /// At least 1.
-    pub(crate) count: u64,
+    pub count: u64,
     /// Time between two readings of a sensor.
-    pub(crate) interval: Span,
+    pub interval: Span,
     /// Size of a reading, in bytes.
-    pub(crate) bytes: usize,
+    pub bytes: usize,
     /// Whether the protocol has bundles.
-    pub(crate) bundles: bool,
+    pub bundles: bool,
     /// Time for which the readings gather, if they are private.
-    pub(crate) proof_interval: Option<Span>,
+    pub proof_interval: Option<Span>,
 }
 
 /// The readings of one body. Consecutive readings have consecutive sensors, so the chunks of
@@ -51,7 +51,7 @@ type Readings = Vec<Range<u64>>;
 
 /// A gateway. Its readings are numbered in the order of their publication.
 #[derive(Debug)]
-pub(crate) struct Gateway {
+pub struct Gateway {
     sensors: Sensors,
     /// Publication of the first reading.
     first: Time,
@@ -188,12 +188,12 @@ impl Gateway {
     }
 
     /// Number of readings that are published in `from..to`.
-    pub(crate) fn published_within(&self, [from, to]: [Time; 2]) -> u64 {
+    pub fn published_within(&self, [from, to]: [Time; 2]) -> u64 {
         self.published_before(to) - self.published_before(from)
     }
 
     /// Each signed body, with the times at which its readings were published.
-    pub(crate) fn bodies(&self) -> impl Iterator<Item = (BodyId, Vec<Time>)> {
+    pub fn bodies(&self) -> impl Iterator<Item = (BodyId, Vec<Time>)> {
         let times = |readings: &Readings| {
             readings.iter().cloned().flatten().map(|n| self.published(n)).collect()
         };

@@ -40,7 +40,8 @@ pub mod traffic;
 pub mod transition;
 pub mod transport;
 mod twins;
-pub(crate) mod usage;
+#[doc(hidden)]
+pub mod usage;
 mod wire;
 mod writer;
 

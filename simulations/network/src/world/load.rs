@@ -9,8 +9,10 @@
 //! A saturating issuer instead submits its next body as soon as the last one has a result. So the
 //! admission queue never runs empty, and no backlog grows. The issuer pauses if that queue is full.
 
-pub(crate) mod gateway;
-pub(crate) mod schedule;
+#[doc(hidden)]
+pub mod gateway;
+#[doc(hidden)]
+pub mod schedule;
 pub(super) mod scheduled;
 
 use weft_core::{
@@ -108,7 +110,8 @@ impl World {
     }
 
     /// Adds an issuer of readings of `bytes` bytes, for the time `span`.
-    pub(crate) fn add_stream(
+    #[doc(hidden)]
+    pub fn add_stream(
         &mut self,
         home: Option<usize>,
         interval: Interval,
@@ -141,12 +144,8 @@ impl World {
     }
 
     /// Adds a saturating issuer, for at most the time `span`.
-    pub(crate) fn add_saturating_stream(
-        &mut self,
-        home: usize,
-        bytes: usize,
-        span: Span,
-    ) -> Issuer {
+    #[doc(hidden)]
+    pub fn add_saturating_stream(&mut self, home: usize, bytes: usize, span: Span) -> Issuer {
         let issuer = self.add_stream(Some(home), Interval::of(SATURATING_GAP), bytes, span);
         if let Some(stream) = self.streams.last_mut() {
             stream.is_saturating = true;
@@ -155,7 +154,8 @@ impl World {
     }
 
     /// Ends the load of all these issuers now.
-    pub(crate) fn end_streams(&mut self) {
+    #[doc(hidden)]
+    pub fn end_streams(&mut self) {
         for stream in &mut self.streams {
             stream.schedule.end(self.now);
             stream.planned = None;
