@@ -3,7 +3,7 @@
 //! `core/bare` is a library with its own panic handler. If a dependency of `weft-core` uses `std`,
 //! there is a second handler, and the compiler refuses the build. The last build adds `std` on
 //! purpose and must fail. The compiler finds the second handler before it generates code, so
-//! `cargo check` suffices.
+//! `cargo check` suffices. Clippy is the compiler, so the builds also lint these sets of features.
 
 use anyhow::{Result, bail};
 
@@ -37,5 +37,8 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
 
 fn build(features: &str) -> Command {
     let package = "--manifest-path core/bare/Cargo.toml --target-dir target/bare";
+    // Not the wrapper for the workspace alone, because `weft-core` is no member of that one.
     Command::new(&format!("cargo check --locked {package} {features}"))
+        .env("RUSTC_WRAPPER", "clippy-driver")
+        .env("CLIPPY_ARGS", "-Dwarnings")
 }

@@ -5,10 +5,10 @@ use anyhow::Result;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
-/// Sets of features that devices build, and that `--all-features` hides.
+/// Sets of features that devices build, and that `--all-features` hides. The step `bare` lints
+/// `weft-core` with `alloc` and with `machine`.
 const FEATURE_SETS: &[&str] = &[
     "--package weft-core --no-default-features",
-    "--package weft-core --no-default-features --features machine",
     "--package weft-client --no-default-features",
     "--package weft-client --features peer",
 ];

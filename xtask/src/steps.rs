@@ -118,9 +118,7 @@ pub(crate) const STEPS: &[Step] = &[
     )
     .after(&["c-library"])
     .share(50),
-    artefact("npm-archive", "the TypeScript package", artefacts::npm_archive)
-        .after(&["js-tools"])
-        .share(50),
+    artefact("npm-archive", "the TypeScript package", artefacts::npm_archive).after(&["js-tools"]),
     artefact("test-build", "the tests of all packages", nextest::build).share(100).locking_target(),
     artefact("programs", "weft, weft-bench and the examples", artefacts::programs)
         .share(100)
@@ -129,15 +127,16 @@ pub(crate) const STEPS: &[Step] = &[
         .after(&["test-build"])
         .share(60)
         .locking_target(),
-    submission("year", "one validator and its users run for a year", inputs::YEAR, year::step)
-        .after(&["programs", "js-tools"])
-        .share(30),
     commit("compat", "files and programs of users of released versions work", compat::step)
         .after(&["programs", "c-library"])
         .share(10),
     commit("long", "long tests, and tests with other programs", nextest::long_step)
         .after(&["test-build", "c-library", "test"])
         .share(60),
+    // Nodes use CPU time for as long as they run, so suites that slow each other cost more.
+    submission("year", "one validator and its users run for a year", inputs::YEAR, year::step)
+        .after(&["programs", "js-tools", "test", "long"])
+        .share(30),
     submission(
         "slow",
         "the slow tests, except the simulator's",
