@@ -4,6 +4,7 @@
 
 use std::num::NonZeroU16;
 
+use fjall::Readable as _;
 use weft_client::host::LedgerCursor;
 use weft_core::{
     codec::{Decode, DecodeError, Encode, Reader, encode_blob},
@@ -130,9 +131,12 @@ impl Store {
         key: ReaderKey,
     ) -> Result<Option<ReaderRecord>, StoreError> {
         let key = key.to_bytes();
-        let Some(value) = self.records.get(&key)? else { return Ok(None) };
+        // Both records are from one write, even if an earlier connection stores its session now.
+        let view = self.database.snapshot();
+        let Some(value) = view.get(&self.records, &key)? else { return Ok(None) };
         let mut record = decoded(&value)?;
-        record.progress.live = self.records.get(live_key(&key))?.and_then(|value| little(&value));
+        let live = view.get(&self.records, live_key(&key))?;
+        record.progress.live = live.and_then(|value| little(&value));
         Ok(Some(record))
     }
 
@@ -229,6 +233,26 @@ mod tests {
                      0100000023 01 00 07000000";
         let bytes = HEXLOWER.decode(bytes.replace(' ', "").as_bytes()).unwrap();
         assert_eq!((record(2).to_bytes(), decoded(&bytes).unwrap()), (bytes, record(2)));
+    }
+
+    #[test]
+    fn a_session_that_is_being_stored_has_the_positions_of_one_write() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = Store::open(dir.path()).unwrap();
+        let key = ReaderKey { login: [1; 32], client: [2; 32] };
+        std::thread::scope(|threads| {
+            let writer = threads.spawn(|| {
+                for position in 0..100 {
+                    let mut record = record(position);
+                    record.progress.live = Some(position);
+                    assert!(store.set_reader_session(key, &record, |_| false).unwrap());
+                }
+            });
+            while !writer.is_finished() {
+                let Some(found) = store.reader_session(key).unwrap() else { continue };
+                assert_eq!(found.progress.live, Some(found.used.as_millis()));
+            }
+        });
     }
 
     #[test]
