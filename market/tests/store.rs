@@ -76,6 +76,7 @@ contract! {
     a_written_record_is_readable_at_once_and_after_a_restart
     a_removed_record_is_not_readable
     the_last_write_of_a_key_wins
+    no_read_sees_half_of_a_batch
     lists_are_ordered_limited_and_from_one_table
 }
 
@@ -117,6 +118,19 @@ fn a_removed_record_is_not_readable<S: Subject>() {
     subject.store().write(&batch).unwrap();
     let left = subject.restart().store().list(Table::Counter, b"", 9).unwrap();
     assert_eq!(left, [(b"b".to_vec(), Bytes::from_static(b"2"))]);
+}
+
+fn no_read_sees_half_of_a_batch<S: Subject>() {
+    let subject = S::new();
+    let store = subject.store();
+    let mut batch = WriteBatch::default();
+    (0..2_000_u16).for_each(|key| batch.put(Table::Counter, &key.to_be_bytes(), &b"1"[..]));
+    let has = |key: u16| store.read(Table::Counter, &key.to_be_bytes()).unwrap().is_some();
+    std::thread::scope(|threads| {
+        let writer = threads.spawn(|| store.write(&batch).unwrap());
+        while !has(0) && !writer.is_finished() {}
+        assert!(has(1_999));
+    });
 }
 
 fn the_last_write_of_a_key_wins<S: Subject>() {

@@ -18,7 +18,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use fjall::{Keyspace, KeyspaceCreateOptions, KvSeparationOptions, OwnedWriteBatch};
+use fjall::{Keyspace, KeyspaceCreateOptions, KvSeparationOptions, OwnedWriteBatch, Readable as _};
 use weft_durable::{Database, DirectoryError, LockedDirectory};
 
 use super::{
@@ -205,7 +205,8 @@ impl Store for FjallStore {
 
     fn read(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         self.check_failure()?;
-        let found = self.records.get(disk_key(table, key));
+        // A direct read would see a batch while it is applied.
+        let found = self.database.snapshot().get(&self.records, disk_key(table, key));
         let found = found.map_err(|error| self.stop("cannot read a record", &error))?;
         Ok(found.map(|value| Bytes::copy_from_slice(&value)))
     }
