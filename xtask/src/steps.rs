@@ -133,9 +133,9 @@ pub(crate) const STEPS: &[Step] = &[
     commit("long", "long tests, and tests with other programs", nextest::long_step)
         .after(&["test-build", "c-library", "test"])
         .share(60),
-    // Nodes use CPU time for as long as they run, so suites that slow each other cost more.
+    // After `test`, because nodes use CPU time for as long as other tests delay them.
     submission("year", "one validator and its users run for a year", inputs::YEAR, year::step)
-        .after(&["programs", "js-tools", "test", "long"])
+        .after(&["programs", "js-tools", "test"])
         .share(30),
     submission(
         "slow",
@@ -174,7 +174,7 @@ pub(crate) const STEPS: &[Step] = &[
         .share(40),
     commit("workspace", "tests of the other packages", nextest::workspace_step)
         .after(&["test-build", "test"])
-        .share(80),
+        .share(70),
     submission(
         "campaigns",
         "the simulator's slow tests",
