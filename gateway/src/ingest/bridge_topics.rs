@@ -42,7 +42,12 @@ fn is_management(topic: &str) -> bool {
 
 /// A bridge can publish each value at a topic of its own, where no name in the payload marks it.
 fn is_pin(topic: &str) -> bool {
-    names_pin(topic.trim_end_matches("/set").as_bytes())
+    let topic = topic.trim_end_matches("/set");
+    // Zigbee2MQTT joins nested names with dashes, and all values below a PIN are its parts.
+    let last_level = topic.rsplit('/').next().unwrap_or(topic);
+    let parents = last_level.match_indices('-').filter_map(|(at, _)| last_level.get(..at));
+    parents.chain([topic]).any(|name| names_pin(name.as_bytes()))
+        || ["/set/code", "/set/state/code", "/set/state-code"].iter().any(|it| topic.ends_with(it))
 }
 
 fn has_exact_rule(input: &InputSettings, topic: &str) -> bool {
@@ -67,6 +72,8 @@ mod tests {
         "_CLIENTS/ZWAVE_GATEWAY-hall/api/backupNVMRaw",
         "_EVENTS/ZWAVE_GATEWAY-hall/node/node_value_updated",
         "door/users-0-pin_code",
+        "door/users-0-pin_code-data",
+        "door/set/code",
         "keypad/action_code",
         "door/99/0/userCode/12/set",
         "keypad/unknownClass_111/endpoint_0/3/2",
@@ -83,6 +90,8 @@ mod tests {
         "bridge/response",
         "keypad/battery",
         "till/transaction_code",
+        "pump/error/code",
+        "washer/spin_code-last",
         "door/user_code/endpoint_0/userIdStatus/1",
         "cambridge/log",
         "_CLIENTS/ZWAVE_GATEWAY-hall/status",

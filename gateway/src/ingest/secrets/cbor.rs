@@ -79,8 +79,10 @@ fn scalar<'a>(decoder: &mut Decoder<'a>, datatype: Type) -> Result<Scalar<'a>, E
         Type::Bool | Type::Null | Type::Undefined | Type::Simple => {
             (decoder.skip().map(|()| ScalarType::Constant)?, Cow::default())
         }
-        // Only the digits of small integers matter, as the labels of SenML.
-        Type::U8 | Type::I8 => (ScalarType::Number, decoder.i16()?.to_string().into_bytes().into()),
+        // Only the digits of small integers matter, as labels of SenML and as PINs.
+        Type::U8 | Type::I8 | Type::U16 | Type::U32 => {
+            (ScalarType::Number, decoder.i64()?.to_string().into_bytes().into())
+        }
         _ => (decoder.skip().map(|()| ScalarType::Number)?, Cow::default()),
     };
     Ok(Scalar { span: start..decoder.position(), of_type, content })

@@ -1,4 +1,4 @@
-//! Names under which locks and keypads report their PINs.
+//! Names under which locks and keypads report their PINs, and commands that carry one.
 
 /// Last words of such names, without case and punctuation.
 const ENDINGS: [&str; 12] = [
@@ -15,6 +15,16 @@ const ENDINGS: [&str; 12] = [
     "masterpin",
     "userpin",
 ];
+
+/// First words of commands for locks and alarm panels, as in `UNLOCK` or `ARM_AWAY`. Not `open`,
+/// which radio contacts report beside their `code`.
+const COMMANDS: [&str; 5] = ["lock", "unlock", "toggle", "arm", "disarm"];
+
+/// Whether `value` is a command for a lock or an alarm panel. A `code` beside it is a PIN.
+pub(super) fn is_lock_command(value: &[u8]) -> bool {
+    let first_word = value.split(|byte| *byte == b'_').next().unwrap_or(value);
+    COMMANDS.iter().any(|command| first_word.eq_ignore_ascii_case(command.as_bytes()))
+}
 
 /// Whether `name` is that of a PIN. The number of a user can follow, as in `userCode/12`.
 pub(crate) fn names_pin(name: &[u8]) -> bool {

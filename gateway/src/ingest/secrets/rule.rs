@@ -71,6 +71,8 @@ pub(super) enum Role {
     /// The base name of SenML, which names this record and later ones.
     BaseName,
     Value,
+    /// A PIN if the record commands a lock, as in `{"state":"UNLOCK","code":"1234"}`.
+    Code,
     #[default]
     Other,
 }
@@ -132,6 +134,7 @@ impl Role {
             b"v" | b"vs" | b"vd" | b"2" | b"3" | b"8" | b"value" | b"Value" | b"state" => {
                 Self::Value
             }
+            b"code" => Self::Code,
             _ => Self::Other,
         }
     }

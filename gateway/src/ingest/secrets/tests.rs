@@ -59,6 +59,7 @@ fn readings_that_resemble_credentials_stay() {
         r#"[{"n":"door:key:battery_voltage_level","v":3}]"#,
         r#"{"public_key":"0a1b2c3d4e5f6a7b8c9d"}"#,
         r#"{"pin":"13","Pin":"1500","spin_code":12,"transaction_code":471,"min_pin_length":4}"#,
+        r#"[{"state":"UNLOCK","code":200},{"state":"armed","code":4711},{"lock":1,"code":4711}]"#,
         "\u{1}&pwd=\u{2}",
     ] {
         assert_eq!(stored(payload.as_bytes()), payload.as_bytes(), "{payload}");
@@ -88,11 +89,15 @@ fn only_the_value_of_a_credential_is_masked() {
         stored(b"\xbf\x63pwd\x7f\x61a\x61b\xff\x66secret\xc4\x82\x20\x0f\x61t\xf9\x3e\x00\xff"),
         b"\xbf\x63pwd\x62xx\x66secret\x00\x61t\xf9\x3e\x00\xff"
     );
-    for (stream, sent, kept) in
-        [("a/wifi/password", "a b", "xxx"), ("a/auth", "accepted", "accepted")]
-    {
+    for (stream, content_type, sent, kept) in [
+        ("a/wifi/password", ContentType::TEXT, "a b", "xxx"),
+        ("a/wifi/password", ContentType::TEXT, "0123", "xxxx"),
+        ("a/wifi/password", ContentType::JSON, "123456", "0"),
+        ("a/pwd", ContentType::JSON, "12.5", "12.5"),
+        ("a/auth", ContentType::TEXT, "accepted", "accepted"),
+    ] {
         let mut bytes = sent.as_bytes().to_vec();
-        remove(stream, ContentType::TEXT, &mut bytes, b"");
+        remove(stream, content_type, &mut bytes, b"");
         assert_eq!(bytes, kept.as_bytes());
     }
 }
@@ -214,6 +219,8 @@ proptest! {
             json!({ "state": "UNLOCK", "users": { "2": { &name: pin } } }),
             json!({ "state": "UNLOCK", &name: number, "pin": pin }),
             json!([{ "name": name, "value": number }, "UNLOCK"]),
+            json!({ "state": { "state": "UNLOCK", "code": pin } }),
+            json!({ "action": "arm_away", "code": number, "was": "UNLOCK" }),
         ] {
             let mut reading = message.to_string().into_bytes();
             let answer = mask_answer("door", &reading);

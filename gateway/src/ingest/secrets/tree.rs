@@ -6,6 +6,7 @@
 use std::{borrow::Cow, ops::Range};
 
 use super::{
+    pin::is_lock_command,
     rule::{Role, Secrecy},
     text,
 };
@@ -30,7 +31,7 @@ pub(super) struct Scalar<'a> {
 
 /// Receives the parts of a document in their order.
 pub(super) struct SecretFinder<'a> {
-    /// Secrecy of a document that is one text.
+    /// Secrecy of a document that is one text, or one number with the form of a PIN.
     bare: Secrecy,
     open: Vec<Container<'a>>,
     masked: Vec<Scalar<'a>>,
@@ -48,6 +49,10 @@ struct Container<'a> {
     base: Secrecy,
     /// Values of this record, whose name can follow them.
     values: Vec<Scalar<'a>>,
+    /// Members with [`Role::Code`] that have the form of a PIN. Their command can follow them.
+    codes: Vec<Scalar<'a>>,
+    /// Whether a value of this record is a command for a lock.
+    commands_lock: bool,
 }
 
 impl<'a> SecretFinder<'a> {
@@ -64,18 +69,27 @@ impl<'a> SecretFinder<'a> {
     }
 
     pub(super) fn close(&mut self) {
-        let Some(Container { inherited, named, values, .. }) = self.open.pop() else { return };
+        let Some(container) = self.open.pop() else { return };
+        let Container { inherited, named, values, codes, commands_lock, .. } = container;
+        let of_codes = if commands_lock { Secrecy::Certain } else { inherited };
+        codes.into_iter().for_each(|code| self.check(code, of_codes));
         let named = named.or(self.open.last().map(|parent| parent.base)).unwrap_or_default();
         values.into_iter().for_each(|value| self.check(value, named.max(inherited)));
     }
 
     pub(super) fn add(&mut self, scalar: Scalar<'a>) {
         let Some((container, outer)) = self.open.split_last_mut() else {
-            let is_secret = self.bare == Secrecy::Certain && scalar.of_type == ScalarType::Text;
+            let is_secret = self.bare == Secrecy::Certain
+                && (scalar.of_type == ScalarType::Text || Secrecy::Pin.hides(&scalar.content));
             return self.check(scalar, if is_secret { self.bare } else { Secrecy::Public });
         };
-        let (secrecy, role) = container.next_place(&scalar.content).unwrap_or_default();
+        let place = container.next_place(&scalar.content);
+        container.commands_lock |= place.is_some() && is_lock_command(&scalar.content);
+        let (secrecy, role) = place.unwrap_or_default();
         match (role, outer.last_mut()) {
+            (Role::Code, _) if Secrecy::Pin.hides(&scalar.content) => {
+                return container.codes.push(scalar);
+            }
             (Role::Value, _) => return container.values.push(scalar),
             (Role::Name, _) if !scalar.content.is_empty() => {
                 container.named = container.named.max(Some(Secrecy::of(&scalar.content)));
