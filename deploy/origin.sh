@@ -29,7 +29,7 @@ url_from_git() {
         -e 's,(\.git)?/*$,,'
 }
 
-maintainer_from_git() {
+identity_from_git() {
     name=$(ask_git config user.name)
     email=$(ask_git config user.email)
     if [ -n "$name" ] && [ -n "$email" ]; then
@@ -37,6 +37,11 @@ maintainer_from_git() {
     else
         ask_git log -1 --no-show-signature --format='%aN <%aE>'
     fi
+}
+
+# No mail reaches a reserved domain, such as the one that git derives from the name of the host.
+maintainer_from_git() {
+    identity_from_git | grep -Eiv '[.@](example|invalid|test|local|localdomain|localhost)>$' || true
 }
 
 case ${1:-} in

@@ -57,6 +57,13 @@ class OriginTest(unittest.TestCase):
         self.environment["PACKAGE_MAINTAINER"] = "Éva <eva@example.org>"
         self.assertEqual(self._run(command), "Éva <eva@example.org>")
 
+    def test_reserved_domain(self) -> None:
+        """An address that no mail reaches names no maintainer."""
+        self._run("git config user.name Ben")
+        for domain in ("users.a.example", "pi.local", "localhost", "host.localdomain"):
+            self._run(f"git config user.email ben@{domain}")
+            self.assertEqual(self._run("sh deploy/origin.sh maintainer"), "", domain)
+
     def test_source_archive(self) -> None:
         """Sources without .git take nothing from a repository around them."""
         shutil.copytree(ROOT / "deploy", self.folder / "archive/deploy")
