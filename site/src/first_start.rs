@@ -121,6 +121,15 @@ pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared,
     }
 
     let access = access.get();
+    if let Some(old) = stored.map(|stored| stored.name).filter(|old| *old != settings.name)
+        && !is_new
+        && !access.partners.is_empty()
+    {
+        notes.push(format!(
+            "warning: your partners still know this site as {old}, and read {old}/DEVICE/STREAM; \
+             to undo the new name, start with `--name {old}`"
+        ));
+    }
     tls::renew(folder, &Vec::from_iter(access.hosts.iter().chain(&settings.host).cloned()))?;
     let mut node = settings.node(folder)?;
     // A partner that this site has invited can be behind NAT, so the partner dials.
