@@ -67,8 +67,10 @@ export async function askToShare(device, status) {
       menu("Ends", "days", DURATIONS, (days) => days === "date"
         && field("Date and time", { name: "date", type: "datetime-local", required: true })),
       menu("Readings", "history", HISTORIES),
-      commands.length > 0 && checkbox("Allow switching",
-        menu("Switches", "commands", [...commands, ["*", "All, also later ones"]])),
+      commands.length === 0
+        ? note("This share will only show readings. To allow switching, first add a switch.")
+        : checkbox("Allow switching",
+          menu("Switches", "commands", [...commands, ["*", "All, also later ones"]])),
     ],
     action: "Share",
     submit: async ({ partner, guest, days, date, history, commands }) => {
