@@ -26,7 +26,7 @@ fn is_management(topic: &str) -> bool {
             | ("bridge", Some("logging" | "log" | "info" | "config"), None)
             | ("bridge", Some("extensions" | "converters"), None)
             // Z-Wave JS UI.
-            | ("_CLIENTS", Some(_), Some("api"))
+            | ("_CLIENTS", Some(_), Some("api" | "multicast" | "broadcast"))
             | ("_EVENTS", Some(_), Some("node" | "controller" | "driver"))
             // Tasmota, which is also the firmware of Zigbee bridges.
             | ("LOGGING", None, _) => return true,
@@ -43,10 +43,11 @@ fn is_management(topic: &str) -> bool {
 /// A bridge can publish each value at a topic of its own, where no name in the payload marks it.
 fn is_pin(topic: &str) -> bool {
     let topic = topic.trim_end_matches("/set");
-    // Zigbee2MQTT joins nested names with dashes, and all values below a PIN are its parts.
+    // Zigbee2MQTT joins nested names with dashes, so these are the parts of a PIN.
     let last_level = topic.rsplit('/').next().unwrap_or(topic);
-    let parents = last_level.match_indices('-').filter_map(|(at, _)| last_level.get(..at));
-    parents.chain([topic]).any(|name| names_pin(name.as_bytes()))
+    names_pin(topic.as_bytes())
+        || last_level.starts_with("pin_code-")
+        || last_level.contains("-pin_code-")
         || ["/set/code", "/set/state/code", "/set/state-code"].iter().any(|it| topic.ends_with(it))
 }
 
@@ -70,6 +71,7 @@ mod tests {
         "bridge/info",
         "bridge/extensions",
         "_CLIENTS/ZWAVE_GATEWAY-hall/api/backupNVMRaw",
+        "_CLIENTS/ZWAVE_GATEWAY-hall/multicast",
         "_EVENTS/ZWAVE_GATEWAY-hall/node/node_value_updated",
         "door/users-0-pin_code",
         "door/users-0-pin_code-data",
@@ -92,6 +94,7 @@ mod tests {
         "till/transaction_code",
         "pump/error/code",
         "washer/spin_code-last",
+        "pin-code-keypad",
         "door/user_code/endpoint_0/userIdStatus/1",
         "cambridge/log",
         "_CLIENTS/ZWAVE_GATEWAY-hall/status",

@@ -87,7 +87,7 @@ fn text_edits(bytes: &[u8], bare: Secrecy) -> Vec<Edit> {
     if let Some(edits) = text.and_then(|it| form::edits(it).or_else(|| line_protocol::edits(it))) {
         return edits;
     }
-    let is_measured = is_number(bytes) && !Secrecy::Pin.hides(bytes);
+    let is_measured = is_number(bytes) && !Secrecy::Pin.hides(bytes.trim_ascii());
     if bare == Secrecy::Certain && bare.hides(bytes) && !is_measured {
         return vec![(0..bytes.len(), vec![MASK; bytes.len()])];
     }

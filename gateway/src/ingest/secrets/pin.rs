@@ -16,14 +16,19 @@ const ENDINGS: [&str; 12] = [
     "userpin",
 ];
 
-/// First words of commands for locks and alarm panels, as in `UNLOCK` or `ARM_AWAY`. Not `open`,
-/// which radio contacts report beside their `code`.
-const COMMANDS: [&str; 5] = ["lock", "unlock", "toggle", "arm", "disarm"];
+/// First words of commands for locks and alarm panels, as in `UNLOCK` or `ARM_AWAY`.
+const COMMANDS: [&str; 6] = ["lock", "unlock", "toggle", "arm", "disarm", "trigger"];
 
-/// Whether `value` is a command for a lock or an alarm panel. A `code` beside it is a PIN.
-pub(super) fn is_lock_command(value: &[u8]) -> bool {
+/// Whether this member is a command for a lock or an alarm panel. A `code` beside it is a PIN.
+pub(super) fn is_lock_command(name: &[u8], value: &[u8]) -> bool {
     let first_word = value.split(|byte| *byte == b'_').next().unwrap_or(value);
-    COMMANDS.iter().any(|command| first_word.eq_ignore_ascii_case(command.as_bytes()))
+    let is = |command: &str| first_word.eq_ignore_ascii_case(command.as_bytes());
+    match name {
+        // Radio contacts report the state `open` beside their `code`.
+        b"state" => COMMANDS.into_iter().any(is),
+        b"action" | b"command" => is("open") || COMMANDS.into_iter().any(is),
+        _ => false,
+    }
 }
 
 /// Whether `name` is that of a PIN. The number of a user can follow, as in `userCode/12`.

@@ -60,6 +60,7 @@ fn readings_that_resemble_credentials_stay() {
         r#"{"public_key":"0a1b2c3d4e5f6a7b8c9d"}"#,
         r#"{"pin":"13","Pin":"1500","spin_code":12,"transaction_code":471,"min_pin_length":4}"#,
         r#"[{"state":"UNLOCK","code":200},{"state":"armed","code":4711},{"lock":1,"code":4711}]"#,
+        r#"[{"cpu":"ARM","code":1001},{"state":"open","code":"4711"}]"#,
         "\u{1}&pwd=\u{2}",
     ] {
         assert_eq!(stored(payload.as_bytes()), payload.as_bytes(), "{payload}");
@@ -93,6 +94,7 @@ fn only_the_value_of_a_credential_is_masked() {
         ("a/wifi/password", ContentType::TEXT, "a b", "xxx"),
         ("a/wifi/password", ContentType::TEXT, "0123", "xxxx"),
         ("a/wifi/password", ContentType::JSON, "123456", "0"),
+        ("a/wifi/password", ContentType::TEXT, "1234\n", "xxxxx"),
         ("a/pwd", ContentType::JSON, "12.5", "12.5"),
         ("a/auth", ContentType::TEXT, "accepted", "accepted"),
     ] {
@@ -221,6 +223,7 @@ proptest! {
             json!([{ "name": name, "value": number }, "UNLOCK"]),
             json!({ "state": { "state": "UNLOCK", "code": pin } }),
             json!({ "action": "arm_away", "code": number, "was": "UNLOCK" }),
+            json!({ "action": "OPEN", "code": format!("a{pin}"), "was": "UNLOCK" }),
         ] {
             let mut reading = message.to_string().into_bytes();
             let answer = mask_answer("door", &reading);

@@ -29,6 +29,12 @@ pub(super) struct Scalar<'a> {
     pub(super) content: Cow<'a, [u8]>,
 }
 
+impl Scalar<'_> {
+    fn is_text_or_pin(&self) -> bool {
+        self.of_type == ScalarType::Text || Secrecy::Pin.hides(&self.content)
+    }
+}
+
 /// Receives the parts of a document in their order.
 pub(super) struct SecretFinder<'a> {
     /// Secrecy of a document that is one text, or one number with the form of a PIN.
@@ -43,13 +49,15 @@ struct Container<'a> {
     inherited: Secrecy,
     /// The member whose value comes next.
     member: Option<(Secrecy, Role)>,
+    /// The name of that member.
+    member_name: Cow<'a, [u8]>,
     /// Secrecy of the name that this record states.
     named: Option<Secrecy>,
     /// Secrecy of the last base name among the records of this array.
     base: Secrecy,
     /// Values of this record, whose name can follow them.
     values: Vec<Scalar<'a>>,
-    /// Members with [`Role::Code`] that have the form of a PIN. Their command can follow them.
+    /// Members with [`Role::Code`] that can be a PIN. Their command can follow them.
     codes: Vec<Scalar<'a>>,
     /// Whether a value of this record is a command for a lock.
     commands_lock: bool,
@@ -79,17 +87,19 @@ impl<'a> SecretFinder<'a> {
 
     pub(super) fn add(&mut self, scalar: Scalar<'a>) {
         let Some((container, outer)) = self.open.split_last_mut() else {
-            let is_secret = self.bare == Secrecy::Certain
-                && (scalar.of_type == ScalarType::Text || Secrecy::Pin.hides(&scalar.content));
+            let is_secret = self.bare == Secrecy::Certain && scalar.is_text_or_pin();
             return self.check(scalar, if is_secret { self.bare } else { Secrecy::Public });
         };
         let place = container.next_place(&scalar.content);
-        container.commands_lock |= place.is_some() && is_lock_command(&scalar.content);
+        match place {
+            None => container.member_name.clone_from(&scalar.content),
+            Some(_) => {
+                container.commands_lock |= is_lock_command(&container.member_name, &scalar.content);
+            }
+        }
         let (secrecy, role) = place.unwrap_or_default();
         match (role, outer.last_mut()) {
-            (Role::Code, _) if Secrecy::Pin.hides(&scalar.content) => {
-                return container.codes.push(scalar);
-            }
+            (Role::Code, _) if scalar.is_text_or_pin() => return container.codes.push(scalar),
             (Role::Value, _) => return container.values.push(scalar),
             (Role::Name, _) if !scalar.content.is_empty() => {
                 container.named = container.named.max(Some(Secrecy::of(&scalar.content)));
