@@ -142,7 +142,7 @@ impl FjallStore {
         limit: usize,
     ) -> Result<Vec<(Vec<u8>, Bytes)>, StoreError> {
         self.check_failure()?;
-        let found = self.records.range(keys).take(limit);
+        let found = self.database.snapshot().range(&self.records, keys).take(limit);
         let record = |guard: fjall::Guard| {
             let (key, value) = guard.into_inner()?;
             let key = key.get(1..).unwrap_or_default().to_vec();

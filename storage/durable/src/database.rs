@@ -7,6 +7,9 @@
 //!
 //! fjall also halts writes at 30 unmerged tables, but only a flush starts a merge, and that merge
 //! can choose another level. The halt would then never end, so the writer merges before it.
+//!
+//! A flush or merge that ends during a batch makes the applied part of that batch visible, also to
+//! new snapshots. So for the time of a write, readers get the snapshot from before it.
 
 mod compaction;
 
@@ -15,7 +18,10 @@ use std::{
     fs, io, iter,
     panic::{AssertUnwindSafe, catch_unwind},
     path::{Path, PathBuf},
-    sync::atomic::{AtomicBool, Ordering},
+    sync::{
+        Mutex, PoisonError, RwLock,
+        atomic::{AtomicBool, Ordering},
+    },
     thread,
     time::{Duration, Instant},
 };
@@ -42,6 +48,10 @@ const STALL: Duration = Duration::from_secs(5);
 
 /// An open database. All writes go through [`Self::write`].
 pub struct Database {
+    /// Locked during a write, as the journal of fjall is.
+    writing: Mutex<()>,
+    /// The state before the write that runs now.
+    before_write: RwLock<Option<Snapshot>>,
     inner: fjall::Database,
     records: Keyspace,
     dir: PathBuf,
@@ -87,12 +97,17 @@ impl Database {
         if is_new {
             sync_parent(dir)?;
         }
-        let dir = dir.to_owned();
-        let is_stalled = AtomicBool::new(false);
-        Ok((
-            Self { inner, records: records.clone(), dir, memtable_bytes, is_stalled, _files },
-            records,
-        ))
+        let database = Self {
+            writing: Mutex::default(),
+            before_write: RwLock::default(),
+            inner,
+            records: records.clone(),
+            dir: dir.to_owned(),
+            memtable_bytes,
+            is_stalled: AtomicBool::new(false),
+            _files,
+        };
+        Ok((database, records))
     }
 
     /// Begins a batch.
@@ -100,9 +115,12 @@ impl Database {
         self.inner.batch()
     }
 
-    /// A view that has each batch completely or not at all.
+    /// A view that has each batch completely or not at all, and each one whose write has returned.
+    #[expect(clippy::disallowed_methods, reason = "the home of this call")]
     pub fn snapshot(&self) -> Snapshot {
-        self.inner.snapshot()
+        // No write begins while this is locked.
+        let before_write = self.before_write.read().unwrap_or_else(PoisonError::into_inner);
+        before_write.clone().unwrap_or_else(|| self.inner.snapshot())
     }
 
     /// Writes a batch without a sync. Blocks while the disk does not keep up.
@@ -111,7 +129,11 @@ impl Database {
         if self.records.tree.active_memtable().size() >= self.memtable_bytes {
             self.seal_memtable()?;
         }
-        self.noted(batch.commit())
+        let _writing = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
+        self.show_to_readers(Some(self.snapshot()));
+        let written = batch.commit();
+        self.show_to_readers(None);
+        self.noted(written)
     }
 
     /// Passes the memtable to the worker, as soon as the worker has room.
@@ -151,6 +173,10 @@ impl Database {
     /// The database, for statistics and batches with a capacity.
     pub const fn inner(&self) -> &fjall::Database {
         &self.inner
+    }
+
+    fn show_to_readers(&self, snapshot: Option<Snapshot>) {
+        *self.before_write.write().unwrap_or_else(PoisonError::into_inner) = snapshot;
     }
 
     fn is_merge_overdue(&self) -> bool {
@@ -218,6 +244,8 @@ pub fn is_disk_full(error: &(dyn Error + 'static), dir: &Path) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use fjall::Readable as _;
+
     use super::*;
 
     const MEMTABLE_BYTES: u64 = 64 << 10;
@@ -246,6 +274,37 @@ mod tests {
         });
         records.rotate_memtable_and_wait().unwrap();
         assert_eq!((records.len().unwrap(), database.is_stalled()), (5_000, false));
+    }
+
+    /// Each round lets a flush end during a large batch.
+    #[test]
+    fn a_snapshot_has_no_part_of_a_batch() {
+        const LAST: u16 = 5_000;
+        let dir = tempfile::tempdir().unwrap();
+        let options = KeyspaceCreateOptions::default();
+        let (database, records) =
+            Database::open(dir.path(), ("test", options), 1 << 20, 64 << 20).unwrap();
+        for round in 0..10_u8 {
+            let mut large = database.batch();
+            (0..=LAST).for_each(|key| large.insert(&records, key.to_be_bytes(), [round]));
+            let mut small = database.batch();
+            small.insert(&records, "other", []);
+            records.rotate_memtable_and_wait().unwrap();
+            database.write(small).unwrap();
+            thread::scope(|scope| {
+                let writer = scope.spawn(|| {
+                    database.seal_memtable().unwrap();
+                    database.write(large).unwrap();
+                });
+                while !writer.is_finished() {
+                    let view = database.snapshot();
+                    let get = |key: u16| view.get(&records, key.to_be_bytes()).unwrap();
+                    assert_eq!(get(0), get(LAST));
+                }
+            });
+            let last = database.snapshot().get(&records, LAST.to_be_bytes()).unwrap();
+            assert_eq!(last.as_deref(), Some(&[round][..]));
+        }
     }
 
     /// Direct flushes start no merge, as if each merge of the worker had chosen another level.
