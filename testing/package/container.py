@@ -56,8 +56,10 @@ def _start_site(weft: Weft) -> None:
     [folder] = re.findall(r"WEFT_SITE: /data/(\S+)", compose)
     weft.environment.update(WEFT_SITE=str(weft.folder / folder), WEFT_JOIN="")
     with weft.serve("ready", "up", "--host=localhost") as site:
-        if len(re.findall(r'- "(\d+):\1\b', compose)) != len(site.ready["ports"]):
-            raise StepError(f"compose.yml does not publish each of {site.ready['ports']}")
+        # The port for buyers opens with the first sale.
+        ports = {*site.ready["ports"], "buyers"}
+        if len(set(re.findall(r'- "(\d+):\1\b', compose))) != len(ports):
+            raise StepError(f"compose.yml does not publish each of the ports {sorted(ports)}")
         weft.run("device", "new", "freezer").ok()
         weft.run("doctor").ok()
 
