@@ -7,7 +7,8 @@ use weft_formats::{
 
 use super::{
     Edit, escapes,
-    rule::{Role, Secrecy},
+    pin::is_lock_command,
+    rule::{Role, Secrecy, is_measured},
     span_of, text,
 };
 
@@ -22,9 +23,15 @@ pub(super) fn edits(text: &str) -> Option<Vec<Edit>> {
     let role = |field: &Field<'_>| Role::of(field.name.as_bytes());
     let names = fields.iter().filter(|field| role(field) == Role::Name);
     let named = names.map(|field| Secrecy::of(field.value.as_bytes())).max().unwrap_or_default();
+    let commands_lock =
+        fields.iter().any(|field| is_lock_command(field.name.as_bytes(), field.value.as_bytes()));
+    let is_pin = |field: &Field<'_>| {
+        commands_lock && role(field) == Role::Code && !is_measured(field.value.as_bytes())
+    };
     let edit = |field: &Field<'_>| {
         let (raw, secrecy) = match field.raw.split_once('=') {
             Some((_, value)) if role(field) == Role::Value => (value.as_bytes(), named),
+            Some((_, value)) if is_pin(field) => (value.as_bytes(), Secrecy::Certain),
             _ => (field.raw.as_bytes(), Secrecy::Public),
         };
         Some((span_of(text.as_bytes(), raw), escapes::masked(raw, secrecy, escape)?))

@@ -5,7 +5,8 @@ use weft_formats::line_protocol::{self, Point};
 use super::{
     Edit,
     escapes::{self, Escape, split},
-    rule::{Role, Secrecy},
+    pin::is_lock_command,
+    rule::{Role, Secrecy, is_measured},
     span_of, text,
 };
 
@@ -30,6 +31,7 @@ fn add_point(whole: &[u8], point: &Point<'_>, edits: &mut Vec<Edit>) -> Option<(
     let names = point.tags.iter().filter(|(tag, _)| Role::of(tag.as_bytes()) == Role::Name);
     let names = names.map(|(_, name)| name).chain([&point.measurement]);
     let named = names.map(|name| Secrecy::of(name.as_bytes())).max()?;
+    let commands_lock = has_lock_command(point);
     let mut rest = split(point.line.as_bytes(), b", ", name_escape).1;
     let mut is_field = false;
     loop {
@@ -42,7 +44,12 @@ fn add_point(whole: &[u8], point: &Point<'_>, edits: &mut Vec<Edit>) -> Option<(
             _ => return Some(()),
         };
         let (name, after) = split(pair, b"=", name_escape);
-        let secrecy = if Role::of(name) == Role::Value { named } else { Secrecy::of(name) };
+        let role = Role::of(name);
+        let secrecy = match role {
+            Role::Value => named,
+            Role::Code if commands_lock => Secrecy::Certain,
+            _ => Secrecy::of(name),
+        };
         let masked = |value, escape: Escape| escapes::masked(value, secrecy, escape);
         let value;
         let replacement = match after.get(1..)? {
@@ -53,7 +60,9 @@ fn add_point(whole: &[u8], point: &Point<'_>, edits: &mut Vec<Edit>) -> Option<(
             }
             number if is_field => {
                 (value, rest) = split(number, b", \t\r", name_escape);
-                zero(value).filter(|_| secrecy == Secrecy::Certain)
+                let digits = split(value, b"iu", name_escape).0;
+                let is_status = role == Role::Code && is_measured(digits);
+                zero(value).filter(|_| secrecy == Secrecy::Certain && !is_status)
             }
             tag => {
                 (value, rest) = split(tag, b", ", name_escape);
@@ -62,6 +71,12 @@ fn add_point(whole: &[u8], point: &Point<'_>, edits: &mut Vec<Edit>) -> Option<(
         };
         edits.extend(replacement.map(|replacement| (span_of(whole, value), replacement)));
     }
+}
+
+fn has_lock_command(point: &Point<'_>) -> bool {
+    let tags = point.tags.iter().map(|(name, value)| (&**name, &**value));
+    let texts = point.fields.iter().filter_map(|it| Some((it.name.as_str(), it.text.as_deref()?)));
+    tags.chain(texts).any(|(name, value)| is_lock_command(name.as_bytes(), value.as_bytes()))
 }
 
 /// Returns the zero of a number's type; `None` for a boolean.

@@ -26,7 +26,7 @@ use weft_formats::check::check_cbor;
 
 pub(crate) use self::form::is_credential;
 pub(super) use self::pin::names_pin;
-use self::rule::{Secrecy, is_number};
+use self::rule::{Secrecy, is_measured};
 
 /// Byte that replaces each byte of a secret.
 const MASK: u8 = b'x';
@@ -87,8 +87,7 @@ fn text_edits(bytes: &[u8], bare: Secrecy) -> Vec<Edit> {
     if let Some(edits) = text.and_then(|it| form::edits(it).or_else(|| line_protocol::edits(it))) {
         return edits;
     }
-    let is_measured = is_number(bytes) && !Secrecy::Pin.hides(bytes.trim_ascii());
-    if bare == Secrecy::Certain && bare.hides(bytes) && !is_measured {
+    if bare == Secrecy::Certain && bare.hides(bytes) && !is_measured(bytes) {
         return vec![(0..bytes.len(), vec![MASK; bytes.len()])];
     }
     text::edits(bytes, bytes)

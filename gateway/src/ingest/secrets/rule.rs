@@ -140,7 +140,12 @@ impl Role {
     }
 }
 
-pub(super) fn is_number(value: &[u8]) -> bool {
+/// Whether `value` is a number that cannot be a PIN.
+pub(super) fn is_measured(value: &[u8]) -> bool {
+    is_number(value) && !Secrecy::Pin.hides(value.trim_ascii())
+}
+
+fn is_number(value: &[u8]) -> bool {
     str::from_utf8(value).is_ok_and(|text| text.trim().parse::<f64>().is_ok())
 }
 

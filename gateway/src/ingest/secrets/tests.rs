@@ -81,6 +81,11 @@ fn only_the_value_of_a_credential_is_masked() {
         ("# pwd: a\nm,pwd=a\\ b passcode=12i,t=1 5", "# pwd: x\nm,pwd=xxx passcode=0i,t=1 5"),
         ("state,entity_id=wifi_password value=\"a\"", "state,entity_id=wifi_password value=\"x\""),
         ("\u{feff}{\"passcode\":12,\"t\":nan}", "\u{feff}{\"passcode\":0,\"t\":nan}"),
+        ("code=1234&state=UNLOCK", "code=xxxx&state=UNLOCK"),
+        ("code=200&state=UNLOCK", "code=200&state=UNLOCK"),
+        ("door,state=UNLOCK code=1234i", "door,state=UNLOCK code=0i"),
+        ("door,state=UNLOCK code=200i", "door,state=UNLOCK code=200i"),
+        ("door code=\"a1\",action=\"DISARM\"", "door code=\"xx\",action=\"DISARM\""),
         ("name=password&value=a%26b", "name=password&value=xxx"),
     ] {
         assert_eq!(String::from_utf8(stored(sent.as_bytes())).unwrap(), kept);
