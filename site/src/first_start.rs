@@ -126,8 +126,8 @@ pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared,
         && !access.partners.is_empty()
     {
         notes.push(format!(
-            "warning: your partners still know this site as {old}, and read {old}/DEVICE/STREAM; \
-             to undo the new name, start with `--name {old}`"
+            "warning: this site was named {old}, and partners do not learn a new name; they read \
+             its streams under the name that they had for it at first"
         ));
     }
     tls::renew(folder, &Vec::from_iter(access.hosts.iter().chain(&settings.host).cloned()))?;

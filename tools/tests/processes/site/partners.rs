@@ -146,7 +146,7 @@ fn a_joined_site_reads_its_own_sensor_while_the_only_validator_is_away() {
     assert_eq!([out.lines().count(), out.matches("(not proved yet)").count()], [4, 3], "{out}");
 
     acme.up("--name apex");
-    assert!(acme.process.as_ref().unwrap().errors().contains("still know this site as acme"));
+    assert!(acme.process.as_ref().unwrap().errors().contains("this site was named acme"));
     let start = Instant::now();
     while last_words(&carrier.run("read truck/temp --since 1h").ok()) != ["1", "2", "3", "4"] {
         assert!(start.elapsed() < DEADLINE);
