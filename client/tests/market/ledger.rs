@@ -43,6 +43,8 @@ pub(crate) struct State {
     /// Whether the node gives the seller proofs, and whether those are valid.
     pub(crate) gives_proofs: bool,
     pub(crate) forges_proofs: bool,
+    /// Number of searches for the first batch that is not pruned. At a node, each takes seconds.
+    pub(crate) searches: usize,
     /// The bodies whose proofs the seller has fetched.
     pub(crate) proved: BTreeMap<BodyId, Body>,
     settled: BTreeMap<BodyId, u32>,
@@ -222,7 +224,8 @@ impl Ledger for MemoryLedger {
     }
 
     fn first_unpruned<'a>(&'a self, _: &'a Offer, from: u64) -> LedgerFuture<'a, u64> {
-        let state = self.state();
+        let mut state = self.state();
+        state.searches += 1;
         let batches =
             state.bodies.values().filter_map(|body| body.payload.reading()?.sealed_batch());
         let chunks = batches.map(|batch| batch.chunk).filter(|chunk| *chunk >= from);

@@ -126,7 +126,9 @@ async fn pruned_batches_are_a_gap_and_no_sample() {
     let dial = BuyerEndpoint::open().await.unwrap();
     let terms = request_terms(&*sale.ledger, &*dial, &sale.listing, SealLevel::Gateway, true).await;
     assert_eq!(terms.unwrap().chunks.iter().map(|one| one.sequence).collect::<Vec<_>>(), [3]);
+    sale.ledger.state().searches = 0;
     assert_eq!(run(&sale, FROM_START, 3).await, "0..3 3");
+    assert_eq!(sale.ledger.state().searches, 1, "only the buyer searches; the seller remembers");
     sale.publish(1, 1).await;
     assert_eq!(run(&sale, FROM_START, 4).await, "4", "a gap is reported once");
 }

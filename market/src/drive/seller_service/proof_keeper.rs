@@ -5,7 +5,11 @@
 //!
 //! Invariant: a buyer gets only proofs of the chunks that this seller stores.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    ops::Range,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
 
 use tokio::{
     sync::{Semaphore, watch},
@@ -42,6 +46,8 @@ pub(super) struct ProofKeeper {
     pub(super) permits: Arc<Semaphore>,
     /// Length of all stored proofs from which no further one is stored, in bytes.
     pub(super) bytes_max: u64,
+    /// Chunks whose batches the node has pruned, as of the last search.
+    pub(super) pruned: Mutex<Range<u64>>,
 }
 
 /// Result of a round of requests.
@@ -88,11 +94,30 @@ impl ProofKeeper {
         if let Some(proof) = self.fetch(chunk.body).await.ok()? {
             return Some(InquiryAnswer::Proof(proof.into()));
         }
-        let _permit = self.permits.acquire().await;
-        let at_node = self.ledger.first_unpruned(&self.offer, sequence).await.ok()?;
+        let at_node = self.first_unpruned(sequence).await.ok()?;
         // The node of this seller gives no proofs if it has the batch.
         let next = if at_node > sequence { at_node.min(next_stored) } else { next_stored };
         Some(InquiryAnswer::NoProof { next })
+    }
+
+    /// A search waits for the next commit, which takes seconds in an idle network, and a buyer asks
+    /// several times for the same proof.
+    async fn first_unpruned(&self, from: u64) -> Result<u64, LedgerError> {
+        let _permit = self.permits.acquire().await;
+        let known = self.pruned().clone();
+        if known.contains(&from) {
+            return Ok(known.end);
+        }
+        let first = self.ledger.first_unpruned(&self.offer, from).await?;
+        // Without any batch at the node, the next one would change the result.
+        if first > from && first < u64::MAX {
+            *self.pruned() = from..first;
+        }
+        Ok(first)
+    }
+
+    fn pruned(&self) -> MutexGuard<'_, Range<u64>> {
+        self.pruned.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Deletes the proofs of deleted chunks, and stores those of some chunks below `end`.

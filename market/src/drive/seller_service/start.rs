@@ -1,6 +1,10 @@
 //! Start of a seller service: reads the records of an earlier run, and starts sealer and actor.
 
-use std::{collections::HashMap, ops::Range, sync::Arc};
+use std::{
+    collections::HashMap,
+    ops::Range,
+    sync::{Arc, Mutex},
+};
 
 use tokio::{
     sync::{broadcast, mpsc, watch},
@@ -116,6 +120,7 @@ impl SellerService {
             offer: offer.clone(),
             permits: permits.proofs.clone(),
             bytes_max: proof_bytes_max(&settings, shared),
+            pruned: Mutex::default(),
         });
         let published = start_keeper(&proofs, &writer, state.first_unfinished(), &task_sender);
         let supply = SupplyCounter::new(state.unfinished_readings(pricing));
