@@ -77,9 +77,8 @@ fn restore_site(
 ) -> Result<RestoredPlace, Failure> {
     let service = args.service.then(|| PathBuf::from(SERVICE_FOLDER));
     let dir = service.or_else(|| args.to.clone()).or_else(finder::selected_folder);
-    let dir = dir.or_else(finder::default_folder).ok_or_else(|| {
-        Failure::usage("cannot find the default folder: HOME is not set").next("pass --to FOLDER")
-    })?;
+    let dir = dir.map_or_else(finder::folder_to_start, Ok);
+    let dir = dir.map_err(|error| error.next("select the folder with --to FOLDER"))?;
     let folder = Folder::at(&dir)?;
     let mut start = format!("weft up --dir {}", quote(folder.path().display()));
     if folder.path() == Path::new(SERVICE_FOLDER) {
