@@ -17,6 +17,13 @@ const AGE_MAX: Duration = Duration::from_secs(3);
 #[derive(Default)]
 pub(crate) struct Signers(Mutex<Option<(Instant, BTreeMap<String, String>)>>);
 
+impl Signers {
+    /// Makes the next lookup read the names again.
+    pub(crate) async fn forget(&self) {
+        *self.0.lock().await = None;
+    }
+}
+
 /// Whether the public readings of `issuer` in `stream` are those of a device of the site.
 pub(crate) async fn admits(site: &Site, stream: &str, issuer: &str) -> Result<bool, Error> {
     if issuer == site.gateway {

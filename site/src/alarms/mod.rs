@@ -50,6 +50,8 @@ pub(crate) async fn add(site: &Site, new: NewRule) -> Result<ListedRule, Error> 
             "`weft device list` shows the names; `weft watch` also covers the streams of others",
         ));
     }
+    // The owner may have accepted a signer a moment ago, and a rule reads the past only once.
+    site.signers.forget().await;
     // The rule first, so that each reading is among the newest ones or comes from a feed.
     let ends = feed::end_positions(site).await?;
     let name = definition.name.clone();

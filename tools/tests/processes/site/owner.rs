@@ -85,6 +85,13 @@ fn check_firmware_hints(site: &TestSite) {
     site.await_output("read attic/temp --all-issuers", "7.25");
     let read = site.run("read attic/temp");
     assert!(read.err.contains("weft device name attic --signed-by"), "{read:?}");
+
+    let address = site.run("address --key board.key").ok();
+    let open_alarms =
+        || site.value("alarm add warm attic/temp --above 3 --replace")["open_count"].take();
+    assert_eq!(open_alarms(), 0);
+    site.run(&format!("device name attic --signed-by {address}")).ok();
+    assert_eq!(open_alarms(), 1);
 }
 
 #[test]
