@@ -95,7 +95,9 @@ pub enum Denial {
     #[error("the device is not claimed, or retired")]
     NoDevice = 3,
     /// A Grant has ended, or the device has a new owner.
-    #[error("the grant is not approved, was revoked, has expired, or an owner has changed")]
+    #[error(
+        "the grant is suspended or not approved, was revoked, has expired, or an owner has changed"
+    )]
     Void = 4,
     /// The Grant is for another device, account, action or stream.
     #[error("the grant does not allow this account to read this stream")]

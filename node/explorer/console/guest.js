@@ -59,7 +59,7 @@ async function show() {
     if (newest.size > 0) since = share.now - RECENT_MS;
     history.show(quantitiesOf([...newest.values()].map((one) => newestOf(one, share.now))));
     refresh(waiting, newest.size === 0 && el("section", { class: "panel" }, empty("No numbers yet",
-      "This page shows the numbers that the device sends, and no texts.")));
+      "This page shows the numbers of the shared period once they are proved, and no texts.")));
   });
 }
 

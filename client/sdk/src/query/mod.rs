@@ -282,7 +282,12 @@ impl Query {
         if count == 0 {
             let pruning = page.pruned_before.map(|ms| format!("; {}", self.describe_pruning(ms)));
             let cause = format!("unknown stream {stream}{}", pruning.unwrap_or_default());
-            return Err(Error::new(ErrorKind::NotFound, cause).next("list the names: weft streams"));
+            let mut next = "list the names: weft streams".to_owned();
+            if self.selector.issuer.as_ref().is_some_and(|issuer| issuer.owner.is_some()) {
+                next += "; a new stream of a partner appears with its first proof, by default \
+                         within a minute";
+            }
+            return Err(Error::new(ErrorKind::NotFound, cause).next(next));
         }
         if page.is_ambiguous() {
             let error = selector::ambiguity(stream.as_str(), page);
