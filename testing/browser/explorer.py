@@ -127,6 +127,8 @@ class Page:
         self.page.on("console", self.heard)
         self.page.on("pageerror", lambda error: self.troubles.append(f"error: {error}"))
         self.page.on("request", self.asked)
+        self.early_proofs = set()
+        self.page.on("response", self.answered)
 
     def heard(self, message):
         # The browser reports by itself what the page is there to show: that a node has no market
@@ -141,6 +143,12 @@ class Page:
         if not request.url.startswith(self.base) and not is_sale:
             self.troubles.append(f"asked somebody else: {request.url}")
 
+    def answered(self, response):
+        # A buyer repeats a request for a proof whose commit has no certificate yet.
+        is_refused = response.status == 404 and "/v1/proofs/" in response.url
+        if is_refused and response.json().get("code") == "not_final":
+            self.early_proofs.add(response.url)
+
     def open(self, route):
         self.page.goto(f"{self.base}/#/{route}")
 
@@ -148,6 +156,8 @@ class Page:
         """The view stands: nothing was wrong, and it fits the screen."""
         self.troubles = [trouble for trouble in self.troubles
                          if not any(f"a status of {status} " in trouble for status in statuses)]
+        self.troubles = [trouble for trouble in self.troubles
+                         if not any(url in trouble for url in self.early_proofs)]
         self.troubles += layout.find_faults(self.page)
         wide = self.page.evaluate(
             "document.documentElement.scrollWidth - document.body.clientWidth")
