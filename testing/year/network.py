@@ -28,6 +28,10 @@ PEER_PORT_OFFSET = 100
 # A reading causes about five rounds. More readings would only slow the rounds, and each later sync.
 ROUNDS_PER_READING = 4
 TRICKLE_PERIOD = 0.25
+# With an empty round budget, several validators make at most so many rounds in that period.
+SLOW_ROUNDS = 3
+# So many transactions in one round fill that budget (docs/spec/consensus.md).
+FULL_ROUND = 8
 
 
 class Network:
@@ -168,8 +172,12 @@ class Network:
                     trickle.write("1")
                     time.sleep(TRICKLE_PERIOD / readings)
                 finality = self.finality(0)
-                readings = 1 + (finality["committed"] - committed) // ROUNDS_PER_READING
-                if finality["committed"] > committed:
+                rounds = finality["committed"] - committed
+                if len(self.validators) > 1 and 0 < rounds <= SLOW_ROUNDS:
+                    trickle.write("\n".join(["1"] * FULL_ROUND))
+                else:
+                    readings = 1 + rounds // ROUNDS_PER_READING
+                if rounds > 0:
                     committed, changed = finality["committed"], time.monotonic()
                 elif time.monotonic() > changed + self.weft.patience:
                     raise StepError(f"no commit for {self.weft.patience} s: {finality}")
