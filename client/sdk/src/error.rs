@@ -199,6 +199,7 @@ impl From<ClientError> for Error {
             }
             (ClientError::Unreachable { url, .. }, _)
                 if DEFAULT_NODES.contains(url.as_str())
+                    && finder::is_wanted()
                     && let Some(advice) = finder::moved_site_advice() =>
             {
                 failure

@@ -7,6 +7,7 @@ use weft_core::time::Time;
 use weft_site::{
     Folder,
     archive::{self, CheckedBackup, Existing, RestoredPlace},
+    copies,
     finder::{self, SERVICE_FOLDER},
 };
 use weft_text::format::quote;
@@ -89,6 +90,7 @@ fn restore_site(
     // So that commands tell of the stopped site, and make no second account.
     finder::remember(folder.path());
     restored.notes.iter().for_each(|note| output.note(note));
+    copies::warnings(&folder).iter().for_each(|warning| output.note(warning));
     output.note(&format!("note: start the site with `{start}`"));
     Ok(restored.place)
 }

@@ -17,7 +17,7 @@ use std::{
 use clap::value_parser;
 use tokio::time::timeout;
 use weft_node::{Node, Setting, config::LogConfig};
-use weft_site::{Folder, Prepared, Site, SitePlan, StartOptions, finder};
+use weft_site::{Folder, Prepared, Site, SitePlan, StartOptions, copies, finder};
 
 use self::banner::Banner;
 use crate::{
@@ -86,6 +86,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let folder = Folder::at(&dir)?;
     folder.require_own()?;
     let _lock = folder.lock()?;
+    copies::refuse_running(&folder)?;
+    copies::warnings(&folder).iter().for_each(|warning| output.note(warning));
     let prepared = tokio::select! {
         asked = &mut asked => return asked,
         prepared = weft_site::prepare(&folder, options) => prepared?,

@@ -99,7 +99,7 @@ pub fn folder_to_start() -> Result<PathBuf, Error> {
 /// The advice for a user whose sites have all left their folders. It blocks no command, because
 /// the user may have deleted them.
 pub fn moved_site_advice() -> Option<String> {
-    if !is_wanted() || !folders().is_empty() {
+    if !folders().is_empty() {
         return None;
     }
     let is_gone = |folder: &PathBuf| matches!(folder.join(SETTINGS_FILE).try_exists(), Ok(false));
@@ -249,7 +249,8 @@ fn read_login(path: &Path) -> io::Result<String> {
     io::read_to_string(file.take(LOGIN_BYTES_MAX))
 }
 
-fn is_wanted() -> bool {
+/// Whether this process looks for a site.
+pub(crate) fn is_wanted() -> bool {
     let has_node = env::var_os("WEFT_NODE").is_some_and(|node| !node.is_empty());
     let has_gateway_here = || running::url_of(nearby_registry()).is_some();
     !IS_OFF.load(Ordering::Relaxed)

@@ -104,4 +104,21 @@ fn a_private_reading_is_live_at_once_then_proved_in_a_shared_bundle_and_counted(
     let file = backup::back_up(&site);
     site.run(&format!("restore {file} --replace")).fails(1, &["a site runs in", "moved"]);
     assert!(!site.folder().exists());
+    check_copies(site, &file);
+}
+
+/// `site` runs in the folder `moved`, and `backup` is its backup.
+fn check_copies(mut site: TestSite, backup: &str) {
+    let restored = site.run(&format!("restore {backup} --to copy"));
+    assert!(restored.err.contains("moved has a copy of this site"), "{restored:?}");
+    site.run("up --dir copy").fails(1, &["a copy of this site runs in", "moved"]);
+
+    site.kill();
+    for folder in ["moved", "copy"] {
+        let folder = site.home.path().join(folder);
+        weft_durable::rename(&folder, &folder.with_extension("gone")).unwrap();
+    }
+    site.up("");
+    let notes = site.process.as_ref().unwrap().errors();
+    assert!(notes.contains("this is a new site; if you have moved"), "{notes}");
 }
