@@ -126,8 +126,8 @@ impl Report {
         let Evidence { span, later, earlier_until, commit_time, .. } = self.evidence;
         let clock = &self.settings.clock;
         let mut text = format!(
-            "Each entry that this stream added to the ledger from {} to the cut-off at {}. A \
-             reading is older than its entry.",
+            "Each entry that this stream added to the ledger from {} to the cut-off at {}. The \
+             readings of this report come from these entries, and can be older than them.",
             clock.time(span.from),
             clock.time(span.to)
         );
