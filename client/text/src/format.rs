@@ -75,7 +75,7 @@ pub fn values(decoded: &Decoded) -> String {
     let text = decoded.text.as_deref().unwrap_or_default().trim();
     foreign::line(&match (&decoded.data, decoded.values.as_slice()) {
         _ if decoded.content_type == ContentType::SEALED_BATCH.0 => {
-            "sealed; needs a share (`weft grant read`) or a purchase (`weft market list`)"
+            "sealed; ask the owner for a share, or see `weft market list` or `weft grant read`"
                 .to_owned()
         }
         (Some(data), _) => format!("0x{data}"),
