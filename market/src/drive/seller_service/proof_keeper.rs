@@ -14,7 +14,7 @@ use std::{
 use tokio::{
     sync::{Semaphore, watch},
     task::spawn_blocking,
-    time::sleep,
+    time::{Instant, sleep},
 };
 use weft_core::{digest::BodyId, tx::Offer};
 
@@ -37,6 +37,13 @@ const GATHER_PAUSE: Duration = Duration::from_secs(2);
 /// Pause after a request that the node could not answer.
 const RETRY_PAUSE: Duration = Duration::from_secs(10);
 
+/// Time for which a search for pruned batches stays valid. A node with a longer history can replace
+/// the present one.
+const SEARCH_LIFETIME: Duration = Duration::from_secs(30);
+
+/// Chunks whose batches the node has pruned, with the time of the search.
+type PrunedChunks = Option<(Range<u64>, Instant)>;
+
 /// The proofs of one stream.
 pub(super) struct ProofKeeper {
     pub(super) records: SellerRecords,
@@ -46,8 +53,7 @@ pub(super) struct ProofKeeper {
     pub(super) permits: Arc<Semaphore>,
     /// Length of all stored proofs from which no further one is stored, in bytes.
     pub(super) bytes_max: u64,
-    /// Chunks whose batches the node has pruned, as of the last search.
-    pub(super) pruned: Mutex<Range<u64>>,
+    pub(super) pruned: Mutex<PrunedChunks>,
 }
 
 /// Result of a round of requests.
@@ -105,18 +111,21 @@ impl ProofKeeper {
     async fn first_unpruned(&self, from: u64) -> Result<u64, LedgerError> {
         let _permit = self.permits.acquire().await;
         let known = self.pruned().clone();
-        if known.contains(&from) {
-            return Ok(known.end);
+        if let Some((chunks, searched)) = known
+            && chunks.contains(&from)
+            && searched.elapsed() < SEARCH_LIFETIME
+        {
+            return Ok(chunks.end);
         }
         let first = self.ledger.first_unpruned(&self.offer, from).await?;
         // Without any batch at the node, the next one would change the result.
         if first > from && first < u64::MAX {
-            *self.pruned() = from..first;
+            *self.pruned() = Some((from..first, Instant::now()));
         }
         Ok(first)
     }
 
-    fn pruned(&self) -> MutexGuard<'_, Range<u64>> {
+    fn pruned(&self) -> MutexGuard<'_, PrunedChunks> {
         self.pruned.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
