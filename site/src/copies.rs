@@ -33,7 +33,7 @@ pub fn warnings(folder: &Folder) -> Vec<String> {
 fn find(folder: &Folder) -> Vec<PathBuf> {
     let Ok(key) = fs::read(folder.node_key()) else { return Vec::new() };
     let own = canonical_path(folder.path()).ok();
-    let mut others = finder::folders();
+    let mut others = finder::known_folders();
     others.retain(|other| canonical_path(other).ok() != own);
     others.retain(|other| {
         Folder::at(other).is_ok_and(|other| fs::read(other.node_key()).is_ok_and(|it| it == key))

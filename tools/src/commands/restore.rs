@@ -78,9 +78,7 @@ fn restore_site(
 ) -> Result<RestoredPlace, Failure> {
     let service = args.service.then(|| PathBuf::from(SERVICE_FOLDER));
     let dir = service.or_else(|| args.to.clone()).or_else(finder::selected_folder);
-    let dir = dir.map_or_else(finder::folder_to_start, Ok);
-    let dir = dir.map_err(|error| error.next("select the folder with --to FOLDER"))?;
-    let folder = Folder::at(&dir)?;
+    let folder = Folder::at(&dir.map_or_else(unselected_folder, Ok)?)?;
     let mut start = format!("weft up --dir {}", quote(folder.path().display()));
     if folder.path() == Path::new(SERVICE_FOLDER) {
         Folder::of_service()?;
@@ -93,4 +91,15 @@ fn restore_site(
     copies::warnings(&folder).iter().for_each(|warning| output.note(warning));
     output.note(&format!("note: start the site with `{start}`"));
     Ok(restored.place)
+}
+
+/// The default folder, unless the user has a site elsewhere. Only the user knows whether the backup
+/// is meant to replace that site.
+fn unselected_folder() -> Result<PathBuf, Failure> {
+    let next = "select the folder of the restored site with --to FOLDER; nothing was changed";
+    let folder = finder::folder_to_start().map_err(|error| error.next(next))?;
+    if finder::default_folder().as_ref() != Some(&folder) {
+        return Err(Failure::usage(format!("you have a site in {}", folder.display())).next(next));
+    }
+    Ok(folder)
 }

@@ -71,9 +71,11 @@ pub fn remember(folder: &Path) {
 
 /// The folders of the sites that this user can open: that of [`VARIABLE`], or else all known ones.
 pub fn folders() -> Vec<PathBuf> {
-    if let Some(folder) = selected_folder() {
-        return vec![folder];
-    }
+    selected_folder().map_or_else(known_folders, |folder| vec![folder])
+}
+
+/// The folders of this user's sites and of the system's site, whichever one is selected.
+pub fn known_folders() -> Vec<PathBuf> {
     let mut all = remembered_folders();
     all.insert(SERVICE_FOLDER.into());
     all.into_iter().filter(|folder| has_site(folder)).collect()

@@ -102,7 +102,7 @@ fn a_private_reading_is_live_at_once_then_proved_in_a_shared_bundle_and_counted(
     site.up("");
     assert!(site.run("device list").ok().contains("freezer"));
     let file = backup::back_up(&site);
-    site.run(&format!("restore {file} --replace")).fails(1, &["a site runs in", "moved"]);
+    site.run(&format!("restore {file} --replace")).fails(2, &["moved", "--to"]);
     assert!(!site.folder().exists());
     check_copies(site, &file);
 }
