@@ -22,7 +22,7 @@ pub fn refuse_running(folder: &Folder) -> Result<(), Error> {
 pub fn warnings(folder: &Folder) -> Vec<String> {
     let warning = |copy: PathBuf| {
         format!(
-            "warning: {} has a copy of this site, possibly with newer readings; use only one of \
+            "warning: {} has a copy of this site, whose readings may differ; use only one of \
              them, and rename the folder of the other",
             copy.display()
         )

@@ -18,6 +18,7 @@ use clap::value_parser;
 use tokio::time::timeout;
 use weft_node::{Node, Setting, config::LogConfig};
 use weft_site::{Folder, Prepared, Site, SitePlan, StartOptions, copies, finder};
+use weft_text::format::quote;
 
 use self::banner::Banner;
 use crate::{
@@ -81,29 +82,37 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     weft_site::memory::use_small_pages();
     logs::start(log.as_deref(), &LogConfig { filter: "warn".into(), ..LogConfig::default() })?;
     let mut asked = pin!(shutdown_signal());
-    let advice = if dir.is_none() { finder::moved_site_advice() } else { None };
-    let dir = dir.map_or_else(finder::folder_to_start, Ok)?;
+    let dir = dir.map_or_else(unselected_folder, Ok)?;
     let folder = Folder::at(&dir)?;
     folder.require_own()?;
     let _lock = folder.lock()?;
-    copies::refuse_running(&folder)?;
-    copies::warnings(&folder).iter().for_each(|warning| output.note(warning));
+    check_copies(&folder, output)?;
     let prepared = tokio::select! {
         asked = &mut asked => return asked,
         prepared = weft_site::prepare(&folder, options) => prepared?,
     };
     prepared.notes.iter().for_each(|note| output.note(note));
-    if prepared.is_new
-        && let Some(advice) = advice
-    {
-        output.note(&format!("note: this is a new site; {advice}"));
-    }
 
     let node = Node::open_with(prepared.node.clone()).await;
     let node = node.map_err(|error| with_site_advice(not_started(&error)))?;
     let served = serve(&folder, prepared, &node, asked, output).await;
     node.shutdown().await;
     served
+}
+
+/// Fails if the user's site has left its folder, because later starts would prefer a new one.
+fn unselected_folder() -> Result<PathBuf, Failure> {
+    let folder = finder::folder_to_start()?;
+    let Some(advice) = finder::moved_site_advice() else { return Ok(folder) };
+    let create = format!("for a new site, add `--dir {}`", quote(folder.display()));
+    Err(Failure::usage("cannot find your site; no new one was created")
+        .next(format!("{advice}; {create}")))
+}
+
+fn check_copies(folder: &Folder, output: Output) -> Result<(), Failure> {
+    copies::refuse_running(folder)?;
+    copies::warnings(folder).iter().for_each(|warning| output.note(warning));
+    Ok(())
 }
 
 /// Runs the gateway and the API until the process must end.

@@ -16,7 +16,7 @@ use weft_site::{
     request_console_links,
 };
 
-use super::{FIRST_START_TIME, banner::Banner};
+use super::{FIRST_START_TIME, banner::Banner, check_copies};
 use crate::{failure::Failure, output::Output};
 
 const UNIT: &str = "weft-site.service";
@@ -26,6 +26,7 @@ const POLL: Duration = Duration::from_millis(200);
 
 pub(super) async fn start(options: StartOptions, output: Output) -> Result<(), Failure> {
     let folder = Folder::of_service()?;
+    check_copies(&folder, output)?;
     let was_running = status_of(folder.path()).await.is_ok();
     systemctl(&["stop"])?;
     let prepared = prepare_as_owner(&folder, options).await;

@@ -118,7 +118,9 @@ fn check_copies(mut site: TestSite, backup: &str) {
         let folder = site.home.path().join(folder);
         weft_durable::rename(&folder, &folder.with_extension("gone")).unwrap();
     }
-    site.up("");
-    let notes = site.process.as_ref().unwrap().errors();
-    assert!(notes.contains("this is a new site; if you have moved"), "{notes}");
+    for line in ["up", "up --name acme"] {
+        site.run(line).fails(2, &["if you have moved your site", "for a new site, add `--dir"]);
+    }
+    assert!(!site.folder().exists());
+    site.up(&format!("--dir {}", site.folder().display()));
 }
