@@ -81,8 +81,11 @@ pub(crate) fn operators(shell: &Shell) -> Result<Passed> {
     Ok(Passed { note: String::new(), unchecked: skipped(&shell.transcript()) })
 }
 
+/// The suite builds its own programs, so that no package gets the unoptimised `weft-data`.
 pub(crate) fn package(shell: &Shell) -> Result<Passed> {
-    run(shell, "package")
+    shell.run(&Command::new("sh xtask/setup.sh release"))?;
+    shell.run(&Command::new("sh testing/package/run.sh").find_in(shell, &[])?)?;
+    Ok(Passed { note: String::new(), unchecked: skipped(&shell.transcript()) })
 }
 
 pub(crate) fn python(shell: &Shell) -> Result<Passed> {
