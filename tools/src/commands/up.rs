@@ -106,7 +106,7 @@ fn unselected_folder() -> Result<PathBuf, Failure> {
     let Some(advice) = finder::moved_site_advice() else { return Ok(folder) };
     let create = format!("for a new site, add `--dir {}`", quote(folder.display()));
     Err(Failure::usage("cannot find your site; no new one was created")
-        .next(format!("{advice}; {create}")))
+        .next(format!("{advice}; if it is lost, run `weft restore BACKUP`; {create}")))
 }
 
 fn check_copies(folder: &Folder, output: Output) -> Result<(), Failure> {

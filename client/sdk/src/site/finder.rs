@@ -105,11 +105,11 @@ pub fn moved_site_advice() -> Option<String> {
         return None;
     }
     let is_gone = |folder: &PathBuf| matches!(folder.join(SETTINGS_FILE).try_exists(), Ok(false));
-    let folder = remembered_folders().into_iter().find(is_gone)?;
-    Some(format!(
-        "if you have moved your site from {}, start it with `weft up --dir NEW_FOLDER`",
-        folder.display()
-    ))
+    let gone = remembered_folders().into_iter().filter(is_gone);
+    let gone = Vec::from_iter(gone.map(|folder| folder.display().to_string())).join(" or ");
+    (!gone.is_empty()).then(|| {
+        format!("if you have moved your site from {gone}, start it with `weft up --dir NEW_FOLDER`")
+    })
 }
 
 /// The context of the site in `folder`; `None` unless it runs and this user can read its login.

@@ -119,7 +119,7 @@ fn check_copies(mut site: TestSite, backup: &str) {
         weft_durable::rename(&folder, &folder.with_extension("gone")).unwrap();
     }
     for line in ["up", "up --name acme"] {
-        site.run(line).fails(2, &["if you have moved your site", "for a new site, add `--dir"]);
+        site.run(line).fails(2, &["if you have moved", "/moved", "/copy", "for a new site, add"]);
     }
     assert!(!site.folder().exists());
     site.up(&format!("--dir {}", site.folder().display()));
