@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// Fuel for bodies per ms of ledger time. With that of timers, the slowest operators need less than
-/// one core (docs/benchmarks.md).
+/// one core (benches/README.md).
 const BODY_FUEL_PER_MS: u64 = 80_000;
 /// Fuel for timers per ms of ledger time.
 const TIMER_FUEL_PER_MS: u64 = 20_000;
