@@ -1,6 +1,7 @@
 //! Chunk reader: receives the chunks of a private stream or a fleet from a gateway.
 //!
-//! Invariant: each chunk is returned once and in order, also across reconnections.
+//! Invariant: each chunk is returned once and in order, also across reconnections. A reader that
+//! follows waits for a lost gateway, and for the lost node that proves its chunks.
 
 use std::{mem, ops::Range, sync::Arc, time::Duration};
 
@@ -26,7 +27,7 @@ use weft_market::{
 use weft_text::format::time_span;
 
 use super::gateway::RemoteGateway;
-use crate::{Error, Notes};
+use crate::{Error, ErrorKind, Notes};
 
 /// Pause before a new connection of a reader that follows.
 const RECONNECT_PAUSE: Duration = Duration::from_secs(1);
@@ -260,12 +261,28 @@ impl ChunkReader {
             if posted.is_fleet { PrivateStream::fleet().name } else { self.query.stream.clone() };
         let bytes = posted.batch.to_bytes().into();
         let batch = Data { stream, content_type: ContentType::SEALED_BATCH, bytes };
-        let is_proved = self.gateway.prover.prove(posted.body, self.issuer(), batch).await?;
+        let is_proved = self.await_proof(posted.body, &batch).await?;
         if !is_proved && !mem::replace(&mut self.has_warned, true) {
             self.notes
                 .note("note: some readings are not proved: the node lacks or withholds a proof");
         }
         Ok(is_proved)
+    }
+
+    /// Asks the node once, or until it answers if the query follows.
+    async fn await_proof(&self, body: BodyId, batch: &Data) -> Result<bool, Error> {
+        let mut has_noted = false;
+        loop {
+            match self.gateway.prover.prove(body, self.issuer(), batch.clone()).await {
+                Err(error) if self.query.follow && error.kind() == ErrorKind::Unreachable => {
+                    if !mem::replace(&mut has_noted, true) {
+                        self.notes.note(&format!("waiting: {}", error.cause()));
+                    }
+                    sleep(RECONNECT_PAUSE).await;
+                }
+                result => return result,
+            }
+        }
     }
 
     async fn reconnect(&self) -> Result<AccessClient, AccessClientError> {

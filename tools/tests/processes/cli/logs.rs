@@ -7,8 +7,8 @@ use weft_client::host::{Attach, Poster, machine_time};
 use weft_core::tx::{Bundle, BundleMember, ContentType, Data, Payload, StreamName};
 use weft_node::Seed;
 
-use super::{posts::SingleNode, results::proxy};
-use crate::support::{DEADLINE, Ended, ended, json, weft};
+use super::posts::SingleNode;
+use crate::support::{DEADLINE, Ended, ended, json, proxy, weft};
 
 const TRUST: &str = "--committee net/genesis.toml";
 const READINGS: [&str; 4] = ["14.2", "3.1", "3.3", "9.5"];
@@ -32,7 +32,7 @@ fn texts(readings: &Value) -> Vec<&str> {
 
 /// Starts a proxy that changes the readings of each page.
 fn lying(node: &SingleNode, lie: fn(&mut Vec<Value>)) -> String {
-    proxy(node, move |line, forward| {
+    proxy(&node.url, move |line, forward| {
         if !line.starts_with("GET /v1/readings") {
             return forward();
         }
@@ -63,7 +63,7 @@ async fn a_counted_stream_is_proved_complete() {
     run(&node, &format!("proof {} --out first", ids[0])).ok();
     let other = fs::read(node.nodes.dir().join("first")).unwrap();
     let head = b"HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n";
-    let url = proxy(&node, move |_, _| [head, other.as_slice()].concat());
+    let url = proxy(&node.url, move |_, _| [head, other.as_slice()].concat());
     run_at(&node, &url, &format!("proof {} --out none", ids[1])).fails(6, &["not that of"]);
     run(&node, &format!("verify first {TRUST} --since 1h")).fails(6, &["no range proof"]);
 
@@ -139,7 +139,7 @@ fn notice_orders(node: &SingleNode) {
             run_at(node, url, &query).fails(6, &["false reading"]);
         }
     }
-    let takes_older = proxy(node, |line, forward| {
+    let takes_older = proxy(&node.url, |line, forward| {
         if !line.starts_with("GET /v1/readings") {
             return forward();
         }

@@ -1,65 +1,24 @@
 //! Tests of results: a signed body is applied, refused or open, and an id pays once.
 
-use std::{
-    fs,
-    io::{BufRead as _, BufReader, Read as _, Write as _},
-    net::{TcpListener, TcpStream},
-    sync::Mutex,
-    thread,
-};
+use std::{fs, sync::Mutex};
 
 use serde_json::Value;
 
 use super::posts::SingleNode;
-use crate::support::{Ended, json, run};
+use crate::support::{CUT, Ended, TIMEOUT, json, proxy, run};
 
 const PAYER: [&str; 2] = ["--key", "net/demo0.key"];
 
 /// Answers of a proxy.
-const CUT: &str = "";
 const GARBAGE: &str = "HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n<html>";
-const TIMEOUT: &str = "HTTP/1.1 504 Gateway Timeout\r\nconnection: close\r\n\r\n";
 const MISSING: &str = "HTTP/1.1 404 Not Found\r\nconnection: close\r\n\r\n{\"code\":\"not_found\"}";
 const DECLINED: &str =
     "HTTP/1.1 403 Forbidden\r\nconnection: close\r\n\r\n{\"code\":\"not_member\"}";
 
-/// Starts a proxy of `node`. `answer` gets each request line, and a function that forwards it.
-pub(super) fn proxy(
-    node: &SingleNode,
-    answer: impl Fn(&str, &dyn Fn() -> Vec<u8>) -> Vec<u8> + Send + 'static,
-) -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
-    let target = node.url.trim_start_matches("http://").to_owned();
-    let serve = move |mut client: TcpStream| {
-        let mut input = BufReader::new(&client);
-        let lines = input.by_ref().lines().map_while(Result::ok);
-        let head = Vec::from_iter(lines.take_while(|line| !line.is_empty()));
-        let length = head.iter().find_map(|line| line.strip_prefix("content-length: "));
-        let mut body = vec![0; length.map_or(0, |length| length.parse().unwrap())];
-        input.read_exact(&mut body).ok()?;
-        let forward = || {
-            let mut node = TcpStream::connect(&target).unwrap();
-            let head = format!("{}\r\nconnection: close\r\n\r\n", head.join("\r\n"));
-            node.write_all(&[head.as_bytes(), &body].concat()).unwrap();
-            let mut response = Vec::new();
-            node.read_to_end(&mut response).unwrap();
-            response
-        };
-        client.write_all(&answer(head.first()?, &forward)).ok()
-    };
-    thread::spawn(move || {
-        for client in listener.incoming().flatten() {
-            serve(client);
-        }
-    });
-    url
-}
-
 /// A proxy that gives `failure` to each request from the first submission on.
 fn failing(node: &SingleNode, delivers: bool, failure: &'static str) -> String {
     let has_failed = Mutex::new(false);
-    proxy(node, move |line, forward| {
+    proxy(&node.url, move |line, forward| {
         let mut has_failed = has_failed.lock().unwrap();
         if !*has_failed && !line.starts_with("POST") {
             return forward();
@@ -123,7 +82,7 @@ fn payment_without_an_outcome_is_open_and_its_id_pays_once() {
     assert_eq!(shop.balance(), "6000");
 
     // A node without the body, as after pruning, is not needed for the first result.
-    let pruned = proxy(&shop.node, |line, forward| {
+    let pruned = proxy(&shop.node.url, |line, forward| {
         if line.contains("/v1/bodies") || line.starts_with("POST") {
             MISSING.into()
         } else {
@@ -167,7 +126,7 @@ fn refusal_is_reported_only_if_it_is_final() {
         let dir = dir.clone();
         let url = shop.node.url.clone();
         let command = Mutex::new(Some(command));
-        proxy(&shop.node, move |line, forward| {
+        proxy(&shop.node.url, move |line, forward| {
             if let Some(command) = command.lock().unwrap().take_if(|_| line.starts_with("POST")) {
                 run(&dir, &[command, &["--key", "copy.key", "--node", &url]].concat()).ok();
             }

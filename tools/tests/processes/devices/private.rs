@@ -1,8 +1,11 @@
 //! Private streams: shared, read through kills of the gateway, audited, revoked and erased.
 
+use std::sync::mpsc;
+
 use weft_market::store::{FjallStore, Store as _, Table, WriteBatch};
 
 use super::*;
+use crate::support::{CUT, TIMEOUT, proxy};
 
 /// The readings of the story. No other text of the ledger contains `secret`.
 const READINGS: [&str; 4] = ["secret 21.4", "secret 21.5", "secret 21.6", "secret 21.7"];
@@ -142,7 +145,8 @@ fn refuse_fleet(story: &Story) {
     gateway.kill();
 }
 
-/// The reader gets each acknowledged reading once, across two kills, and none after the revocation.
+/// The reader gets each acknowledged reading once and proved, across two kills of the gateway and
+/// an outage of its node. It gets none after the revocation.
 fn share(story: &Story, gateway: Process, grant: &str) -> Process {
     let dev = &story.dev;
     assert_eq!([story.send(READINGS[0]).0, story.send(READINGS[1]).0], [201; 2]);
@@ -154,7 +158,11 @@ fn share(story: &Story, gateway: Process, grant: &str) -> Process {
     dev.run(&format!("grant read hall-2/temp {BOB}")).fails(4, &["does not own", "--grant"]);
     dev.run(&format!("grant read hall-2/door {ANN}")).fails(5, &["no private stream"]);
 
-    let follow = format!("{read} --follow --key lab.key --json --node {}", dev.url);
+    let (outage, failures) = mpsc::channel::<&str>();
+    let node = proxy(&dev.url, move |_, forward| {
+        failures.try_recv().map_or_else(|_| forward(), Vec::from)
+    });
+    let follow = format!("{read} --follow --key lab.key --json --node {node}");
     let reader = story.spawn("reader", &follow);
     let next = || {
         let row = reader.json();
@@ -164,10 +172,12 @@ fn share(story: &Story, gateway: Process, grant: &str) -> Process {
     assert_eq!([next(), next()], READINGS[..2]);
     // A reader does not lock its key.
     dev.run("post notes --data reading --key lab.key").ok();
+    [CUT, TIMEOUT].into_iter().try_for_each(|failure| outage.send(failure)).unwrap();
     assert_eq!(story.send(READINGS[2]).0, 201);
     gateway.kill();
     let gateway = story.start_gateway();
     assert_eq!(next(), READINGS[2]);
+    assert_eq!(reader.errors().matches("waiting: ").count(), 1, "one note for an outage");
     dev.run(&format!("grant revoke {grant} {ANN}")).ok();
     assert_eq!(story.send(READINGS[3]).0, 201);
     wait_until(|| reader.errors().contains("was revoked"));

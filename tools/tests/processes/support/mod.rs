@@ -2,6 +2,7 @@
 
 mod nodes;
 mod process;
+mod proxy;
 
 use std::{
     io::{Read as _, Write as _},
@@ -15,6 +16,7 @@ use serde_json::Value;
 
 pub(crate) use nodes::Nodes;
 pub(crate) use process::Process;
+pub(crate) use proxy::{CUT, TIMEOUT, proxy};
 pub(crate) use weft_testing::base_port;
 
 /// Timeout for any step. Long enough for slow machines.
