@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import shutil
 import time
 from itertools import product
@@ -31,7 +32,7 @@ from plant import (
     RETAINED,
     Plant,
 )
-from program import StepError, poll
+from program import StepError, ask, poll
 
 if TYPE_CHECKING:
     from random import Random
@@ -196,11 +197,12 @@ def wrong_clock(plant: Plant, random: Random) -> None:
 
 
 def accept_clock(plant: Plant, _random: Random) -> None:
-    """Steps the clock by three days, which the operators confirm."""
+    """Steps the clock by three days, which the operators confirm. The gateway follows them."""
     _step_beyond_bound(plant, 3 * DAY)
     for node in plant.net.indices:
         plant.weft.run("clock", "accept", "--config", plant.net.config(node), "--yes").ok()
     plant.net.settle()
+    require(plant, lambda: _check_gateway_time(plant))
 
 
 def outlive_terms(plant: Plant, _random: Random) -> None:
@@ -232,6 +234,14 @@ def _check_backlog_report(plant: Plant) -> str | None:
     doctor = plant.weft.run("doctor", "--gateway", plant.gateway_url)
     is_reported = doctor.code == 1 and b"has waited" in doctor.out
     return None if is_reported else f"weft doctor misses the waiting readings: {doctor.out!r}"
+
+
+def _check_gateway_time(plant: Plant) -> str | None:
+    device = PUBLIC.split("/", maxsplit=1)[0]
+    headers = {"Authorization": f"Bearer {plant.record.tokens[device]}"}
+    answer = json.loads(ask(plant.gateway_url, "GET", f"/time/{device}", headers).body)
+    is_on_time = abs(answer.get("time", 0) / 1000 - plant.clock.now()) < CLOCK_TOLERANCE
+    return None if is_on_time else f"the gateway has not followed the step: {answer}"
 
 
 def _wait_for_signing(plant: Plant, node: int) -> None:
