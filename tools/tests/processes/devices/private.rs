@@ -158,7 +158,7 @@ fn share(story: &Story, gateway: Process, grant: &str) -> Process {
     dev.run(&format!("grant read hall-2/temp {BOB}")).fails(4, &["does not own", "--grant"]);
     dev.run(&format!("grant read hall-2/door {ANN}")).fails(5, &["no private stream"]);
 
-    let (outage, failures) = mpsc::channel::<&str>();
+    let (outage, failures) = mpsc::sync_channel::<&str>(2);
     let node = proxy(&dev.url, move |_, forward| {
         failures.try_recv().map_or_else(|_| forward(), Vec::from)
     });
