@@ -7,6 +7,7 @@ import json
 import sys
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +20,8 @@ import later
 import proof_files
 import sample
 import sessions
+import site_check
+import site_sample
 import traces
 import upgrade
 from expect import breaks, stable
@@ -101,11 +104,31 @@ def record(program: Path, name: str) -> None:
     print(f"recorded {len(runs[0])} answers in {target}")
 
 
+def record_sites(program: Path, name: str) -> None:
+    """Adds the folders of two sites to a sample."""
+    archive = SAMPLES / name / site_sample.ARCHIVE
+    if archive.exists() or not archive.parent.exists():
+        raise StepError(f"{name} is no sample without sites; run `record` for a new commit first")
+    with tempfile.TemporaryDirectory(prefix="weft-compat-") as folder:
+        site_sample.record(Weft(program, Path(folder)), archive)
+    print(f"recorded two sites in {archive}")
+
+
+def check_sites(program: Path, archive: Path) -> list[str]:
+    """Runs the sites of a sample and returns what failed."""
+    with tempfile.TemporaryDirectory(prefix="weft-compat-") as folder:
+        return site_check.broken(Weft(program, Path(folder)), archive)
+
+
 def check(program: Path, built: clients.Built) -> int:
     """Checks all samples and all client programs; returns how much is broken."""
     corrections: dict[str, str] = json.loads(CORRECTIONS.read_text())
     broken: list[str] = []
     count = 0
+    # The sites mostly wait, so they run beside the other samples.
+    pool = ThreadPoolExecutor(max_workers=1)
+    archives = sorted(SAMPLES.glob(f"*/{site_sample.ARCHIVE}"))
+    site_results = [pool.submit(check_sites, program, archive) for archive in archives]
     for path in sorted(SAMPLES.iterdir()):
         recorded = json.loads((path / "answers.json").read_text())
         with tempfile.TemporaryDirectory(prefix="weft-compat-") as folder:
@@ -125,12 +148,15 @@ def check(program: Path, built: clients.Built) -> int:
             broken += [f"{place}{line}\n    promised since {path.name}" for line in new]
     with tempfile.TemporaryDirectory(prefix="weft-compat-") as folder:
         broken += proof_files.broken(program, Path(folder))
+    for result in site_results:
+        broken += result.result()
     for line in broken:
         print(f"BROKEN  {line}")
     if broken:
         print(NEXT_STEP)
     else:
-        print(f"{count} answers and {len(clients.PROGRAMS)} client programs as promised")
+        programs = f"{len(clients.PROGRAMS)} client programs"
+        print(f"{count} answers, {2 * len(archives)} sites and {programs} as promised")
     return len(broken)
 
 
@@ -157,6 +183,7 @@ def main() -> int:
     other = verbs.add_parser("record", help="make a sample of a released version")
     other.add_argument("--program", type=Path, required=True, help="the program `weft` of it")
     other.add_argument("commit", help="the commit, for the name of the sample")
+    other.add_argument("--sites", action="store_true", help="add two sites to that sample")
     rolling = verbs.add_parser("upgrade", help="upgrade a running network of a released version")
     rolling.add_argument("--released", type=Path, required=True, help="the released `weft`")
     rolling.add_argument("--program", type=Path, required=True, help="the program `weft`")
@@ -164,7 +191,8 @@ def main() -> int:
     start = time.monotonic()
     try:
         if args.verb == "record":
-            record(args.program, args.commit)
+            recorder = record_sites if args.sites else record
+            recorder(args.program, args.commit)
             return 0
         if args.verb == "upgrade":
             with tempfile.TemporaryDirectory(prefix="weft-compat-") as folder:
