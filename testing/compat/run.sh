@@ -18,7 +18,7 @@ fi
 # The releases share the build of their libraries. With the present time on all sources (-m), cargo
 # keeps no package of the other release.
 folder=target/released
-for commit in ccb3971 7eac6116 f9514399 6d2d8ec4; do
+for commit in ccb3971 7eac6116 f9514399 6d2d8ec4 8ba6a9fd; do
     if [ ! -x "$folder/weft-$commit" ]; then
         rm -rf $folder/tree && mkdir -p $folder/tree
         git archive "$commit" | tar -xm -C $folder/tree

@@ -24,6 +24,8 @@ NEW_VALIDATOR = 5
 PORT = 28900
 FREE_PORTS = ("--api", "127.0.0.1:0", "--listen", "127.0.0.1:0")
 APPROVE = ("--yes", *(f"--key=net/node{number}/node.key" for number in range(3)))
+# Earlier releases must refuse the node store of this program.
+RELEASES_WITH_THIS_STORE = ("0.3.0",)
 
 
 class Network:
@@ -196,6 +198,13 @@ def replace_validator(net: Network) -> None:
 
 def downgrade(net: Network, number: int) -> None:
     """Starts the released program on a store of this one. The store has compressed bundles."""
+    version = net.old.run("--version").ok().out.decode().split()[1]
+    if version in RELEASES_WITH_THIS_STORE:
+        net.start(net.old, number)
+        net.wait_for_readings(number)
+        net.nodes.pop(number).stop()
+        print("ok  the released program continues a store of this one")
+        return
     refused = net.old.run("node", *net.args[number])
     if refused.code == 0 or "weft-store 13" not in refused.err:
         raise StepError(f"the released program does not name the store format: {refused.err}")

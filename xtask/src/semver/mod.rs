@@ -17,7 +17,7 @@ use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
 /// The last release of each version. Their APIs must keep working.
-const RELEASES: [&str; 2] = ["f9514399", "6d2d8ec4"];
+const RELEASES: [&str; 3] = ["f9514399", "6d2d8ec4", "8ba6a9fd"];
 const FOLDER: &str = "target/semver";
 const RUSTDOC_FLAGS: &str = "-Z unstable-options --output-format json --document-private-items \
                              --document-hidden-items --cap-lints allow";
