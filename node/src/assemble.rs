@@ -7,7 +7,7 @@ mod threads;
 
 use std::{
     net::SocketAddr,
-    sync::Arc,
+    sync::{Arc, OnceLock},
     time::{Duration, Instant},
 };
 
@@ -17,6 +17,7 @@ use tokio::{
     task::{JoinHandle, spawn_blocking},
 };
 use weft_core::{
+    address::Address,
     admit::Rules,
     digest::NodeId,
     epoch::PROTOCOL_GENESIS,
@@ -102,6 +103,7 @@ pub(crate) struct Components {
     pub(crate) market: Arc<MarketServices>,
     pub(crate) handle: NodeHandle,
     pub(crate) private_series: Arc<PrivateSeries>,
+    pub(crate) site_owner: Arc<OnceLock<Address>>,
 }
 
 impl Components {
@@ -133,6 +135,7 @@ impl Components {
             market: MarketServices::new(&config),
             handle: NodeHandle { router: Arc::default(), net: Arc::downgrade(&net) },
             private_series: Arc::default(),
+            site_owner: Arc::default(),
             id,
             p2p,
             config,
@@ -356,6 +359,7 @@ impl Components {
             purchases: Purchases::open(&self.config, self.api.plain, token, stopping.clone())?,
             market: self.market.clone(),
             private_series: self.private_series.clone(),
+            site_owner: self.site_owner.clone(),
             stopping: stopping.clone(),
             cause: cause.subscribe(),
             config,

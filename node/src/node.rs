@@ -1,13 +1,19 @@
 //! Handle of a running node: start, addresses, submissions and shutdown.
 
-use std::{future::Future, net::SocketAddr, sync::Arc};
+use std::{
+    future::Future,
+    net::SocketAddr,
+    sync::{Arc, OnceLock},
+};
 
 use futures_util::future::BoxFuture;
 use tokio::{
     sync::{mpsc, watch},
     task::JoinHandle,
 };
-use weft_core::{digest::NodeId, epoch::PROTOCOL_GENESIS, genesis::Genesis, keys::Scheme};
+use weft_core::{
+    address::Address, digest::NodeId, epoch::PROTOCOL_GENESIS, genesis::Genesis, keys::Scheme,
+};
 use weft_keys::{Key, Seed, key_file::KeyFileError};
 use weft_net::{AlpnListener, IdentityError, Net, NetError};
 use weft_series::FurtherSeries;
@@ -99,6 +105,7 @@ pub struct Node {
     submitter: Submitter,
     market: Arc<MarketServices>,
     private_series: Arc<PrivateSeries>,
+    site_owner: Arc<OnceLock<Address>>,
     token: ReaderToken,
     stop: StopSender,
     cause: watch::Receiver<Option<StopCause>>,
@@ -183,6 +190,7 @@ impl Node {
         let market = parts.market.clone();
         let handle = parts.handle.clone();
         let private_series = parts.private_series.clone();
+        let site_owner = parts.site_owner.clone();
         let (stop, stopping) = StopSender::new();
         let (told, cause) = watch::channel(None);
         let (supervisor, submitter) = parts.run(clock, stopping, told).await?;
@@ -198,6 +206,7 @@ impl Node {
             submitter,
             market,
             private_series,
+            site_owner,
             token,
             stop,
             cause,
@@ -247,6 +256,13 @@ impl Node {
     #[doc(hidden)]
     pub fn add_series(&self, further: Arc<dyn FurtherSeries>) {
         self.private_series.set(further);
+    }
+
+    /// Lets the devices of a site's owner take precedence over others with their names. Only the
+    /// first call has an effect.
+    #[doc(hidden)]
+    pub fn set_site_owner(&self, owner: Address) {
+        self.site_owner.get_or_init(|| owner);
     }
 
     /// Returns the handle for a site.

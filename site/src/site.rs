@@ -126,15 +126,17 @@ impl Site {
         let log = Notes::to(&|note| tracing::debug!(note = note.text, "note of a change"));
         let client = Client::without_context(settings)?.with_notes(log);
         let gateway = address_of(Some(&plan.gateway_key))?.text(plan.kind);
+        let owner = address_of(Some(&plan.owner_key))?;
         let mut listed_peers = Vec::new();
         if let Role::Lasting(settings) = &plan.role {
+            node.set_site_owner(owner);
             listed_peers.extend(settings.node(&plan.folder)?.p2p.peers.iter().map(|peer| peer.id));
         }
         let site = Self {
             access: AccessStore::open(&plan.folder)?,
             alarms: AlarmStore::open(&plan.folder)?,
             counter: Arc::new(Counter::new(client.clone(), gateway.clone(), &plan.gateway_key)),
-            owner: address_of(Some(&plan.owner_key))?.text(plan.kind),
+            owner: owner.text(plan.kind),
             gateway,
             client,
             node: node.handle(),

@@ -6,7 +6,11 @@ pub(super) mod ledger_state;
 pub(super) mod retention;
 pub(super) mod wait;
 
-use std::{any::Any, sync::Arc, time::Instant};
+use std::{
+    any::Any,
+    sync::{Arc, OnceLock},
+    time::Instant,
+};
 
 use axum::http::StatusCode;
 use tokio::{
@@ -95,6 +99,8 @@ pub(crate) struct Api {
     /// Turns of the queries for series.
     pub(crate) series_queries: Arc<Semaphore>,
     pub(crate) private_series: Arc<PrivateSeries>,
+    /// Empty unless the node is part of a site.
+    pub(crate) site_owner: Arc<OnceLock<Address>>,
     /// Permits of the downloads that may read far ahead.
     pub(crate) wide_downloads: Arc<Semaphore>,
     pub(crate) history_reads: Arc<Semaphore>,

@@ -113,7 +113,7 @@ impl Client {
         let mut filter = FollowFilter::new(selector, pattern, true);
         filter.begin().await?;
         let feed = node.final_feed(filter.single(), filter.selector.account(), first).await?;
-        let opener = self.opener(filter.single().as_deref(), options.share.clone()).await?;
+        let opener = self.opener(&filter, options.share.clone()).await?;
         Ok(Follower {
             client: self.clone(),
             feed,
@@ -127,16 +127,17 @@ impl Client {
         })
     }
 
-    /// Opens sealed batches. `single` is the name of the stream, unless that is a pattern.
+    /// Opens the sealed batches of the streams that `filter` selects.
     pub(super) async fn opener(
         &self,
-        single: Option<&str>,
+        filter: &FollowFilter,
         share: Option<Share>,
     ) -> Result<BatchOpener, Error> {
         let mut opener = BatchOpener::new(&self.node, self.settings.key.clone(), share, self.notes);
         opener.registry = self.registry_path();
-        if let Some(stream) = single {
-            opener.require_access(stream).await?;
+        opener.signer = filter.selector.signer().map(str::to_owned);
+        if let Some(stream) = filter.single() {
+            opener.require_access(&stream).await?;
         }
         Ok(opener)
     }

@@ -139,7 +139,8 @@ impl RangeParts<'_> {
         let is_sealed = range.readings.iter().any(|reading| reading.sealed_batch().is_some());
         if is_sealed
             && !query.private.sealed
-            && let Some(access) = query.private.find(node, &query.stream, self.notes).await?
+            && let Some(access) =
+                query.private.find(node, &query.stream, query.selector.signer(), self.notes).await?
         {
             add_chunks(&mut part, &access).await?;
         }

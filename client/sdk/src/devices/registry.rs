@@ -22,7 +22,7 @@ use weft_core::{address::Address, message::PeerAddress};
 use weft_registry::{
     ChangeError, Claim, CommandChange, DeviceChange, DeviceFiles, DeviceName, DeviceRecord,
     NewEntry, OperatorToken, PrivacyChange, PrivateDevices, ProfileChange, Profiles, Registry,
-    RetentionChange,
+    RetentionChange, parse_address,
 };
 
 use self::remote::Remote;
@@ -163,6 +163,14 @@ impl RegistryAccess {
             Some(remote) => remote.account().await.map(Some),
             None => Ok(gateway_account(&self.location)),
         }
+    }
+
+    /// Whether a query means the devices of this gateway, because it names no other `signer`.
+    /// Partners can have devices with the same names.
+    pub(crate) async fn is_selected_by(&self, signer: Option<&str>) -> bool {
+        let Some(signer) = signer else { return true };
+        let Ok(Some(own)) = self.account().await else { return false };
+        parse_address(signer) == Ok(own)
     }
 
     pub async fn is_private(&self, name: &DeviceName) -> Result<bool, Error> {

@@ -103,7 +103,7 @@ impl<'a> PatternSource<'a> {
                 if !is_public
                     && self.pattern.matches(&stream.name)
                     && !self.except.iter().any(|except| except.matches(&stream.name))
-                    && self.search.knows(&name).await
+                    && self.search.knows(&name, None).await
                 {
                     let was_sold = self.market.shared_mark(&name).exists()
                         || self.market.seller_dir(&name).exists();

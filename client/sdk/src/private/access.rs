@@ -22,12 +22,12 @@ use weft_core::{
     tx::StreamName,
 };
 use weft_market::access::{AccessClientError, ChunkQuery, Query, ReadScope, Request, check_read};
-use weft_registry::{DeviceName, PrivateDevices, Profiles, parse_address};
+use weft_registry::{DeviceName, PrivateDevices, Profiles};
 
 use super::{
     chunks::ChunkReader,
     gateway::{RemoteGateway, local_endpoint},
-    lookup,
+    lookup::{self, OwnDevice},
     share::{SavedShare, Share},
 };
 use crate::{
@@ -139,10 +139,10 @@ impl AccessSearch<'_> {
     }
 
     /// Whether this machine knows a gateway for `stream`, so that [`Self::find`] can give access.
-    pub(crate) async fn knows(&self, stream: &StreamName) -> bool {
+    pub(crate) async fn knows(&self, stream: &StreamName, signer: Option<&str>) -> bool {
         let first = stream.as_str().split('/').next().unwrap_or_default();
         let Ok(name) = first.parse::<DeviceName>() else { return false };
-        self.share.is_some() || !matches!(self.locate(&name, None).await, Ok(None))
+        self.share.is_some() || !matches!(self.locate(&name, signer).await, Ok(None))
     }
 
     /// The place of the device `name`, and whether a share names that place.
@@ -155,10 +155,11 @@ impl AccessSearch<'_> {
             return Ok(Some((self.resolve(share, name).await?, true)));
         }
         if is_url(self.registry) {
-            if let Some((own, gateway)) = lookup::own(self.registry, name).await
-                && signer.is_none_or(|signer| parse_address(signer) == Ok(gateway))
-            {
-                return Ok(Some((own, false)));
+            match lookup::own(self.registry, name, signer).await {
+                Some(OwnDevice::Private(own)) => return Ok(Some((own, false))),
+                // No shared device takes the name of an own one.
+                Some(OwnDevice::Public) => return Ok(None),
+                None => {}
             }
             if let Some(received) = lookup::received(self.registry, name, signer).await? {
                 return Ok(Some((received, true)));

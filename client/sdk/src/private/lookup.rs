@@ -5,7 +5,7 @@
 use std::path::Path;
 
 use weft_client::host::{FixedPeer, content::foreign};
-use weft_core::address::Address;
+use weft_core::{address::Address, tx::StreamName};
 use weft_registry::{DeviceName, parse_address};
 
 use super::share::SavedShare;
@@ -14,18 +14,43 @@ use crate::{
     devices::registry::RegistryAccess,
     site::{
         SiteClient,
-        api::{ListedPartner, ListedShare},
+        api::{ListedPartner, ListedShare, SiteStatus},
     },
 };
 
-/// The place of the user's own device `name`, and the account that signs its batches. `None` also
-/// if the gateway does not answer, because public readings need no gateway.
-pub(super) async fn own(url: &Path, name: &DeviceName) -> Option<(SavedShare, Address)> {
+/// A claimed device of the user's gateway.
+pub(super) enum OwnDevice {
+    /// The place of its private readings.
+    Private(SavedShare),
+    /// The ledger has all of its readings.
+    Public,
+}
+
+/// The user's own device `name`, unless `signer` is another gateway. `None` also if the gateway
+/// does not answer, because public readings need no gateway.
+pub(super) async fn own(url: &Path, name: &DeviceName, signer: Option<&str>) -> Option<OwnDevice> {
     let registry = open_registry(url).ok()?;
-    let record = registry.record(name).await.ok()?.filter(|it| it.has_private_readings())?;
+    let record = registry.record(name).await.ok()??;
+    let device = record.claim.as_ref()?.address.clone();
+    if !registry.is_selected_by(signer).await {
+        return None;
+    }
+    if !record.has_private_readings() {
+        return Some(OwnDevice::Public);
+    }
     let gateway = registry.own_endpoint().await.ok()?;
-    let share = SavedShare { device: record.claim?.address, grant: None, gateway };
-    Some((share, registry.account().await.ok()??))
+    Some(OwnDevice::Private(SavedShare { device, grant: None, gateway }))
+}
+
+/// Whether the short name `stream` means a device of the site at `url`, and so not what the user has
+/// bought under that name from another company.
+pub(super) async fn hides_seller(url: &Path, stream: &StreamName, seller: &str) -> bool {
+    let settings = Settings { devices: Some(url.to_owned()), ..Settings::default() };
+    let Some(site) = SiteClient::of(&settings) else { return false };
+    let first = stream.as_str().split('/').next().unwrap_or_default();
+    let Ok(name) = first.parse() else { return false };
+    own(url, &name, None).await.is_some()
+        && site.get::<SiteStatus>(&["status"]).await.is_ok_and(|status| status.owner != seller)
 }
 
 /// The endpoint of the partner who shares `device` with the site at `url`, or else that of `url`.

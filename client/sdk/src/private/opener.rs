@@ -33,6 +33,8 @@ pub(crate) struct BatchOpener {
     share: Option<Share>,
     /// The registry or the gateway that knows the private devices of the user.
     pub(crate) registry: PathBuf,
+    /// Selects among the devices with one name.
+    pub(crate) signer: Option<String>,
     /// `None` for a stream without access.
     streams: BTreeMap<String, Option<OpenStream>>,
     notes: Notes,
@@ -74,6 +76,7 @@ impl BatchOpener {
             key,
             share,
             registry: default_registry(),
+            signer: None,
             streams: BTreeMap::new(),
             notes,
         }
@@ -150,7 +153,8 @@ impl BatchOpener {
             share: self.share.as_ref(),
             notes: self.notes,
         };
-        let Some(access) = search.find(&stream).await? else { return Ok(None) };
+        let found = search.find_signed_by(&stream, self.signer.as_deref()).await?;
+        let Some(access) = found else { return Ok(None) };
         Ok(Some(OpenStream { access, kind: self.node.tips().await?.kind, session: None }))
     }
 }

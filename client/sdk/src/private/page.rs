@@ -16,6 +16,7 @@ use weft_market::access::{AccessClientError, Denial};
 use super::{
     access::{AccessSearch, StreamAccess},
     chunks::{ChunkReader, PostedBatch},
+    lookup,
     share::Share,
 };
 use crate::{
@@ -81,19 +82,27 @@ impl PrivateAccess {
         &self,
         node: &NodeClient,
         stream: &StreamName,
+        signer: Option<&str>,
         notes: Notes,
     ) -> Result<Option<StreamAccess>, Error> {
         let key = self.key.as_deref();
         let share = self.share.as_ref();
-        AccessSearch { node, registry: &self.registry, key, share, notes }.find(stream).await
+        let search = AccessSearch { node, registry: &self.registry, key, share, notes };
+        search.find_signed_by(stream, signer).await
     }
 
     /// Whether `stream` can be a private stream that the user may read. Sends no request.
-    pub(crate) async fn may_open(&self, node: &NodeClient, stream: &StreamName) -> bool {
+    pub(crate) async fn may_open(
+        &self,
+        node: &NodeClient,
+        stream: &StreamName,
+        signer: Option<&str>,
+    ) -> bool {
         let key = self.key.as_deref();
         let share = self.share.as_ref();
         let notes = Notes::NONE;
-        AccessSearch { node, registry: &self.registry, key, share, notes }.knows(stream).await
+        let search = AccessSearch { node, registry: &self.registry, key, share, notes };
+        search.knows(stream, signer).await
             || !BoughtFile::find(&self.market, stream.as_str()).is_empty()
     }
 
@@ -107,7 +116,15 @@ impl PrivateAccess {
         if self.sealed {
             return Ok(None);
         }
-        BoughtReadings::find(node, &self.market, stream, query, self.owner.as_deref()).await
+        let owner = self.owner.as_deref();
+        let bought = BoughtReadings::find(node, &self.market, stream, query, owner).await?;
+        if let Some(bought) = &bought
+            && query.issuer.is_none()
+            && lookup::hides_seller(&self.registry, stream, &bought.issuer).await
+        {
+            return Ok(None);
+        }
+        Ok(bought)
     }
 
     async fn bought_page(
@@ -165,10 +182,7 @@ impl PrivateAccess {
         if self.sealed || query.after.is_some() || query.issuer.as_deref() == Some(ALL_ISSUERS) {
             return Ok(None);
         }
-        let key = self.key.as_deref();
-        let share = self.share.as_ref();
-        let search = AccessSearch { node, registry: &self.registry, key, share, notes };
-        search.find_signed_by(stream, query.issuer.as_deref()).await
+        self.find(node, stream, query.issuer.as_deref(), notes).await
     }
 
     /// `None` if the gateway has no such stream, or is not the issuer that `query` selects.

@@ -95,7 +95,11 @@ impl Query {
     /// Whether the device has changed between private and public; `None` if that is unknown.
     async fn has_changed(&self) -> Option<bool> {
         let name: DeviceName = self.stream.as_str().split('/').next()?.parse().ok()?;
-        self.registry()?.has_changed_privacy(&name).await.ok()?
+        let registry = self.registry()?;
+        if !registry.is_selected_by(self.selector.signer()).await {
+            return None;
+        }
+        registry.has_changed_privacy(&name).await.ok()?
     }
 
     async fn has_public_part(&self, has_changed: Option<bool>, issuer: &str) -> bool {

@@ -139,6 +139,12 @@ impl Selector {
         (issuer.address != ALL_ISSUERS).then(|| issuer.address.clone())
     }
 
+    /// The account that the user has named, or the present signer of the named device.
+    pub(crate) fn signer(&self) -> Option<&str> {
+        let issuer = self.issuer.as_ref()?;
+        (issuer.address != ALL_ISSUERS).then_some(&issuer.address)
+    }
+
     /// A further line for the owner of the sensor of `page`, whose firmware may be the omitted
     /// issuer. `None` for other users.
     pub(super) fn signer_advice(&self, stream: &str, page: &TimePage) -> Option<String> {

@@ -24,7 +24,10 @@ impl Query {
         self.prover.is_none()
             && !self.is_listed_as_sealed()
             && self.summary.as_ref().is_none_or(|it| self.selector.resolves_in_pattern(it))
-            && !self.private.may_open(&self.selector.node, &self.stream).await
+            && !self
+                .private
+                .may_open(&self.selector.node, &self.stream, self.selector.signer())
+                .await
     }
 
     /// Whether the list of streams shows a sealed batch as the newest reading.

@@ -1,7 +1,8 @@
 //! Name resolution: the one rule that selects the sensor of a stream name, for all routes.
 //!
-//! A name means, in this order: the owner or issuer of the request; the caller's own device; the
-//! oldest published name; the only issuer. Otherwise the name is ambiguous, and selects nothing.
+//! A name means, in this order: the owner or issuer of the request; the caller's own device; at a
+//! site, the device of its owner; the oldest published name; the only issuer. Otherwise the name is
+//! ambiguous, and selects nothing.
 //!
 //! Invariant: the meaning of a published name depends on ledger state alone, never on readings.
 
@@ -112,6 +113,8 @@ pub(crate) struct Resolver<'a> {
     pub(crate) index: &'a TimeIndex,
     pub(crate) names: &'a Arc<NameIndex>,
     pub(crate) kind: NetworkKind,
+    /// The owner of the site that this node is part of.
+    pub(crate) site_owner: Option<Address>,
 }
 
 impl NameRequest {
@@ -239,6 +242,9 @@ impl Resolver<'_> {
                 return of_account(ResolvedBy::Caller, Some(*caller));
             }
         }
+        if let Some(device) = self.site_device(name) {
+            return Ok(Some(of_device(ResolvedBy::Caller, device)));
+        }
         if let Some(device) = self.oldest(name, |_| true) {
             return Ok(Some(of_device(ResolvedBy::OldestName, device)));
         }
@@ -278,8 +284,17 @@ impl Resolver<'_> {
     fn device(&self, name: &str, request: &NameRequest) -> Option<NamedDevice> {
         match request.owner {
             Some(owner) => self.oldest(name, |one| one.owner == owner),
-            None => self.own_device(name, request).or_else(|| self.oldest(name, |_| true)),
+            None => self
+                .own_device(name, request)
+                .or_else(|| self.site_device(name))
+                .or_else(|| self.oldest(name, |_| true)),
         }
+    }
+
+    /// A dashboard names no caller, and must not get the freezer of a partner in place of its own.
+    fn site_device(&self, name: &str) -> Option<NamedDevice> {
+        let owner = self.site_owner?;
+        self.oldest(name, |one| one.owner == owner)
     }
 
     /// A signer is no caller here: each owner can state any signer.

@@ -75,7 +75,7 @@ impl Internal<'_> {
         let stream = selected.single();
         let mut opener = None;
         if !options.is_sealed {
-            opener = Some(self.client.opener(stream.as_deref(), options.share.clone()).await?);
+            opener = Some(self.client.opener(&selected, options.share.clone()).await?);
         }
         let issuer = selected.selector.account();
         let filter = EventFilter { stream, issuer, after: options.after, ..EventFilter::default() };

@@ -10,7 +10,7 @@ use weft_client::host::{
     time_text::{self, TimeZone},
 };
 use weft_core::{
-    address::NetworkKind,
+    address::{Address, NetworkKind},
     digest::{StreamId, TxId},
     machine::{Archive, SubmitRefusal},
     time::Time,
@@ -204,12 +204,14 @@ impl Api {
         let index = self.index.index.clone();
         let kind = self.genesis.kind;
         let names = self.index.names.clone();
+        let site_owner = self.site_owner.get().copied();
         let bodies = self.final_bodies.clone();
         let answer = self.read(move |store| {
             read(&mut IndexedStore {
                 store,
                 index: &index,
                 names,
+                site_owner,
                 kind,
                 version_1_end: index.version_1_end()?,
                 bodies: &bodies,
@@ -226,6 +228,7 @@ pub(super) struct IndexedStore<'a> {
     pub(super) store: &'a dyn Store,
     pub(super) index: &'a TimeIndex,
     names: Arc<NameIndex>,
+    site_owner: Option<Address>,
     pub(super) kind: NetworkKind,
     version_1_end: LedgerPosition,
     bodies: &'a FinalBodies,
@@ -237,8 +240,13 @@ pub(super) struct IndexedStore<'a> {
 
 impl IndexedStore<'_> {
     pub(super) fn resolver(&self) -> Resolver<'_> {
-        let archive = Archive::new(self.store);
-        Resolver { archive, index: self.index, names: &self.names, kind: self.kind }
+        Resolver {
+            archive: Archive::new(self.store),
+            index: self.index,
+            names: &self.names,
+            kind: self.kind,
+            site_owner: self.site_owner,
+        }
     }
 
     /// Loads the reading of a row. `None` if the store pruned the reading meanwhile.
