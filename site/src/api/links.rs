@@ -83,7 +83,7 @@ pub(super) async fn give(
     Ok(Json(NewLink { share, url }))
 }
 
-/// `None` before the first link.
+/// `None` at `weft dev` before the first link.
 pub(super) fn guest_account(site: &Site) -> Result<Option<Address>, Error> {
     let key = site.plan.folder.guest_key();
     key.exists().then(|| address_of(Some(&key))).transpose()

@@ -152,6 +152,10 @@ pub(super) async fn confirm(State(site): State<Arc<Site>>) -> Answer<Vec<ListedS
             return Err(Error::new(ErrorKind::Refused, cause).next(next).into());
         }
     }
+    // A restore ends all links, but only the ledger knows those from after the backup.
+    for lost in given(&site).await?.iter().filter(|share| share.link && share.suspended) {
+        end_grants(&site, &lost.grants)?;
+    }
     site.access.update(|access| Ok(access.suspension.take()))?;
     list(State(site)).await
 }
