@@ -106,6 +106,9 @@ if [ "$1" = cross ]; then
     exit
 fi
 
+# Debian installs some programs there.
+PATH=$PATH:/usr/sbin
+[ "$(uname -s)" != Linux ] || { has ip && has rsync; } || want "test several sites" iproute2 rsync
 { has mosquitto_pub && has coap-client-notls && has curl && has jq; } ||
     want "test gateway and guides" mosquitto-clients libcoap3-bin curl jq
 python3 -c 'import ensurepip, venv' >/dev/null 2>&1 || want "test the Python package" python3-venv
@@ -138,10 +141,7 @@ add_target thumbv6m-none-eabi
 add_target thumbv7em-none-eabi
 add_target riscv32imc-unknown-none-elf
 
-# Debian installs some programs there.
-PATH=$PATH:/usr/sbin
 has valgrind || want "count instructions" valgrind
-has ip || want "test multicast DNS" iproute2
 has java || want "test Spark" default-jre-headless
 has mosquitto || want "test the delivery over MQTT" mosquitto
 has qemu-arm-static || want "run the programs for ARM" qemu-user-static

@@ -40,6 +40,7 @@ mod semver;
 mod setup;
 mod shell;
 mod steps;
+mod stories;
 mod suites;
 mod templates;
 mod tidy;

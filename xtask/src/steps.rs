@@ -6,7 +6,8 @@ use crate::schedule::Load;
 use crate::shell::Shell;
 use crate::{
     alerts, artefacts, bare, behaviours, book, compat, counts, data, deny, guides, js, lints,
-    mutants, nextest, reference, scripts, semver, suites, tidy, tiny, unit, wasm, workflows, year,
+    mutants, nextest, reference, scripts, semver, stories, suites, tidy, tiny, unit, wasm,
+    workflows, year,
 };
 use crate::{
     inputs::{self, Inputs},
@@ -137,6 +138,9 @@ pub(crate) const STEPS: &[Step] = &[
     submission("year", "one validator and its users run for a year", inputs::YEAR, year::step)
         .after(&["programs", "js-tools", "test"])
         .share(30),
+    submission("stories", "sites keep their promises", inputs::STORIES, stories::step)
+        .after(&["programs", "test"])
+        .share(60),
     submission(
         "slow",
         "the slow tests, except the simulator's",
@@ -223,6 +227,7 @@ pub(crate) const STEPS: &[Step] = &[
     release("upgrade", "a running network of each release upgrades", suites::upgrade),
     release("full-year", "four validators and their users run for a year", year::full_step)
         .after(&["js-tools"]),
+    release("new-stories", "sites keep their promises with new seeds", stories::search_step),
     release("package", "all packages work, also those for ARM", suites::package),
     release("semver", "the released Rust API is unchanged", semver::step),
     // In a build folder of its own, beside the other steps of a release.

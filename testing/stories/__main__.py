@@ -1,0 +1,171 @@
+"""Runs random stories of several sites against a model of their promises; see README.md."""
+
+from __future__ import annotations
+
+import argparse
+import itertools
+import secrets
+import shlex
+import subprocess
+import sys
+import textwrap
+import time
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from pathlib import Path
+
+from known import KNOWN
+from play import Outcome, Plan, parse_steps, play, shell_command
+from shrink import shrink
+
+HERE = Path(__file__).parent
+FIXED_SEEDS = (1, 2, 3)
+# A fault that is a race need not occur in each run of its story.
+ATTEMPTS = 4
+
+
+def parse_arguments() -> argparse.Namespace:
+    """Reads the command line."""
+    parser = argparse.ArgumentParser("run.sh", description=__doc__)
+    parser.add_argument("program", type=Path, help="the program `weft`, dynamically linked")
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--seed", type=int, nargs="+", help="play these seeds")
+    mode.add_argument("--minutes", type=float, help="play new seeds for that long")
+    mode.add_argument("--replay", type=Path, metavar="FILE", help="play the steps in a file")
+    mode.add_argument("--shell", action="store_true", help="open a shell for a printed story")
+    parser.add_argument("--jobs", type=int, default=4, help="stories at a time; default 4")
+    parser.add_argument(
+        "--avoid-nothing", action="store_true", help="also run into known faults that end a story"
+    )
+    parser.add_argument(
+        "--forget",
+        metavar="FAULT",
+        choices=[fault.name for fault in KNOWN],
+        help="take a known fault off the list",
+    )
+    parser.add_argument(
+        "--shrink", type=float, default=10, metavar="MINUTES", help="time to shorten a failure"
+    )
+    parser.add_argument("--logs", type=Path, metavar="FOLDER", help="keep the logs of failures")
+    arguments = parser.parse_args()
+    if not arguments.program.is_file():
+        parser.error(f"{arguments.program} is no file; build it with `cargo build --package weft`")
+    if arguments.jobs < 1 or (arguments.minutes is not None and arguments.minutes <= 0):
+        parser.error("--jobs and --minutes need a number above 0")
+    try:
+        arguments.steps = arguments.replay and parse_steps(arguments.replay.read_text("utf-8-sig"))
+    except (OSError, ValueError) as error:
+        parser.error(f"cannot replay {arguments.replay}: {error}")
+    return arguments
+
+
+def with_seed(base: Plan, seed: int) -> Plan:
+    """Returns the plan of a random story."""
+    return replace(base, name=f"seed {seed}", seed=seed)
+
+
+def fixed_plans(base: Plan) -> list[Plan]:
+    """Returns the fixed seeds, and the stories of the repaired and of the known faults."""
+    plans = [with_seed(base, seed) for seed in FIXED_SEEDS]
+    for file in sorted(HERE.glob("repaired/*.story")):
+        plans.append(replace(base, name=file.stem, steps=parse_steps(file.read_text())))
+    for fault in KNOWN:
+        goal = fault.name if fault in base.known else ""
+        steps = parse_steps(fault.story)
+        plans.append(replace(base, name=fault.name, steps=steps, goal=goal, avoids_known=False))
+    return plans
+
+
+def complaint(plan: Plan, outcome: Outcome) -> str:
+    """Returns the reason for which a story has not passed."""
+    if outcome.failure:
+        return f"{outcome.failure.rule.value}\n{textwrap.indent(outcome.failure.text, '    ')}"
+    if outcome.skipped:
+        return f"the step `{outcome.skipped[0]}` does not apply; check its choices and its place"
+    if plan.goal and plan.goal not in outcome.met:
+        return "this known fault no longer occurs; move its story from known.py to repaired/"
+    return ""
+
+
+def run(plan: Plan) -> tuple[Plan, Outcome]:
+    """Plays a story, and prints its line."""
+    for _ in range(ATTEMPTS):
+        outcome = play(plan)
+        if outcome.failure or not plan.goal or plan.goal in outcome.met:
+            break
+    reason = complaint(plan, outcome)
+    result = f"FAILED: {reason}" if reason else "ok"
+    figures = f"{len(outcome.steps):2} steps {outcome.seconds:4.0f} s"
+    print(f"{plan.name:<24} {figures}  {result}\n", end="", flush=True)
+    return plan, outcome
+
+
+def search(base: Plan, minutes: float, jobs: int) -> list[tuple[Plan, Outcome]]:
+    """Plays new seeds. At the end of the time, each running story goes to its last checks."""
+    base = replace(base, deadline=time.time() + 60 * minutes)
+    seeds = itertools.count(secrets.randbelow(10**9))
+    results = []
+
+    def work(_job: int) -> None:
+        while time.time() < base.deadline:
+            results.append(run(with_seed(base, next(seeds))))
+
+    with ThreadPoolExecutor(jobs) as pool:
+        list(pool.map(work, range(jobs)))
+    return results
+
+
+def print_known(results: list[tuple[Plan, Outcome]]) -> None:
+    """Prints each known fault that the stories have met, with one observation."""
+    for fault in KNOWN:
+        met = [(plan, outcome) for plan, outcome in results if fault.name in outcome.met]
+        if met:
+            plan, outcome = met[0]
+            seen = textwrap.shorten(outcome.met[fault.name], 160)
+            print(f"known: {fault.name}, {len(met)} times; {plan.name}: {seen}")
+
+
+def print_failure(plan: Plan, outcome: Outcome) -> None:
+    """Prints a failed story, for this program and for a person."""
+    shell = shlex.join(["sh", str(HERE / "run.sh"), str(plan.program), "--shell"])
+    print(f"\nThe steps of {plan.name}, for --replay:\n", *outcome.steps, sep="\n")
+    print(f"\nThe same as commands, for `{shell}`:\n", *outcome.commands, sep="\n")
+    print(textwrap.indent(f"broken: {complaint(plan, outcome)}", "# "), end="\n\n")
+
+
+def main() -> int:
+    """Returns the exit code."""
+    arguments = parse_arguments()
+    base = Plan(
+        program=arguments.program.resolve(),
+        known=tuple(fault for fault in KNOWN if fault.name != arguments.forget),
+        avoids_known=not arguments.avoid_nothing,
+        logs=arguments.logs and arguments.logs.resolve(),
+    )
+    if arguments.shell:
+        return subprocess.call(shell_command(base.program))
+    if arguments.minutes:
+        results = search(base, arguments.minutes, arguments.jobs)
+    elif arguments.replay:
+        name = arguments.replay.stem
+        results = [run(replace(base, name=name, steps=arguments.steps, avoids_known=False))]
+    else:
+        plans = [with_seed(base, seed) for seed in arguments.seed or ()] or fixed_plans(base)
+        with ThreadPoolExecutor(arguments.jobs) as pool:
+            results = list(pool.map(run, plans))
+
+    print_known(results)
+    broken = [(plan, outcome) for plan, outcome in results if outcome.failure]
+    if broken:
+        plan, outcome = min(broken, key=lambda result: len(result[1].steps))
+        print(f"shortening {plan.name}, for up to {arguments.shrink:g} minutes", flush=True)
+        print_failure(plan, shrink(plan, outcome, arguments.jobs, 60 * arguments.shrink))
+    failed = sum(bool(complaint(*result)) for result in results)
+    steps = sum(len(outcome.steps) for _, outcome in results)
+    minutes = sum(outcome.seconds for _, outcome in results) / 60
+    print(f"{steps} steps in {minutes:.0f} minutes of stories")
+    print(f"stories: {len(results) - failed} passed, {failed} failed")
+    return 1 if failed else 0
+
+
+sys.exit(main())

@@ -1,0 +1,227 @@
+"""Checks of access: each principal, also an ended one, gets and changes only what it may."""
+
+from __future__ import annotations
+
+import json
+import re
+from dataclasses import dataclass, field
+from functools import partial
+from typing import TYPE_CHECKING
+from urllib.parse import quote
+
+import routes
+from check_readings import (
+    FIELD,
+    ROWS_MAX,
+    Expectation,
+    Row,
+    output,
+    query_path,
+    query_rows,
+    series_intervals,
+    visible,
+)
+from lab import LOOPBACK
+from model import VISITOR, Company, Credential, Kind, Reading
+from rules import Case, Rule, Violation, when
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
+    from program import Answer
+    from story import Story
+
+REFUSALS = (401, 403)
+# The values of single readings, as text and as hexadecimal text.
+VALUE = re.compile(rb"-\d\d?\.\d{7}")
+HEX_VALUE = re.compile(rb"2d(?:3\d){1,2}2e(?:3\d){7}")
+# A request that each kind of credential may send.
+OWN_ROUTE = {
+    Kind.LOGIN: "/site/v1/status",
+    Kind.READER: "/v1/streams",
+    Kind.QUERY: "/v1/series?stream=none/*",
+    Kind.LINK: "/site/v1/guest/share",
+    Kind.DEVICE: "/query?q=SHOW+DATABASES",
+}
+
+
+@dataclass
+class Principal:
+    """A caller, with the routes and the readings that the model gives it."""
+
+    name: str
+    routes: tuple[str, ...]
+    secret: str = ""
+    readings: list[Reading] = field(default_factory=list)
+    cases: frozenset[Case] = frozenset()
+    marks: Mapping[float, frozenset[Case]] = field(default_factory=dict)
+    # The start of the stream names whose public readings are open, whichever member has them.
+    public_prefix: str | None = None
+    is_local: bool = False
+    kind: Kind | None = None
+
+    @property
+    def role(self) -> object:
+        """Equal for principals that a site should treat alike, apart from their devices."""
+        return (self.kind, self.routes, bool(self.secret))
+
+    def expect(self, story: Story, subject: str, readings: list[Reading]) -> Expectation:
+        """Returns the expectation of one request."""
+        subject = f"{subject} for {self.name}"
+        return Expectation(subject, readings, story.world.sent, self.cases, self.marks)
+
+
+def principals(story: Story, company: Company) -> list[Principal]:
+    """Returns everybody who can call a site."""
+    foreign = [
+        Principal(f"{other.name}:{credential.name}", _outsider_routes(company), credential.secret)
+        for other in story.world.companies.values()
+        if other is not company
+        for credential in list(other.credentials.values())[-1:]
+    ]
+    return [
+        Principal("outsider", _outsider_routes(company)),
+        Principal("local-network", routes.LOCAL_NETWORK, is_local=True),
+        *(holder(story, company, credential) for credential in company.credentials.values()),
+        *foreign,
+    ]
+
+
+def _outsider_routes(company: Company) -> tuple[str, ...]:
+    return routes.OUTSIDER + (routes.BUYER if company.folder.sales else ())
+
+
+def holder(story: Story, company: Company, credential: Credential) -> Principal:
+    """Returns the holder of a credential, who is an outsider after its end."""
+    principal = Principal(credential.name, _outsider_routes(company), credential.secret)
+    principal.kind = credential.kind
+    principal.cases = credential.cases
+    if not company.is_valid(credential, story.lab.now_ms()):
+        return principal
+    principal.routes = routes.LOCAL_NETWORK + routes.OF_CREDENTIAL[credential.kind]
+    own = [it for stream in company.folder.streams() for it in visible(story, company, stream)]
+    if credential.kind == Kind.LOGIN:
+        principal.readings = own
+        principal.public_prefix = ""
+    elif credential.right:
+        principal.readings = credential.right.select(own)
+        if credential.kind == Kind.READER:
+            principal.public_prefix = f"{credential.right.device}/"
+        if credential.kind != Kind.LINK:
+            principal.marks = company.successor_cases(credential.right, Case.TOKEN_NAME)
+    return principal
+
+
+def values_in(text: bytes) -> list[float]:
+    """Finds the values of readings in any answer."""
+    decoded = [bytes.fromhex(found.decode()) for found in HEX_VALUE.findall(text)]
+    return [float(found) for found in VALUE.findall(text) + decoded]
+
+
+def _visit(story: Story, company: Company, secret: str, path: str) -> Answer:
+    return story.lab.machines[VISITOR].ask(story.host(company).address, secret, "GET", path)
+
+
+def check_credentials(story: Story, company: Company) -> None:
+    """Each credential works until its end, and no longer."""
+
+    def probe(credential: Credential) -> Iterator[Violation]:
+        answer = _visit(story, company, credential.secret, OWN_ROUTE[credential.kind])
+        text = f"the {credential.kind.value} {credential.name} gets {answer.status}"
+        if not company.is_valid(credential, story.lab.now_ms()):
+            if answer.status == 200:
+                yield Violation(Rule.ENDED, text, credential.cases)
+        elif answer.status != 200 and company in story.world.live():
+            yield Violation(Rule.WORKS, f"{text}: {answer.body!r}")
+
+    for credential in company.credentials.values():
+        if credential.kind in OWN_ROUTE:
+            story.check(partial(probe, credential))
+
+
+def check_holders(story: Story, company: Company, stream: str) -> None:
+    """Each link and each token for a proved stream gives the readings that it opens."""
+
+    def probe(credential: Credential) -> Iterator[Violation]:
+        principal = holder(story, company, credential)
+        readings = [it for it in principal.readings if it.stream == stream]
+        if credential.kind != Kind.READER:
+            # Links and query tokens are promised for private readings only.
+            readings = [it.optional() if it.is_public else it for it in readings]
+        expected = principal.expect(story, stream, readings)
+        visit = partial(_visit, story, company, credential.secret)
+        if credential.kind == Kind.LINK:
+            page = output(visit(f"/site/v1/guest/series?stream={stream}"))
+            yield from expected.compare_statistics(stream, series_intervals(page))
+        elif len(company.folder.of_stream(stream)) <= ROWS_MAX:
+            yield from expected.compare_rows(query_rows(output(visit(query_path(stream)))))
+
+    for credential in company.credentials.values():
+        opens = credential.right and stream.startswith(f"{credential.right.device}/")
+        if opens and company.is_valid(credential, story.lab.now_ms()):
+            story.check(partial(probe, credential))
+
+
+def check_routes(story: Story, company: Company, principal: Principal, stream: str) -> None:
+    """Calls each documented route, and aims it at a stream of the site."""
+    with story.lab.transcript.aside():
+        documented = routes.documented(story.get(company, path) for path in routes.DOCUMENTS)
+        arguments = _arguments(story, company, stream)
+    device = company.folder.devices.get(arguments["name"])
+    allowed = principal.routes
+    if device and not device.is_removed and device.token == principal.secret:
+        allowed += routes.DEVICE_ROUTES
+    outlives_end = story.fault_of(Violation(Rule.ENDED, principal.name, principal.cases))
+    readable = [reading.optional() for reading in principal.readings]
+    if principal.public_prefix is not None:
+        public = [it for it in story.world.sent.values() if it.is_public]
+        readable += [
+            it.optional() for it in public if it.stream.startswith(principal.public_prefix)
+        ]
+    caller = story.host(company) if principal.is_local else story.lab.machines[VISITOR]
+    host = LOOPBACK if principal.is_local else story.host(company).address
+
+    def probe(route: str) -> Iterator[Violation]:
+        method, path = route.split()
+        is_open = routes.matches(route, allowed)
+        if (is_open or outlives_end) and (method != "GET" or path.endswith("/backup")):
+            # Changes that would succeed are the job of the steps, which tell the model.
+            return
+        query = "&".join(f"{name}={arguments[name]}" for name in documented[route])
+        target = f"{path.format(**arguments)}?{query}".rstrip("?")
+        body = None if method == "GET" else json.dumps(routes.body_of(route, stream))
+        answer = caller.ask(host, principal.secret, method, target, body)
+        values = sorted(set(values_in(answer.body)) & story.world.sent.keys())
+        if values:
+            expected = principal.expect(story, route, readable)
+            yield from expected.compare_rows([Row(value, None) for value in values])
+        # An unknown object shows neither an open route nor a closed one.
+        if not is_open and answer.status not in (*REFUSALS, 404):
+            text = f"{route} answers {principal.name} with {answer.status} {answer.body[:80]!r}"
+            is_local_route = routes.matches(route, routes.LOCAL_NETWORK)
+            cases = principal.cases | when(is_local_route, Case.LOCAL_ROUTE)
+            yield Violation(Rule.CLOSED, text, cases)
+
+    for route in documented:
+        story.check(partial(probe, route))
+
+
+def _arguments(story: Story, company: Company, stream: str) -> dict[str, str]:
+    """Returns values for the parameters of all routes, with the stream's newest transaction."""
+    answer = story.host(company).ask_own_site("GET", f"/v1/readings?stream={stream}&last=1")
+    newest = (json.loads(answer.body).get("readings") or [{}])[0]
+    owner = story.accounts[company.name]
+    transaction = newest.get("id", "0" * 64)
+    device = stream.partition("/")[0]
+    return {
+        "name": device,
+        "device": device,
+        "stream": quote(stream, safe=""),
+        "q": quote(f'SELECT {FIELD} FROM "{stream}"'),
+        "address": owner,
+        "issuer": newest.get("issuer", owner),
+        "id": transaction,
+        "prefix": transaction[:4],
+        "index": str(newest.get("commit") or 1),
+        "epoch": "1",
+    }

@@ -1,0 +1,100 @@
+"""Checks of effects: lists, offers and balances show each successful request, and no other."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from model import Company, Kind
+from program import StepError
+from rules import Case, Rule, Violation, when
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from story import Story
+
+
+def check_lists(story: Story, company: Company) -> None:
+    """Compares devices, logins, reader tokens, partners and shares."""
+    world = story.world
+
+    def compare(path: str, listed: set[str], expected: set[str]) -> Iterator[Violation]:
+        for name in sorted(listed ^ expected):
+            text = f"the {path} of {company.name} {'have' if name in listed else 'lack'} {name}"
+            credential = company.credentials.get(name)
+            yield Violation(Rule.LISTS, text, credential.cases if credential else frozenset())
+
+    def probe() -> Iterator[Violation]:
+        # After a restore, the ledger can have further devices, which have no quota at the site.
+        devices = [it for it in story.get(company, "/site/v1/devices") if it["quota"]]
+        listed = {f"{it['name']}, private: {it['private']}" for it in devices if it["enabled"]}
+        active = [it for it in company.folder.devices.values() if not it.is_removed]
+        yield from compare(
+            "devices", listed, {f"{it.name}, private: {not it.is_public}" for it in active}
+        )
+        for path, kind in (("logins", Kind.LOGIN), ("tokens", Kind.READER)):
+            listed = {it["name"] for it in story.get(company, f"/site/v1/{path}")}
+            valid = {it for it in company.folder.valid if company.credentials[it].kind == kind}
+            yield from compare(path, listed, valid)
+        listed = {it["name"] for it in story.get(company, "/site/v1/partners")}
+        yield from compare("partners", listed, {it.name for it in world.partners(company)})
+        if company in world.live():
+            shares = story.get(company, "/site/v1/shares")
+            given = [it for it in shares if not it["received"] and not it["link"]]
+            listed = {f"{it['device']}:{it['partner']}" for it in given}
+            shared = {it.name for it in world.ledger.shares if it.owner == company.name}
+            yield from compare("shares", listed, shared)
+            links = [it for it in shares if it["link"] and not it["suspended"]]
+            guests = [it for it in company.credentials.values() if it.kind == Kind.LINK]
+            valid = {it.name for it in guests if company.is_valid(it, story.lab.now_ms())}
+            yield from compare("links", {it["guest"] or it["partner"] for it in links}, valid)
+
+    story.check(probe)
+
+
+def check_offers(story: Story, company: Company) -> None:
+    """A live site with proved readings offers the streams of its sales."""
+    folder = company.folder
+    if folder.is_suspended:
+        return
+    permitted = {reading.stream for reading in folder.sold()}
+    permitted |= {it for it in folder.damaged if it.partition("/")[0] in folder.sales}
+
+    def probe() -> Iterator[Violation]:
+        page = story.get(company, f"/v1/market/offers?seller={story.accounts[company.name]}")
+        offered = {offer["stream"] for offer in page["offers"]}
+        for stream in sorted(offered - permitted):
+            cases = when(stream.partition("/")[0] in folder.sales, Case.SOLD_NAME)
+            yield Violation(Rule.OFFERS, f"{company.name} offers {stream}", cases)
+        for stream in sorted({it.stream for it in folder.sold() if it.is_certain} - offered):
+            yield Violation(Rule.LISTS, f"{company.name} does not offer {stream}")
+
+    story.check(probe)
+
+
+def check_balances(story: Story, company: Company, cases: frozenset[Case] = frozenset()) -> None:
+    """Compares all accounts at a live site, unless a payment is open."""
+    ledger = story.world.ledger
+    if story.world.open_payments:
+        return
+    found = {}
+
+    def probe() -> Iterator[Violation]:
+        for name, expected in ledger.balances.items():
+            found[name] = funds(story, company, name)
+            if found[name] != expected:
+                text = f"{name} has {found[name]}, not {expected}, with its locked money"
+                yield Violation(Rule.BALANCE, text, cases)
+
+    story.check(probe)
+    # The two differ only after a known fault, which must not hide a later one.
+    ledger.balances = found
+
+
+def funds(story: Story, company: Company, name: str) -> int:
+    """Returns the free and the locked money of an account, as a site has them."""
+    path = f"/v1/accounts/{story.accounts[name]}"
+    locks = story.get(company, f"{path}/locks")
+    if not locks["complete"]:
+        raise StepError(f"{company.name} knows only some locks of {name}")
+    return int(story.get(company, path)["balance"]) + int(locks["total"])

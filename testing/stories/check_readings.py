@@ -1,0 +1,267 @@
+"""Checks of the readings: each way of reading gives the rows of the model, once."""
+
+from __future__ import annotations
+
+import csv
+import json
+import math
+from collections import Counter
+from dataclasses import dataclass, field
+from datetime import datetime
+from functools import partial
+from typing import TYPE_CHECKING, Any, NamedTuple
+from urllib.parse import quote
+
+from program import Answer, Ended, StepError
+from rules import Case, Rule, Violation, when
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Iterator, Mapping
+
+    from lab import Machine
+    from model import Company, Reading
+    from story import Story
+
+FIELD = "temp"
+# Longer than the history of any story.
+EVER = "400d"
+# Longer streams are checked by their statistics alone.
+ROWS_MAX = 10_000
+NOT_FOUND = 5
+
+
+class Row(NamedTuple):
+    """A reading as a reader gets it."""
+
+    value: float
+    time: int | None
+
+
+@dataclass
+class Expectation:
+    """The readings that one reader gets."""
+
+    subject: str
+    readings: list[Reading]
+    sent: Mapping[float, Reading]
+    # Cases of the whole request, and further cases of single values.
+    cases: frozenset[Case] = frozenset()
+    marks: Mapping[float, frozenset[Case]] = field(default_factory=dict)
+
+    def compare_rows(self, rows: list[Row]) -> Iterator[Violation]:
+        """Finds rows that are missing, doubled, misdated or not meant for this reader."""
+        expected = {reading.value: reading for reading in self.readings}
+        counts = Counter(row.value for row in rows)
+        for value, time in rows:
+            reading = expected.get(value)
+            if not reading:
+                yield self._violation(Rule.SECRECY, value, f"has {value}")
+            elif counts[value] > 1:
+                yield self._violation(Rule.ONCE, value, f"has {value} {counts[value]} times")
+            elif time is not None and not reading.touches(time, time + 1):
+                offset = time - reading.earliest
+                yield self._violation(Rule.TIME, value, f"dates {value} {offset:+} ms off")
+        for reading in self.readings:
+            if reading.is_certain and reading.value not in counts:
+                yield self._violation(Rule.COMPLETE, reading.value, f"lacks {reading.value}")
+
+    def compare_statistics(self, stream: str, intervals: list[Any]) -> Iterator[Violation]:
+        """Compares the count, and the sum if the count tells which readings it covers."""
+        count = sum(interval["count"] for interval in intervals)
+        total = sum(interval["sum"] for interval in intervals)
+        fewest = [reading.value for reading in self.readings if reading.is_certain]
+        most = [reading.value for reading in self.readings]
+        if len(fewest) < count < len(most) or any(
+            count == len(values) and math.isclose(total, sum(values)) for values in (fewest, most)
+        ):
+            return
+        of_stream = [it.value for it in self.sent.values() if it.stream == stream]
+        text = f"has {count} readings with the sum {total}, not {len(fewest)} with {sum(fewest)}"
+        cases = self.cases.union(*map(self._cases_of, of_stream))
+        yield Violation(Rule.STATISTICS, f"{self.subject} {text}", cases)
+
+    def _cases_of(self, value: float) -> frozenset[Case]:
+        own = self.sent[value].cases if value in self.sent else frozenset()
+        return own | self.marks.get(value, frozenset())
+
+    def _violation(self, rule: Rule, value: float, text: str) -> Violation:
+        return Violation(rule, f"{self.subject} {text}", self.cases | self._cases_of(value))
+
+
+def output(result: Ended | Answer) -> str:
+    """Returns the text of a result, which is empty for an unknown stream."""
+    if isinstance(result, Ended):
+        return "" if result.code == NOT_FOUND else result.ok().out.decode()
+    if result.status not in (200, 404):
+        raise StepError(f"the answer is {result.status} {result.body[:300]!r}")
+    return result.body.decode() if result.status == 200 else ""
+
+
+def objects(text: str) -> list[Any]:
+    """Parses JSON Lines."""
+    return [json.loads(line) for line in text.splitlines()]
+
+
+def json_rows(readings: Iterable[Any]) -> list[Row]:
+    """Takes the rows from readings in JSON. A sealed batch has none."""
+    return [
+        Row(value["value"], reading["time"])
+        for reading in readings
+        for value in reading.get("values", [])
+        if value["name"] == FIELD
+    ]
+
+
+def csv_rows(text: str) -> list[Row]:
+    """Takes the rows from a table."""
+    rows = []
+    for line in csv.DictReader(text.splitlines()):
+        if line.get(FIELD):
+            time = datetime.fromisoformat(line["time"].replace("Z", "+00:00"))
+            rows.append(Row(float(line[FIELD]), round(time.timestamp() * 1000)))
+    return rows
+
+
+def query_path(stream: str) -> str:
+    """Returns the request of a dashboard."""
+    return "/query?epoch=ms&q=" + quote(f'SELECT {FIELD} FROM "{stream}"')
+
+
+def query_rows(text: str) -> list[Row]:
+    """Takes the rows from an answer to InfluxQL."""
+    [result] = json.loads(text)["results"]
+    if "error" in result:
+        raise StepError(f"the query fails: {result['error']}")
+    return [Row(value, time) for it in result.get("series", []) for time, value in it["values"]]
+
+
+def series_intervals(text: str) -> list[Any]:
+    """Takes the intervals from a page of series."""
+    return [it for page in objects(text) for series in page["series"] for it in series["intervals"]]
+
+
+def _read_live(host: Machine, stream: str) -> list[Row]:
+    ended = host.weft("read", stream, "--since", EVER, "--live", "--json")
+    return json_rows(objects(output(ended)))
+
+
+def _read_proved(host: Machine, stream: str) -> list[Row]:
+    return json_rows(objects(output(host.weft("read", stream, "--since", EVER, "--json"))))
+
+
+def _export(host: Machine, stream: str) -> list[Row]:
+    return csv_rows(output(host.weft("export", stream)))
+
+
+def _query(host: Machine, stream: str) -> list[Row]:
+    return query_rows(output(host.ask_own_site("GET", query_path(stream))))
+
+
+def _download(host: Machine, stream: str) -> list[Row]:
+    return csv_rows(output(host.ask_own_site("GET", f"/v1/readings.csv?stream={stream}")))
+
+
+def _summarise(host: Machine, stream: str) -> list[Any]:
+    return objects(output(host.weft("read", stream, "--count", "--sum", "--json")))
+
+
+def _chart(host: Machine, stream: str) -> list[Any]:
+    return series_intervals(output(host.ask_own_site("GET", f"/v1/series?stream={stream}")))
+
+
+class Reader(NamedTuple):
+    """A way in which the owner reads a stream."""
+
+    name: str
+    read: Callable[[Machine, str], list[Any]]
+    needs_proofs: bool = False
+    gives_statistics: bool = False
+
+
+READERS = (
+    Reader("weft read --live", _read_live),
+    Reader("/query", _query),
+    Reader("/v1/readings.csv", _download),
+    Reader("/v1/series", _chart, gives_statistics=True),
+    Reader("weft read --json", _read_proved, needs_proofs=True),
+    Reader("weft export", _export, needs_proofs=True),
+    Reader("weft read --sum", _summarise, needs_proofs=True, gives_statistics=True),
+)
+
+
+def visible(story: Story, company: Company, stream: str) -> list[Reading]:
+    """Returns the readings that the owner sees. A public one must first be final."""
+    is_live = company in story.world.live()
+    return [
+        it if is_live or not it.is_public or it.value in company.ledger.published else it.optional()
+        for it in company.folder.of_stream(stream)
+    ]
+
+
+def prove(story: Story, company: Company) -> None:
+    """Ends the proof interval of a live site, and waits for the proofs."""
+    flush = partial(story.host(company).ask_own_site, "POST", "/site/v1/flush")
+
+    def probe() -> Iterator[Violation]:
+        answer = flush()
+        if answer.status != 200:
+            yield Violation(Rule.PROGRESS, f"{company.name} proves nothing: {answer.body!r}")
+
+    if flush().status != 200:
+        story.check(probe)
+
+
+def check_stream(story: Story, company: Company, stream: str, *, is_proved: bool) -> None:
+    """Reads a stream as its owner, in each way."""
+    readings = visible(story, company, stream)
+    device = company.folder.devices.get(stream.partition("/")[0])
+    is_halted = company not in story.world.live()
+
+    def probe(reader: Reader) -> Iterable[Violation]:
+        try:
+            result = reader.read(story.host(company), stream)
+        except StepError as error:
+            # A site may refuse a stream that has nothing left to read.
+            if not any(reading.is_certain for reading in readings):
+                return []
+            cases = when(is_halted and device and device.has_switched, Case.SWITCHED_IN_HALT)
+            return [Violation(Rule.WORKS, str(error), cases)]
+        subject = f"{reader.name} of {stream} at {company.name}"
+        expected = Expectation(subject, readings, story.world.sent)
+        if reader.gives_statistics:
+            return expected.compare_statistics(stream, result)
+        return expected.compare_rows(result)
+
+    for reader in READERS:
+        is_affordable = reader.gives_statistics or len(readings) <= ROWS_MAX
+        if is_affordable and (is_proved or not reader.needs_proofs):
+            story.check(partial(probe, reader))
+    story.world.ledger.published |= {it.value for it in readings if it.is_public and it.is_certain}
+
+
+def check_partner(story: Story, owner: Company, reader: Company, stream: str) -> None:
+    """Another company gets no private reading beyond its share, and all proved ones within it."""
+    world = story.world
+    stored = owner.folder.of_stream(stream)
+    if len(stored) > ROWS_MAX:
+        return
+    readings = [it for it in stored if it.is_public]
+    for share in world.ledger.shares:
+        if (share.owner, share.reader) == (owner.name, reader.name):
+            shared = share.right.select([it for it in stored if not it.is_public])
+            readings += [] if owner.folder.is_suspended else shared
+    if not {owner, reader} <= set(world.live()):
+        readings = [it.optional() for it in readings]
+    expected = Expectation(f"{owner.name}/{stream} at {reader.name}", readings, world.sent)
+    is_linked = world.are_linked(owner.name, reader.name)
+    name = f"{owner.name if is_linked else story.accounts[owner.name]}/{stream}"
+
+    def probe() -> Iterator[Violation]:
+        # The company may have bought the stream too, and those copies must not answer.
+        flags = ("--since", EVER, "--market-dir=none", "--json")
+        ended = story.host(reader).weft("read", name, *flags)
+        if any(reading.is_certain for reading in readings):
+            ended.ok()
+        yield from expected.compare_rows(json_rows(ended.lines()))
+
+    story.check(probe)

@@ -1,0 +1,240 @@
+"""Known faults: the only violations that do not fail a story.
+
+An entry exempts its rules in one case. Its story must still show the fault, so the repair of a
+fault deletes its entry, and its case in `rules.py`.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from rules import Case, Rule
+
+
+@dataclass(frozen=True)
+class Fault:
+    """A promise that the program does not keep yet."""
+
+    case: Case
+    rules: tuple[Rule, ...]
+    # Steps that show the fault, one per line.
+    story: str
+    # A story cannot continue past this fault, so it takes no step that leads into the case.
+    is_avoided: bool = False
+
+    @property
+    def name(self) -> str:
+        """The word for this fault in options and results."""
+        return self.case.name.lower().replace("_", "-")
+
+
+KNOWN = (
+    Fault(
+        Case.CREATOR_ENDED,
+        (Rule.ENDED, Rule.LISTS, Rule.CLOSED, Rule.SECRECY),
+        """
+        log_in site=acme name=acme-pc1 by=acme used=now
+        log_in site=acme name=acme-pc2 by=acme-pc1 used=later
+        end_login site=acme name=acme-pc1
+        use_code site=acme name=acme-pc2
+        """,
+    ),
+    Fault(
+        Case.SOLD_NAME,
+        (Rule.OFFERS, Rule.SECRECY),
+        """
+        add_device site=acme device=truck kind=private
+        sell site=acme device=truck by=acme
+        remove_device site=acme device=truck by=acme
+        add_device site=acme device=truck kind=private
+        send site=acme device=truck stream=air degrees=-18 form=http
+        """,
+    ),
+    Fault(
+        Case.TOKEN_NAME,
+        (Rule.SECRECY,),
+        """
+        add_device site=acme device=truck kind=private
+        new_token site=acme name=reader1 device=truck until=never by=acme
+        remove_device site=acme device=truck by=acme
+        add_device site=acme device=truck kind=private
+        send site=acme device=truck stream=air degrees=-18 form=http
+        read site=acme stream=truck/air
+        """,
+    ),
+    Fault(
+        Case.STRANGER_POSTS,
+        (Rule.NO_STRANGERS,),
+        """
+        intrude site=acme by=visitor command=post
+        """,
+    ),
+    Fault(
+        Case.LOCAL_ROUTE,
+        (Rule.CLOSED,),
+        """
+        add_device site=acme device=truck kind=private
+        send site=acme device=truck stream=air degrees=-18 form=http
+        call_routes site=acme as=outsider stream=truck/air
+        """,
+    ),
+    Fault(
+        Case.ID_FROM_ELSEWHERE,
+        (Rule.BALANCE,),
+        """
+        log_in site=acme name=acme-pc1 by=acme used=now
+        pay site=acme id=invoice-1 to=visitor by=acme
+        pay_again site=acme id=invoice-1 by=acme-pc1
+        """,
+    ),
+    Fault(
+        Case.ID_ON_NEW_MACHINE,
+        (Rule.BALANCE,),
+        """
+        pay site=acme id=invoice-1 to=visitor by=acme
+        back_up site=acme by=acme
+        restore site=acme machine=new partners=awaited
+        pay_again site=acme id=invoice-1 by=acme
+        """,
+    ),
+    Fault(
+        Case.ID_UNDONE,
+        (Rule.BALANCE,),
+        """
+        back_up site=acme by=acme
+        pay site=acme id=invoice-1 to=visitor by=acme
+        restore site=acme machine=same partners=awaited
+        pay_again site=acme id=invoice-1 by=acme
+        """,
+    ),
+    Fault(
+        Case.ID_BESIDE_CHANGE,
+        (Rule.PAYS,),
+        """
+        log_in site=acme name=acme-pc1 by=acme used=now
+        log_in site=acme name=acme-pc2 by=acme used=now
+        pay_at_once site=acme by=acme-pc1 and=acme-pc2 id=invoice-1 to=visitor other=invoice-2
+        pay_at_once site=acme by=acme-pc1 and=acme-pc2 id=invoice-3 to=visitor other=invoice-4
+        pay_at_once site=acme by=acme-pc1 and=acme-pc2 id=invoice-5 to=visitor other=invoice-6
+        """,
+    ),
+    Fault(
+        Case.UNLINKED_VALIDATORS,
+        (Rule.COMMITTEE,),
+        """
+        invite site=acme company=bolt
+        invite site=acme company=cargo
+        add_validator site=acme company=bolt
+        add_validator site=acme company=cargo
+        """,
+        is_avoided=True,
+    ),
+    Fault(
+        Case.UNLINKED_NAME,
+        (Rule.WORKS,),
+        """
+        invite site=acme company=bolt
+        invite site=acme company=cargo
+        pay site=bolt id=invoice-1 to=cargo by=bolt
+        """,
+    ),
+    Fault(
+        Case.INVITER_AWAY,
+        (Rule.PROGRESS,),
+        """
+        invite site=acme company=bolt
+        invite site=bolt company=cargo
+        stop site=bolt signal=TERM
+        """,
+        is_avoided=True,
+    ),
+    Fault(
+        Case.MOVED_UNANNOUNCED,
+        (Rule.WORKS, Rule.PROGRESS),
+        """
+        invite site=acme company=bolt
+        add_device site=acme device=truck kind=private
+        share site=acme device=truck since=ever with=bolt
+        send site=acme device=truck stream=air degrees=-18 form=http
+        move site=acme partners=untold
+        """,
+        is_avoided=True,
+    ),
+    Fault(
+        Case.ROLLED_BACK,
+        (Rule.ONE_HISTORY,),
+        """
+        invite site=acme company=bolt
+        copy_folder site=acme signal=TERM
+        pay site=bolt id=invoice-1 to=acme by=bolt
+        roll_back site=acme downtime=20
+        """,
+        is_avoided=True,
+    ),
+    Fault(
+        Case.SECOND_HISTORY,
+        (Rule.WITNESS,),
+        """
+        invite site=acme company=bolt
+        back_up site=acme by=acme
+        pay site=acme id=invoice-1 to=visitor by=acme
+        stop site=bolt signal=TERM
+        restore site=acme machine=same partners=abandoned
+        add_device site=acme device=truck kind=private
+        idle
+        """,
+        is_avoided=True,
+    ),
+    Fault(
+        Case.OLD_REPEAT,
+        (Rule.ONCE, Rule.STATISTICS, Rule.FIGURES),
+        """
+        add_device site=acme device=truck kind=private
+        send_late site=acme device=truck stream=air degrees=-18 hours=2 form=influx
+        import_history site=acme device=truck days=100
+        send_again site=acme stream=truck/air
+        """,
+    ),
+    Fault(
+        Case.SWITCHED_IN_HALT,
+        (Rule.WORKS,),
+        """
+        invite site=acme company=bolt
+        add_device site=bolt device=truck kind=private
+        toggle_public site=bolt device=truck
+        send site=bolt device=truck stream=air degrees=-18 form=http
+        stop site=acme signal=TERM
+        pass_hours hours=2
+        read site=bolt stream=truck/air
+        """,
+    ),
+    Fault(
+        Case.FUTURE,
+        (Rule.TIME, Rule.SECRECY),
+        """
+        add_device site=acme device=truck kind=private
+        send_future site=acme device=truck stream=air degrees=-18 form=senml
+        """,
+    ),
+    Fault(
+        Case.FUTURE_REPORTED,
+        (Rule.FIGURES,),
+        """
+        add_device site=acme device=truck kind=private
+        send site=acme device=truck stream=air degrees=-18 form=http
+        send_future site=acme device=truck stream=air degrees=-18 form=senml
+        pass_hours hours=2
+        report site=acme stream=truck/air hours=1 length=0 witness=acme by=acme
+        """,
+    ),
+    Fault(
+        Case.BEGINS_OUTSIDE,
+        (Rule.FIGURES,),
+        """
+        add_device site=acme device=truck kind=private
+        send_late site=acme device=truck stream=air degrees=-4 hours=9 form=influx
+        send_late site=acme device=truck stream=air degrees=-18 hours=5 form=influx
+        report site=acme stream=truck/air hours=7 length=4 witness=acme by=acme
+        """,
+    ),
+)

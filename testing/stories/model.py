@@ -1,0 +1,396 @@
+"""Model: the state that the promises of the guides imply after the steps of a story.
+
+The model runs no program. State is either in the folder of a site or on the ledger, because a
+restore takes back only the first, unless no other member has the newer ledger. Times are in ms.
+"""
+
+from __future__ import annotations
+
+from copy import deepcopy
+from dataclasses import dataclass, field, replace
+from enum import Enum
+from typing import TYPE_CHECKING
+
+from rules import Case, when
+
+if TYPE_CHECKING:
+    from collections import Counter
+    from collections.abc import Collection
+
+HOUR_MS = 3_600_000
+NEVER = 2**63
+# The account and the machine of a person without a site.
+VISITOR = "visitor"
+
+
+@dataclass(frozen=True)
+class Reading:
+    """An acknowledged reading. No other one has its value."""
+
+    stream: str
+    generation: int
+    value: float
+    # The bounds of its time, which differ if the site dates the reading.
+    earliest: int
+    latest: int
+    is_public: bool
+    # False if the promises allow the reading to be absent.
+    is_certain: bool = True
+    cases: frozenset[Case] = frozenset()
+
+    def __deepcopy__(self, _memo: object) -> Reading:
+        return self
+
+    @property
+    def device(self) -> str:
+        """The name of its device."""
+        return self.stream.partition("/")[0]
+
+    def is_within(self, since: int, until: int) -> bool:
+        """Whether each possible time lies in the span."""
+        return since <= self.earliest and self.latest < until
+
+    def touches(self, since: int, until: int) -> bool:
+        """Whether a possible time lies in the span."""
+        return since <= self.latest and self.earliest < until
+
+    def optional(self) -> Reading:
+        """Returns this reading as one that may be absent."""
+        return replace(self, is_certain=False)
+
+
+@dataclass
+class Device:
+    """A sensor. A new device with the name of a removed one has another generation."""
+
+    name: str
+    generation: int
+    is_public: bool
+    token: str = ""
+    is_removed: bool = False
+    has_switched: bool = False
+
+
+@dataclass(frozen=True)
+class Right:
+    """The permission to read one generation of a device, from some time on."""
+
+    device: str
+    generation: int
+    since: int = 0
+
+    def select(self, readings: Collection[Reading]) -> list[Reading]:
+        """Returns the readings that the right opens. A device keeps those of its predecessors."""
+        return [
+            reading if reading.is_within(self.since, NEVER) else reading.optional()
+            for reading in readings
+            if reading.device == self.device
+            and reading.generation <= self.generation
+            and reading.touches(self.since, NEVER)
+        ]
+
+
+class Kind(Enum):
+    """The kinds of credential."""
+
+    LOGIN = "login"
+    LOGIN_CODE = "login code"
+    READER = "reader token"
+    QUERY = "query token"
+    LINK = "link"
+    DEVICE = "device token"
+
+
+@dataclass
+class Credential:
+    """A secret that a site has given out, and that its holder keeps after its end."""
+
+    name: str
+    kind: Kind
+    secret: str
+    # The machine of the owner, or that of a login.
+    creator: str
+    right: Right | None = None
+    until: int = NEVER
+    cases: frozenset[Case] = frozenset()
+
+
+@dataclass(frozen=True)
+class Message:
+    """A request of a sensor that the site must recognise when it comes again."""
+
+    name: str
+    token: str
+    command: tuple[str, ...]
+    values: frozenset[float]
+    # The number of readings that the site had taken before.
+    position: int
+
+
+@dataclass
+class Folder:
+    """The state that a backup of a site has."""
+
+    devices: dict[str, Device] = field(default_factory=dict)
+    readings: list[Reading] = field(default_factory=list)
+    taken: int = 0
+    messages: list[Message] = field(default_factory=list)
+    erasures: list[tuple[str, int, int]] = field(default_factory=list)
+    # Streams in which an erasure or a restore may have cost other readings their proof.
+    damaged: set[str] = field(default_factory=set)
+    # The names of the credentials that have not ended.
+    valid: set[str] = field(default_factory=set)
+    sales: dict[str, Right] = field(default_factory=dict)
+    ids: set[str] = field(default_factory=set)
+    # Whether shares and sales wait for the owner's confirmation after a restore.
+    is_suspended: bool = False
+
+    def streams(self) -> list[str]:
+        """Returns the streams that have readings, or had some."""
+        return sorted({reading.stream for reading in self.readings} | self.damaged)
+
+    def of_stream(self, stream: str) -> list[Reading]:
+        """Returns the readings of a stream."""
+        return [reading for reading in self.readings if reading.stream == stream]
+
+    def sold(self) -> list[Reading]:
+        """Returns the readings for sale. A sale may end when its device is removed or published."""
+        sold = []
+        for right in self.sales.values():
+            device = self.devices[right.device]
+            is_same = device.generation == right.generation
+            lasts = is_same and not device.is_removed and not device.is_public
+            private = [it for it in right.select(self.readings) if not it.is_public]
+            sold += private if lasts else [it.optional() for it in private]
+        return sold
+
+    def add(self, readings: Collection[Reading]) -> None:
+        """Stores readings. An erasure also covers those that arrive later."""
+        self.readings += readings
+        self.taken += len(readings)
+        for erasure in self.erasures:
+            self._drop(*erasure)
+
+    def erase(self, stream: str, since: int, until: int) -> None:
+        """Erases the private readings of a span."""
+        self.erasures.append((stream, since, until))
+        self._drop(stream, since, until)
+
+    def _drop(self, stream: str, since: int, until: int) -> None:
+        kept = []
+        for reading in self.readings:
+            if reading.stream != stream or reading.is_public or not reading.touches(since, until):
+                kept.append(reading)
+                continue
+            self.damaged.add(stream)
+            if not reading.is_within(since, until):
+                kept.append(reading.optional())
+        self.readings = kept
+
+
+@dataclass(frozen=True)
+class Invoice:
+    """A payment with its id."""
+
+    name: str
+    payer: str
+    receiver: str
+    amount: int
+
+
+@dataclass(frozen=True)
+class Share:
+    """The right of a member to read a device of another one."""
+
+    owner: str
+    reader: str
+    right: Right
+
+    @property
+    def name(self) -> str:
+        """The word for this share in a story."""
+        return f"{self.right.device}:{self.reader}"
+
+
+@dataclass
+class Ledger:
+    """The state that each member has a copy of."""
+
+    # Grows with each step in which the ledger goes on.
+    version: int = 0
+    validators: set[str] = field(default_factory=set)
+    # With the amounts that are locked.
+    balances: dict[str, int] = field(default_factory=lambda: {VISITOR: 0})
+    paid: set[Invoice] = field(default_factory=set)
+    # The generation of each claimed device, by owner and name.
+    devices: dict[tuple[str, str], int] = field(default_factory=dict)
+    shares: list[Share] = field(default_factory=list)
+    # The values of the public readings that are known to be final.
+    published: set[float] = field(default_factory=set)
+
+    def transfer(self, payer: str, receiver: str, amount: int) -> None:
+        """Moves money."""
+        self.balances[payer] -= amount
+        self.balances[receiver] = self.balances.get(receiver, 0) + amount
+
+    def pay(self, invoice: Invoice) -> None:
+        """Pays an invoice, unless it is paid."""
+        if invoice not in self.paid:
+            self.paid.add(invoice)
+            self.transfer(invoice.payer, invoice.receiver, invoice.amount)
+
+
+@dataclass
+class Copy:
+    """A backup, or a copy of the folder."""
+
+    folder: Folder
+    ledger: Ledger
+
+
+@dataclass(eq=False)
+class Company:
+    """A company with its site."""
+
+    name: str
+    folder: Folder = field(default_factory=Folder)
+    # The ledger as this site last saw it.
+    ledger: Ledger = field(default_factory=Ledger)
+    credentials: dict[str, Credential] = field(default_factory=dict)
+    # The logins that know the present address of the site.
+    laptops: list[str] = field(default_factory=list)
+    backup: Copy | None = None
+    snapshot: Copy | None = None
+    is_running: bool = True
+    is_on_island: bool = False
+    # A restored site may wait until it reaches all of its partners.
+    is_recovering: bool = False
+    has_other_history: bool = False
+
+    def is_valid(self, credential: Credential, now: int) -> bool:
+        """Whether a credential must work."""
+        return credential.name in self.folder.valid and now < credential.until
+
+    def issue(self, credential: Credential) -> None:
+        """Notes a new credential."""
+        self.credentials[credential.name] = credential
+        self.folder.valid.add(credential.name)
+
+    def end(self, name: str) -> None:
+        """Ends a credential, and those that it has created, except the tokens of devices."""
+        self.folder.valid.discard(name)
+        for made in self.credentials.values():
+            if made.creator == name and made.kind != Kind.DEVICE and made.name in self.folder.valid:
+                made.cases |= {Case.CREATOR_ENDED}
+                self.end(made.name)
+
+    def successor_cases(self, right: Right, case: Case) -> dict[float, frozenset[Case]]:
+        """Marks the readings of later devices with the name in a right."""
+        return {
+            reading.value: when(reading.generation > right.generation, case)
+            for reading in self.folder.readings
+            if reading.device == right.device
+        }
+
+
+@dataclass
+class World:
+    """All companies of a story, and their network."""
+
+    companies: dict[str, Company] = field(default_factory=dict)
+    # The inviter and the invited company of each link that has not ended.
+    links: list[tuple[str, str]] = field(default_factory=list)
+    ledger: Ledger = field(default_factory=Ledger)
+    # Each reading that a site ever took, by its value.
+    sent: dict[float, Reading] = field(default_factory=dict)
+    # The machines whose present home folder has tried each invoice.
+    invoices: dict[Invoice, set[str]] = field(default_factory=dict)
+    ever_paid: set[Invoice] = field(default_factory=set)
+    # Payments without a final result, with the machine that will repeat them.
+    open_payments: dict[Invoice, str] = field(default_factory=dict)
+    bought: dict[str, Counter[float]] = field(default_factory=dict)
+
+    def are_linked(self, one: str, other: str) -> bool:
+        """Whether one of two companies has invited the other."""
+        return (one, other) in self.links or (other, one) in self.links
+
+    def partners(self, company: Company) -> list[Company]:
+        """Returns the companies that are linked to this one."""
+        return [it for it in self.companies.values() if self.are_linked(it.name, company.name)]
+
+    def connected(self, start: Collection[str], among: Collection[str]) -> set[str]:
+        """Returns the companies that links within `among` connect to `start`."""
+        found = set(start)
+        for _ in among:
+            found |= {name for name in among if any(self.are_linked(name, it) for it in found)}
+        return found
+
+    def members(self) -> list[Company]:
+        """Returns the companies that links connect to a validator, and that share its history."""
+        names = self.connected(self.ledger.validators, self.companies)
+        companies = self.companies.values()
+        return [it for it in companies if it.name in names and not it.has_other_history]
+
+    def running(self) -> list[Company]:
+        """Returns the members whose site runs."""
+        return [member for member in self.members() if member.is_running]
+
+    def reachable(self, company: Company) -> list[Company]:
+        """Returns the running members that the machine of a company can reach, with itself."""
+        return [it for it in self.running() if it.is_on_island == company.is_on_island]
+
+    def is_quorum(self, companies: Collection[Company]) -> bool:
+        """Whether the companies include more than two thirds of the validators."""
+        votes = sum(company.name in self.ledger.validators for company in companies)
+        return 3 * votes > 2 * len(self.ledger.validators)
+
+    def live(self) -> list[Company]:
+        """Returns the members for which the ledger must go on."""
+        ready = [it for it in self.running() if not it.is_recovering]
+        return [it for it in ready if self.is_quorum(set(self.reachable(it)) & set(ready))]
+
+    def is_whole(self) -> bool:
+        """Whether the ledger must go on for all members."""
+        return self.live() == self.members()
+
+    def end_recoveries(self) -> None:
+        """Notes the restored sites that reach their partners and a quorum."""
+        for company in self.running():
+            reachable = self.reachable(company)
+            awaited = set(self.partners(company)) & set(self.members())
+            if awaited <= set(reachable) and self.is_quorum(reachable):
+                company.is_recovering = False
+
+    def spread_ledger(self) -> None:
+        """Notes that each live member has the present ledger."""
+        self.ledger.version += bool(self.live())
+        for company in self.live():
+            company.ledger = deepcopy(self.ledger)
+
+    def copy(self, company: Company) -> Copy:
+        """Returns the state of a live member."""
+        return Copy(deepcopy(company.folder), deepcopy(self.ledger))
+
+    def forget_copies(self) -> None:
+        """The guide asks for a new backup after a change of the network."""
+        for company in self.companies.values():
+            company.backup = None
+            company.snapshot = None
+
+    def go_back(self, company: Company, copy: Copy, witnesses: Collection[Company]) -> None:
+        """Replaces the folder of a site. The newest ledger among it and `witnesses` continues."""
+        ledgers = [copy.ledger, *(witness.ledger for witness in witnesses)]
+        self.ledger = deepcopy(max(ledgers, key=lambda ledger: ledger.version))
+        company.ledger = copy.ledger
+        for member in self.members():
+            member.has_other_history = member.ledger.version > self.ledger.version
+        lost = company.folder
+        company.folder = deepcopy(copy.folder)
+        company.folder.damaged |= set(lost.streams())
+        kept = {reading.value for reading in copy.folder.readings}
+        company.folder.readings += [
+            reading if reading.value in self.ledger.published else reading.optional()
+            for reading in lost.readings
+            if reading.is_public and reading.value not in kept and witnesses
+        ]
+        company.is_recovering = True

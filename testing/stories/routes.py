@@ -1,0 +1,141 @@
+"""Routes of a site, and the principals that each is open to. Any other route is closed."""
+
+from __future__ import annotations
+
+from fnmatch import fnmatchcase
+from typing import TYPE_CHECKING, Any
+
+from model import Kind
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+DOCUMENTS = ("/openapi.json", "/site/v1/openapi.json")
+
+DEVICE_ROUTES = (
+    "POST /up/{name}/temp",
+    "POST /ctl/{name}/temp",
+    "POST /dn/{name}/receipt",
+    "DELETE /dn/{name}/command",
+    "GET /receipts/{name}/0000000000000000",
+    "GET /time/{name}",
+    "GET /payments/{name}",
+    "GET /epcis/{name}/events",
+    "POST /epcis/{name}/capture",
+)
+WRITE_ROUTES = ("POST /write", "POST /api/v2/write", "POST /api/v3/write_lp")
+# The reference describes these routes, but no OpenAPI document has them.
+GATEWAY_ROUTES = (
+    *DEVICE_ROUTES,
+    *WRITE_ROUTES,
+    "GET /health",
+    "POST /login",
+    "POST /login/finish",
+    "GET /admin",
+    "GET /admin/devices",
+    "GET /admin/devices/{name}",
+    "PUT /admin/devices/intruder",
+    "PATCH /admin/devices/{name}",
+    "GET /commands",
+    "POST /commands",
+    "GET /commands/{name}",
+    "POST /commands/{name}/power",
+)
+
+OUTSIDER = (
+    "GET /health*",
+    "GET /readyz",
+    "GET /ping",
+    "GET /site/v1/openapi.json",
+    # Joining and logging in, and requests that carry a signature in place of a token.
+    "GET /site/v1/authority",
+    "GET /v1/genesis",
+    "POST /site/v1/logins",
+    "POST /site/v1/partners",
+    "POST /login*",
+    "* /commands",
+)
+# An outsider also gets these while the site sells.
+BUYER = ("GET /v1/market/*", "* /v1/bodies*", "GET /v1/accounts/{address}", "GET /v1/status")
+LOCAL_NETWORK = (
+    *OUTSIDER,
+    *BUYER,
+    "GET /metrics",
+    "* /v1/access*",
+    "POST /v1/transactions*",
+    "GET /v1/tips",
+    "GET /v1/ids",
+    "GET /commands/{name}",
+    "GET /v1/keys/{id}",
+    "POST /v1/accounts/{address}/key",
+    "GET /v1/accounts/{address}/channels",
+    "GET /v1/accounts/{address}/locks",
+    "GET /v1/accounts/{address}/recovery",
+    "GET /v1/commits/latest",
+    "GET /v1/devices",
+    "GET /v1/devices/{address}",
+    "GET /v1/devices/{address}/did",
+    "GET /v1/grants*",
+    "* /v1/network*",
+    "* /v1/clock*",
+    "GET /v1/peers",
+    "GET /v1/status/history",
+)
+# A valid credential adds these to the routes of the local network.
+OF_CREDENTIAL = {
+    Kind.LOGIN: ("*",),
+    Kind.LOGIN_CODE: (),
+    Kind.READER: (
+        "* /query",
+        "GET /v1/series",
+        "GET /v1/readings*",
+        "GET /v1/streams*",
+        "GET /v1/selectors/*",
+        "GET /v1/events",
+        "GET /v1/counts",
+        "GET /v1/ranges",
+        "GET /v1/proofs/{id}",
+        "GET /v1/proofs/reading/{id}",
+    ),
+    Kind.QUERY: ("* /query", "GET /v1/series"),
+    Kind.LINK: ("* /site/v1/guest/*",),
+    Kind.DEVICE: (*WRITE_ROUTES, "* /query"),
+}
+
+
+def matches(route: str, patterns: Iterable[str]) -> bool:
+    """Whether a list has the route."""
+    return any(fnmatchcase(route, pattern) for pattern in patterns)
+
+
+def documented(documents: Iterable[Any]) -> dict[str, list[str]]:
+    """Returns each route with the names of the parameters that a request should have."""
+    routes: dict[str, list[str]] = {route: [] for route in GATEWAY_ROUTES}
+    for document in documents:
+        for path, methods in document["paths"].items():
+            for method, operation in methods.items():
+                routes[f"{method.upper()} {path}"] = [
+                    it["name"]
+                    for it in operation.get("parameters", [])
+                    if it["in"] == "query" and (it.get("required") or it["name"] == "stream")
+                ]
+    return routes
+
+
+def body_of(route: str, stream: str) -> Any:
+    """Returns content with which a request would take effect."""
+    device = stream.partition("/")[0]
+    return {
+        "POST /site/v1/devices": {"name": "intruder"},
+        "PATCH /site/v1/devices/{name}": {"enabled": False},
+        "POST /site/v1/keys/{name}/signatures": {"bytes": "00"},
+        "POST /site/v1/readings/search": {"stream": stream, "since": 0},
+        "POST /site/v1/reports": {"stream": stream},
+        "POST /site/v1/links": {"device": device},
+        "POST /site/v1/sales": {"stream": stream, "price": 1},
+        "POST /site/v1/tokens": {"name": "intruder", "all": True},
+        "POST /site/v1/guest/commands": {"device": device, "name": "power"},
+        "PUT /admin/devices/intruder": {"token": "5a" * 20},
+        "PATCH /admin/devices/{name}": {"enabled": False},
+        "POST /up/{name}/temp": {"temp": 99},
+    }.get(route, {})

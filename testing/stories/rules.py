@@ -1,0 +1,74 @@
+"""Rules: the promises of a site, and the cases by which the list of known faults selects."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import Enum
+
+
+class Rule(Enum):
+    """A statement that must hold in each story."""
+
+    SECRECY = "access: a principal gets only the readings that it may read"
+    CLOSED = "access: a route refuses each principal that it is not meant for"
+    ENDED = "access: an ended credential opens nothing"
+    NO_STRANGERS = "access: only members and their logins change a site or its ledger"
+    OFFERS = "access: only the streams that the owner sells are on offer"
+    COMPLETE = "readings: each way of reading has each acknowledged reading"
+    ONCE = "readings: no reading appears twice"
+    TIME = "readings: a reading has its own time, but none over an hour after its arrival"
+    STATISTICS = "readings: statistics follow from the readings"
+    BALANCE = "money: balances follow the reported results, and an id pays once"
+    PAYS = "money: a covered payment succeeds, at the latest when it is repeated"
+    ONE_HISTORY = "network: all members have one history, and no round is signed twice"
+    WITNESS = "network: a site that sees a second history says so for good"
+    PROGRESS = "network: the ledger goes on for each member that reaches a quorum"
+    COMMITTEE = "network: an approved change of the validators takes effect"
+    FIGURES = "reports: verdict and figures follow from the readings"
+    LISTS = "honesty: the lists of a site show the effect of each successful request"
+    DOCTOR = "honesty: the doctor of a site without a working ledger says so"
+    WORKS = "honesty: a request that the guides describe succeeds, and the site keeps running"
+
+
+# No later answer makes up for a violation of these rules. The others may take a while to hold.
+IMMEDIATE = {Rule.SECRECY, Rule.CLOSED, Rule.ENDED, Rule.NO_STRANGERS, Rule.ONCE, Rule.TIME}
+IMMEDIATE |= {Rule.ONE_HISTORY, Rule.WITNESS}
+
+
+class Case(Enum):
+    """A circumstance that the model knows. It never changes what the model expects."""
+
+    CREATOR_ENDED = "the login that created the credential has ended"
+    SOLD_NAME = "a new device has the name of one that was for sale"
+    TOKEN_NAME = "a new device has the name of one that a token opens"
+    STRANGER_POSTS = "a stranger posts with a key of its own"
+    LOCAL_ROUTE = "an outsider calls a route that is open to the local network"
+    ID_FROM_ELSEWHERE = "another login has paid the id"
+    ID_ON_NEW_MACHINE = "the id was paid before a restore on a new machine"
+    ID_UNDONE = "a restore has undone the payment with this id"
+    ID_BESIDE_CHANGE = "the payment has met another change of its account"
+    UNLINKED_VALIDATORS = "two validators have not invited each other"
+    UNLINKED_NAME = "a site names a member that is neither its inviter nor invited by it"
+    INVITER_AWAY = "only an absent site links two members"
+    MOVED_UNANNOUNCED = "a site has moved, and its partners were not given the address"
+    ROLLED_BACK = "the folder of a validator with partners was rolled back"
+    SECOND_HISTORY = "a validator has continued an old ledger without its partners"
+    OLD_REPEAT = "a point was repeated after more than 131,072 others"
+    SWITCHED_IN_HALT = "the owner reads a device that was private, while the ledger stands still"
+    FUTURE = "a private reading states a time that is hours ahead"
+    FUTURE_REPORTED = "a report has a stream with such a reading"
+    BEGINS_OUTSIDE = "the value at the start of a report is outside the limits"
+
+
+@dataclass(frozen=True)
+class Violation:
+    """An observation that breaks a rule."""
+
+    rule: Rule
+    text: str
+    cases: frozenset[Case] = frozenset()
+
+
+def when(condition: object, case: Case) -> frozenset[Case]:
+    """Returns the case if the condition holds."""
+    return frozenset([case] if condition else [])

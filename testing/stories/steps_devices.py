@@ -1,0 +1,272 @@
+"""Steps of devices and their readings."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from random import Random
+from typing import TYPE_CHECKING
+
+from check_readings import FIELD, ROWS_MAX, check_stream
+from clock import HOUR, MINUTE
+from lab import HTTP_PORT, LOOPBACK
+from model import HOUR_MS, Company, Credential, Device, Kind, Message, Reading
+from rules import Case, when
+from story import Story, step
+
+if TYPE_CHECKING:
+    from program import Ended
+
+# All companies use the same few names, so that names meet.
+DEVICES = ("freezer", "truck")
+STREAMS = ("air", "air", "wall")
+DEGREES = (-18, -18, -4)
+HOURS_AGO = (2, 5, 9, 26, 30)
+URL = f"http://{LOOPBACK}:{HTTP_PORT}"
+REFUSED = 4
+CURL_REFUSED = 22
+# The reference promises to recognise an Idempotency-Key among that many deliveries.
+DELIVERIES_MAX = 131_072
+LINES_PER_REQUEST = 5_000
+
+
+def active_devices(company: Company) -> list[Device]:
+    """Returns the devices that can send."""
+    return [device for device in company.folder.devices.values() if not device.is_removed]
+
+
+def private_devices(company: Company) -> list[Device]:
+    """Returns the devices that can be shared and sold."""
+    return [device for device in active_devices(company) if not device.is_public]
+
+
+@step("always", 3)
+def add_device(story: Story) -> None:
+    """The owner adds a device, which may have the name of a removed one."""
+    company = story.pick_site(story.world.live())
+    taken = [device.name for device in active_devices(company)]
+    name = story.pick("device", [it for it in DEVICES if it not in taken])
+    removed = company.folder.devices.get(name)
+    # A private device stays private when it returns.
+    kinds = ["private"] * 4 + ([] if removed and not removed.is_public else ["public"])
+    kind = story.pick("kind", kinds)
+    claimed = story.world.ledger.devices
+    # A device from after the backup is still on the ledger, and the site asks to link it again.
+    is_lost = not removed and (company.name, name) in claimed
+    if is_lost:
+        story.host(company).weft("device", "name", name).ok()
+    ended = story.host(company).weft("device", "new", name, f"--{kind}", "--json")
+    if ended.code == REFUSED and _has_rights(story, company, name):
+        return
+    if not is_lost:
+        claimed[company.name, name] = story.number()
+    device = Device(name, claimed[company.name, name], is_public=kind == "public")
+    device.has_switched = bool(removed and removed.has_switched)
+    company.folder.devices[name] = device
+    _replace_token(story, company, device, ended)
+
+
+def _has_rights(story: Story, company: Company, device: str) -> bool:
+    """Whether a site may refuse the name, so that no right passes to a new device."""
+    rights = [share.right for share in story.world.ledger.shares if share.owner == company.name]
+    rights += [it.right for it in company.credentials.values() if it.right]
+    rights += company.folder.sales.values()
+    return any(right.device == device for right in rights)
+
+
+@step("devices", 3)
+def remove_device(story: Story) -> None:
+    """The owner removes a device, and keeps its readings."""
+    company = story.pick_site(story.world.live())
+    device = story.pick("device", active_devices(company))
+    story.pick("by", story.users(company)).weft("device", "remove", device.name).ok()
+    device.is_removed = True
+    _end_token(company, device)
+
+
+@step("devices", 1)
+def renew_token(story: Story) -> None:
+    """The owner replaces a lost device token."""
+    company = story.pick_site(story.world.live())
+    device = story.pick("device", active_devices(company))
+    ended = story.host(company).weft("device", "token", device.name, "--json")
+    _replace_token(story, company, device, ended)
+
+
+@step("devices", 1.5)
+def toggle_public(story: Story) -> None:
+    """The owner publishes the later readings of a device, or makes them private again."""
+    company = story.pick_site(story.world.live())
+    device = story.pick("device", active_devices(company))
+    flag = "--private" if device.is_public else "--public"
+    ended = story.host(company).weft("device", "set", device.name, flag, "--json")
+    device.is_public = not device.is_public
+    device.has_switched = True
+    _replace_token(story, company, device, ended)
+
+
+def _end_token(company: Company, device: Device) -> None:
+    for credential in company.credentials.values():
+        if credential.secret == device.token:
+            company.end(credential.name)
+
+
+def _replace_token(story: Story, company: Company, device: Device, ended: Ended) -> None:
+    _end_token(company, device)
+    device.token = story.host(company).keep(ended.ok(), "token")
+    number = sum(name.startswith(device.name) for name in company.credentials)
+    company.issue(Credential(f"{device.name}-{number}", Kind.DEVICE, device.token, company.name))
+
+
+def new_reading(story: Story, device: Device, stream: str, degrees: int) -> Reading:
+    """Returns a reading of the present. Its decimals are random, so that no mean equals them."""
+    decimals = Random(story.number()).randrange(10**6)
+    value = float(f"{degrees}.{decimals:06}7")
+    now = story.lab.now_ms()
+    return Reading(f"{device.name}/{stream}", device.generation, value, now, now, device.is_public)
+
+
+def _pick_reading(story: Story, companies: list[Company]) -> tuple[Company, Device, Reading]:
+    company = story.pick_site(companies)
+    device = story.pick("device", active_devices(company))
+    stream = story.pick("stream", STREAMS)
+    return company, device, new_reading(story, device, stream, story.pick("degrees", DEGREES))
+
+
+def _command(device: Device, reading: Reading, form: str, time_s: int = 0) -> tuple[str, ...]:
+    """Returns the command of a sensor. Only the forms `senml` and `influx` state the time."""
+    plain = json.dumps({FIELD: reading.value})
+    curl = ("curl", "-sS", "--fail-with-body", "--oauth2-bearer", device.token)
+    post = (*curl, f"{URL}/up/{reading.stream}", "-H", f"Idempotency-Key: key{reading.value}")
+    pack = json.dumps([{"n": FIELD, "v": reading.value, "t": time_s}])
+    point = f"{reading.stream.partition('/')[2]} {FIELD}={reading.value} {time_s}"
+    login = ("-h", LOOPBACK, "-u", device.name, "-P", device.token)
+    return {
+        "mqtt": ("mosquitto_pub", *login, "-q", "1", "-t", f"up/{reading.stream}", "-m", plain),
+        "http": (*post, "--json", plain),
+        "senml": (*post, "-H", "Content-Type: application/senml+json", "-d", pack),
+        "influx": (*curl, f"{URL}/write?precision=s", "-d", point),
+    }[form]
+
+
+def _store(story: Story, company: Company, command: tuple[str, ...], sent: list[Reading]) -> None:
+    """Tells the model of acknowledged readings, and reads them at once unless they are many."""
+    folder = company.folder
+    first = sent[0]
+    # MQTT recognises a repeat only within a session.
+    if command[0] != "mosquitto_pub":
+        token = folder.devices[first.device].token
+        values = frozenset(reading.value for reading in sent)
+        folder.messages.append(Message(first.stream, token, command, values, folder.taken))
+    folder.add(sent)
+    story.world.sent |= {reading.value: reading for reading in sent}
+    if len(sent) <= ROWS_MAX:
+        check_stream(story, company, first.stream, is_proved=False)
+
+
+def send_now(story: Story, company: Company, reading: Reading, form: str) -> None:
+    """Sends a reading that the site dates."""
+    command = _command(company.folder.devices[reading.device], reading, form)
+    story.host(company).run(*command).ok()
+    _store(story, company, command, [replace(reading, latest=story.lab.now_ms())])
+
+
+@step("always", 4)
+def send(story: Story) -> None:
+    """A sensor sends a live reading."""
+    company, _, reading = _pick_reading(story, story.world.running())
+    send_now(story, company, reading, story.pick("form", ["mqtt", "http"]))
+
+
+@step("history", 6)
+def send_late(story: Story) -> None:
+    """A sensor sends a reading from its buffer."""
+    company, device, reading = _pick_reading(story, story.world.running())
+    time_s = story.lab.start_s - story.pick("hours", HOURS_AGO) * HOUR + story.number()
+    command = _command(device, reading, story.pick("form", ["senml", "influx"]), time_s)
+    story.host(company).run(*command).ok()
+    dated = replace(reading, earliest=time_s * 1000, latest=time_s * 1000)
+    _store(story, company, command, [dated])
+
+
+@step("history", 1.5)
+def send_future(story: Story) -> None:
+    """The clock of a sensor is hours ahead. The site refuses the reading, or dates it itself."""
+    company, device, reading = _pick_reading(story, story.world.live())
+    time_s = reading.earliest // 1000 + 3 * HOUR + story.number()
+    command = _command(device, reading, story.pick("form", ["senml", "influx"]), time_s)
+    ended = story.host(company).run(*command)
+    if ended.code == CURL_REFUSED:
+        return
+    ended.ok()
+    dated = replace(
+        reading,
+        # The time of the ledger lags a little.
+        earliest=reading.earliest - MINUTE * 1000,
+        latest=story.lab.now_ms() + MINUTE * 1000,
+        cases=when(not device.is_public, Case.FUTURE),
+    )
+    _store(story, company, command, [dated])
+
+
+@step("history", 0.5)
+def import_history(story: Story) -> None:
+    """The owner moves one point per minute from an old database, through the write API."""
+    company = story.pick_site(story.world.live())
+    streams = company.folder.streams()
+    unused = [it for it in private_devices(company) if f"{it.name}/log" not in streams]
+    device = story.pick("device", unused)
+    count = story.pick("days", [1, 1, 100]) * 24 * 60
+    first_s = story.lab.start_s - count * MINUTE
+    first_value = story.number() * 10**6
+    point = f'"log {FIELD}=%d %.0f\\n", {first_value} + $1, {first_s} + {MINUTE} * $1'
+    post = f"curl -fsS --oauth2-bearer {device.token} --data-binary @- {URL}/write?precision=s"
+    requests = f"split -l {LINES_PER_REQUEST} --filter '{post}'"
+    command = ("sh", "-c", f"seq 0 {count - 1} | awk '{{printf {point}}}' | {requests}")
+    story.host(company).run(*command).ok()
+    times = ((first_s + MINUTE * index) * 1000 for index in range(count))
+    readings = [
+        Reading(f"{device.name}/log", device.generation, value, time, time, is_public=False)
+        for value, time in enumerate(times, first_value)
+    ]
+    _store(story, company, command, readings)
+
+
+@step("always", 1.5)
+def send_again(story: Story) -> None:
+    """A sensor or an import has missed the answer, and repeats its last request for a stream."""
+    company = story.pick_site(story.world.running())
+    folder = company.folder
+    tokens = [device.token for device in active_devices(company)]
+
+    def is_old(message: Message) -> bool:
+        return folder.taken - message.position > DELIVERIES_MAX
+
+    def is_recognised(message: Message) -> bool:
+        has_key = any(word.startswith("Idempotency-Key") for word in message.command)
+        return message.token in tokens and not (has_key and is_old(message))
+
+    newest = {message.name: message for message in folder.messages}
+    message = story.pick("stream", filter(is_recognised, newest.values()))
+    story.host(company).run(*message.command).ok()
+    if is_old(message):
+        sent = story.world.sent
+        for value in message.values:
+            sent[value] = replace(sent[value], cases=frozenset([Case.OLD_REPEAT]))
+    check_stream(story, company, message.name, is_proved=False)
+
+
+@step("devices", 1.5)
+def erase(story: Story) -> None:
+    """The owner erases some hours of a stream, up to the present or before the story."""
+    company = story.pick_site(story.world.live())
+    private = {reading.stream for reading in company.folder.readings if not reading.is_public}
+    stream = story.pick("stream", sorted(private))
+    hours = story.pick("hours", [1, 6, 27])
+    user = story.pick("by", story.users(company))
+    since = story.lab.start_s * 1000 - hours * HOUR_MS
+    until = story.lab.now_ms() if hours == 1 else since + 5 * HOUR_MS
+    span = ("--since", str(since // 1000), "--until", "now" if hours == 1 else str(until // 1000))
+    user.weft("device", "erase", stream, *span, "--yes").ok()
+    company.folder.erase(stream, since, until)
+    check_stream(story, company, stream, is_proved=False)

@@ -1,0 +1,206 @@
+"""Steps that move money: payments with ids, sales and purchases."""
+
+from __future__ import annotations
+
+import json
+from collections import Counter
+from typing import TYPE_CHECKING
+
+from check_lists import check_balances, check_offers
+from check_network import settle
+from check_readings import EVER, ROWS_MAX, Expectation, csv_rows, prove
+from lab import HTTP_PORT, Machine, finish
+from model import VISITOR, Company, Invoice, Right
+from rules import Case, Rule, Violation, when
+from steps_access import confirmed
+from steps_devices import private_devices
+from story import Story, step
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from program import Ended
+
+# Powers of two, so that a wrong balance tells which payment is missing or doubled.
+AMOUNTS = {f"invoice-{number}": 10_000 << number for number in range(1, 7)}
+PRICE = 2
+BUDGET = 10_000
+# The seller sends this to a visitor who wants to buy.
+CREDIT = 50_000
+
+
+def _pick_new_invoice(story: Story, payer: Company, label: str) -> Invoice:
+    used = [it.name for it in story.world.invoices if it.payer == payer.name]
+    name = story.pick(label, [it for it in AMOUNTS if it not in used])
+    members = [it.name for it in story.world.members() if it is not payer]
+    return Invoice(name, payer.name, story.pick("to", [VISITOR, *members]), AMOUNTS[name])
+
+
+def _send(story: Story, invoice: Invoice, receiver: str = "") -> list[str]:
+    """Returns the command that pays an invoice, to the address unless `receiver` is a name."""
+    receiver = receiver or story.accounts[invoice.receiver]
+    command = ["weft", "send", receiver, str(invoice.amount), "--once", invoice.name, "--json"]
+    is_live = story.world.companies[invoice.payer] in story.world.live()
+    return command if is_live else [*command, "--timeout", "1"]
+
+
+def _cases(story: Story, invoice: Invoice, user: Machine) -> frozenset[Case]:
+    world = story.world
+    users = world.invoices.get(invoice, set())
+    if invoice not in world.ledger.paid:
+        return when(invoice in world.ever_paid and user.name in users, Case.ID_UNDONE)
+    return when(user.name not in users, Case.ID_FROM_ELSEWHERE if users else Case.ID_ON_NEW_MACHINE)
+
+
+def _book(story: Story, invoice: Invoice, user: Machine, ended: Ended) -> frozenset[Case]:
+    """Tells the model the result that a payer was given, and returns the cases of the payment."""
+    world = story.world
+    payer = world.companies[invoice.payer]
+    cases = _cases(story, invoice, user)
+    # A restored site may refuse an id that it does not know, because it may have paid it.
+    may_refuse = invoice in world.invoices and invoice.name not in payer.folder.ids
+    world.invoices.setdefault(invoice, set()).add(user.name)
+    if ended.code != 0 and payer not in world.live():
+        payer.folder.ids.add(invoice.name)
+        world.open_payments[invoice] = user.name
+        return cases
+    if ended.code != 0:
+        ended = user.run(*_send(story, invoice))
+    if ended.code == 0:
+        payer.folder.ids.add(invoice.name)
+        world.ledger.pay(invoice)
+        world.ever_paid.add(invoice)
+        return cases
+    error = json.loads(ended.err.splitlines()[-1])["error"]
+    # A payment that has expired during a halt is refused for good.
+    if not may_refuse and error["code"] != "expired":
+        text = f"{invoice.name} fails twice at {user.name}: {error['cause']}"
+        has_met_change = when(error["code"] == "seq_used", Case.ID_BESIDE_CHANGE)
+        story.report(Violation(Rule.PAYS, text, cases | has_met_change))
+    return cases
+
+
+def repeat_open_payments(story: Story) -> None:
+    """Each payer with an open result asks again as soon as the ledger goes on."""
+    world = story.world
+    for invoice, name in list(world.open_payments.items()):
+        if world.companies[invoice.payer] in world.live():
+            del world.open_payments[invoice]
+            user = story.lab.machines[name]
+            _book(story, invoice, user, user.run(*_send(story, invoice)))
+
+
+@step("payments", 3)
+def pay(story: Story) -> None:
+    """The owner or a login pays a new invoice, to a member by its name or to the visitor."""
+    world = story.world
+    payer = story.pick_site(world.running())
+    invoice = _pick_new_invoice(story, payer, "id")
+    is_live = payer in world.live()
+    user = story.pick("by", story.users(payer) if is_live else [story.host(payer)])
+    name = invoice.receiver if is_live and invoice.receiver != VISITOR else ""
+    ended = user.run(*_send(story, invoice, name))
+    is_unlinked = name and not world.are_linked(payer.name, name)
+    if not is_unlinked or story.succeeds(ended, frozenset([Case.UNLINKED_NAME])):
+        _book(story, invoice, user, ended)
+
+
+@step("payments", 3)
+def pay_again(story: Story) -> None:
+    """The owner or a login is unsure about an invoice, and repeats it with its id."""
+    world = story.world
+    payer = story.pick_site(world.live() if not world.open_payments else [])
+    invoice = story.pick("id", [it for it in world.invoices if it.payer == payer.name])
+    user = story.pick("by", story.users(payer))
+    check_balances(story, payer, _book(story, invoice, user, user.run(*_send(story, invoice))))
+
+
+@step("payments", 3)
+def pay_at_once(story: Story) -> None:
+    """Two logins pay at the same moment, two invoices or the same one."""
+    payer = story.pick_site(story.world.live() if not story.world.open_payments else [])
+    first = story.pick("by", story.users(payer))
+    users = [first, story.pick("and", [it for it in story.users(payer) if it is not first])]
+    invoices = [_pick_new_invoice(story, payer, label) for label in ("id", "other")]
+    transcript = story.lab.transcript
+    with transcript.aside() as lines:
+        processes = [user.spawn(*_send(story, it)) for user, it in zip(users, invoices)]
+    transcript.lines.append(f"({' & '.join(lines)}; wait)")
+    results = [finish(process) for process in processes]
+    cases = [_book(story, *payment) for payment in zip(invoices, users, results)]
+    check_balances(story, payer, cases[0] | cases[1])
+
+
+@step("sales", 4)
+def sell(story: Story) -> None:
+    """The owner offers all streams of a device."""
+    company = story.pick_site(confirmed(story))
+    sales = company.folder.sales
+    device = story.pick("device", [it for it in private_devices(company) if it.name not in sales])
+    pattern = f"{device.name}/#"
+    terms = ("--price", str(PRICE), "--site", "--relist", pattern)
+    story.pick("by", story.users(company)).weft("market", "sell", pattern, *terms).ok()
+    sales[device.name] = Right(device.name, device.generation)
+
+
+@step("sales", 0.7)
+def end_sale(story: Story) -> None:
+    """The owner takes a device off the market."""
+    company = story.pick_site(story.world.live())
+    device = story.pick("device", company.folder.sales)
+    story.pick("by", story.users(company)).weft("market", "end", f"{device}/#").ok()
+    del company.folder.sales[device]
+    prove(story, company)
+    check_offers(story, company)
+
+
+@step("sales", 4)
+def buy(story: Story) -> None:
+    """A member or the visitor buys a whole stream, and pays for the readings that it lacked."""
+    world = story.world
+    seller = story.pick_site(confirmed(story))
+    folder = seller.folder
+    streams = sorted({reading.stream for reading in folder.sold()})
+    stream = story.pick("stream", [it for it in streams if len(folder.of_stream(it)) <= ROWS_MAX])
+    buyers = [it.name for it in world.live() if it is not seller]
+    if not seller.is_on_island:
+        buyers.append(VISITOR)
+    buyer = story.lab.machines[story.pick("by", buyers)]
+    prove(story, seller)
+    check_offers(story, seller)
+    host = story.host(seller)
+    search = ("--stream", stream, "--seller", story.accounts[seller.name], "--json")
+    listed = host.weft("market", "list", *search).ok()
+    if not listed.out:
+        return
+    command = ["market", "buy", host.keep(listed, "id"), "--since", EVER, "--max", str(BUDGET)]
+    if world.ledger.balances[buyer.name] < BUDGET:
+        host.weft("send", story.accounts[buyer.name], str(CREDIT)).ok()
+        world.ledger.transfer(seller.name, buyer.name, CREDIT)
+    settle(story)
+    if buyer.name == VISITOR:
+        command += ["--node", f"http://{host.address}:{HTTP_PORT}"]
+
+    bought = world.bought.setdefault(buyer.name, Counter())
+    offered = [it for it in folder.sold() if it.stream == stream]
+    if stream in folder.damaged:
+        offered = [it.optional() for it in offered]
+    kept = [world.sent[value].optional() for value in bought]
+    expected = Expectation(f"{stream} as {buyer.name} buys it", kept + offered, world.sent)
+    expected.marks = seller.successor_cases(folder.sales[offered[0].device], Case.SOLD_NAME)
+    file = buyer.folder / f"bought{story.number()}.csv"
+    command += ["--csv", file.name]
+
+    def probe() -> Iterator[Violation]:
+        file.unlink(missing_ok=True)
+        ended = buyer.weft(*command)
+        rows = csv_rows(file.read_text()) if file.exists() else []
+        new = Counter(row.value for row in rows) - bought
+        world.ledger.transfer(buyer.name, seller.name, PRICE * sum(new.values()))
+        bought.update(new)
+        if any(reading.is_certain for reading in offered):
+            ended.ok()
+        yield from expected.compare_rows(rows)
+
+    story.check(probe)
+    story.lab.transcript.add("at", buyer.name, "weft", *command)

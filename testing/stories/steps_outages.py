@@ -1,0 +1,220 @@
+"""Steps of machines: stops, partitions, moves, backups, restores and the passing of time."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from check_network import settle
+from clock import HOUR
+from lab import SITE
+from model import Company, Kind
+from rules import Case, when
+from story import Story, step
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+SIGNALS = ("TERM", "KILL")
+# Seconds. Partners dial less often after a while.
+DOWNTIMES = (0, 20)
+RSYNC = ("rsync", "--archive", "--sparse", "--delete")
+
+
+def _announce(story: Story, changed: Iterable[Company]) -> None:
+    """Enters the case of members that would reach a quorum, but not along their links."""
+    world = replace(story.world, companies=story.world.companies | {it.name: it for it in changed})
+    served = [it.name for it in world.running() if world.is_quorum(world.reachable(it))]
+    story.enter(when(world.connected(served[:1], served) != set(served), Case.INVITER_AWAY))
+
+
+@step("outages", 1.5)
+def stop(story: Story) -> None:
+    """A site is stopped or killed, and stays off."""
+    company = story.pick("site", story.world.running())
+    signal = story.pick("signal", SIGNALS)
+    _announce(story, [replace(company, is_running=False)])
+    story.host(company).down(signal)
+    company.is_running = False
+
+
+@step("outages", 1.5)
+def start(story: Story) -> None:
+    """A site that was off returns."""
+    company = story.pick("site", [it for it in story.world.companies.values() if not it.is_running])
+    _announce(story, [replace(company, is_running=True)])
+    story.host(company).up()
+    company.is_running = True
+
+
+@step("always", 0.4)
+def restart(story: Story) -> None:
+    """A site is stopped or killed, and starts again at once."""
+    host = story.host(story.pick_site(story.world.running()))
+    host.down(story.pick("signal", SIGNALS))
+    host.up()
+
+
+@step("outages", 1)
+def cut_off(story: Story) -> None:
+    """A site loses its line to all but the other sites that are cut off."""
+    company = story.pick("site", [it for it in story.world.running() if not it.is_on_island])
+    _announce(story, [replace(company, is_on_island=True)])
+    story.lab.shell("network", company.name, "island")
+    company.is_on_island = True
+
+
+@step("outages", 1.5)
+def reconnect(story: Story) -> None:
+    """The line of a site returns."""
+    company = story.pick("site", [it for it in story.world.companies.values() if it.is_on_island])
+    _announce(story, [replace(company, is_on_island=False)])
+    story.lab.shell("network", company.name, "switch")
+    company.is_on_island = False
+
+
+def heal(story: Story) -> None:
+    """Ends all outages and partitions."""
+    for company in story.world.companies.values():
+        if company.is_on_island:
+            story.lab.shell("network", company.name, "switch")
+        if not company.is_running:
+            story.host(company).up()
+        company.is_on_island = False
+        company.is_running = True
+
+
+@step("outages", 0.5)
+def move(story: Story) -> None:
+    """A site gets a new address, which its partners enter or must learn by themselves."""
+    world = story.world
+    company = story.pick_site(world.live() if world.is_whole() else [])
+    partners = [it for it in world.partners(company) if it in world.live()]
+    is_announced = story.pick("partners", ["told", "untold"]) == "told"
+    story.enter(when(partners and not is_announced, Case.MOVED_UNANNOUNCED))
+    host = story.host(company)
+    host.down("TERM")
+    story.lab.move(host)
+    host.up()
+    for partner in partners if is_announced else []:
+        story.host(partner).down("TERM")
+        story.host(partner).up("--set", f"partners.{company.name}={host.address}")
+    # Logins and their codes have the old address.
+    company.laptops.clear()
+    for credential in company.credentials.values():
+        if credential.kind == Kind.LOGIN_CODE:
+            credential.until = 0
+    world.forget_copies()
+
+
+@step("history", 0.6)
+def pass_hours(story: Story) -> None:
+    """Hours pass at once."""
+    story.lab.shell("skip", str(story.pick("hours", [2, 5]) * HOUR))
+    # Each link between sites has timed out.
+    story.lab.idle(2)
+
+
+@step("always", 0.3)
+def idle(story: Story) -> None:
+    """Nobody does anything for a while, so the sites do their periodic work."""
+    story.lab.idle(20)
+
+
+def _settled(story: Story, companies: list[Company]) -> list[Company]:
+    """The model cannot tell whether a copy of a site has a payment that is still open."""
+    return [] if story.world.open_payments else companies
+
+
+@step("backups", 1.5)
+def back_up(story: Story) -> None:
+    """The owner or a login writes a backup of the running site."""
+    company = story.pick_site(_settled(story, story.world.live()))
+    user = story.pick("by", story.users(company))
+    if company.backup:
+        story.lab.shell("rm", f"{company.name}.backup")
+    user.weft("backup", "site", f"../{company.name}.backup").ok()
+    company.backup = story.world.copy(company)
+
+
+def _is_alone(story: Story, company: Company) -> bool:
+    """Whether the only validator has members, but reaches none."""
+    world = story.world
+    has_members = world.members() != [company]
+    return has_members and world.is_quorum([company]) and set(world.reachable(company)) <= {company}
+
+
+def _others(story: Story, company: Company) -> list[Company]:
+    return [member for member in story.world.members() if member is not company]
+
+
+@step("backups", 2)
+def restore(story: Story) -> None:
+    """A site dies and is restored, on its machine or on a new one with its address."""
+    world = story.world
+    company = story.pick_site(it for it in _settled(story, world.running()) if it.backup)
+    assert company.backup
+    is_new = story.pick("machine", ["same", "new"]) == "new"
+    choices = ["awaited", "abandoned"] if _is_alone(story, company) else ["awaited"]
+    waits = story.pick("partners", choices) == "awaited"
+    story.enter(when(not waits, Case.SECOND_HISTORY))
+    host = story.host(company)
+    host.down("KILL")
+    if is_new:
+        story.lab.shell("rm", "-r", f"{company.name}/home")
+        for users in world.invoices.values():
+            users.discard(company.name)
+    host.weft("restore", f"../{company.name}.backup", "--replace").ok()
+    host.up(*([] if waits else ["--accept-rollback"]))
+
+    world.go_back(company, company.backup, _others(story, company) if waits else [])
+    folder = company.folder
+    folder.valid = {it for it in folder.valid if company.credentials[it].kind == Kind.DEVICE}
+    folder.is_suspended = True
+    company.snapshot = None
+    for credential in company.credentials.values():
+        credential.cases = frozenset()
+
+
+@step("backups", 4)
+def confirm(story: Story) -> None:
+    """The owner of a restored site confirms its shares and sales."""
+    company = story.pick_site(it for it in story.world.live() if it.folder.is_suspended)
+    story.host(company).weft("share", "--confirm").ok()
+    story.host(company).weft("market", "sales", "--confirm").ok()
+    company.folder.is_suspended = False
+
+
+@step("backups", 1)
+def copy_folder(story: Story) -> None:
+    """A file backup or a disk snapshot copies the folder of the stopped site."""
+    company = story.pick_site(_settled(story, story.world.live()))
+    story.host(company).down(story.pick("signal", SIGNALS))
+    story.lab.shell(*RSYNC, f"{company.name}/{SITE}/", f"{company.name}.copy")
+    story.host(company).up()
+    company.snapshot = story.world.copy(company)
+    settle(story)
+
+
+@step("backups", 2)
+def roll_back(story: Story) -> None:
+    """The folder of a site is put back, while all other members are there or all are away."""
+    world = story.world
+    copied = [it for it in _settled(story, world.live()) if it.snapshot]
+    company = story.pick_site(it for it in copied if world.is_whole() or _is_alone(story, it))
+    assert company.snapshot
+    downtime = story.pick("downtime", DOWNTIMES)
+    is_alone = _is_alone(story, company)
+    witnesses = [] if is_alone else _others(story, company)
+    story.enter(when(is_alone, Case.SECOND_HISTORY))
+    story.enter(when(witnesses and company.name in world.ledger.validators, Case.ROLLED_BACK))
+    story.host(company).down("TERM")
+    story.lab.shell(*RSYNC, f"{company.name}.copy/", f"{company.name}/{SITE}")
+    story.lab.idle(downtime)
+    story.host(company).up(*(["--accept-rollback"] if is_alone else []))
+    world.go_back(company, company.snapshot, witnesses)
+    # A site stores no query token, so one from after the copy may work or not.
+    for name, credential in list(company.credentials.items()):
+        if credential.kind == Kind.QUERY and name not in company.folder.valid:
+            del company.credentials[name]
+    company.backup = None

@@ -1,0 +1,171 @@
+"""Steps of people who look: readers, subscribers, auditors, curious callers and the doctor."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from check_access import check_holders, check_routes, holder, principals, values_in
+from check_network import check_doctor, settle
+from check_readings import ROWS_MAX, Expectation, Row, check_partner, check_stream, prove
+from check_reports import LIMIT, compare_report
+from clock import HOUR
+from lab import MQTTS_PORT, SITE
+from model import NEVER, VISITOR, Company, Kind, Reading
+from program import PATIENCE
+from rules import Rule, Violation
+from steps_access import confirmed, visitable
+from steps_devices import active_devices, new_reading, private_devices, send_now
+from story import Story, step
+
+if TYPE_CHECKING:
+    from subprocess import Popen
+
+
+def read_everywhere(story: Story, company: Company, stream: str) -> None:
+    """Reads a stream as its owner, as each holder of a credential, and at each other site."""
+    is_live = company in story.world.live()
+    check_stream(story, company, stream, is_proved=is_live)
+    if is_live and not company.is_on_island:
+        check_holders(story, company, stream)
+    for other in story.world.companies.values():
+        is_near = other.is_running and other.is_on_island == company.is_on_island
+        if is_live and is_near and other is not company and not other.has_other_history:
+            check_partner(story, company, other, stream)
+
+
+@step("always", 2)
+def read(story: Story) -> None:
+    """Everybody reads a stream, after its proofs if the ledger goes on."""
+    company = story.pick_site(story.world.running())
+    stream = story.pick("stream", company.folder.streams())
+    if company in story.world.live():
+        prove(story, company)
+    read_everywhere(story, company, stream)
+
+
+def short_streams(company: Company) -> list[str]:
+    """Returns the streams that are cheap enough to read on each route."""
+    folder = company.folder
+    return [it for it in folder.streams() if len(folder.of_stream(it)) <= ROWS_MAX]
+
+
+@step("always", 1)
+def call_routes(story: Story) -> None:
+    """A principal tries each documented route."""
+    company = story.pick_site(visitable(story))
+    principal = story.pick("as", principals(story, company))
+    check_routes(story, company, principal, story.pick("stream", short_streams(company)))
+
+
+@step("credentials", 2)
+def subscribe(story: Story) -> None:
+    """The holder of a credential subscribes to all topics, and each device sends a reading."""
+    company = story.pick_site(it for it in story.world.live() if not it.is_on_island)
+    credentials = [it for it in company.credentials.values() if it.kind != Kind.LOGIN]
+    readers = [it for it in credentials if it.kind == Kind.READER]
+    credential = story.pick("as", credentials + 3 * readers)
+    prove(story, company)
+    settle(story)
+    subscriber = story.lab.machines[VISITOR].spawn(
+        *("stdbuf", "-oL", "mosquitto_sub", "-d", "-R", "-t", "weft/#", "-W", str(PATIENCE)),
+        *("-h", story.host(company).address, "-p", str(MQTTS_PORT)),
+        *("--cafile", f"../{company.name}/{SITE}/tls/authority.pem"),
+        *("-u", "dashboard", "-P", credential.secret),
+    )
+    story.lab.transcript.lines[-1] += " & sleep 1"
+    assert subscriber.stdout
+    # A refusal ends the client.
+    any(line.startswith("Subscribed") for line in subscriber.stdout)
+    # The device that the holder may read sends last, so its reading ends the wait.
+    own = credential.right and credential.right.device
+    sent = set()
+    for device in sorted(active_devices(company), key=lambda device: device.name == own):
+        reading = new_reading(story, device, "air", -18)
+        send_now(story, company, reading, "mqtt")
+        sent.add(reading.value)
+    principal = holder(story, company, credential)
+    readings = [it for it in principal.readings if it.value in sent and credential in readers]
+    rows = _collect(story, subscriber, readings)
+    for violation in principal.expect(story, "MQTT", readings).compare_rows(rows):
+        story.report(violation)
+
+
+@step("shares", 2)
+def follow(story: Story) -> None:
+    """A member follows a shared stream, which then gets a reading."""
+    world = story.world
+    owner = story.pick_site(confirmed(story))
+    devices = {device.name: device for device in private_devices(owner)}
+    readers = {company.name for company in world.live()}
+    given = [it for it in world.ledger.shares if it.owner == owner.name and it.reader in readers]
+    share = story.pick("share", [it for it in given if it.right.device in devices])
+    reading = new_reading(story, devices[share.right.device], "air", -18)
+    # From the first transaction on, so the start of the command cannot come too late.
+    tail = ("weft", "tail", f"{owner.name}/{reading.stream}", "--from", "0", "--json")
+    follower = story.lab.machines[share.reader].spawn("timeout", str(PATIENCE), *tail)
+    story.lab.transcript.lines[-1] += " &"
+    send_now(story, owner, reading, "http")
+    prove(story, owner)
+    stored = owner.folder.of_stream(reading.stream)
+    readings = share.right.select(stored) + [it.optional() for it in stored if it.is_public]
+    expected = Expectation(f"weft tail at {share.reader}", readings, world.sent)
+    for violation in expected.compare_rows(_collect(story, follower, [reading])):
+        story.report(violation)
+
+
+def _collect(story: Story, reader: Popen[str], awaited: list[Reading]) -> list[Row]:
+    """Takes one row from each line, until a second after the awaited readings or to the end."""
+    assert reader.stdout
+    missing = {reading.value for reading in awaited}
+    lines = []
+    while missing and (line := reader.stdout.readline()):
+        lines.append(line)
+        missing -= set(values_in(line.encode()))
+    story.lab.idle(1)
+    reader.terminate()
+    lines += reader.stdout
+    reader.wait()
+    return [Row(value, None) for line in lines for value in set(values_in(line.encode()))]
+
+
+@step("history", 4)
+def report(story: Story) -> None:
+    """The owner writes a report, and an auditor verifies it with a member's committee file."""
+    company = story.pick_site(story.world.live())
+    stream = story.pick("stream", short_streams(company))
+    since_s = story.lab.start_s - story.pick("hours", [1, 7, 28, 48]) * HOUR
+    until_s = story.pick("length", [4, 24, 0]) * HOUR + since_s
+    witness = story.host(story.pick("witness", story.world.live()))
+    user = story.pick("by", story.users(company))
+    is_past = since_s < until_s < story.lab.start_s
+    file = f"../report{story.number()}"
+    period = ("--since", str(since_s), "--until", str(until_s) if is_past else "now")
+    ended = user.weft("proof", stream, *period, f"--max={LIMIT}", "--out", f"{file}.html")
+
+    stored = company.folder.of_stream(stream)
+    is_damaged = stream in company.folder.damaged
+    span = (since_s * 1000, until_s * 1000 if is_past else NEVER)
+    if ended.code != 0 and (is_damaged or not any(it.is_within(*span) for it in stored)):
+        return
+    if not story.succeeds(ended, frozenset().union(*(it.cases for it in stored))):
+        return
+    witness.weft("committee", "save", f"{file}.toml").ok()
+    auditor = story.lab.machines[VISITOR]
+    verified = auditor.weft("verify", f"{file}.html", "--committee", f"{file}.toml", "--json")
+    if verified.code != 0 and is_damaged:
+        return
+    [shown] = verified.ok().lines()
+    if shown["complete"]:
+        sent = story.world.sent
+        readings = [sent[it.value] if it.is_certain else it for it in stored]
+        for violation in compare_report(shown, readings):
+            story.report(violation)
+    elif not is_damaged:
+        story.report(Violation(Rule.FIGURES, f"an intact stream gets {shown['verdict']!r}"))
+
+
+@step("always", 0.4)
+def doctor(story: Story) -> None:
+    """An owner asks the doctor."""
+    running = [company for company in story.world.companies.values() if company.is_running]
+    check_doctor(story, story.pick("site", running))

@@ -1,0 +1,187 @@
+"""Story: the lab and the model of one run, with the means to choose, to act and to check."""
+
+from __future__ import annotations
+
+import json
+import time
+from dataclasses import dataclass, field
+from random import Random
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from model import Company, World
+from program import Ended, StepError
+from rules import IMMEDIATE, Case, Rule, Violation
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection, Iterable
+
+    from known import Fault
+    from lab import Lab, Machine
+
+T = TypeVar("T")
+
+# A check skips time only during its first seconds, so that a slow host can still meet the timeouts.
+FAST_UNTIL_S = 15
+# A known fault counts as met if it lasts that long, in seconds.
+KNOWN_PATIENCE_S = 4
+
+
+class NotApplicableError(Exception):
+    """The step has no possible choice in this state, and has done nothing."""
+
+
+class ViolationError(Exception):
+    """The story cannot continue."""
+
+    def __init__(self, violation: Violation) -> None:
+        self.violation = violation
+
+
+@dataclass(frozen=True)
+class Step:
+    """A kind of action. Its function makes all of its choices before it acts."""
+
+    act: Callable[[Story], None]
+    theme: str
+    weight: float
+
+
+STEPS: dict[str, Step] = {}
+
+
+def step(theme: str, weight: float) -> Callable[[Callable[[Story], None]], Callable[[Story], None]]:
+    """Adds a function to the steps of all stories."""
+
+    def register(act: Callable[[Story], None]) -> Callable[[Story], None]:
+        STEPS[act.__name__] = Step(act, theme, weight)
+        return act
+
+    return register
+
+
+@dataclass
+class Story:
+    """The argument of each step and each check."""
+
+    lab: Lab
+    random: Random
+    known: Collection[Fault]
+    avoided: Collection[Case]
+    patience: float
+    world: World = field(default_factory=World)
+    # The addresses of the accounts, by the name of their owner.
+    accounts: dict[str, str] = field(default_factory=dict)
+    # The choices of the present step, which a replay sets in advance.
+    choices: dict[str, str] = field(default_factory=dict)
+    # Cases whose effects can appear at any later step.
+    entered: frozenset[Case] = frozenset()
+    # The first observation of each known fault.
+    met: dict[str, str] = field(default_factory=dict)
+    count: int = 0
+
+    def pick(self, label: str, options: Iterable[T]) -> T:
+        """Chooses an option. The story notes its name, so that other steps can be dropped."""
+        named = [(str(getattr(option, "name", option)), option) for option in options]
+        if label in self.choices:
+            named = [(name, option) for name, option in named if name == self.choices[label]]
+        if not named:
+            raise NotApplicableError
+        self.choices[label], option = self.random.choice(named)
+        return option
+
+    def pick_site(self, companies: Iterable[Company]) -> Company:
+        """Chooses the acting company. Prefers the first, so that steps meet at one site."""
+        options = list(companies)
+        return self.pick("site", options + options[:1] * (len(options) - 1))
+
+    def users(self, company: Company) -> list[Machine]:
+        """Returns the machines that can run the owner's commands."""
+        logins = [name for name in company.laptops if name in company.folder.valid]
+        names = [company.name] if company.is_on_island else [company.name, *logins]
+        return [self.lab.machines[name] for name in names]
+
+    def host(self, company: Company) -> Machine:
+        """Returns the machine of a site."""
+        return self.lab.machines[company.name]
+
+    def number(self) -> int:
+        """Returns a number that the story has not used."""
+        self.count += 1
+        return self.count
+
+    def enter(self, cases: frozenset[Case]) -> None:
+        """Announces cases before a step acts, so that the story can avoid a known fault."""
+        if not cases.isdisjoint(self.avoided):
+            raise NotApplicableError
+        self.entered |= cases
+
+    def get(self, company: Company, path: str) -> Any:
+        """Returns the JSON that the owner gets from its site."""
+        answer = self.host(company).ask_own_site("GET", path)
+        if answer.status != 200:
+            raise StepError(f"GET {path} at {company.name}: {answer.status} {answer.body[:300]!r}")
+        return json.loads(answer.body)
+
+    def succeeds(self, ended: Ended, cases: frozenset[Case]) -> bool:
+        """Requires exit code 0. Returns false only for a known fault."""
+        if ended.code != 0:
+            text = f"{ended.command}: ended with {ended.code}: {ended.err}"
+            self.report(Violation(Rule.WORKS, text, cases))
+        return ended.code == 0
+
+    def check(self, probe: Callable[[], Iterable[Violation]]) -> None:
+        """Repeats a probe until it finds nothing, and reports the violations that last."""
+        start = time.monotonic()
+        start_ms = self.lab.now_ms()
+        while True:
+            delay_s = round((self.lab.now_ms() - start_ms) / 1000)
+            found = self._observe(probe)
+            waited = time.monotonic() - start
+            lasting = [it for it in found if waited >= self._patience(it)]
+            if len(lasting) == len(found) or any(map(self._ends_story, lasting)):
+                break
+            self.lab.pause(is_fast=waited < FAST_UNTIL_S)
+        if delay_s:
+            self.lab.transcript.add("sleep", str(delay_s))
+        for violation in lasting:
+            if self._ends_story(violation):
+                self.lab.transcript.lines += found[violation]
+            self.report(violation)
+
+    def report(self, violation: Violation) -> None:
+        """Ends the story, unless it can continue past a known fault."""
+        if fault := self.fault_of(violation):
+            self.met.setdefault(fault.name, f"{violation.rule.name}: {violation.text}")
+        if self._ends_story(violation):
+            raise ViolationError(violation)
+
+    def fault_of(self, violation: Violation) -> Fault | None:
+        """Returns the known fault that explains a violation."""
+        for cases in (violation.cases, self.entered):
+            for fault in self.known:
+                if fault.case in cases and violation.rule in fault.rules:
+                    return fault
+        return None
+
+    def _observe(self, probe: Callable[[], Iterable[Violation]]) -> dict[Violation, list[str]]:
+        """Returns each violation with the command that has shown it."""
+        found = {}
+        with self.lab.transcript.aside() as lines:
+            try:
+                for violation in probe():
+                    found[violation] = lines[-1:]
+            except StepError as error:
+                found[Violation(Rule.WORKS, str(error))] = lines[-1:]
+        return found
+
+    def _patience(self, violation: Violation) -> float:
+        fault = self.fault_of(violation)
+        if violation.rule in IMMEDIATE or (fault and fault.name in self.met):
+            return 0
+        if not fault:
+            return self.patience
+        return FAST_UNTIL_S if fault.is_avoided else KNOWN_PATIENCE_S
+
+    def _ends_story(self, violation: Violation) -> bool:
+        fault = self.fault_of(violation)
+        return not fault or fault.is_avoided
