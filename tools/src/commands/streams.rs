@@ -67,8 +67,9 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
                 let last = stream.last.as_ref().map(|last| &last.decoded);
                 last.is_none_or(|last| last.sealed_batch().is_some() || last.time < private.time)
             });
-            let share =
-                received.iter().find(|it| stream.name.split('/').next() == Some(&it.device));
+            // Several partners can have a device with this name.
+            let device = stream.resolution.as_ref().and_then(|it| it.device.as_ref());
+            let share = received.iter().find(|it| device == Some(&it.address));
             let row = || match (private, share) {
                 (Some(private), _) => private_cells(&stream.name, &private),
                 (None, Some(share)) => shared_cells(stream, &share.partner),

@@ -137,10 +137,12 @@ impl RangeParts<'_> {
         self.rest = has_more.then_some((Some(range.until), until));
         let commit = range.commit;
         let is_sealed = range.readings.iter().any(|reading| reading.sealed_batch().is_some());
+        // A bare issuer can be an earlier account of the own gateway, which still has the chunks.
+        let signer = if query.private.owner.is_some() { query.selector.signer() } else { None };
         if is_sealed
             && !query.private.sealed
             && let Some(access) =
-                query.private.find(node, &query.stream, query.selector.signer(), self.notes).await?
+                query.private.find(node, &query.stream, signer, self.notes).await?
         {
             add_chunks(&mut part, &access).await?;
         }

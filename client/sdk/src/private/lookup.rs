@@ -42,11 +42,10 @@ pub(super) async fn own(url: &Path, name: &DeviceName, signer: Option<&str>) -> 
     Some(OwnDevice::Private(SavedShare { device, grant: None, gateway }))
 }
 
-/// Whether the short name `stream` means a device of the site at `url`, and so not what the user has
+/// Whether the short name `stream` means a device of the site at `url`, and not what the user has
 /// bought under that name from another company.
 pub(super) async fn hides_seller(url: &Path, stream: &StreamName, seller: &str) -> bool {
-    let settings = Settings { devices: Some(url.to_owned()), ..Settings::default() };
-    let Some(site) = SiteClient::of(&settings) else { return false };
+    let Some(site) = site_at(url) else { return false };
     let first = stream.as_str().split('/').next().unwrap_or_default();
     let Ok(name) = first.parse() else { return false };
     own(url, &name, None).await.is_some()
@@ -55,8 +54,7 @@ pub(super) async fn hides_seller(url: &Path, stream: &StreamName, seller: &str) 
 
 /// The endpoint of the partner who shares `device` with the site at `url`, or else that of `url`.
 pub(super) async fn endpoint(url: &Path, device: Option<Address>) -> Result<FixedPeer, Error> {
-    let settings = Settings { devices: Some(url.to_owned()), ..Settings::default() };
-    if let Some((site, device)) = SiteClient::of(&settings).zip(device) {
+    if let Some((site, device)) = site_at(url).zip(device) {
         let shares: Vec<ListedShare> = site.get(&["shares"]).await?;
         let is_source = |it: &&ListedShare| it.received && parse_address(&it.address) == Ok(device);
         if let Some(share) = shares.iter().find(is_source) {
@@ -68,6 +66,19 @@ pub(super) async fn endpoint(url: &Path, device: Option<Address>) -> Result<Fixe
         }
     }
     open_registry(url)?.own_endpoint().await
+}
+
+/// The name of the partner of the site at `url` that has this gateway.
+pub(crate) async fn partner_of(url: &Path, gateway: Address) -> Option<String> {
+    let partners: Vec<ListedPartner> = site_at(url)?.get(&["partners"]).await.ok()?;
+    let has_gateway = |partner: &ListedPartner| {
+        partner.card.as_ref().is_some_and(|card| parse_address(&card.gateway) == Ok(gateway))
+    };
+    partners.into_iter().find(has_gateway).map(|partner| partner.name)
+}
+
+fn site_at(url: &Path) -> Option<SiteClient> {
+    SiteClient::of(&Settings { devices: Some(url.to_owned()), ..Settings::default() })
 }
 
 fn open_registry(url: &Path) -> Result<RegistryAccess, Error> {
@@ -82,8 +93,7 @@ pub(super) async fn received(
     name: &DeviceName,
     signer: Option<&str>,
 ) -> Result<Option<SavedShare>, Error> {
-    let settings = Settings { devices: Some(url.to_owned()), ..Settings::default() };
-    let Some(site) = SiteClient::of(&settings) else { return Ok(None) };
+    let Some(site) = site_at(url) else { return Ok(None) };
     let shares: Vec<ListedShare> = site.get(&["shares"]).await?;
     let partners: Vec<ListedPartner> = site.get(&["partners"]).await?;
     let mut found = Vec::new();

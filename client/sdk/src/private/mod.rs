@@ -3,7 +3,7 @@
 pub(crate) mod access;
 pub mod chunks;
 pub mod gateway;
-mod lookup;
+pub(crate) mod lookup;
 pub(crate) mod opener;
 pub(crate) mod page;
 pub(crate) mod share;

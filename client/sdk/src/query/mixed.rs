@@ -1,10 +1,10 @@
 //! Mixed streams: a device that changed between private and public has readings in two places.
 //!
 //! Invariant: a query returns both parts, or a note names the omitted one. The registry of the
-//! owner notes each change. Other readers look at the first and the last reading of the range.
+//! owner notes each change. Other readers search the ledger for a public reading.
 
 use weft_client::host::{FinalReading, NameScope, SeriesFilter, TimePage, TimeQuery};
-use weft_core::time::Span;
+use weft_core::time::{Span, Time};
 use weft_registry::DeviceName;
 
 use super::{
@@ -49,7 +49,11 @@ impl Query {
         if has_changed == Some(true) && page.readings.is_empty() && selection.last.is_none() {
             return Ok(None);
         }
-        if !self.has_public_part(has_changed, &issuer).await {
+        // No earlier reading can displace those of a full page of the newest ones.
+        let is_full = selection.last.is_some_and(|last| page.readings.len() >= last as usize);
+        let oldest = page.readings.iter().map(|one| Time::from_millis(one.decoded.time)).min();
+        let since = if is_full { oldest } else { selection.since };
+        if !self.has_public_part(has_changed, &issuer, since).await {
             return Ok(Some(page));
         }
         if private.requires_proofs {
@@ -71,7 +75,7 @@ impl Query {
         notes: Notes,
         visit: impl FnMut(FinalReading) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        if self.has_public_part(self.has_changed().await, issuer).await {
+        if self.has_public_part(self.has_changed().await, issuer, self.selection.since).await {
             self.visit_public(self.range(issuer), &SeriesFilter::default(), notes, visit).await?;
         }
         Ok(())
@@ -102,19 +106,35 @@ impl Query {
         registry.has_changed_privacy(&name).await.ok()?
     }
 
-    async fn has_public_part(&self, has_changed: Option<bool>, issuer: &str) -> bool {
+    /// Without `has_changed`, looks at the first reading of the range, and at all from `since` on.
+    async fn has_public_part(
+        &self,
+        has_changed: Option<bool>,
+        issuer: &str,
+        since: Option<Time>,
+    ) -> bool {
         if let Some(has_changed) = has_changed {
             return has_changed;
         }
-        if !BoughtFile::find(&self.private.market, self.stream.as_str()).is_empty() {
+        let stream = self.stream.as_str();
+        if BoughtFile::find(&self.private.market, stream).iter().any(|file| file.source == issuer) {
             return false;
         }
-        for descending in [true, false] {
-            let query = TimeQuery { descending, limit: Some(1), ..self.range(issuer) };
-            let page = self.selector.node.readings_by_time(self.stream.as_str(), &query).await;
-            if page.is_ok_and(|page| page.readings.iter().any(|one| !is_sealed(&one.decoded))) {
+        let node = &self.selector.node;
+        let has_public = |page: &TimePage| page.readings.iter().any(|one| !is_sealed(&one.decoded));
+        let first = TimeQuery { limit: Some(1), ..self.range(issuer) };
+        if node.readings_by_time(stream, &first).await.is_ok_and(|page| has_public(&page)) {
+            return true;
+        }
+        let mut rest = TimeQuery { since, ..self.range(issuer) };
+        while let Ok(page) = node.readings_by_time(stream, &rest).await {
+            if has_public(&page) {
                 return true;
             }
+            if !page.more {
+                break;
+            }
+            rest.after = Some(page.next);
         }
         false
     }

@@ -153,7 +153,8 @@ impl Selector {
         self.caller.accounts.contains(&owner).then(|| {
             format!(
                 "\n  if the firmware of {device} signs by itself, accept the address that it \
-                 prints: weft device name {device} --signed-by ADDRESS"
+                 prints: weft device name {device} --signed-by ADDRESS\n  accept no other \
+                 address, because it can be that of another company's {device}"
             )
         })
     }

@@ -242,10 +242,7 @@ impl Resolver<'_> {
                 return of_account(ResolvedBy::Caller, Some(*caller));
             }
         }
-        if let Some(device) = self.site_device(name) {
-            return Ok(Some(of_device(ResolvedBy::Caller, device)));
-        }
-        if let Some(device) = self.oldest(name, |_| true) {
+        if let Some(device) = self.default_device(name) {
             return Ok(Some(of_device(ResolvedBy::OldestName, device)));
         }
         match self.index.issuers(stream, 2)?.as_slice() {
@@ -284,17 +281,14 @@ impl Resolver<'_> {
     fn device(&self, name: &str, request: &NameRequest) -> Option<NamedDevice> {
         match request.owner {
             Some(owner) => self.oldest(name, |one| one.owner == owner),
-            None => self
-                .own_device(name, request)
-                .or_else(|| self.site_device(name))
-                .or_else(|| self.oldest(name, |_| true)),
+            None => self.own_device(name, request).or_else(|| self.default_device(name)),
         }
     }
 
     /// A dashboard names no caller, and must not get the freezer of a partner in place of its own.
-    fn site_device(&self, name: &str) -> Option<NamedDevice> {
-        let owner = self.site_owner?;
-        self.oldest(name, |one| one.owner == owner)
+    fn default_device(&self, name: &str) -> Option<NamedDevice> {
+        let of_site = self.site_owner.and_then(|owner| self.oldest(name, |one| one.owner == owner));
+        of_site.or_else(|| self.oldest(name, |_| true))
     }
 
     /// A signer is no caller here: each owner can state any signer.

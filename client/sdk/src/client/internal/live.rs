@@ -6,6 +6,7 @@
 use std::{
     cell::{Cell, RefCell},
     collections::BTreeMap,
+    future::pending,
 };
 
 use tokio::sync::Notify;
@@ -19,6 +20,7 @@ use super::{
 };
 use crate::{
     Error, ErrorKind, FollowOptions, Follower, ReadOptions,
+    devices::resolver::full_name,
     query::{MergedQuery, Query, is_sealed},
     site::{
         SiteClient, SiteFeed,
@@ -131,10 +133,14 @@ impl Internal<'_> {
         visit: impl FnMut(SiteReading) -> Result<(), E>,
     ) -> Result<(), E> {
         let site = self.require_site()?;
-        let status: SiteStatus = site.get(&["status"]).await?;
-        let mut feed = site.feed(stream, self.client.notes).await?;
+        // The feed knows only short names. The ledger leads to the device of any owner.
+        let mut feed = None;
+        if full_name(self.client.node(), stream).await?.is_none() {
+            let status: SiteStatus = site.get(&["status"]).await?;
+            options.skips_sealed_of = Some(status.gateway);
+            feed = Some(site.feed(stream, self.client.notes).await?);
+        }
         let left = Cell::new(options.limit.take().unwrap_or(u64::MAX));
-        options.skips_sealed_of = Some(status.gateway);
         let visit = RefCell::new(visit);
         let done = Notify::new();
         let pass = |reading: SiteReading| {
@@ -154,6 +160,7 @@ impl Internal<'_> {
             decoded.into_iter().map(convert).try_for_each(&pass)
         };
         let of_site = async {
+            let Some(feed) = &mut feed else { return pending().await };
             while left.get() > 0 {
                 feed.next().await?.into_iter().try_for_each(&pass)?;
             }

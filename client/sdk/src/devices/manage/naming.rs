@@ -21,6 +21,7 @@ use crate::{
     ChangeResult, Error, ErrorKind,
     argument::{DEVICES, KEY, SIGNED_BY},
     devices::{Ledger, Session, registry::RegistryAccess},
+    private::lookup,
     session::{change::Collisions, journal::Journal, once::track},
 };
 
@@ -165,7 +166,14 @@ impl Manager {
         ledger: &Ledger,
     ) -> Result<Address, Error> {
         if let Some(text) = signed_by {
-            return ledger.account(text).await;
+            let signer = ledger.account(text).await?;
+            if let Some(partner) = lookup::partner_of(self.registry.location(), signer).await {
+                ledger.notes.note(&format!(
+                    "warning: the signer is the gateway of {partner}, so the readings of that \
+                     company count as those of your device; `weft device name DEVICE` ends that"
+                ));
+            }
+            return Ok(signer);
         }
         self.registry.account().await?.ok_or_else(|| {
             let registry = self.registry.location().display();
