@@ -113,7 +113,9 @@ pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared,
     }
 
     // Each backup has this key, so a restored site recognises the links that it gave out later.
-    open_or_create_key(&folder.guest_key())?;
+    if !folder.guest_key().exists() {
+        open_or_create_key(&folder.guest_key())?;
+    }
 
     access.update(|access| {
         access.is_behind |= copy::is_unchecked(&folder.node());

@@ -86,6 +86,8 @@ pub struct Site {
     pub(crate) sales: Arc<Sales>,
     /// One permit, because a report can take some hundred megabytes of memory.
     pub(crate) reports: tokio::sync::Semaphore,
+    /// Held while a link is given, whose Grants meanwhile look like those of a lost link.
+    pub(crate) links: tokio::sync::Semaphore,
     parts: OnceLock<GatewayParts>,
 }
 
@@ -146,6 +148,7 @@ impl Site {
             listed_peers,
             signers: Signers::default(),
             sales: Arc::new(Sales::open(&plan.folder)?),
+            links: tokio::sync::Semaphore::new(1),
             reports: tokio::sync::Semaphore::new(1),
             parts: OnceLock::new(),
             plan,

@@ -42,8 +42,8 @@ pub(super) async fn give(
             .into());
     }
     site.require_progress().await?;
-    // Under the lock of the file, so that two first links get one account.
-    let key = site.access.update(|_| open_or_create_key(&site.plan.folder.guest_key()))?;
+    let _permit = site.links.acquire().await.map_err(Error::failed)?;
+    let key = open_or_create_key(&site.plan.folder.guest_key())?;
     let secret = new_secret()?;
     let since = request.since.unwrap_or_else(|| machine_time().as_millis());
     let until = request.until;

@@ -10,12 +10,13 @@ use serde::Deserialize;
 use tokio::time::{Instant, sleep, timeout};
 use weft_sdk::{
     Error, ErrorKind, SellOptions,
+    devices::{PAGE, for_each},
     site::{
         api::Changed,
         sales::{ConfirmedSales, EndedSales, ListedSale, SaleTerms},
     },
 };
-use weft_text::parse::wildcard_filter;
+use weft_text::{ids::short, parse::wildcard_filter};
 
 use super::{Answer, JsonBody, readings::prove_waiting, shares::find_device};
 use crate::{
@@ -80,12 +81,13 @@ pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedSale
 
 pub(super) async fn confirm(State(site): State<Arc<Site>>) -> Answer<Changed<ConfirmedSales>> {
     require_ledger(&site).await?;
+    let mut notes = warn_of_unserved_offers(&site).await?;
     let revision = site.sales.update(|stored| {
         stored.confirm();
         Ok(stored.revision)
     })?;
     // The list has the failures.
-    let notes = await_start(&site, revision).await.unwrap_or_default();
+    notes.extend(await_start(&site, revision).await.unwrap_or_default());
     Ok(Json(Changed { value: ConfirmedSales { sales: site.sales.list() }, notes }))
 }
 
@@ -116,6 +118,30 @@ pub(super) async fn end(
 
 pub(super) async fn payments(State(site): State<Arc<Site>>) -> Answer<BTreeMap<String, u32>> {
     Ok(Json(site.client.internal().paid_units(&site.plan.folder.market())))
+}
+
+/// A partner's ledger keeps the offers from after a backup. The site does not end them, because a
+/// seller in a terminal has such offers too, and would lose its unclaimed payments.
+async fn warn_of_unserved_offers(site: &Site) -> Result<Vec<String>, Error> {
+    let stored = site.sales.get();
+    let node = site.node_client();
+    let page = async |after: Option<String>| {
+        node.offers(after.as_deref(), PAGE, None, Some(&site.owner)).await
+    };
+    let mut notes = Vec::new();
+    for_each(page, |listed| {
+        let stream = &listed.offer.stream;
+        if !stored.offered.contains(stream) && stored.sale_of(stream).is_none() {
+            notes.push(format!(
+                "warning: {stream:?} is on offer, but the site has no such sale; unless another \
+                 program sells it, repeat the sale, or run `weft market end {}`",
+                short(listed.id)
+            ));
+        }
+        Ok(())
+    })
+    .await?;
+    Ok(limit_notes(notes))
 }
 
 /// Refuses a probable typing error. A pattern may wait for the first reading of its device.
@@ -175,11 +201,15 @@ fn result_of_start(site: &Site, revision: u64) -> Option<Result<Vec<String>, Err
     {
         return Some(Err(failure));
     }
+    Some(Ok(limit_notes(notes)))
+}
+
+fn limit_notes(mut notes: Vec<String>) -> Vec<String> {
     if notes.len() > NOTES_MAX {
         let omitted = notes.split_off(NOTES_MAX).len();
         notes.push(format!("note: {omitted} notes on further streams are omitted"));
     }
-    Some(Ok(notes))
+    notes
 }
 
 /// Brings back the sales of `before`. Returns false if the owner has made a later change.

@@ -152,12 +152,13 @@ pub(super) async fn confirm(State(site): State<Arc<Site>>) -> Answer<Vec<ListedS
             return Err(Error::new(ErrorKind::Refused, cause).next(next).into());
         }
     }
+    let _permit = site.links.acquire().await.map_err(Error::failed)?;
     // A restore ends all links, but only the ledger knows those from after the backup.
     for lost in given(&site).await?.iter().filter(|share| share.link && share.suspended) {
         end_grants(&site, &lost.grants)?;
     }
     site.access.update(|access| Ok(access.suspension.take()))?;
-    list(State(site)).await
+    list(State(site.clone())).await
 }
 
 /// Gives the Grant to read `device` from `since` on, and one for the commands that `grant` names.
