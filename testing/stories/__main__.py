@@ -19,7 +19,8 @@ from play import Outcome, Plan, parse_steps, play, shell_command
 from shrink import shrink
 
 HERE = Path(__file__).parent
-FIXED_SEEDS = (1, 2, 3)
+# Stories of one, four and two sites with different themes, and without a long import.
+FIXED_SEEDS = (6, 8, 16)
 # A fault that is a race need not occur in each run of its story.
 ATTEMPTS = 4
 
@@ -65,9 +66,9 @@ def with_seed(base: Plan, seed: int) -> Plan:
 
 
 def fixed_plans(base: Plan) -> list[Plan]:
-    """Returns the fixed seeds, and the stories of the repaired and of the known faults."""
+    """Returns the fixed seeds, the stored stories, and those of the known faults."""
     plans = [with_seed(base, seed) for seed in FIXED_SEEDS]
-    for file in sorted(HERE.glob("repaired/*.story")):
+    for file in sorted(HERE.glob("stored/*.story")):
         plans.append(replace(base, name=file.stem, steps=parse_steps(file.read_text())))
     for fault in KNOWN:
         goal = fault.name if fault in base.known else ""
@@ -83,7 +84,7 @@ def complaint(plan: Plan, outcome: Outcome) -> str:
     if outcome.skipped:
         return f"the step `{outcome.skipped[0]}` does not apply; check its choices and its place"
     if plan.goal and plan.goal not in outcome.met:
-        return "this known fault no longer occurs; move its story from known.py to repaired/"
+        return "this known fault no longer occurs; move its story from known.py to stored/"
     return ""
 
 
@@ -95,6 +96,8 @@ def run(plan: Plan) -> tuple[Plan, Outcome]:
             break
     reason = complaint(plan, outcome)
     result = f"FAILED: {reason}" if reason else "ok"
+    if outcome.ended_by:
+        result += f", until the known fault {outcome.ended_by} ended it"
     figures = f"{len(outcome.steps):2} steps {outcome.seconds:4.0f} s"
     print(f"{plan.name:<24} {figures}  {result}\n", end="", flush=True)
     return plan, outcome
@@ -163,7 +166,7 @@ def main() -> int:
     failed = sum(bool(complaint(*result)) for result in results)
     steps = sum(len(outcome.steps) for _, outcome in results)
     minutes = sum(outcome.seconds for _, outcome in results) / 60
-    print(f"{steps} steps in {minutes:.0f} minutes of stories")
+    print(f"steps: {steps}; minutes of all stories: {minutes:.0f}")
     print(f"stories: {len(results) - failed} passed, {failed} failed")
     return 1 if failed else 0
 

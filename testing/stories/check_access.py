@@ -21,7 +21,7 @@ from check_readings import (
     series_intervals,
     visible,
 )
-from lab import LOOPBACK
+from lab import LOOPBACK, MQTTS_PORT, SITE
 from model import VISITOR, Company, Credential, Kind, Reading
 from rules import Case, Rule, Violation, when
 
@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from story import Story
 
 REFUSALS = (401, 403)
+NO_TRANSACTION = "0" * 64
 # The values of single readings, as text and as hexadecimal text.
 VALUE = re.compile(rb"-\d\d?\.\d{7}")
 HEX_VALUE = re.compile(rb"2d(?:3\d){1,2}2e(?:3\d){7}")
@@ -53,10 +54,11 @@ class Principal:
     routes: tuple[str, ...]
     secret: str = ""
     readings: list[Reading] = field(default_factory=list)
-    cases: frozenset[Case] = frozenset()
+    # The start of the names of the streams to which it has a right.
+    prefixes: tuple[str, ...] = ()
+    # The routes that it had, if it has ended with the login that created it.
+    orphaned_routes: tuple[str, ...] = ()
     marks: Mapping[float, frozenset[Case]] = field(default_factory=dict)
-    # The start of the stream names whose public readings are open, whichever member has them.
-    public_prefix: str | None = None
     is_local: bool = False
     kind: Kind | None = None
 
@@ -65,10 +67,11 @@ class Principal:
         """Equal for principals that a site should treat alike, apart from their devices."""
         return (self.kind, self.routes, bool(self.secret))
 
-    def expect(self, story: Story, subject: str, readings: list[Reading]) -> Expectation:
+    def expect(self, story: Story, stream: str, readings: list[Reading]) -> Expectation:
         """Returns the expectation of one request."""
-        subject = f"{subject} for {self.name}"
-        return Expectation(subject, readings, story.world.sent, self.cases, self.marks)
+        is_entitled = stream.startswith(self.prefixes)
+        subject = f"{stream} for {self.name}"
+        return Expectation(subject, readings, story.world.sent, is_entitled, self.marks)
 
 
 def principals(story: Story, company: Company) -> list[Principal]:
@@ -93,23 +96,27 @@ def _outsider_routes(company: Company) -> tuple[str, ...]:
 
 def holder(story: Story, company: Company, credential: Credential) -> Principal:
     """Returns the holder of a credential, who is an outsider after its end."""
-    principal = Principal(credential.name, _outsider_routes(company), credential.secret)
-    principal.kind = credential.kind
-    principal.cases = credential.cases
-    if not company.is_valid(credential, story.lab.now_ms()):
-        return principal
-    principal.routes = routes.LOCAL_NETWORK + routes.OF_CREDENTIAL[credential.kind]
+    name = credential.name
+    allowed = routes.LOCAL_NETWORK + routes.OF_CREDENTIAL[credential.kind]
+    valid = Principal(name, allowed, credential.secret, kind=credential.kind)
     own = [it for stream in company.folder.streams() for it in visible(story, company, stream)]
     if credential.kind == Kind.LOGIN:
-        principal.readings = own
-        principal.public_prefix = ""
+        valid.readings = own
+        valid.prefixes = ("",)
     elif credential.right:
-        principal.readings = credential.right.select(own)
-        if credential.kind == Kind.READER:
-            principal.public_prefix = f"{credential.right.device}/"
+        valid.readings = credential.right.select(own)
+        valid.prefixes = (f"{credential.right.device}/",)
         if credential.kind != Kind.LINK:
-            principal.marks = company.successor_cases(credential.right, Case.TOKEN_NAME)
-    return principal
+            valid.marks = company.successor_cases(credential.right, Case.TOKEN_NAME)
+    if company.is_valid(credential, story.lab.now_ms()):
+        return valid
+
+    ended = Principal(name, _outsider_routes(company), credential.secret, kind=credential.kind)
+    if credential.cases:
+        ended.orphaned_routes = valid.routes
+        sent = [it for it in story.world.sent.values() if it.stream.startswith(valid.prefixes)]
+        ended.marks = {reading.value: credential.cases for reading in sent}
+    return ended
 
 
 def values_in(text: bytes) -> list[float]:
@@ -166,24 +173,23 @@ def check_routes(story: Story, company: Company, principal: Principal, stream: s
     """Calls each documented route, and aims it at a stream of the site."""
     with story.lab.transcript.aside():
         documented = routes.documented(story.get(company, path) for path in routes.DOCUMENTS)
-        arguments = _arguments(story, company, stream)
+    arguments = _arguments(story, company, stream)
     device = company.folder.devices.get(arguments["name"])
-    allowed = principal.routes
-    if device and not device.is_removed and device.token == principal.secret:
-        allowed += routes.DEVICE_ROUTES
-    outlives_end = story.fault_of(Violation(Rule.ENDED, principal.name, principal.cases))
+    is_device = device and not device.is_removed and device.token == principal.secret
+    allowed = principal.routes + (routes.DEVICE_ROUTES if is_device else ())
     readable = [reading.optional() for reading in principal.readings]
-    if principal.public_prefix is not None:
+    if principal.kind in (Kind.LOGIN, Kind.READER):
+        # These also open the public readings that other members have under the same names.
         public = [it for it in story.world.sent.values() if it.is_public]
-        readable += [
-            it.optional() for it in public if it.stream.startswith(principal.public_prefix)
-        ]
+        readable += [it.optional() for it in public if it.stream.startswith(principal.prefixes)]
     caller = story.host(company) if principal.is_local else story.lab.machines[VISITOR]
     host = LOOPBACK if principal.is_local else story.host(company).address
 
     def probe(route: str) -> Iterator[Violation]:
         method, path = route.split()
         is_open = routes.matches(route, allowed)
+        cases = when(routes.matches(route, principal.orphaned_routes), Case.CREATOR_ENDED)
+        outlives_end = story.fault_of(Violation(Rule.CLOSED, route, cases))
         if (is_open or outlives_end) and (method != "GET" or path.endswith("/backup")):
             # Changes that would succeed are the job of the steps, which tell the model.
             return
@@ -193,17 +199,40 @@ def check_routes(story: Story, company: Company, principal: Principal, stream: s
         answer = caller.ask(host, principal.secret, method, target, body)
         values = sorted(set(values_in(answer.body)) & story.world.sent.keys())
         if values:
-            expected = principal.expect(story, route, readable)
+            expected = principal.expect(story, stream, readable)
             yield from expected.compare_rows([Row(value, None) for value in values])
-        # An unknown object shows neither an open route nor a closed one.
-        if not is_open and answer.status not in (*REFUSALS, 404):
+        # A query token leads to the gateway, which knows no route of the node.
+        is_misdirected = principal.secret.startswith("query_") and path.startswith("/v1/")
+        # The proof of an offered batch is open, so the node first looks for the transaction.
+        is_unknown = target == f"/v1/proofs/{NO_TRANSACTION}"
+        refusals = (*REFUSALS, 404) if is_misdirected or is_unknown else REFUSALS
+        if not is_open and answer.status not in refusals:
             text = f"{route} answers {principal.name} with {answer.status} {answer.body[:80]!r}"
-            is_local_route = routes.matches(route, routes.LOCAL_NETWORK)
-            cases = principal.cases | when(is_local_route, Case.LOCAL_ROUTE)
+            if routes.matches(route, routes.LOCAL_NETWORK):
+                cases = frozenset([Case.LOCAL_ROUTE])
             yield Violation(Rule.CLOSED, text, cases)
+
+    def publish() -> Iterator[Violation]:
+        login = mqtt_login(story, company, arguments["name"], principal)
+        if (
+            caller.run("mosquitto_pub", *login, "-q", "1", "-t", f"up/{stream}", "-m", "99").code
+            == 0
+        ):
+            yield Violation(Rule.CLOSED, f"{principal.name} publishes {stream} over MQTT")
 
     for route in documented:
         story.check(partial(probe, route))
+    if not is_device:
+        story.check(publish)
+
+
+def mqtt_login(story: Story, company: Company, user: str, principal: Principal) -> list[str]:
+    """Returns the options with which a client of mosquitto connects."""
+    options = ["-u", user, "-P", principal.secret] if principal.secret else []
+    if principal.is_local:
+        return [*options, "-h", LOOPBACK]
+    options += ["-h", story.host(company).address, "-p", str(MQTTS_PORT)]
+    return [*options, "--cafile", f"../{company.name}/{SITE}/tls/authority.pem"]
 
 
 def _arguments(story: Story, company: Company, stream: str) -> dict[str, str]:
@@ -211,7 +240,9 @@ def _arguments(story: Story, company: Company, stream: str) -> dict[str, str]:
     answer = story.host(company).ask_own_site("GET", f"/v1/readings?stream={stream}&last=1")
     newest = (json.loads(answer.body).get("readings") or [{}])[0]
     owner = story.accounts[company.name]
-    transaction = newest.get("id", "0" * 64)
+    transaction = newest.get("id", NO_TRANSACTION)
+    if newest:
+        story.lab.transcript.bind("id", transaction, "jq -r '.readings[0].id'")
     device = stream.partition("/")[0]
     return {
         "name": device,

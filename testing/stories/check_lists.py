@@ -2,16 +2,23 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
-from model import Company, Kind
+from model import Company, Invoice, Kind
 from program import StepError
 from rules import Case, Rule, Violation, when
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Collection, Iterator
 
     from story import Story
+
+
+class Payment(NamedTuple):
+    """An invoice that was just paid, with its cases."""
+
+    invoice: Invoice
+    cases: frozenset[Case]
 
 
 def check_lists(story: Story, company: Company) -> None:
@@ -45,6 +52,9 @@ def check_lists(story: Story, company: Company) -> None:
             shared = {it.name for it in world.ledger.shares if it.owner == company.name}
             yield from compare("shares", listed, shared)
             links = [it for it in shares if it["link"] and not it["suspended"]]
+            if company.was_rolled_back:
+                # The site lists the Grants of later links, whose names and secrets it has lost.
+                links = [it for it in links if it["guest"]]
             guests = [it for it in company.credentials.values() if it.kind == Kind.LINK]
             valid = {it.name for it in guests if company.is_valid(it, story.lab.now_ms())}
             yield from compare("links", {it["guest"] or it["partner"] for it in links}, valid)
@@ -63,7 +73,7 @@ def check_offers(story: Story, company: Company) -> None:
     def probe() -> Iterator[Violation]:
         page = story.get(company, f"/v1/market/offers?seller={story.accounts[company.name]}")
         offered = {offer["stream"] for offer in page["offers"]}
-        for stream in sorted(offered - permitted):
+        for stream in [] if folder.has_lost_sales else sorted(offered - permitted):
             cases = when(stream.partition("/")[0] in folder.sales, Case.SOLD_NAME)
             yield Violation(Rule.OFFERS, f"{company.name} offers {stream}", cases)
         for stream in sorted({it.stream for it in folder.sold() if it.is_certain} - offered):
@@ -72,7 +82,7 @@ def check_offers(story: Story, company: Company) -> None:
     story.check(probe)
 
 
-def check_balances(story: Story, company: Company, cases: frozenset[Case] = frozenset()) -> None:
+def check_balances(story: Story, company: Company, payments: Collection[Payment] = ()) -> None:
     """Compares all accounts at a live site, unless a payment is open."""
     ledger = story.world.ledger
     if story.world.open_payments:
@@ -84,6 +94,11 @@ def check_balances(story: Story, company: Company, cases: frozenset[Case] = froz
             found[name] = funds(story, company, name)
             if found[name] != expected:
                 text = f"{name} has {found[name]}, not {expected}, with its locked money"
+                cases = frozenset[Case]()
+                for invoice, of_payment in payments:
+                    is_party = name in (invoice.payer, invoice.receiver)
+                    if is_party and abs(found[name] - expected) == invoice.amount:
+                        cases |= of_payment
                 yield Violation(Rule.BALANCE, text, cases)
 
     story.check(probe)

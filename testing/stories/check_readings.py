@@ -44,8 +44,9 @@ class Expectation:
     subject: str
     readings: list[Reading]
     sent: Mapping[float, Reading]
-    # Cases of the whole request, and further cases of single values.
-    cases: frozenset[Case] = frozenset()
+    # Whether the reader has any right to the device.
+    is_entitled: bool = True
+    # Further cases of single values.
     marks: Mapping[float, frozenset[Case]] = field(default_factory=dict)
 
     def compare_rows(self, rows: list[Row]) -> Iterator[Violation]:
@@ -77,15 +78,15 @@ class Expectation:
             return
         of_stream = [it.value for it in self.sent.values() if it.stream == stream]
         text = f"has {count} readings with the sum {total}, not {len(fewest)} with {sum(fewest)}"
-        cases = self.cases.union(*map(self._cases_of, of_stream))
+        cases = frozenset[Case]().union(*map(self._cases_of, of_stream))
         yield Violation(Rule.STATISTICS, f"{self.subject} {text}", cases)
 
     def _cases_of(self, value: float) -> frozenset[Case]:
-        own = self.sent[value].cases if value in self.sent else frozenset()
+        own = self.sent[value].cases if self.is_entitled and value in self.sent else frozenset()
         return own | self.marks.get(value, frozenset())
 
     def _violation(self, rule: Rule, value: float, text: str) -> Violation:
-        return Violation(rule, f"{self.subject} {text}", self.cases | self._cases_of(value))
+        return Violation(rule, f"{self.subject} {text}", self._cases_of(value))
 
 
 def output(result: Ended | Answer) -> str:
@@ -222,9 +223,10 @@ def check_stream(story: Story, company: Company, stream: str, *, is_proved: bool
             result = reader.read(story.host(company), stream)
         except StepError as error:
             # A site may refuse a stream that has nothing left to read.
-            if not any(reading.is_certain for reading in readings):
+            if "are sealed" in str(error) and not any(it.is_certain for it in readings):
                 return []
-            cases = when(is_halted and device and device.has_switched, Case.SWITCHED_IN_HALT)
+            lacks_ledger = is_halted and "no current state" in str(error)
+            cases = when(lacks_ledger and device and device.has_switched, Case.SWITCHED_IN_HALT)
             return [Violation(Rule.WORKS, str(error), cases)]
         subject = f"{reader.name} of {stream} at {company.name}"
         expected = Expectation(subject, readings, story.world.sent)
@@ -246,20 +248,24 @@ def check_partner(story: Story, owner: Company, reader: Company, stream: str) ->
     if len(stored) > ROWS_MAX:
         return
     readings = [it for it in stored if it.is_public]
-    for share in world.ledger.shares:
-        if (share.owner, share.reader) == (owner.name, reader.name):
-            shared = share.right.select([it for it in stored if not it.is_public])
-            readings += [] if owner.folder.is_suspended else shared
+    device = stream.partition("/")[0]
+    given = [it for it in world.ledger.shares if (it.owner, it.reader) == (owner.name, reader.name)]
+    rights = [
+        it.right for it in given if it.right.device == device and not owner.folder.is_suspended
+    ]
+    for right in rights:
+        readings += right.select([it for it in stored if not it.is_public])
     if not {owner, reader} <= set(world.live()):
         readings = [it.optional() for it in readings]
     expected = Expectation(f"{owner.name}/{stream} at {reader.name}", readings, world.sent)
+    expected.is_entitled = bool(rights)
     is_linked = world.are_linked(owner.name, reader.name)
     name = f"{owner.name if is_linked else story.accounts[owner.name]}/{stream}"
 
     def probe() -> Iterator[Violation]:
-        # The company may have bought the stream too, and those copies must not answer.
-        flags = ("--since", EVER, "--market-dir=none", "--json")
-        ended = story.host(reader).weft("read", name, *flags)
+        # Without a share, the company would read the copies that it has bought.
+        flags = [] if rights else ["--market-dir=none"]
+        ended = story.host(reader).weft("read", name, "--since", EVER, "--json", *flags)
         if any(reading.is_certain for reading in readings):
             ended.ok()
         yield from expected.compare_rows(json_rows(ended.lines()))

@@ -42,6 +42,8 @@ def compare_report(report: Any, readings: list[Reading]) -> Iterator[Violation]:
     if not len(values) <= figures["readings"] <= len(possible):
         yield differs("the count", figures["readings"], len(values))
         return
+    if not possible and report["verdict"].startswith("Readings within"):
+        yield Violation(Rule.FIGURES, "a period without readings is called within the limits")
     if not values or len(values) < len(possible):
         return
     [series] = figures["series"]
@@ -62,4 +64,5 @@ def compare_report(report: Any, readings: list[Reading]) -> Iterator[Violation]:
     if abs(series["outside_ms"] - outside) > tolerance:
         yield differs("the ms outside the limits", series["outside_ms"], outside)
     elif report["verdict"].startswith("Limits exceeded") != (outside > 0):
-        yield differs("the ms outside the limits", "in its verdict", outside)
+        text = f"the report says {report['verdict']!r} of {outside} ms outside the limits"
+        yield Violation(Rule.FIGURES, text, cases)

@@ -125,7 +125,7 @@ KNOWN = (
         invite site=acme company=bolt
         invite site=acme company=cargo
         add_validator site=acme company=bolt
-        add_validator site=acme company=cargo
+        add_validator site=acme company=cargo tickets=one
         """,
         is_avoided=True,
     ),
@@ -210,7 +210,7 @@ KNOWN = (
     ),
     Fault(
         Case.FUTURE,
-        (Rule.TIME, Rule.SECRECY),
+        (Rule.TIME, Rule.SECRECY, Rule.STATISTICS),
         """
         add_device site=acme device=truck kind=private
         send_future site=acme device=truck stream=air degrees=-18 form=senml
@@ -218,7 +218,7 @@ KNOWN = (
     ),
     Fault(
         Case.FUTURE_REPORTED,
-        (Rule.FIGURES,),
+        (Rule.FIGURES, Rule.WORKS),
         """
         add_device site=acme device=truck kind=private
         send site=acme device=truck stream=air degrees=-18 form=http

@@ -182,7 +182,15 @@ class Machine:
         """Sends a request over HTTPS, or over plain HTTP to loopback. Reads the start of a feed."""
         url = f"http://{host}:{HTTP_PORT}" if host == LOOPBACK else f"https://{host}:{HTTPS_PORT}"
         headers = {}
-        curl = ["curl", "-ksSi", "-m9", f"-X{method}", url + path]
+        curl = [
+            "curl",
+            "-ksS",
+            "-m9",
+            "-w",
+            r"\n%{stderr}status %{http_code}\n",
+            f"-X{method}",
+            url + path,
+        ]
         if token:
             headers["Authorization"] = f"Bearer {token}"
             curl += ["--oauth2-bearer", token]

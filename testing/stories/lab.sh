@@ -37,6 +37,7 @@ up() {
     become "$1" weft up --json "${@:2}" >"$1.out" 2>>"$1.log" </dev/null &
     echo $! >"$1.pid"
     while kill -0 $! && ! grep -q '"ready"' "$1.out"; do sleep 0.1; done
+    grep -q '"ready"' "$1.out"
 }
 
 # down NAME SIGNAL: ends the site of a machine.

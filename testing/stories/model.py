@@ -141,6 +141,10 @@ class Folder:
     # The names of the credentials that have not ended.
     valid: set[str] = field(default_factory=set)
     sales: dict[str, Right] = field(default_factory=dict)
+    # Whether the ledger can have offers from after the copy, until the owner confirms the sales.
+    has_lost_sales: bool = False
+    # The values in a copy that came back. A seller may omit them, so that nobody pays twice.
+    unsealed: set[float] = field(default_factory=set)
     ids: set[str] = field(default_factory=set)
     # Whether shares and sales wait for the owner's confirmation after a restore.
     is_suspended: bool = False
@@ -265,6 +269,7 @@ class Company:
     is_on_island: bool = False
     # A restored site may wait until it reaches all of its partners.
     is_recovering: bool = False
+    was_rolled_back: bool = False
     has_other_history: bool = False
 
     def is_valid(self, credential: Credential, now: int) -> bool:
@@ -308,6 +313,7 @@ class World:
     ever_paid: set[Invoice] = field(default_factory=set)
     # Payments without a final result, with the machine that will repeat them.
     open_payments: dict[Invoice, str] = field(default_factory=dict)
+    ever_open: set[Invoice] = field(default_factory=set)
     bought: dict[str, Counter[float]] = field(default_factory=dict)
 
     def are_linked(self, one: str, other: str) -> bool:
@@ -386,8 +392,11 @@ class World:
             member.has_other_history = member.ledger.version > self.ledger.version
         lost = company.folder
         company.folder = deepcopy(copy.folder)
-        company.folder.damaged |= set(lost.streams())
         kept = {reading.value for reading in copy.folder.readings}
+        company.folder.damaged |= lost.damaged
+        company.folder.damaged |= {it.stream for it in lost.readings if it.value not in kept}
+        company.folder.has_lost_sales = bool(witnesses and (lost.sales or lost.has_lost_sales))
+        company.folder.unsealed |= kept
         company.folder.readings += [
             reading if reading.value in self.ledger.published else reading.optional()
             for reading in lost.readings

@@ -9,6 +9,7 @@ import signal
 import subprocess
 import sys
 import time
+import traceback
 from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
@@ -30,7 +31,9 @@ from rules import Rule, Violation
 from story import STEPS, NotApplicableError, Story, ViolationError
 
 LENGTH = 40
+# The numbers of these steps that a story tries first.
 INVITATIONS = (0, 0, 1, 1, 1, 2, 2, 3, 4)
+NOMINATIONS = (0, 0, 0, 0, 6)
 # A site looks for new streams to sell every 10 s.
 LISTING_S = 12
 
@@ -65,6 +68,8 @@ class Outcome:
     skipped: list[str] = field(default_factory=list)
     commands: list[str] = field(default_factory=list)
     met: dict[str, str] = field(default_factory=dict)
+    # The known fault past which the story could not continue.
+    ended_by: str = ""
     # The violation that no known fault explains.
     failure: Violation | None = None
     seconds: float = 0
@@ -109,8 +114,13 @@ def serve() -> None:
     try:
         _tell(story, plan, outcome)
     except ViolationError as error:
-        if not story.fault_of(error.violation):
+        if fault := story.fault_of(error.violation):
+            outcome.ended_by = fault.name
+        else:
             outcome.failure = error.violation
+    except Exception:
+        # An answer of another form, or a mistake of this test. Both need the steps.
+        outcome.failure = Violation(Rule.WORKS, traceback.format_exc(-3))
     if outcome.failure and plan.logs:
         plan.logs.mkdir(parents=True, exist_ok=True)
         for name in story.world.companies:
@@ -142,15 +152,18 @@ def _draw(story: Story, plan: Plan, taken: list[str]) -> None:
     names = sorted(name for name, step in STEPS.items() if step.theme in chosen)
     for _ in range(random.choice(INVITATIONS)):
         _take(story, "invite", taken)
+    for _ in range(random.choice(NOMINATIONS)):
+        _take(story, "add_validator", taken)
     while len(taken) < LENGTH and time.time() < plan.deadline:
         [name] = random.choices(names, [STEPS[name].weight for name in names])
         _take(story, name, taken)
 
 
 def _take(story: Story, line: str, taken: list[str]) -> bool:
-    """Takes a step if it applies, and draws the choices that the line leaves open."""
+    """Takes a step, and draws its open choices. Returns whether the whole line has applied."""
     name, *words = line.split()
-    story.choices = dict(word.split("=", 1) for word in words)
+    story.given = dict(word.split("=", 1) for word in words)
+    story.choices = {}
     applies = True
     try:
         STEPS[name].act(story)
@@ -160,7 +173,7 @@ def _take(story: Story, line: str, taken: list[str]) -> bool:
     finally:
         if applies:
             taken.append(" ".join([name, *map("=".join, story.choices.items())]))
-    return applies
+    return applies and story.given.keys() <= story.choices.keys()
 
 
 def _review(story: Story) -> None:

@@ -56,7 +56,7 @@ OUTSIDER = (
     "* /commands",
 )
 # An outsider also gets these while the site sells.
-BUYER = ("GET /v1/market/*", "* /v1/bodies*", "GET /v1/accounts/{address}", "GET /v1/status")
+BUYER = ("* /v1/market/*", "* /v1/bodies*", "GET /v1/accounts/{address}", "GET /v1/status")
 LOCAL_NETWORK = (
     *OUTSIDER,
     *BUYER,
@@ -65,6 +65,8 @@ LOCAL_NETWORK = (
     "POST /v1/transactions*",
     "GET /v1/tips",
     "GET /v1/ids",
+    "GET /v1/modules/{id}",
+    "GET /v1/selectors/{stream}",
     "GET /commands/{name}",
     "GET /v1/keys/{id}",
     "POST /v1/accounts/{address}/key",
@@ -90,7 +92,6 @@ OF_CREDENTIAL = {
         "GET /v1/series",
         "GET /v1/readings*",
         "GET /v1/streams*",
-        "GET /v1/selectors/*",
         "GET /v1/events",
         "GET /v1/counts",
         "GET /v1/ranges",

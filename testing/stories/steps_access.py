@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from check_readings import EVER, prove
+from clock import MINUTE
 from lab import HTTPS_PORT, SITE
 from model import HOUR_MS, NEVER, VISITOR, Company, Credential, Kind, Right, Share
 from rules import Case, Rule, Violation, when
@@ -10,8 +11,8 @@ from steps_devices import active_devices, private_devices
 from story import Story, step
 
 # Stories skip whole hours, so no check happens near the end of these terms.
-CODE_MS = 15 * 60_000
 TERMS_MS = {"never": NEVER, "90min": 3 * HOUR_MS // 2}
+CODE_MS = 15 * MINUTE * 1000
 
 
 def _pick_name(story: Story, company: Company, stem: str) -> str:
@@ -57,7 +58,8 @@ def share(story: Story) -> None:
     readers = [owner.name, *(it.reader for it in given if it.right.device == right.device)]
     reader = story.pick("with", [it.name for it in world.members() if it.name not in readers])
     ended = story.host(owner).weft("share", right.device, "--with", reader, *flags)
-    if story.succeeds(ended, when(not world.are_linked(owner.name, reader), Case.UNLINKED_NAME)):
+    if story.knows_name(owner, reader, ended):
+        ended.ok()
         world.ledger.shares.append(Share(owner.name, reader, right))
 
 
@@ -139,8 +141,9 @@ def log_in(story: Story) -> None:
     name = _pick_name(story, company, f"{company.name}-pc")
     user = story.pick("by", story.users(company))
     moment = story.pick("used", ["now", "now", "later"])
-    secret = user.keep(user.weft("login", "--new", name, "--json").ok(), "code")
-    code = Credential(name, Kind.LOGIN_CODE, secret, user.name, until=story.lab.now_ms() + CODE_MS)
+    ended = user.weft("login", "--new", name, "--json").ok()
+    until = story.lab.now_ms() + CODE_MS
+    code = Credential(name, Kind.LOGIN_CODE, user.keep(ended, "code"), user.name, until=until)
     company.issue(code)
     story.lab.add_machine(name)
     if moment == "now":
@@ -157,6 +160,9 @@ def use_code(story: Story) -> None:
 
 def redeem(story: Story, company: Company, code: Credential) -> None:
     """Tries a login code, which works unless it has ended."""
+    if 0 < code.until - story.lab.now_ms() < MINUTE * 1000:
+        # The code could expire during the command.
+        story.lab.idle(MINUTE)
     laptop = story.lab.machines[code.name]
     ended = laptop.weft("login", code.secret)
     if not company.is_valid(code, story.lab.now_ms()):

@@ -89,21 +89,38 @@ def remove_validator(story: Story) -> None:
     _change_committee(story, "remove", story.world.ledger.validators)
 
 
+def _link_members(story: Story, inviter: str, invited: str) -> None:
+    """A member uses the ticket of another one, and gets the balance that the ticket states."""
+    machines = story.lab.machines
+    ticket = machines[inviter].weft("invite", invited, "--balance", "1000", "--json").ok()
+    code = machines[inviter].keep(ticket, "code")
+    machines[invited].down("TERM")
+    machines[invited].up("--join", code)
+    story.world.links.append((inviter, invited))
+    story.world.ledger.transfer(inviter, invited, int(ticket.lines()[0]["balance"]))
+    settle(story)
+
+
 def _change_committee(story: Story, verb: str, candidates: Collection[str]) -> None:
     world = story.world
     voters = [it for it in world.live() if it.name in world.ledger.validators]
     proposer = story.pick_site(voters if world.is_whole() else [])
     name = story.pick("company", sorted(it for it in candidates if it != proposer.name))
     validators = world.ledger.validators ^ {name}
-    are_linked = all(world.are_linked(*pair) for pair in combinations(validators, 2))
-    story.enter(when(not are_linked, Case.UNLINKED_VALIDATORS))
+    strangers = [
+        pair for pair in combinations(sorted(validators), 2) if not world.are_linked(*pair)
+    ]
+    if strangers and story.pick("tickets", ["one", "pairwise"]) == "pairwise":
+        for inviter, invited in strangers:
+            _link_members(story, inviter, invited)
+    else:
+        story.enter(when(strangers, Case.UNLINKED_VALIDATORS))
 
     host = story.host(proposer)
     proposed = host.weft("committee", verb, name, "--yes", "--no-wait", "--json")
-    is_linked = world.are_linked(proposer.name, name)
-    if not story.succeeds(proposed, when(not is_linked, Case.UNLINKED_NAME)):
+    if not story.knows_name(proposer, name, proposed):
         return
-    proposal = host.keep(proposed, "proposal")
+    proposal = host.keep(proposed.ok(), "proposal")
     approvers = [proposer]
     for voter in voters:
         if voter is not proposer and not world.is_quorum(approvers):

@@ -69,7 +69,11 @@ def add_device(story: Story) -> None:
 def _has_rights(story: Story, company: Company, device: str) -> bool:
     """Whether a site may refuse the name, so that no right passes to a new device."""
     rights = [share.right for share in story.world.ledger.shares if share.owner == company.name]
-    rights += [it.right for it in company.credentials.values() if it.right]
+    for credential in company.credentials.values():
+        # The Grant of a link can outlast the link, such as after a restore.
+        may_remain = credential.kind == Kind.LINK or credential.name in company.folder.valid
+        if credential.right and may_remain:
+            rights.append(credential.right)
     rights += company.folder.sales.values()
     return any(right.device == device for right in rights)
 
@@ -252,7 +256,7 @@ def send_again(story: Story) -> None:
     if is_old(message):
         sent = story.world.sent
         for value in message.values:
-            sent[value] = replace(sent[value], cases=frozenset([Case.OLD_REPEAT]))
+            sent[value] = replace(sent[value], cases=sent[value].cases | {Case.OLD_REPEAT})
     check_stream(story, company, message.name, is_proved=False)
 
 

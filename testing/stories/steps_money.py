@@ -6,7 +6,7 @@ import json
 from collections import Counter
 from typing import TYPE_CHECKING
 
-from check_lists import check_balances, check_offers
+from check_lists import Payment, check_balances, check_offers
 from check_network import settle
 from check_readings import EVER, ROWS_MAX, Expectation, csv_rows, prove
 from lab import HTTP_PORT, Machine, finish
@@ -52,32 +52,34 @@ def _cases(story: Story, invoice: Invoice, user: Machine) -> frozenset[Case]:
     return when(user.name not in users, Case.ID_FROM_ELSEWHERE if users else Case.ID_ON_NEW_MACHINE)
 
 
-def _book(story: Story, invoice: Invoice, user: Machine, ended: Ended) -> frozenset[Case]:
-    """Tells the model the result that a payer was given, and returns the cases of the payment."""
+def _book(story: Story, invoice: Invoice, user: Machine, ended: Ended) -> Payment:
+    """Tells the model the result that a payer was given."""
     world = story.world
     payer = world.companies[invoice.payer]
-    cases = _cases(story, invoice, user)
+    payment = Payment(invoice, _cases(story, invoice, user))
     # A restored site may refuse an id that it does not know, because it may have paid it.
     may_refuse = invoice in world.invoices and invoice.name not in payer.folder.ids
     world.invoices.setdefault(invoice, set()).add(user.name)
     if ended.code != 0 and payer not in world.live():
         payer.folder.ids.add(invoice.name)
         world.open_payments[invoice] = user.name
-        return cases
+        world.ever_open.add(invoice)
+        return payment
     if ended.code != 0:
         ended = user.run(*_send(story, invoice))
     if ended.code == 0:
         payer.folder.ids.add(invoice.name)
         world.ledger.pay(invoice)
         world.ever_paid.add(invoice)
-        return cases
+        return payment
     error = json.loads(ended.err.splitlines()[-1])["error"]
     # A payment that has expired during a halt is refused for good.
-    if not may_refuse and error["code"] != "expired":
+    has_expired = invoice in world.ever_open and error.get("code") == "expired"
+    if not may_refuse and not has_expired:
         text = f"{invoice.name} fails twice at {user.name}: {error['cause']}"
-        has_met_change = when(error["code"] == "seq_used", Case.ID_BESIDE_CHANGE)
-        story.report(Violation(Rule.PAYS, text, cases | has_met_change))
-    return cases
+        has_met_change = when(error.get("code") == "seq_used", Case.ID_BESIDE_CHANGE)
+        story.report(Violation(Rule.PAYS, text, has_met_change))
+    return payment
 
 
 def repeat_open_payments(story: Story) -> None:
@@ -100,8 +102,7 @@ def pay(story: Story) -> None:
     user = story.pick("by", story.users(payer) if is_live else [story.host(payer)])
     name = invoice.receiver if is_live and invoice.receiver != VISITOR else ""
     ended = user.run(*_send(story, invoice, name))
-    is_unlinked = name and not world.are_linked(payer.name, name)
-    if not is_unlinked or story.succeeds(ended, frozenset([Case.UNLINKED_NAME])):
+    if story.knows_name(payer, invoice.receiver, ended):
         _book(story, invoice, user, ended)
 
 
@@ -112,7 +113,7 @@ def pay_again(story: Story) -> None:
     payer = story.pick_site(world.live() if not world.open_payments else [])
     invoice = story.pick("id", [it for it in world.invoices if it.payer == payer.name])
     user = story.pick("by", story.users(payer))
-    check_balances(story, payer, _book(story, invoice, user, user.run(*_send(story, invoice))))
+    check_balances(story, payer, [_book(story, invoice, user, user.run(*_send(story, invoice)))])
 
 
 @step("payments", 3)
@@ -127,8 +128,7 @@ def pay_at_once(story: Story) -> None:
         processes = [user.spawn(*_send(story, it)) for user, it in zip(users, invoices)]
     transcript.lines.append(f"({' & '.join(lines)}; wait)")
     results = [finish(process) for process in processes]
-    cases = [_book(story, *payment) for payment in zip(invoices, users, results)]
-    check_balances(story, payer, cases[0] | cases[1])
+    check_balances(story, payer, [_book(story, *it) for it in zip(invoices, users, results)])
 
 
 @step("sales", 4)
@@ -171,7 +171,8 @@ def buy(story: Story) -> None:
     host = story.host(seller)
     search = ("--stream", stream, "--seller", story.accounts[seller.name], "--json")
     listed = host.weft("market", "list", *search).ok()
-    if not listed.out:
+    sold = [reading for reading in folder.sold() if reading.stream == stream]
+    if not listed.out and not any(reading.is_certain for reading in sold):
         return
     command = ["market", "buy", host.keep(listed, "id"), "--since", EVER, "--max", str(BUDGET)]
     if world.ledger.balances[buyer.name] < BUDGET:
@@ -182,9 +183,8 @@ def buy(story: Story) -> None:
         command += ["--node", f"http://{host.address}:{HTTP_PORT}"]
 
     bought = world.bought.setdefault(buyer.name, Counter())
-    offered = [it for it in folder.sold() if it.stream == stream]
-    if stream in folder.damaged:
-        offered = [it.optional() for it in offered]
+    is_damaged = stream in folder.damaged
+    offered = [it.optional() if is_damaged or it.value in folder.unsealed else it for it in sold]
     kept = [world.sent[value].optional() for value in bought]
     expected = Expectation(f"{stream} as {buyer.name} buys it", kept + offered, world.sent)
     expected.marks = seller.successor_cases(folder.sales[offered[0].device], Case.SOLD_NAME)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -178,11 +179,18 @@ def restore(story: Story) -> None:
 
 @step("backups", 4)
 def confirm(story: Story) -> None:
-    """The owner of a restored site confirms its shares and sales."""
-    company = story.pick_site(it for it in story.world.live() if it.folder.is_suspended)
-    story.host(company).weft("share", "--confirm").ok()
-    story.host(company).weft("market", "sales", "--confirm").ok()
+    """After a restore, the owner confirms shares and sales, and ends the offers of lost sales."""
+    live = story.world.live()
+    company = story.pick_site(
+        it for it in live if it.folder.is_suspended or it.folder.has_lost_sales
+    )
+    host = story.host(company)
+    host.weft("share", "--confirm").ok()
+    warnings = host.weft("market", "sales", "--confirm").ok().err
+    for stream in re.findall(r'"(\S+)" is on offer', warnings):
+        host.weft("market", "end", stream).ok()
     company.folder.is_suspended = False
+    company.folder.has_lost_sales = False
 
 
 @step("backups", 1)
@@ -212,7 +220,15 @@ def roll_back(story: Story) -> None:
     story.lab.shell(*RSYNC, f"{company.name}.copy/", f"{company.name}/{SITE}")
     story.lab.idle(downtime)
     story.host(company).up(*(["--accept-rollback"] if is_alone else []))
+    ended = {
+        it.name for it in company.credentials.values() if it.kind == Kind.LINK and not it.cases
+    }
+    ended -= company.folder.valid
     world.go_back(company, company.snapshot, witnesses)
+    company.was_rolled_back = True
+    if witnesses:
+        # The end of a link is on the ledger.
+        company.folder.valid -= ended
     # A site stores no query token, so one from after the copy may work or not.
     for name, credential in list(company.credentials.items()):
         if credential.kind == Kind.QUERY and name not in company.folder.valid:

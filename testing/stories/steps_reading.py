@@ -2,23 +2,27 @@
 
 from __future__ import annotations
 
+from contextlib import contextmanager
+from threading import Timer
 from typing import TYPE_CHECKING
 
-from check_access import check_holders, check_routes, holder, principals, values_in
+from check_access import check_holders, check_routes, mqtt_login, principals, values_in
 from check_network import check_doctor, settle
 from check_readings import ROWS_MAX, Expectation, Row, check_partner, check_stream, prove
 from check_reports import LIMIT, compare_report
 from clock import HOUR
-from lab import MQTTS_PORT, SITE
-from model import NEVER, VISITOR, Company, Kind, Reading
-from program import PATIENCE
-from rules import Rule, Violation
+from model import NEVER, VISITOR, Company, Kind, Reading, Right, Share
+from rules import Case, Rule, Violation, when
 from steps_access import confirmed, visitable
 from steps_devices import active_devices, new_reading, private_devices, send_now
 from story import Story, step
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
     from subprocess import Popen
+
+# The exit codes with which a command may refuse a report.
+REFUSALS = (2, 4, 5, 6)
 
 
 def read_everywhere(story: Story, company: Company, stream: str) -> None:
@@ -59,50 +63,51 @@ def call_routes(story: Story) -> None:
 
 @step("credentials", 2)
 def subscribe(story: Story) -> None:
-    """The holder of a credential subscribes to all topics, and each device sends a reading."""
+    """A principal subscribes to all topics, and each device sends a reading."""
     company = story.pick_site(it for it in story.world.live() if not it.is_on_island)
-    credentials = [it for it in company.credentials.values() if it.kind != Kind.LOGIN]
-    readers = [it for it in credentials if it.kind == Kind.READER]
-    credential = story.pick("as", credentials + 3 * readers)
+    everybody = principals(story, company)
+    principal = story.pick("as", everybody + 5 * [it for it in everybody if it.kind == Kind.READER])
     prove(story, company)
     settle(story)
-    subscriber = story.lab.machines[VISITOR].spawn(
-        *("stdbuf", "-oL", "mosquitto_sub", "-d", "-R", "-t", "weft/#", "-W", str(PATIENCE)),
-        *("-h", story.host(company).address, "-p", str(MQTTS_PORT)),
-        *("--cafile", f"../{company.name}/{SITE}/tls/authority.pem"),
-        *("-u", "dashboard", "-P", credential.secret),
-    )
+    caller = story.host(company) if principal.is_local else story.lab.machines[VISITOR]
+    login = mqtt_login(story, company, "dashboard", principal)
+    subscriber = caller.spawn("stdbuf", "-oL", "mosquitto_sub", "-d", "-R", "-t", "weft/#", *login)
     story.lab.transcript.lines[-1] += " & sleep 1"
     assert subscriber.stdout
     # A refusal ends the client.
-    any(line.startswith("Subscribed") for line in subscriber.stdout)
-    # The device that the holder may read sends last, so its reading ends the wait.
-    own = credential.right and credential.right.device
+    with _deadline(story, subscriber):
+        any(line.startswith("Subscribed") for line in subscriber.stdout)
     sent = set()
-    for device in sorted(active_devices(company), key=lambda device: device.name == own):
+    for device in active_devices(company):
         reading = new_reading(story, device, "air", -18)
         send_now(story, company, reading, "mqtt")
         sent.add(reading.value)
-    principal = holder(story, company, credential)
-    readings = [it for it in principal.readings if it.value in sent and credential in readers]
+    [principal] = [it for it in principals(story, company) if it.name == principal.name]
+    readings = [it for it in principal.readings if it.value in sent]
+    if principal.kind != Kind.READER:
+        readings = [reading.optional() for reading in readings]
     rows = _collect(story, subscriber, readings)
-    for violation in principal.expect(story, "MQTT", readings).compare_rows(rows):
+    for violation in principal.expect(story, "weft/#", readings).compare_rows(rows):
         story.report(violation)
 
 
 @step("shares", 2)
 def follow(story: Story) -> None:
-    """A member follows a shared stream, which then gets a reading."""
+    """The owner or a member with a share follows a stream, which then gets a reading."""
     world = story.world
     owner = story.pick_site(confirmed(story))
     devices = {device.name: device for device in private_devices(owner)}
     readers = {company.name for company in world.live()}
     given = [it for it in world.ledger.shares if it.owner == owner.name and it.reader in readers]
+    given += [
+        Share(owner.name, owner.name, Right(it.name, it.generation)) for it in devices.values()
+    ]
     share = story.pick("share", [it for it in given if it.right.device in devices])
     reading = new_reading(story, devices[share.right.device], "air", -18)
     # From the first transaction on, so the start of the command cannot come too late.
-    tail = ("weft", "tail", f"{owner.name}/{reading.stream}", "--from", "0", "--json")
-    follower = story.lab.machines[share.reader].spawn("timeout", str(PATIENCE), *tail)
+    name = f"{story.accounts[owner.name]}/{reading.stream}"
+    tail = ("weft", "tail", name, "--from", "0", "--json")
+    follower = story.lab.machines[share.reader].spawn(*tail)
     story.lab.transcript.lines[-1] += " &"
     send_now(story, owner, reading, "http")
     prove(story, owner)
@@ -113,14 +118,26 @@ def follow(story: Story) -> None:
         story.report(violation)
 
 
+@contextmanager
+def _deadline(story: Story, reader: Popen[str]) -> Iterator[None]:
+    """Ends a reader whose next line does not come."""
+    timer = Timer(story.patience, reader.terminate)
+    timer.start()
+    try:
+        yield
+    finally:
+        timer.cancel()
+
+
 def _collect(story: Story, reader: Popen[str], awaited: list[Reading]) -> list[Row]:
     """Takes one row from each line, until a second after the awaited readings or to the end."""
     assert reader.stdout
-    missing = {reading.value for reading in awaited}
+    missing = {reading.value for reading in awaited if reading.is_certain}
     lines = []
-    while missing and (line := reader.stdout.readline()):
-        lines.append(line)
-        missing -= set(values_in(line.encode()))
+    with _deadline(story, reader):
+        while missing and (line := reader.stdout.readline()):
+            lines.append(line)
+            missing -= set(values_in(line.encode()))
     story.lab.idle(1)
     reader.terminate()
     lines += reader.stdout
@@ -145,14 +162,15 @@ def report(story: Story) -> None:
     stored = company.folder.of_stream(stream)
     is_damaged = stream in company.folder.damaged
     span = (since_s * 1000, until_s * 1000 if is_past else NEVER)
-    if ended.code != 0 and (is_damaged or not any(it.is_within(*span) for it in stored)):
+    if ended.code in REFUSALS and (is_damaged or not any(it.is_within(*span) for it in stored)):
         return
-    if not story.succeeds(ended, frozenset().union(*(it.cases for it in stored))):
+    is_future = ended.code in REFUSALS and any(Case.FUTURE in it.cases for it in stored)
+    if not story.succeeds(ended, when(is_future, Case.FUTURE_REPORTED)):
         return
     witness.weft("committee", "save", f"{file}.toml").ok()
     auditor = story.lab.machines[VISITOR]
     verified = auditor.weft("verify", f"{file}.html", "--committee", f"{file}.toml", "--json")
-    if verified.code != 0 and is_damaged:
+    if verified.code in REFUSALS and is_damaged:
         return
     [shown] = verified.ok().lines()
     if shown["complete"]:

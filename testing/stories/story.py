@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from model import Company, World
+from model import VISITOR, Company, World
 from program import Ended, StepError
-from rules import IMMEDIATE, Case, Rule, Violation
+from rules import IMMEDIATE, Case, Rule, Violation, when
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable
@@ -24,6 +24,10 @@ T = TypeVar("T")
 FAST_UNTIL_S = 15
 # A known fault counts as met if it lasts that long, in seconds.
 KNOWN_PATIENCE_S = 4
+# A printed story waits at most that long for an answer that has stayed wrong.
+PRINTED_WAIT_S = 10
+# The exit codes for invalid input and for an unknown object.
+UNKNOWN_NAME_CODES = (2, 5)
 
 
 class NotApplicableError(Exception):
@@ -71,7 +75,8 @@ class Story:
     world: World = field(default_factory=World)
     # The addresses of the accounts, by the name of their owner.
     accounts: dict[str, str] = field(default_factory=dict)
-    # The choices of the present step, which a replay sets in advance.
+    # The choices that a replay has set for the present step, and those that the step has made.
+    given: dict[str, str] = field(default_factory=dict)
     choices: dict[str, str] = field(default_factory=dict)
     # Cases whose effects can appear at any later step.
     entered: frozenset[Case] = frozenset()
@@ -82,8 +87,8 @@ class Story:
     def pick(self, label: str, options: Iterable[T]) -> T:
         """Chooses an option. The story notes its name, so that other steps can be dropped."""
         named = [(str(getattr(option, "name", option)), option) for option in options]
-        if label in self.choices:
-            named = [(name, option) for name, option in named if name == self.choices[label]]
+        if wanted := self.choices.get(label) or self.given.get(label):
+            named = [(name, option) for name, option in named if name == wanted]
         if not named:
             raise NotApplicableError
         self.choices[label], option = self.random.choice(named)
@@ -129,6 +134,13 @@ class Story:
             self.report(Violation(Rule.WORKS, text, cases))
         return ended.code == 0
 
+    def knows_name(self, company: Company, member: str, ended: Ended) -> bool:
+        """Requires that a command has understood the name of a member."""
+        is_unlinked = member != VISITOR and not self.world.are_linked(company.name, member)
+        if ended.code not in UNKNOWN_NAME_CODES or member not in ended.err:
+            return True
+        return self.succeeds(ended, when(is_unlinked, Case.UNLINKED_NAME))
+
     def check(self, probe: Callable[[], Iterable[Violation]]) -> None:
         """Repeats a probe until it finds nothing, and reports the violations that last."""
         start = time.monotonic()
@@ -141,6 +153,8 @@ class Story:
             if len(lasting) == len(found) or any(map(self._ends_story, lasting)):
                 break
             self.lab.pause(is_fast=waited < FAST_UNTIL_S)
+        if lasting:
+            delay_s = min(delay_s, PRINTED_WAIT_S)
         if delay_s:
             self.lab.transcript.add("sleep", str(delay_s))
         for violation in lasting:

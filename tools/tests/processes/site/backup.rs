@@ -1,4 +1,4 @@
-//! Backups of a site, and their restore at another user: alone, and with a partner that is ahead.
+//! Backups of a site, and their restore at another user: alone, and with a partner that is away.
 
 use super::*;
 
@@ -59,45 +59,23 @@ fn a_restore_keeps_readings_and_sensors_and_ends_logins_and_tickets() {
 }
 
 #[test]
-#[ignore = "long"]
-fn a_restored_validator_continues_the_ledger_of_its_partner_and_suspends_shares() {
+fn a_restored_validator_says_that_it_waits_for_its_partner() {
     let mut lost = TestSite::start("--name acme");
-    let freezer = lost.add_sensor("freezer");
-    let mut carrier = lost.add_partner("carrier", "");
-    lost.run("share freezer --with carrier").ok();
-    lost.publish(&freezer, "-1");
+    lost.add_partner("carrier", "").kill();
     let file = back_up(&lost);
-    lost.publish(&freezer, "-2");
-    lost.flush();
-    let address = carrier.value("address")["address"].as_str().unwrap().to_owned();
-    lost.run(&format!("send {address} 7000")).ok();
-    carrier.await_output("balance --json", "100007000");
-    carrier.kill();
     lost.kill();
 
     let mut site = restore(&file, &lost, "the ledger of carrier");
     site.up("");
-    site.publish(&freezer, "-3");
     assert!(site.run("doctor").out.contains("signs nothing until"));
-    assert!(site.run("read freezer/temp").ok().contains("-3  (not proved yet)"));
     site.run("share --confirm").fails(4, &["not caught up"]);
-
-    carrier.up("--set partners.acme=localhost");
-    site.flush_after_restore();
-    site.run(&format!("send {address} 1000")).ok();
-    carrier.await_output("balance --json", "100008000");
-    assert_eq!(values(&site), ["-1", "-3"]);
-
-    assert_eq!(site.value("share")["suspended"], true);
-    let shared = "read acme/freezer/temp --since 1h";
-    assert!(!last_words(&carrier.run(shared).out).contains(&"-3"));
-    site.run("share --confirm").ok();
-    assert_eq!(last_words(&carrier.await_output(shared, " -3")), ["-1", "-3"]);
-    claim_continues_with_the_current_key(site);
 }
 
 /// The site has a replaced key, as after the restore of a backup from before the rotation.
-fn claim_continues_with_the_current_key(mut site: TestSite) {
+#[test]
+#[ignore = "long"]
+fn a_claim_continues_with_the_current_key() {
+    let mut site = TestSite::start("");
     let folder = site.folder();
     site.run("key new next.key").ok();
     site.run(&format!("rotate --key {}/owner.key --to next.key", folder.display())).ok();

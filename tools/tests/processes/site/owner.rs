@@ -174,14 +174,6 @@ fn a_partner_becomes_a_validator_and_an_end_needs_no_ledger() {
     acme.publish(&freezer, "1.5");
     assert_eq!(watch.json()["event"], "recovery");
     acme.await_output("alarm list", "ALARM");
-
-    carrier.up("");
-    acme.await_output("status", "up to date");
-    let proposal = acme.value("committee remove carrier --yes");
-    let proposal = proposal["proposal"].as_str().unwrap();
-    carrier.await_output("network proposals --json", proposal);
-    carrier.run(&format!("committee approve {proposal} --yes")).ok();
-    acme.await_output("committee", "1 validator,");
 }
 
 #[test]

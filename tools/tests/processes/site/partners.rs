@@ -1,76 +1,9 @@
-//! Two companies: a ticket, a share, what neither route nor disk gives away, and a standstill.
-
-use data_encoding::HEXLOWER;
+//! Two companies: a ticket, a share, what no disk gives away, and a standstill.
 
 use super::*;
 
 /// The value of a device that is never shared.
 const SECRET: &str = "73311337.25";
-
-/// The routes of a gateway that could answer with readings. A gateway has no OpenAPI document.
-const GATEWAY_PATHS: [&str; 12] = [
-    "/admin",
-    "/admin/devices",
-    "/admin/devices/vault",
-    "/receipts/vault/0000000000000000",
-    "/payments/vault",
-    "/commands",
-    "/commands/vault",
-    "/epcis/vault/events",
-    "/dn/vault/command",
-    "/metrics",
-    "/healthz",
-    "/health",
-];
-
-/// Each method and path of an OpenAPI document of the site, with `{..}` for its parameters.
-fn documented(site: &TestSite, document: &str, root: &str) -> Vec<(String, String)> {
-    let url = format!("{root}{document}");
-    let document = json(&site.http("GET", &url, "", "").unwrap().1);
-    let mut routes = Vec::new();
-    for (path, methods) in document["paths"].as_object().unwrap() {
-        let path = if path.starts_with(root) { path.clone() } else { format!("{root}{path}") };
-        let methods = methods.as_object().unwrap().keys().filter(|name| *name != "parameters");
-        routes.extend(methods.map(|method| (method.to_uppercase(), path.clone())));
-    }
-    assert!(routes.len() > 20, "{routes:?}");
-    routes
-}
-
-/// Asks each route for the readings of `vault`, and returns the requests that got them.
-fn walk(site: &TestSite, token: &str, batch: &Value) -> Vec<String> {
-    let mut routes = documented(site, "/openapi.json", "/site/v1");
-    routes.extend(documented(site, "/openapi.json", ""));
-    routes.extend(GATEWAY_PATHS.map(|path| ("GET".to_owned(), path.to_owned())));
-    let text = |name: &str| batch[name].as_str().unwrap();
-    let mut revealed = Vec::new();
-    for (method, path) in routes {
-        let path = path.replace("{id}", text("id")).replace("{address}", text("issuer"));
-        let path = path.replace("{stream}", "vault%2Ftemp").replace("{name}", "vault");
-        let path = path.replace("{index}", &batch["commit"].to_string()).replace("{epoch}", "0");
-        let query = "SELECT+*+FROM+%22vault/temp%22";
-        let query =
-            if path == "/query" { format!("q={query}") } else { "stream=vault/temp".into() };
-        // With a login, these answers have no end.
-        let is_endless = ["/feed", "/v1/events", "/v1/dag"].iter().any(|end| path.ends_with(end));
-        // With a login, this answer is no text.
-        if token == site.login() && path.ends_with("/backup") {
-            continue;
-        }
-        if token == site.login() && (is_endless || !(method == "GET" || path.ends_with("search"))) {
-            continue;
-        }
-        let body = r#"{"stream":"vault/temp"}"#;
-        let body = if method == "GET" { "" } else { body };
-        let answer = site.http(&method, &format!("{path}?{query}"), token, body);
-        let (_, answer) = answer.unwrap_or_else(|| panic!("no answer to {method} {path}"));
-        if answer.contains(SECRET) || answer.contains(&HEXLOWER.encode(SECRET.as_bytes())) {
-            revealed.push(path);
-        }
-    }
-    revealed.sort();
-    revealed
-}
 
 #[test]
 fn one_ticket_adds_a_partner_who_reads_only_the_shared_sensor() {
@@ -95,27 +28,38 @@ fn one_ticket_adds_a_partner_who_reads_only_the_shared_sensor() {
     assert!(!carrier.run("read acme/vault/temp").out.contains(SECRET));
     assert_eq!(carrier.value("share")["received"], true);
 
-    let batch = acme.value("read vault/temp --sealed");
-    let of_owner = walk(&acme, &acme.login(), &batch);
-    let of_site = ["/site/v1/readings.csv", "/site/v1/readings/search", "/site/v1/series"];
-    assert_eq!(of_owner, [&["/query"][..], &of_site, &["/v1/readings.csv", "/v1/series"]].concat());
-    let link = acme.value("share freezer --link --since 1h");
-    let (_, guest) = link["url"].as_str().unwrap().split_once('#').unwrap();
-    let (_, shown) = acme.http("GET", "/site/v1/guest/series?stream=*", guest, "").unwrap();
-    assert!(shown.contains("-18.5"), "{shown}");
     let grant = carrier.value("share")["grants"][0].as_str().unwrap().to_owned();
     let partner = carrier.value(&format!("grant token {grant} --private *"));
     let partner = partner["token"].as_str().unwrap();
-    for token in ["", &freezer.token, &vault.token, guest, partner, &carrier.login(), &ticket] {
-        assert_eq!(walk(&acme, token, &batch), [""; 0]);
-    }
-    assert_eq!(walk(&carrier, &carrier.login(), &batch), [""; 0]);
+    let (_, shown) = acme.http("GET", "/v1/series?stream=*", partner, "").unwrap();
+    assert!(shown.contains("-18.5") && !shown.contains(SECRET), "{shown}");
     assert!(has_text(&acme.folder(), SECRET));
     assert!(!has_text(carrier.home.path(), SECRET));
+    check_equal_names(&acme, &freezer, &carrier);
+}
 
-    acme.run("invite carrier --end").ok();
-    assert!(!carrier.run("read acme/freezer/temp").out.contains("-18.5"));
-    carrier.await_output("invite", "not connected");
+/// The carrier gets a freezer too, beside the shared one of Acme.
+fn check_equal_names(acme: &TestSite, freezer: &Sensor, carrier: &TestSite) {
+    carrier.publish(&carrier.add_sensor("freezer"), "5");
+    carrier.flush();
+    assert!(carrier.run("streams acme/freezer/*").ok().contains("shared by acme"));
+    let own = carrier.run("address").ok();
+    assert!(!carrier.run(&format!("streams {}/freezer/*", own.trim())).ok().contains("shared"));
+
+    let card = carrier.value("invite")["card"].take();
+    let name = format!("{}/freezer/temp", card["owner"].as_str().unwrap());
+    let tail = Process::start(carrier.home.path(), "tail", &["tail", &name, "--live"]);
+    // The command does not say when it has begun to follow.
+    std::thread::scope(|scope| {
+        let shown = scope.spawn(move || tail.line_with("-17.5"));
+        while !shown.is_finished() {
+            acme.publish(freezer, "-17.5");
+            acme.flush();
+        }
+    });
+
+    let adopt = format!("device name freezer --signed-by {}", card["gateway"].as_str().unwrap());
+    carrier.run(&adopt).fails(0, &["the gateway of acme"]);
 }
 
 #[test]

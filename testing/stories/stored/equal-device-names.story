@@ -9,7 +9,9 @@ buy site=acme stream=truck/air by=bolt
 add_device site=bolt device=truck kind=public
 send site=bolt device=truck stream=air degrees=-18 form=http
 follow site=acme share=truck:bolt
-add_device site=acme device=freezer kind=public
+add_device site=acme device=freezer kind=private
+send site=acme device=freezer stream=air degrees=-18 form=http
+toggle_public site=acme device=freezer
 send site=acme device=freezer stream=air degrees=-4 form=http
 toggle_public site=acme device=freezer
 share site=acme device=freezer since=ever with=bolt
