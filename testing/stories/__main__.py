@@ -19,8 +19,8 @@ from play import Outcome, Plan, parse_steps, play, shell_command
 from shrink import shrink
 
 HERE = Path(__file__).parent
-# Stories of one, four and two sites with different themes, and without a long import.
-FIXED_SEEDS = (6, 8, 16)
+# Stories with different themes, and without a long import. Choose again when the steps change.
+FIXED_SEEDS = (2, 5, 6)
 # A fault that is a race need not occur in each run of its story.
 ATTEMPTS = 4
 

@@ -15,6 +15,8 @@ if TYPE_CHECKING:
 
 # A partner dials again within 15 s, and then needs a moment to compare the histories.
 REDIAL_S = 20
+# A restored validator waits for 65 rounds of the others, which take that long on the fast clock.
+RESUME_S = 150
 
 
 def settle(story: Story) -> None:
@@ -23,6 +25,7 @@ def settle(story: Story) -> None:
     for company in world.companies.values():
         if company.is_running:
             story.host(company).site.require_running()
+    recovering = [company for company in world.running() if company.is_recovering]
     world.end_recoveries()
     with story.lab.transcript.aside():
         newest = max((latest(story, company) for company in world.live()), default=0)
@@ -36,6 +39,22 @@ def settle(story: Story) -> None:
         yield from compare_histories(story, indexes)
 
     story.check(probe)
+    for company in recovering:
+        if company in world.live():
+            _await_vote(story, company)
+
+
+def _await_vote(story: Story, company: Company) -> None:
+    """A restored validator counts as faulty until it signs again, which the model leaves out."""
+
+    def probe() -> Iterator[Violation]:
+        if b"signing paused" in story.host(company).weft("doctor").out:
+            yield Violation(Rule.PROGRESS, f"the restored validator {company.name} signs nothing")
+
+    others = [it for it in story.world.live() if it is not company]
+    if company.name in story.world.ledger.validators and story.world.is_quorum(others):
+        story.lab.idle(RESUME_S)
+        story.check(probe)
 
 
 def latest(story: Story, company: Company) -> int:

@@ -101,11 +101,23 @@ KNOWN = (
         Case.ID_UNDONE,
         (Rule.BALANCE,),
         """
+        add_device site=acme device=truck kind=private
         back_up site=acme by=acme
         pay site=acme id=invoice-1 to=visitor by=acme
         restore site=acme machine=same partners=awaited
         pay_again site=acme id=invoice-1 by=acme
         """,
+    ),
+    Fault(
+        Case.FIRST_CHANGE_UNDONE,
+        (Rule.PAYS,),
+        """
+        back_up site=acme by=acme
+        pay site=acme id=invoice-1 to=visitor by=acme
+        restore site=acme machine=same partners=awaited
+        pay site=acme id=invoice-2 to=visitor by=acme
+        """,
+        is_avoided=True,
     ),
     Fault(
         Case.ID_BESIDE_CHANGE,

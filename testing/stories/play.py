@@ -10,6 +10,7 @@ import subprocess
 import sys
 import time
 import traceback
+from collections import Counter
 from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
@@ -30,9 +31,9 @@ from program import PATIENCE, StepError
 from rules import Rule, Violation
 from story import STEPS, NotApplicableError, Story, ViolationError
 
-LENGTH = 40
+LENGTH = 35
 # The numbers of these steps that a story tries first.
-INVITATIONS = (0, 0, 1, 1, 1, 2, 2, 3, 4)
+INVITATIONS = (0, 0, 0, 0, 1, 1, 1, 1, 2, 2, 3, 4)
 NOMINATIONS = (0, 0, 0, 0, 6)
 # A site looks for new streams to sell every 10 s.
 LISTING_S = 12
@@ -148,15 +149,29 @@ def _draw(story: Story, plan: Plan, taken: list[str]) -> None:
     """A story has only some themes, so that their steps meet more often."""
     random = story.random
     themes = sorted({step.theme for step in STEPS.values()} - {"always"})
-    chosen = ["always", *random.sample(themes, random.randint(2, 5))]
+    chosen = ["always", *random.sample(themes, random.randint(3, 5))]
     names = sorted(name for name, step in STEPS.items() if step.theme in chosen)
     for _ in range(random.choice(INVITATIONS)):
         _take(story, "invite", taken)
     for _ in range(random.choice(NOMINATIONS)):
         _take(story, "add_validator", taken)
     while len(taken) < LENGTH and time.time() < plan.deadline:
-        [name] = random.choices(names, [STEPS[name].weight for name in names])
+        # Steps that always apply must not crowd out those that need earlier ones.
+        counts = Counter(line.split()[0] for line in taken)
+        [name] = random.choices(names, [STEPS[it].weight / (2 + counts[it]) for it in names])
         _take(story, name, taken)
+    _repeat_and_end(story, taken)
+
+
+def _repeat_and_end(story: Story, taken: list[str]) -> None:
+    """Repeats each request that is safe to repeat, and ends each login, after all else."""
+    for invoice in list(story.world.invoices):
+        _take(story, f"pay_again site={invoice.payer} id={invoice.name} by={invoice.payer}", taken)
+    for company in story.world.running():
+        for stream in company.folder.streams():
+            _take(story, f"send_again site={company.name} stream={stream}", taken)
+        for login in company.laptops:
+            _take(story, f"end_login site={company.name} name={login}", taken)
 
 
 def _take(story: Story, line: str, taken: list[str]) -> bool:

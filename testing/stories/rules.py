@@ -46,6 +46,7 @@ class Case(Enum):
     ID_FROM_ELSEWHERE = "another login has paid the id"
     ID_ON_NEW_MACHINE = "the id was paid before a restore on a new machine"
     ID_UNDONE = "a restore has undone the payment with this id"
+    FIRST_CHANGE_UNDONE = "a restore has undone the first transaction of the owner's account"
     ID_BESIDE_CHANGE = "the payment has met another change of its account"
     UNLINKED_VALIDATORS = "two validators have not invited each other"
     UNLINKED_NAME = "a site names a member that is neither its inviter nor invited by it"

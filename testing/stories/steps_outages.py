@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from check_network import settle
 from clock import HOUR
 from lab import SITE
-from model import Company, Kind
+from model import Company, Copy, Kind
 from rules import Case, when
 from story import Story, step
 
@@ -145,6 +145,12 @@ def _is_alone(story: Story, company: Company) -> bool:
     return has_members and world.is_quorum([company]) and set(world.reachable(company)) <= {company}
 
 
+def _cases_of_copy(story: Story, copy: Copy) -> frozenset[Case]:
+    """A founder whose copy has no device, payment or invitation had signed nothing by then."""
+    has_signed = copy.ledger.devices or copy.ledger.paid or len(story.world.companies) > 1
+    return when(story.world.ever_paid and not has_signed, Case.FIRST_CHANGE_UNDONE)
+
+
 def _others(story: Story, company: Company) -> list[Company]:
     return [member for member in story.world.members() if member is not company]
 
@@ -158,7 +164,7 @@ def restore(story: Story) -> None:
     is_new = story.pick("machine", ["same", "new"]) == "new"
     choices = ["awaited", "abandoned"] if _is_alone(story, company) else ["awaited"]
     waits = story.pick("partners", choices) == "awaited"
-    story.enter(when(not waits, Case.SECOND_HISTORY))
+    story.enter(when(not waits, Case.SECOND_HISTORY) | _cases_of_copy(story, company.backup))
     host = story.host(company)
     host.down("KILL")
     if is_new:
@@ -214,7 +220,7 @@ def roll_back(story: Story) -> None:
     downtime = story.pick("downtime", DOWNTIMES)
     is_alone = _is_alone(story, company)
     witnesses = [] if is_alone else _others(story, company)
-    story.enter(when(is_alone, Case.SECOND_HISTORY))
+    story.enter(when(is_alone, Case.SECOND_HISTORY) | _cases_of_copy(story, company.snapshot))
     story.enter(when(witnesses and company.name in world.ledger.validators, Case.ROLLED_BACK))
     story.host(company).down("TERM")
     story.lab.shell(*RSYNC, f"{company.name}.copy/", f"{company.name}/{SITE}")
