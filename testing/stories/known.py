@@ -240,6 +240,18 @@ KNOWN = (
         """,
     ),
     Fault(
+        Case.FUTURE_BOUGHT,
+        (Rule.COMPLETE,),
+        """
+        add_device site=acme device=truck kind=private
+        send_future site=acme device=truck stream=air degrees=-18 form=senml
+        send site=acme device=truck stream=air degrees=-18 form=mqtt
+        sell site=acme device=truck by=acme
+        buy site=acme stream=truck/air by=visitor
+        """,
+        is_avoided=True,
+    ),
+    Fault(
         Case.BEGINS_OUTSIDE,
         (Rule.FIGURES,),
         """

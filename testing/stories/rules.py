@@ -58,6 +58,7 @@ class Case(Enum):
     SWITCHED_IN_HALT = "the owner reads a device that was private, while the ledger stands still"
     FUTURE = "a private reading states a time that is hours ahead"
     FUTURE_REPORTED = "a report has a stream with such a reading"
+    FUTURE_BOUGHT = "a buyer asks for a stream with such a reading"
     BEGINS_OUTSIDE = "the value at the start of a report is outside the limits"
 
 

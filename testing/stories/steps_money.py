@@ -166,6 +166,8 @@ def buy(story: Story) -> None:
     if not seller.is_on_island:
         buyers.append(VISITOR)
     buyer = story.lab.machines[story.pick("by", buyers)]
+    has_future = any(Case.FUTURE in reading.cases for reading in folder.of_stream(stream))
+    story.enter(when(has_future, Case.FUTURE_BOUGHT))
     prove(story, seller)
     check_offers(story, seller)
     host = story.host(seller)
