@@ -76,6 +76,7 @@ fn a_restored_validator_says_that_it_waits_for_its_partner() {
 #[ignore = "long"]
 fn a_claim_continues_with_the_current_key() {
     let mut site = TestSite::start("");
+    site.add_sensor("freezer");
     let folder = site.folder();
     site.run("key new next.key").ok();
     site.run(&format!("rotate --key {}/owner.key --to next.key", folder.display())).ok();
