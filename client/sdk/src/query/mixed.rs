@@ -127,16 +127,15 @@ impl Query {
             return true;
         }
         let mut rest = TimeQuery { since, ..self.range(issuer) };
-        while let Ok(page) = node.readings_by_time(stream, &rest).await {
-            if has_public(&page) {
-                return true;
+        loop {
+            match node.readings_by_time(stream, &rest).await {
+                Ok(page) if has_public(&page) => return true,
+                Ok(page) if page.more => rest.after = Some(page.next),
+                Ok(_) => return false,
+                // A lost answer rules nothing out. The read of the public part retries, or fails.
+                Err(error) => return error.is_transient(),
             }
-            if !page.more {
-                break;
-            }
-            rest.after = Some(page.next);
         }
-        false
     }
 
     /// The whole range of the query, for the readings of `issuer`.
