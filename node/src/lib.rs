@@ -42,7 +42,10 @@ pub use ops::{
     logging, tokens,
 };
 #[doc(hidden)]
-pub use ops::{config::added::NodeSettings, copy};
+pub use ops::{
+    config::added::{NodeSettings, SitePeers},
+    copy,
+};
 pub use pipeline::submit::{Pending, Placed, SubmitError, Submitter};
 pub use weft_keys::{self as keys, Seed, genesis_file, key_file};
 

@@ -14,6 +14,7 @@ use toml::{Table, Value};
 use weft_client::host::Currency;
 use weft_core::{
     address::{Address, AddressError, NetworkKind},
+    digest::NodeId,
     machine::WindowBudget,
 };
 
@@ -93,12 +94,26 @@ pub struct AddedP2pConfig {
     /// nodes of `p2p.peers`. Sending to them may take twice as much. With 0, a link carries 320 KiB
     /// of transactions per round trip. Default 64 MiB.
     pub window_budget_bytes: u64,
+    /// The other sites of the network, if this node is part of a site. No file or flag sets this.
+    #[serde(skip)]
+    pub site: Option<SitePeers>,
 }
 
 impl Default for AddedP2pConfig {
     fn default() -> Self {
-        Self { listed_only: false, window_budget_bytes: WindowBudget::DEFAULT_BYTES }
+        Self { listed_only: false, window_budget_bytes: WindowBudget::DEFAULT_BYTES, site: None }
     }
+}
+
+/// The nodes that the validator of a site asks for their chains before it signs.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SitePeers {
+    /// All other members of the network. The site admits and dials them itself.
+    pub members: Vec<NodeId>,
+    /// The members with a direct link to this site. After a restore, the validator waits for them.
+    pub links: Vec<NodeId>,
+    /// Whether the validator waits for nobody. The commits that only members have are then lost.
+    pub accepts_rollback: bool,
 }
 
 /// Further keys of `[node]`.
