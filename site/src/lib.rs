@@ -27,6 +27,7 @@ mod folder;
 mod front;
 mod hosts;
 mod join;
+mod later_payments;
 pub mod memory;
 mod pages;
 pub mod restore;

@@ -24,6 +24,7 @@ use crate::{
     archive::{CheckedBackup, Existing, RestoredPlace, install},
     backup,
     folder::{Folder, cannot_use},
+    later_payments,
     sales::Sales,
     settings::SiteSettings,
     site::Site,
@@ -82,6 +83,8 @@ pub fn restore(
         }
         owner.iter().try_for_each(|owner| draft.give_to(owner))
     })?;
+    let restored = Folder::at(&place.path)?;
+    notes.extend(later_payments::notes(&restored, place.moved_to.as_deref(), backup.manifest.time));
     Ok(RestoredSite { place, notes })
 }
 

@@ -1,7 +1,7 @@
 //! Warnings about the loss of data or of the network. Each is a cause, a semicolon and a next step.
 
 use weft_client::host::machine_time;
-use weft_core::keys::Sign as _;
+use weft_core::{genesis::Genesis, keys::Sign as _};
 use weft_durable::DiskSpace;
 use weft_node::config::{ByteSize, Retention};
 use weft_sdk::Error;
@@ -97,6 +97,7 @@ pub(crate) async fn of_running(site: &Site) -> Result<Vec<String>, Error> {
         warnings.push(warning);
     }
     warnings.extend(pruning(folder, settings));
+    warnings.extend(only_copy(site, settings).await?);
     warnings.extend(missing_partners(site).await?);
     let validators = site.node_client().network().await?.config.decoded().committee.len();
     if matches!(validators, 2 | 3) {
@@ -131,6 +132,45 @@ async fn missing_partners(site: &Site) -> Result<Vec<String>, Error> {
         warnings.push(format!("{name} is not connected; check that its site runs {next}"));
     }
     Ok(warnings)
+}
+
+/// The warning about money of others on a ledger that no other node has.
+async fn only_copy(site: &Site, settings: &SiteSettings) -> Result<Option<String>, Error> {
+    if !site.access.get().partners.is_empty()
+        || !settings.node(&site.plan.folder)?.p2p.peers.is_empty()
+    {
+        return Ok(None);
+    }
+    let node = site.node_client();
+    let genesis = node.genesis().await?;
+    if genesis.committee.author_of(&site.node_id).is_none() {
+        return Ok(None);
+    }
+    // A bond can move between two answers, and must not count as money of others.
+    let before = moved_from_genesis(site, &genesis).await?;
+    if before == 0 {
+        return Ok(None);
+    }
+    let locks = node.locks(&site.owner).await?;
+    let moved = before.min(moved_from_genesis(site, &genesis).await?);
+    // With more bonds than the node lists, only a sale suggests money of others.
+    let is_known = locks.complete || !site.sales.get().sales.is_empty();
+    Ok((is_known && moved > locks.total).then(|| {
+        "other accounts hold money on a ledger that only this site has, so a restore would undo \
+         their payments since the backup; run a second site on another machine, with a ticket of \
+         `weft invite NAME`"
+            .to_owned()
+    }))
+}
+
+/// The money that is in no balance of the genesis. A founder's genesis funds only its own accounts.
+async fn moved_from_genesis(site: &Site, genesis: &Genesis) -> Result<u64, Error> {
+    let mut moved = genesis.accounts.iter().map(|(_, amount)| amount.0).sum::<u64>();
+    for (account, _) in &genesis.accounts {
+        let account = site.node_client().account(&account.text(site.plan.kind)).await?;
+        moved = moved.saturating_sub(account.ledger.balance.parse().unwrap_or(0));
+    }
+    Ok(moved)
 }
 
 fn old_backup(folder: &Folder) -> Option<String> {
