@@ -298,6 +298,8 @@ async fn sell_at_site(terms: &SaleTerms, client: &Client, output: Output) -> Res
     let status = client.internal().site_status().await?;
     let host = status.hosts.first().map_or("127.0.0.1", String::as_str);
     let url = format!("http://{host}:{}", status.ports.http);
+    let partners = client.internal().partners().await.unwrap_or_default();
+    let has_partners = partners.iter().any(|partner| partner.card.is_some());
     let price = terms.price;
     let amount = client.node().currency().await.amount(price);
     let mut failures = Vec::new();
@@ -308,12 +310,19 @@ async fn sell_at_site(terms: &SaleTerms, client: &Client, output: Output) -> Res
             continue;
         };
         let max = price.saturating_mul(10).max(1_000);
-        let buy = format!("weft market buy {offer} --max {max} --from 0 --node {url}");
+        // With `--node`, the command of a partner would not find its site and its money.
+        let at_site = format!("weft market buy {offer} --max {max} --from 0");
+        let buy = format!("{at_site} --node {url}");
+        let for_partners =
+            if has_partners { format!("\npartners  {at_site}") } else { String::new() };
         let value = json!({ "event": "open", "offer": offer, "stream": stream,
-            "price": price.to_string(), "unit": unit, "port": status.ports.buyers, "buy": buy });
+            "price": price.to_string(), "unit": unit, "port": status.ports.buyers, "buy": buy,
+            "buy_at_site": at_site });
         let unit = price_unit(unit);
         output.show(&value, || match streams.len() {
-            1 => format!("selling   {stream:?} for {amount} per {unit}\nbuy it    {buy}"),
+            1 => format!(
+                "selling   {stream:?} for {amount} per {unit}\nbuy it    {buy}{for_partners}"
+            ),
             _ => format!("selling   {stream:?} for {amount} per {unit}, offer {offer}"),
         })?;
     }

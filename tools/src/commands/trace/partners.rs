@@ -32,7 +32,7 @@ use weft_sdk::{
     ids::IdKind,
     key_source,
     private::gateway::{RemoteGateway, default_endpoint},
-    site::finder,
+    site::{SiteClient, finder},
 };
 use weft_site::Folder;
 use weft_text::{
@@ -106,7 +106,9 @@ pub(super) async fn share(
     let endpoint = quote(&gateway);
     let mut line =
         format!("weft trace follow {name} {company} --grant {grant:.16} --gateway {endpoint}");
-    if args.to.is_some() && advertiser.is_real() {
+    // The partner of a site has a site too, and `--node` would hide that site from the command.
+    let is_site = SiteClient::of(&args.signer.target.settings()).is_some();
+    if args.to.is_some() && advertiser.is_real() && !is_site {
         line = advertiser.with_node(&session.ledger.node, &line).await;
     }
     let value = json!({
