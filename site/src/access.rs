@@ -4,7 +4,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    path::PathBuf,
     sync::{Arc, Mutex, PoisonError},
 };
 
@@ -14,7 +13,10 @@ use weft_client::host::machine_time;
 use weft_registry::TokenHash;
 use weft_sdk::{Error, ErrorKind, site::api::SiteCard};
 
-use crate::folder::{Folder, read_optional, write_secret};
+use crate::{
+    folder::Folder,
+    state_file::{State, StateFile},
+};
 
 /// Maximum entries of each kind. A further one is refused. A node has at most 64 peers.
 const ENTRIES_MAX: usize = 60;
@@ -103,47 +105,39 @@ pub(crate) struct Suspension {
 
 /// The file, with its content in memory.
 pub(crate) struct AccessStore {
-    path: PathBuf,
-    content: watch::Sender<Arc<Access>>,
-    writing: Mutex<()>,
+    file: StateFile<Access>,
     /// The Grants that have ended since the start. A reader's view of the ledger can still have a
     /// Grant that has left [`Access::ending`].
     ended: Mutex<BTreeSet<String>>,
 }
 
+impl State for Access {}
+
 impl AccessStore {
     pub(crate) fn open(folder: &Folder) -> Result<Self, Error> {
-        let path = folder.access();
-        let text = read_optional(&path)?.unwrap_or_default();
-        let content = toml::from_str::<Access>(&text).map_err(|error| {
-            Error::usage(format!("cannot read {}: {}", path.display(), error.message()))
-                .next("correct the file, or restore a backup")
-        })?;
-        Ok(Self {
-            path,
-            ended: Mutex::new(content.ending.clone()),
-            content: watch::Sender::new(content.into()),
-            writing: Mutex::default(),
-        })
+        Ok(Self { file: StateFile::open(folder.access())?, ended: Mutex::default() })
     }
 
     /// Whether the owner has ended the Grant with this id.
     pub(crate) fn has_ended(&self, grant: &str) -> bool {
-        self.ended.lock().unwrap_or_else(PoisonError::into_inner).contains(grant)
+        self.get().ending.contains(grant)
+            || self.ended.lock().unwrap_or_else(PoisonError::into_inner).contains(grant)
     }
 
     pub(crate) fn get(&self) -> Arc<Access> {
-        self.content.borrow().clone()
+        self.file.get()
     }
 
     /// Calls `read` while no change can begin.
     pub(crate) fn with_latest(&self, read: impl FnOnce(&Access)) {
-        let _writing = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
-        read(&self.get());
+        let _ = self.file.update(|access| {
+            read(access);
+            Ok(())
+        });
     }
 
     pub(crate) fn changes(&self) -> watch::Receiver<Arc<Access>> {
-        self.content.subscribe()
+        self.file.changes()
     }
 
     /// Applies `change`, which sees no expired code. After an error, nothing has changed.
@@ -151,23 +145,19 @@ impl AccessStore {
         &self,
         change: impl FnOnce(&mut Access) -> Result<T, Error>,
     ) -> Result<T, Error> {
-        let _writing = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
-        let before = self.get();
-        let mut access = Access::clone(&before);
-        let now = machine_time().as_millis();
-        access.tickets.retain(|_, code| code.until > now);
-        access.login_codes.retain(|_, code| code.until > now);
-        access.links.retain(|_, link| link.until.is_none_or(|until| until > now));
-        let result = change(&mut access)?;
-        access.links.retain(|grant, _| !access.ending.contains(grant));
-        access.check_size()?;
-        if access != *before {
-            write_secret(&self.path, &toml::to_string_pretty(&access).map_err(Error::failed)?)?;
+        self.file.update(|access| {
+            // Each Grant that this change can take out of `ending` stays known as ended.
             let mut ended = self.ended.lock().unwrap_or_else(PoisonError::into_inner);
             ended.extend(access.ending.iter().cloned());
-            self.content.send_replace(access.into());
-        }
-        Ok(result)
+            drop(ended);
+            let now = machine_time().as_millis();
+            access.tickets.retain(|_, code| code.until > now);
+            access.login_codes.retain(|_, code| code.until > now);
+            access.links.retain(|_, link| link.until.is_none_or(|until| until > now));
+            let result = change(access)?;
+            access.links.retain(|grant, _| !access.ending.contains(grant));
+            access.check_size().map(|()| result)
+        })
     }
 }
 

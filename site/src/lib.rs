@@ -35,6 +35,7 @@ mod sales;
 mod settings;
 mod signers;
 mod site;
+mod state_file;
 mod tls;
 mod upkeep;
 pub mod warnings;

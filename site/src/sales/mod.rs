@@ -12,11 +12,7 @@ mod seller;
 mod stored;
 mod stream;
 
-use std::{
-    collections::BTreeMap,
-    path::PathBuf,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use tokio::sync::{Notify, watch};
 use weft_client::host::machine_time;
@@ -28,7 +24,7 @@ use weft_sdk::{
 use weft_text::format::date;
 
 pub(crate) use self::{seller::run, stored::StoredSales};
-use crate::folder::{Folder, read_optional, write_secret};
+use crate::{folder::Folder, state_file::StateFile};
 
 pub(crate) const SUSPENDED: &str = "sales are suspended since the restore; check `weft market \
     sales`, repeat each later end, price and erasure, then run `weft market sales --confirm`";
@@ -38,9 +34,7 @@ const LAPSE_SHOWN_MS: u64 = 30 * 86_400_000;
 const TROUBLE_SHOWN_MS: u64 = 15 * 60_000;
 
 pub(crate) struct Sales {
-    path: PathBuf,
-    stored: watch::Sender<Arc<StoredSales>>,
-    writing: Mutex<()>,
+    stored: StateFile<StoredSales>,
     pub(crate) progress: watch::Sender<Progress>,
     is_stopping: watch::Sender<bool>,
     /// Each [`SellerPause`] has a receiver.
@@ -80,16 +74,8 @@ pub(crate) struct SellerPause {
 
 impl Sales {
     pub(crate) fn open(folder: &Folder) -> Result<Self, Error> {
-        let path = folder.sales();
-        let text = read_optional(&path)?.unwrap_or_default();
-        let stored = toml::from_str::<StoredSales>(&text).map_err(|error| {
-            Error::usage(format!("cannot read {}: {}", path.display(), error.message()))
-                .next("correct the file, or restore a backup")
-        })?;
         Ok(Self {
-            path,
-            stored: watch::Sender::new(stored.into()),
-            writing: Mutex::default(),
+            stored: StateFile::open(folder.sales())?,
             progress: watch::Sender::default(),
             is_stopping: watch::Sender::default(),
             pauses: watch::Sender::default(),
@@ -98,7 +84,7 @@ impl Sales {
     }
 
     pub(crate) fn get(&self) -> Arc<StoredSales> {
-        self.stored.borrow().clone()
+        self.stored.get()
     }
 
     /// Applies `change`, on disk first. After an error, nothing has changed.
@@ -106,21 +92,13 @@ impl Sales {
         &self,
         change: impl FnOnce(&mut StoredSales) -> Result<T, Error>,
     ) -> Result<T, Error> {
-        let _writing = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
-        let before = self.get();
-        let mut stored = StoredSales::clone(&before);
-        let result = change(&mut stored)?;
-        if stored != *before {
-            write_secret(&self.path, &toml::to_string_pretty(&stored).map_err(Error::failed)?)?;
-            self.stored.send_replace(stored.into());
-        }
-        Ok(result)
+        self.stored.update(change)
     }
 
     /// Returns once the stored sales meet `condition`.
     pub(crate) async fn wait_for(&self, condition: impl Fn(&StoredSales) -> bool) {
         // This value has the sender, so the wait cannot fail.
-        let _ = self.stored.subscribe().wait_for(|stored| condition(stored)).await;
+        let _ = self.stored.changes().wait_for(|stored| condition(stored)).await;
     }
 
     pub(crate) fn stop(&self) {

@@ -148,7 +148,7 @@ async fn serve(site: &Site) -> Result<(), Error> {
 /// Keeps one task for each offered stream. Returns when the last one has followed the close.
 async fn run_streams(tasks: &StreamTasks<'_>) {
     let sales = &tasks.site.sales;
-    let mut changes = sales.stored.subscribe();
+    let mut changes = sales.stored.changes();
     let mut names = BTreeSet::new();
     let mut running = FuturesUnordered::new();
     loop {

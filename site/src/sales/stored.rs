@@ -13,6 +13,8 @@ use weft_sdk::{
 };
 use weft_text::parse::wildcard_filter;
 
+use crate::state_file::State;
+
 /// Maximum number of sales, and of the exceptions of one. Further ones are refused.
 const SALES_MAX: usize = 256;
 
@@ -51,6 +53,8 @@ pub(crate) struct Lapse {
     pub(crate) time: u64,
     pub(crate) text: String,
 }
+
+impl State for StoredSales {}
 
 impl StoredSales {
     /// The sale with the name of `stream`, or else with the longest pattern. Among equally
