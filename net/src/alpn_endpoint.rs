@@ -16,7 +16,7 @@ use crate::{
     alpn::{AlpnListener, AlpnQueue},
     close::CloseFrame,
     config::NetConfig,
-    dialer::connect,
+    dialer::connect_alpn,
     endpoint,
     handshake::HandshakeError,
     identity::Identity,
@@ -79,11 +79,7 @@ impl AlpnEndpoint {
         expected: Option<NodeId>,
         address: SocketAddr,
     ) -> Result<Connection, HandshakeError> {
-        let limit = self.config.handshake_time;
-        let protocols = [self.alpn];
-        let transport = endpoint::transport(&self.config, None);
-        let dialled = connect(&self.endpoint, &self.tls, transport, &protocols, expected, address);
-        timeout(limit, dialled).await.map_err(|_| HandshakeError::Late { limit })?
+        connect_alpn(&self.endpoint, &self.tls, &self.config, self.alpn, expected, address).await
     }
 
     /// The bound address.

@@ -13,11 +13,12 @@ use std::{
 use quinn::{Connection, Endpoint, TransportConfig};
 use tokio::{
     sync::Notify,
-    time::{Instant, sleep, timeout_at},
+    time::{Instant, sleep, timeout, timeout_at},
 };
 use weft_core::{digest::NodeId, message::PeerAddress, time::Backoff};
 
 use crate::{
+    config::NetConfig,
     endpoint,
     events::FromNet,
     gauge::Gauge,
@@ -115,6 +116,18 @@ pub(crate) fn dial_once(shared: &Arc<Shared>, target: PeerAddress) {
     });
 }
 
+/// Dials once, on request of a site. The attempt is a task, because it must end its entry in
+/// [`PendingDials`] also if the caller leaves.
+pub(crate) async fn dial_unless_connected(shared: Arc<Shared>, target: PeerAddress) {
+    if shared.registry.is_connected(&target.id) || !shared.pending_dials.begin(target.id, false) {
+        return;
+    }
+    let task = tokio::spawn(async move { attempt(&shared, target).await });
+    if let Ok(Err(error)) = task.await {
+        tracing::debug!(peer = %target.id, address = %target.address, %error, "dial failed");
+    }
+}
+
 /// Keeps a connection to `target`, redialling without limit.
 pub(crate) async fn keep(shared: Arc<Shared>, target: PeerAddress) {
     let Some(fixed) = shared.fixed.get(&target.id) else { return };
@@ -174,8 +187,24 @@ async fn open(shared: &Arc<Shared>, target: PeerAddress) -> Result<(), Handshake
     registered.await.inspect_err(|error| error.close_frame().close(&connection))
 }
 
+/// Opens a connection of a second protocol, within the time of a handshake.
+pub(crate) async fn connect_alpn(
+    endpoint: &Endpoint,
+    tls: &Tls,
+    config: &NetConfig,
+    alpn: &[u8],
+    expected: Option<NodeId>,
+    address: SocketAddr,
+) -> Result<Connection, HandshakeError> {
+    let limit = config.handshake_time;
+    let protocols = [alpn];
+    let transport = endpoint::transport(config, None);
+    let dialled = connect(endpoint, tls, transport, &protocols, expected, address);
+    timeout(limit, dialled).await.map_err(|_| HandshakeError::Late { limit })?
+}
+
 /// Opens a connection to `address`. If a key is `expected`, any other node is rejected.
-pub(crate) async fn connect(
+async fn connect(
     endpoint: &Endpoint,
     tls: &Tls,
     transport: TransportConfig,

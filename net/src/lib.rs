@@ -66,6 +66,8 @@ pub use frame::{FRAME_HEADER_BYTES, FrameDecoder, FrameTooLong, encode_frame, fr
 pub use handshake::HandshakeError;
 pub use identity::{Identity, IdentityError};
 pub use net::{Net, NetError};
+#[doc(hidden)]
+pub use quinn::Connection;
 pub use status::{FixedPeer, LinkLimit, LinkLoad, LinkUsage, PeerInfo};
 
 /// Earlier name of [`AlpnEndpoint`].

@@ -1,7 +1,7 @@
 //! Network handle: opens the endpoint, executes the machine's commands, reports peer status.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     io,
     net::SocketAddr,
     sync::{
@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use quinn::Endpoint;
+use quinn::{Connection, Endpoint};
 use tokio::{runtime::Handle, task::JoinSet, time::timeout};
 use weft_core::{
     digest::NodeId,
@@ -26,11 +26,12 @@ use crate::{
     dialer::{self, Fixed, PendingDials},
     endpoint,
     events::{self, Events},
+    handshake::HandshakeError,
     identity::Identity,
     limits::ConnectionLimiter,
     peer::Peer,
     registry::Registry,
-    shared::Shared,
+    shared::{Admitted, Shared},
     status::{FixedPeer, LinkLoad, LinkUsage, PeerInfo},
     tls::{PEER_ALPNS, Tls},
     windows::{Windows, span},
@@ -93,7 +94,7 @@ impl Net {
             limiter: ConnectionLimiter::new(&config),
             pending_dials: PendingDials::default(),
             fixed: others.map(|fixed| (fixed.id, Fixed::new(fixed.address))).collect(),
-            admitted: Mutex::new(admitted),
+            admitted: Mutex::new(admitted.map(|nodes| Admitted { nodes, fixed: BTreeSet::new() })),
             events: sender,
             alpn_queue: OnceLock::new(),
             runtime: Handle::current(),
@@ -110,14 +111,56 @@ impl Net {
         Ok((Self { shared, tasks: Mutex::new(tasks) }, events))
     }
 
+    /// Admits only `nodes` from now on, and disconnects all others. Later connections of `fixed`
+    /// count as those of fixed peers, which the caller dials itself.
+    #[doc(hidden)]
+    pub fn admit_with_fixed(&self, nodes: BTreeSet<NodeId>, fixed: BTreeSet<NodeId>) {
+        let mut admitted = self.shared.admitted();
+        let Admitted { nodes, .. } = admitted.insert(Admitted { nodes, fixed });
+        for peer in self.shared.registry.all().iter().filter(|it| !nodes.contains(&it.id)) {
+            peer.close(CloseFrame::not_admitted());
+        }
+    }
+
     /// Admits only these nodes from now on, and disconnects all others.
     #[doc(hidden)]
     pub fn admit_only(&self, nodes: BTreeSet<NodeId>) {
-        let mut admitted = self.shared.admitted();
-        let admitted = admitted.insert(nodes);
-        for peer in self.shared.registry.all().iter().filter(|it| !admitted.contains(&it.id)) {
-            peer.close(CloseFrame::not_admitted());
+        self.admit_with_fixed(nodes, BTreeSet::new());
+    }
+
+    /// The number of nodes that the operator or the site expects as peers.
+    #[doc(hidden)]
+    pub fn expected_peers(&self) -> usize {
+        let admitted = self.shared.admitted().as_ref().map_or(0, |admitted| admitted.nodes.len());
+        admitted.max(self.shared.fixed.len())
+    }
+
+    /// Makes `target` a peer, unless it is one or is being dialled. The future keeps the socket
+    /// open for the time of a handshake at most.
+    #[doc(hidden)]
+    pub fn dial(&self, target: PeerAddress) -> impl Future<Output = ()> + use<> {
+        dialer::dial_unless_connected(self.shared.clone(), target)
+    }
+
+    /// Opens a connection of the protocol `alpn` from the node's own socket and under its key.
+    #[doc(hidden)]
+    pub fn dial_alpn(
+        &self,
+        target: PeerAddress,
+        alpn: &'static [u8],
+    ) -> impl Future<Output = Result<Connection, HandshakeError>> + use<> {
+        let shared = self.shared.clone();
+        async move {
+            let Shared { endpoint, tls, config, .. } = &*shared;
+            dialer::connect_alpn(endpoint, tls, config, alpn, Some(target.id), target.address).await
         }
+    }
+
+    /// The remote addresses of the connected peers. Takes the lock of no connection.
+    #[doc(hidden)]
+    pub fn remotes(&self) -> BTreeMap<NodeId, SocketAddr> {
+        let connected = self.announced().filter(|peer| !peer.is_closing());
+        connected.map(|peer| (peer.id, peer.remote)).collect()
     }
 
     /// Shares `budget_bytes` among `validators` and the fixed peers, for windows that follow their

@@ -56,7 +56,7 @@ pub(crate) struct Shared {
     pub(crate) pending_dials: PendingDials,
     pub(crate) fixed: HashMap<NodeId, Fixed>,
     /// The only nodes that may be peers; `None` admits all. Locked while a peer is registered.
-    pub(crate) admitted: Mutex<Option<BTreeSet<NodeId>>>,
+    pub(crate) admitted: Mutex<Option<Admitted>>,
     pub(crate) events: EventSender,
     /// Accepts connections of another protocol, once one is registered.
     pub(crate) alpn_queue: OnceLock<AlpnQueue>,
@@ -64,12 +64,20 @@ pub(crate) struct Shared {
     pub(crate) tickets: AtomicU64,
 }
 
+/// The nodes that a site or an operator admits.
+#[derive(Debug)]
+pub(crate) struct Admitted {
+    pub(crate) nodes: BTreeSet<NodeId>,
+    /// Those that count as fixed peers, which no limit and no ban keeps out.
+    pub(crate) fixed: BTreeSet<NodeId>,
+}
+
 impl Shared {
     pub(crate) fn server(&self) -> MutexGuard<'_, ServerConfig> {
         self.server.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn admitted(&self) -> MutexGuard<'_, Option<BTreeSet<NodeId>>> {
+    pub(crate) fn admitted(&self) -> MutexGuard<'_, Option<Admitted>> {
         self.admitted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -152,7 +160,7 @@ impl Shared {
         let certificate = endpoint::certificate(&connection).ok_or_else(no_certificate)?;
         let id = node_id_of(&certificate)?;
         let admitted = self.admitted();
-        if admitted.as_ref().is_some_and(|admitted| !admitted.contains(&id)) {
+        if admitted.as_ref().is_some_and(|admitted| !admitted.nodes.contains(&id)) {
             CloseFrame::not_admitted().close(&connection);
             return Err(HandshakeError::Refused(CloseFrame::not_admitted()));
         }
@@ -165,7 +173,8 @@ impl Shared {
             id,
             certificate,
             inbound,
-            fixed: self.fixed.contains_key(&id),
+            fixed: self.fixed.contains_key(&id)
+                || admitted.as_ref().is_some_and(|admitted| admitted.fixed.contains(&id)),
             address: if inbound { listen_address(&control.theirs, remote) } else { Some(remote) },
             remote,
             queue: SendQueue::new(self.config.send_queue_bytes, self.config.send_queue_messages),

@@ -125,9 +125,16 @@ impl Components {
             parameters: genesis.parameter_hash(),
             listening: Some(config.p2p.advertise.unwrap_or(config.p2p.listen)),
         };
-        let listed = || config.p2p.peers.iter().map(|peer| peer.id).collect();
+        let members = config.added.p2p.site.iter().flat_map(|site| &site.members);
+        let listed =
+            || config.p2p.peers.iter().map(|peer| &peer.id).chain(members).copied().collect();
         let admitted = config.added.p2p.listed_only.then(listed);
-        let settings = net_config(&config).await;
+        let mut settings = net_config(&config).await;
+        if config.added.p2p.site.is_some() {
+            // The members can share one network, and each has a second connection at times.
+            settings.connections_per_prefix = 4 * settings.peers_max;
+            settings.handshakes_per_prefix = settings.handshakes_max / 2;
+        }
         let (net, events) = Net::open_for(settings, identity, hello, admitted).await?;
         let p2p = net.local_addr()?;
         let net = Arc::new(net);

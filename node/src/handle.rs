@@ -1,13 +1,14 @@
 //! Handle for a site, which serves the API of its node and decides about the peers.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
     sync::{Arc, OnceLock, Weak},
 };
 
 use axum::Router;
-use weft_core::digest::NodeId;
-use weft_net::Net;
+use weft_core::{digest::NodeId, message::PeerAddress};
+use weft_net::{Connection, Net};
 
 /// Access to a running node that does not keep its store or its socket open.
 #[derive(Clone, Debug)]
@@ -24,10 +25,30 @@ impl NodeHandle {
         self.router.get()?.upgrade().map(|router| Router::clone(&router))
     }
 
-    /// Admits only these nodes as peers, and disconnects all others.
-    pub fn admit_only(&self, nodes: BTreeSet<NodeId>) {
+    /// Admits only `nodes` as peers, and disconnects all others. No limit and no ban keeps the
+    /// nodes of `links` out.
+    pub fn admit_only(&self, nodes: BTreeSet<NodeId>, links: BTreeSet<NodeId>) {
         if let Some(net) = self.net.upgrade() {
-            net.admit_only(nodes);
+            net.admit_with_fixed(nodes, links);
         }
+    }
+
+    /// The remote address of each peer.
+    pub fn peers(&self) -> BTreeMap<NodeId, SocketAddr> {
+        self.net.upgrade().map(|net| net.remotes()).unwrap_or_default()
+    }
+
+    /// Tries once to make `target` a peer.
+    pub async fn dial(&self, target: PeerAddress) {
+        if let Some(dialled) = self.net.upgrade().map(|net| net.dial(target)) {
+            dialled.await;
+        }
+    }
+
+    /// Opens a connection of the protocol `alpn` to `target`, under the key of the node.
+    pub async fn call(&self, target: PeerAddress, alpn: &'static [u8]) -> Option<Connection> {
+        let dialled = self.net.upgrade()?.dial_alpn(target, alpn);
+        let log = |error: &_| tracing::debug!(address = %target.address, %error, "call failed");
+        dialled.await.inspect_err(log).ok()
     }
 }

@@ -92,7 +92,7 @@ impl Api {
             submissions: *self.submitter.status.borrow(),
             split: self.split.status.borrow().clone(),
             buyer: self.purchases.key_problem(),
-            fixed_peers: self.net.fixed().len(),
+            fixed_peers: self.net.expected_peers(),
             own: self.own,
             awaited_protocol: self.awaited_protocol(&status),
             committee: &status.epoch.current.config.committee,

@@ -88,7 +88,7 @@ pub struct AddedApiConfig {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AddedP2pConfig {
     /// Whether only the nodes of `p2p.peers` become peers, and so get the ledger. A site also
-    /// admits its partners. Default false; true at a site.
+    /// admits its members. Default false; true at a site.
     pub listed_only: bool,
     /// Memory for wider receive windows on long links, in equal shares for the validators and the
     /// nodes of `p2p.peers`. Sending to them may take twice as much. With 0, a link carries 320 KiB
