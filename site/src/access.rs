@@ -81,6 +81,9 @@ pub(crate) struct OpenCode {
     pub(crate) secret: TokenHash,
     pub(crate) until: u64,
     pub(crate) balance: u64,
+    /// The account of the only site that can use this ticket.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) member: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -126,14 +129,6 @@ impl AccessStore {
 
     pub(crate) fn get(&self) -> Arc<Access> {
         self.file.get()
-    }
-
-    /// Calls `read` while no change can begin.
-    pub(crate) fn with_latest(&self, read: impl FnOnce(&Access)) {
-        let _ = self.file.update(|access| {
-            read(access);
-            Ok(())
-        });
     }
 
     pub(crate) fn changes(&self) -> watch::Receiver<Arc<Access>> {
@@ -202,14 +197,15 @@ impl Access {
         self.partners.iter().filter(|(_, partner)| partner.ticket.is_some())
     }
 
-    pub(crate) fn partner(&self, name: &str) -> Result<&Partner, Error> {
-        self.partners.get(name).ok_or_else(|| {
-            let next = match self.tickets.contains_key(name) {
-                true => "wait until it has run `weft up --join TICKET`".to_owned(),
-                false => format!("invite it with `weft invite {name}`; `weft invite` lists all"),
-            };
-            Error::new(ErrorKind::NotFound, format!("the site has no partner {name:?}")).next(next)
-        })
+    /// Gives the partner with the account `owner`, if there is one, this name.
+    pub(crate) fn rename_partner(&mut self, owner: &str, name: &str) -> Result<(), Error> {
+        if self.tickets.get(name).is_some_and(|ticket| ticket.member.is_none()) {
+            return Err(Error::usage(format!("an open ticket has the name {name}"))
+                .next(format!("select another name, or first run `weft invite {name} --end`")));
+        }
+        let found = self.partners.extract_if(.., |_, partner| partner.card.owner == owner).next();
+        self.partners.extend(found.map(|(_, partner)| (name.to_owned(), partner)));
+        Ok(())
     }
 
     fn check_size(&self) -> Result<(), Error> {
@@ -254,7 +250,7 @@ mod tests {
         assert_eq!(access.logins["laptop"].created, 1_798_825_216_068);
         assert_eq!(access.login_codes["phone"].until, 1_798_826_115_764);
         assert_eq!(access.tickets["late"].balance, 100_000_000);
-        let carrier = access.partner("carrier").unwrap();
+        let carrier = &access.partners["carrier"];
         assert!(carrier.is_paid && carrier.ticket.is_some());
         assert_eq!(carrier.card.readers.port, 23_024);
         assert_eq!(access.guest(&"2".repeat(64)).unwrap().name.as_deref(), Some("Weekend guest"));

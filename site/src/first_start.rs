@@ -4,7 +4,7 @@
 //! place of a join. Each other file appears whole, and is kept. Once the site is created, a missing
 //! key is an error, because a new one would be a second account.
 
-use std::path::Path;
+use std::{path::Path, sync::Arc};
 
 use weft_client::host::machine_time;
 use weft_core::{
@@ -19,13 +19,17 @@ use weft_core::{
 use weft_keys::{Seed, genesis_file};
 use weft_node::{ChainMarker, NodeSettings, Setting, copy};
 use weft_registry::{PrivateDevices, Registrar};
-use weft_sdk::{Error, site::code::SiteCode};
+use weft_sdk::{
+    Error,
+    site::code::{SiteCode, is_host},
+};
 
 use crate::{
-    access::{Access, AccessStore},
+    access::AccessStore,
     folder::{Folder, cannot_use},
     hosts::machine_name,
     join,
+    members::Members,
     settings::{GatewaySettings, SiteSettings, everywhere},
     tls,
 };
@@ -89,9 +93,8 @@ pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared,
     // A refused flag changes nothing, and creates no site.
     settings.check(folder)?;
     settings.check_ports(stored.as_ref())?;
-    let access = AccessStore::open(folder)?;
-    let mut moved = Access::clone(&access.get());
-    partner_hosts.iter().try_for_each(|(name, host)| join::move_partner(&mut moved, name, host))?;
+    let access = Arc::new(AccessStore::open(folder)?);
+    let moves = check_moves(folder, stored.as_ref(), &access, &partner_hosts)?;
     if stored.as_ref() != Some(&settings) {
         settings.store(folder)?;
     }
@@ -119,8 +122,10 @@ pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared,
 
     access.update(|access| {
         access.is_behind |= copy::is_unchecked(&folder.node());
-        partner_hosts.iter().try_for_each(|(name, host)| join::move_partner(access, name, host))
+        Ok(())
     })?;
+    let members = open_members(folder, &settings, &access)?;
+    moves.iter().try_for_each(|(site, host)| members.set_host(site, host))?;
     if options.accepts_rollback {
         copy::accept(&folder.node()).map_err(|error| cannot_use(&folder.node(), &error))?;
     }
@@ -131,27 +136,52 @@ pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared,
         && !access.partners.is_empty()
     {
         notes.push(format!(
-            "warning: this site was named {old}, and partners do not learn a new name; they read \
-             its streams under the name that they had for it at first"
+            "warning: this site was named {old}; its partners, and the members that have paid it or \
+             shared with it, keep the name that they had for it"
         ));
     }
     tls::renew(folder, &Vec::from_iter(access.hosts.iter().chain(&settings.host).cloned()))?;
     let mut node = settings.node(folder)?;
-    // A partner that this site has invited can be behind NAT, so the partner dials.
-    let inviters = access.partners.values().filter(|partner| partner.ticket.is_none());
-    node.p2p.peers.extend(inviters.map(|partner| partner.card.node.clone()));
-    // A validator with a copied store signs only once it has the commits of all configured peers.
-    if copy::is_unchecked(&folder.node()) {
-        node.p2p.peers.extend(access.invited().map(|(_, partner)| partner.card.node.clone()));
-    }
+    node.added.p2p.site = Some(members.site_peers(options.accepts_rollback));
     Ok(Prepared { gateway: settings.gateway(folder)?, node, settings, is_new, notes })
+}
+
+/// Returns the account of each member in `--set partners.NAME=HOST`, with its host.
+fn check_moves<'a>(
+    folder: &Folder,
+    stored: Option<&SiteSettings>,
+    access: &Arc<AccessStore>,
+    hosts: &[(&str, &'a str)],
+) -> Result<Vec<(String, &'a str)>, Error> {
+    let roster = match stored {
+        Some(stored) if stored.is_created && !hosts.is_empty() => {
+            open_members(folder, stored, access)?.roster()
+        }
+        _ => Arc::default(),
+    };
+    let check = |&(name, host): &(&str, &'a str)| {
+        if !is_host(host) {
+            return Err(Error::usage(format!("invalid host {host:?} for the partner {name}"))
+                .next("write a name or an IP address, without a scheme and a port"));
+        }
+        Ok((roster.find(name)?.card.owner.clone(), host))
+    };
+    hosts.iter().map(check).collect()
+}
+
+fn open_members(
+    folder: &Folder,
+    settings: &SiteSettings,
+    access: &Arc<AccessStore>,
+) -> Result<Members, Error> {
+    Members::open(folder, settings, &genesis_file::load(&folder.genesis())?, access.clone())
 }
 
 /// Returns the name that an inviting site has for this one.
 async fn create(
     folder: &Folder,
     settings: &mut SiteSettings,
-    access: &AccessStore,
+    access: &Arc<AccessStore>,
 ) -> Result<Option<String>, Error> {
     let node = open_or_create_key(&folder.node_key())?;
     let owner = open_or_create_key(&folder.owner_key())?;

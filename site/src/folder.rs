@@ -8,7 +8,7 @@
 //! tls/             the site's authority and certificate    devices/      registry, gateway's key
 //! guest.key        the account of all links                sales.toml    streams for sale
 //! last-backup      time of the last backup                 market/       records of the seller
-//! alarms.json      alarm rules, their receivers and reports
+//! alarms.json      alarm rules and their reports           members.toml  cards of all sites
 //! ```
 
 use std::{
@@ -90,7 +90,7 @@ impl Folder {
     /// A kill during a write leaves a draft, in which a secret would outlive its removal.
     fn remove_drafts(&self) -> io::Result<()> {
         // Only the holder of the lock writes these files.
-        let files = [self.alarms(), self.access(), self.local_login()];
+        let files = [self.alarms(), self.access(), self.members(), self.local_login()];
         for entry in fs::read_dir(&self.0)? {
             let path = entry?.path();
             let extension = path.extension().unwrap_or_default().to_string_lossy();
@@ -219,6 +219,10 @@ impl Folder {
 
     pub(crate) fn access(&self) -> PathBuf {
         self.0.join("access.toml")
+    }
+
+    pub(crate) fn members(&self) -> PathBuf {
+        self.0.join("members.toml")
     }
 
     pub(crate) fn sales(&self) -> PathBuf {

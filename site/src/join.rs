@@ -4,8 +4,11 @@
 //! answers. Each check that can fail comes before the ticket is used, and a repeat with the same
 //! keys gets the same answer.
 
+use std::sync::Arc;
+
 use data_encoding::HEXLOWER;
-use weft_client::host::FixedPeer;
+use serde::{Deserialize, Serialize};
+use weft_client::host::{Currency, FixedPeer};
 use weft_core::{
     address::NetworkKind,
     codec::{Decode as _, Encode as _},
@@ -13,24 +16,66 @@ use weft_core::{
     keys::{PublicKey, Sign as _},
 };
 use weft_keys::genesis_file;
-use weft_registry::parse_address;
+use weft_registry::TokenHash;
 use weft_sdk::{
     Error,
     account::address_of,
     devices::private,
     site::{
-        api::{JoinRequest, SiteCard, Welcome},
+        api::SiteCard,
         code::{InvitingNetwork, SiteCode, is_host},
     },
 };
 use weft_text::labels::parse_name;
 
 use crate::{
-    access::{Access, AccessStore, Partner},
+    access::{AccessStore, Partner},
     folder::Folder,
     hosts::lan_addresses,
+    members::{Counterpart, Members, SignedCard, Validators, bare_host, is_address, peer_host},
     settings::SiteSettings,
 };
+
+/// Request of `POST /partners`.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct JoinRequest {
+    pub(crate) secret: String,
+    pub(crate) card: JoinCard,
+}
+
+/// Has the signed card inside, because released sites allow a further field only here.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct JoinCard {
+    #[serde(flatten)]
+    pub(crate) facts: SiteCard,
+    #[serde(default)]
+    pub(crate) signed: Option<SignedCard>,
+}
+
+/// Answer of `POST /partners`.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Welcome {
+    /// Name of the inviting site.
+    pub(crate) name: String,
+    /// The name that the inviting site has for the new partner.
+    pub(crate) partner: String,
+    pub(crate) card: SiteCard,
+    /// The starting balance, which the inviting site sends.
+    pub(crate) balance: u64,
+    /// The base unit, as the inviting site describes it.
+    #[serde(default)]
+    pub(crate) currency: Currency,
+    /// `None` from a program without cards.
+    #[serde(default)]
+    pub(crate) link: Option<WelcomeLink>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct WelcomeLink {
+    pub(crate) serial: u32,
+    pub(crate) validators: Validators,
+}
 
 pub(crate) fn parse_ticket(text: &str) -> Result<SiteCode, Error> {
     let ticket = text.parse()?;
@@ -47,7 +92,7 @@ fn network_of(ticket: &SiteCode) -> Result<InvitingNetwork, Error> {
 pub(crate) async fn join(
     folder: &Folder,
     settings: &mut SiteSettings,
-    access: &AccessStore,
+    access: &Arc<AccessStore>,
     ticket: &SiteCode,
 ) -> Result<String, Error> {
     let network = network_of(ticket)?;
@@ -60,9 +105,11 @@ pub(crate) async fn join(
     }
     let own_host = lan_addresses().first().map(ToString::to_string);
     let own_host = settings.host.clone().or(own_host).unwrap_or_else(|| "127.0.0.1".to_owned());
-    let card = card(folder, settings, network.kind, &own_host)?;
+    let members = Members::open(folder, settings, &genesis, access.clone())?;
+    let facts = card(folder, settings, network.kind, &own_host)?;
+    let card = JoinCard { facts, signed: members.own_card() };
     let request = JoinRequest { secret: ticket.secret_text(), card };
-    let Welcome { name, partner, mut card, balance, currency } =
+    let Welcome { name, partner, mut card, balance, currency, link } =
         reached.site.post(&["partners"], &request).await?;
 
     // The host of the ticket has worked, whatever addresses the other site has for itself.
@@ -73,15 +120,20 @@ pub(crate) async fn join(
         return Err(Error::failed("the answer of the inviting site does not fit its ticket")
             .next("ask its owner for a new ticket"));
     }
-    access.update(|access| {
+    let roster = members.roster();
+    let owner = card.owner.clone();
+    let is_free = |name: &String| !roster.is_reserved(name);
+    let numbered = (2..).map(|number| format!("{name:.24}-{number}"));
+    let known = roster.find(&owner).ok().filter(|member| member.is_named).map(|it| it.name.clone());
+    let name = known.or_else(|| [name.clone()].into_iter().chain(numbered).find(is_free));
+    let name = name.expect("the numbers have no end");
+    members.link_by_ticket(&owner, Counterpart::Inviter(link), |access| {
         access.partners.retain(|_, known| known.card.node.id != card.node.id);
-        let mut names = (2..).map(|number| format!("{name:.24}-{number}"));
-        let is_free = |name: &String| !access.partners.contains_key(name);
-        let name = Some(name.clone()).filter(is_free).or_else(|| names.find(is_free));
-        let partner = Partner { ticket: None, balance, is_paid: true, card };
-        access.partners.insert(name.expect("the numbers have no end"), partner);
+        access.partners.insert(name, Partner { ticket: None, balance, is_paid: true, card });
         Ok(())
     })?;
+    members.set_host(&owner, reached.site.host().trim_matches(['[', ']']))?;
+    members.note_ticket(hash_of(ticket))?;
     settings.adopt_currency(currency);
     settings.store(folder)?;
     if !folder.genesis().exists() {
@@ -95,9 +147,15 @@ pub(crate) async fn join(
 pub(crate) async fn join_again(
     folder: &Folder,
     settings: &mut SiteSettings,
-    access: &AccessStore,
+    access: &Arc<AccessStore>,
     ticket: &SiteCode,
 ) -> Result<Option<String>, Error> {
+    let genesis = genesis_file::load(&folder.genesis())?;
+    let members = Members::open(folder, settings, &genesis, access.clone())?;
+    // A second use could only fail, or bring back a link that has ended since.
+    if members.has_used(&hash_of(ticket)) {
+        return Ok(None);
+    }
     let node = network_of(ticket)?.node;
     let known = access.get();
     let partner = known.partners.iter().find(|(_, partner)| partner.card.node.id == node);
@@ -111,21 +169,8 @@ pub(crate) async fn join_again(
     }
 }
 
-/// Stores the new `host` of a partner. Its keys stay, so no other machine can answer for it.
-pub(crate) fn move_partner(access: &mut Access, name: &str, host: &str) -> Result<(), Error> {
-    if !is_host(host) {
-        return Err(Error::usage(format!("invalid host {host:?} for the partner {name}"))
-            .next("write a name or an IP address, without a scheme and a port"));
-    }
-    let mut partner = access.partner(name)?.clone();
-    partner.card.node.host = peer_host(host);
-    partner.card.readers.host = peer_host(host);
-    access.partners.insert(name.to_owned(), partner);
-    Ok(())
-}
-
-fn peer_host(host: &str) -> String {
-    if host.contains(':') { format!("[{host}]") } else { host.to_owned() }
+fn hash_of(ticket: &SiteCode) -> TokenHash {
+    TokenHash::of(ticket.secret_text().as_bytes())
 }
 
 fn require_network(folder: &Folder, network: &InvitingNetwork) -> Result<(), Error> {
@@ -162,9 +207,9 @@ pub(crate) fn card(
 pub(crate) fn check_card(card: &SiteCard) -> Result<(), Error> {
     let key = HEXLOWER.decode(card.node_key.as_bytes()).ok();
     let key = key.and_then(|bytes| PublicKey::from_bytes(&bytes).ok());
-    let has_host = |peer: &FixedPeer| is_host(peer.host.trim_matches(['[', ']']));
+    let has_host = |peer: &FixedPeer| is_host(bare_host(peer));
     let is_valid = key.is_some_and(|key| NodeId::from(key.id()) == card.node.id)
-        && [&card.owner, &card.gateway].iter().all(|address| parse_address(address).is_ok())
+        && [&card.owner, &card.gateway].iter().all(|address| is_address(address))
         && has_host(&card.node)
         && has_host(&card.readers);
     if is_valid { Ok(()) } else { Err(Error::usage("the card of the site is invalid")) }

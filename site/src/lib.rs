@@ -28,6 +28,7 @@ mod front;
 mod hosts;
 mod join;
 mod later_payments;
+mod members;
 pub mod memory;
 mod pages;
 pub mod restore;

@@ -61,7 +61,7 @@ impl Site {
         }
         let secret = new_secret()?;
         let until = machine_time().as_millis() + LOGIN_CODE_MS;
-        let code = OpenCode { secret: secret.hash(), until, balance: 0 };
+        let code = OpenCode { secret: secret.hash(), until, balance: 0, member: None };
         self.access.update(|access| {
             let mut names = (1..).map(|number| format!("browser-{number}"));
             let name = names.find(|name| !access.logins.contains_key(name)).unwrap_or_default();

@@ -143,7 +143,7 @@ fn notes(access: &Access, settings: &SiteSettings, time: u64) -> Vec<String> {
     } else if !invited.is_empty() {
         notes.push(format!(
             "note: the site signs again once it has the ledger of {invited}. If it has a new \
-             address, each partner runs `weft up --set partners.{}=HOST`",
+             address, each partner behind NAT runs `weft up --set partners.{}=HOST`",
             settings.name
         ));
     }

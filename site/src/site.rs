@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use tokio::time::sleep;
+use tokio::{task::JoinSet, time::sleep};
 use weft_client::host::{NodeClient, machine_time};
 use weft_core::{address::NetworkKind, digest::NodeId, epoch::PROTOCOL_BUNDLES};
 use weft_gateway::{
@@ -33,6 +33,7 @@ use crate::{
     folder::{Folder, cannot_use, read_optional, write_secret},
     front,
     hosts::lan_addresses,
+    members::{self, Members, Network},
     restore,
     sales::{self, Sales},
     settings::SiteSettings,
@@ -69,7 +70,9 @@ pub enum Role {
 
 pub struct Site {
     pub(crate) plan: SitePlan,
-    pub(crate) access: AccessStore,
+    pub(crate) access: Arc<AccessStore>,
+    pub(crate) members: Arc<Members>,
+    pub(crate) network: Arc<Network>,
     pub(crate) alarms: Arc<AlarmStore>,
     /// The client of the owner's account, with full access to the node.
     pub(crate) client: Client,
@@ -79,8 +82,6 @@ pub struct Site {
     pub(crate) node_id: NodeId,
     pub(crate) node_token: String,
     pub(crate) local_login: TokenHash,
-    /// The peers of the settings, which stay admitted.
-    listed_peers: Vec<NodeId>,
     pub(crate) counter: Arc<Counter>,
     pub(crate) signers: Signers,
     pub(crate) sales: Arc<Sales>,
@@ -129,13 +130,21 @@ impl Site {
         let client = Client::without_context(settings)?.with_notes(log);
         let gateway = address_of(Some(&plan.gateway_key))?.text(plan.kind);
         let owner = address_of(Some(&plan.owner_key))?;
+        let access = Arc::new(AccessStore::open(&plan.folder)?);
         let mut listed_peers = Vec::new();
-        if let Role::Lasting(settings) = &plan.role {
-            node.set_site_owner(owner);
-            listed_peers.extend(settings.node(&plan.folder)?.p2p.peers.iter().map(|peer| peer.id));
-        }
+        let members = Arc::new(match &plan.role {
+            Role::Lasting(settings) => {
+                node.set_site_owner(owner);
+                listed_peers.extend(settings.node(&plan.folder)?.p2p.peers.iter().map(|it| it.id));
+                let genesis = weft_keys::genesis_file::load(&plan.folder.genesis())?;
+                Members::open(&plan.folder, settings, &genesis, access.clone())?
+            }
+            Role::Demo => Members::of_demo(&plan.folder, access.clone())?,
+        });
         let site = Self {
-            access: AccessStore::open(&plan.folder)?,
+            network: Network::new(members.clone(), node, client.node().clone(), listed_peers),
+            members,
+            access,
             alarms: AlarmStore::open(&plan.folder)?,
             counter: Arc::new(Counter::new(client.clone(), gateway.clone(), &plan.gateway_key)),
             owner: owner.text(plan.kind),
@@ -145,7 +154,6 @@ impl Site {
             node_id: node.id(),
             node_token: node.reader_token().to_owned(),
             local_login: open_local_login(&plan.folder)?,
-            listed_peers,
             signers: Signers::default(),
             sales: Arc::new(Sales::open(&plan.folder)?),
             links: tokio::sync::Semaphore::new(1),
@@ -153,8 +161,13 @@ impl Site {
             parts: OnceLock::new(),
             plan,
         };
-        site.admit_partners();
         Ok(Arc::new(site))
+    }
+
+    /// Keeps the site in touch with the members, until the result is dropped. Called before the
+    /// gateway opens, because a validator waits for their answers only for a limited time.
+    pub fn connect_members(&self, node: &Node) -> Result<JoinSet<()>, Error> {
+        Ok(self.network.start(node.host(members::ALPN).map_err(Error::failed)?))
     }
 
     /// The URL of the node, for the gateway.
@@ -286,8 +299,7 @@ impl Site {
     pub(crate) fn settings(&self) -> Result<&SiteSettings, Error> {
         match &self.plan.role {
             Role::Lasting(settings) => Ok(settings),
-            Role::Demo => Err(Error::usage("`weft dev` has no partners and no remote logins")
-                .next("start a site with `weft up`")),
+            Role::Demo => Err(demo_lacks_partners()),
         }
     }
 
@@ -298,17 +310,6 @@ impl Site {
 
     pub(crate) const fn node_client(&self) -> &NodeClient {
         self.client.node()
-    }
-
-    /// Lets exactly the partners be peers of the node.
-    pub(crate) fn admit_partners(&self) {
-        if let Role::Lasting(_) = self.plan.role {
-            // Under the lock of the file, so that no older list replaces a newer one.
-            self.access.with_latest(|access| {
-                let partners = access.partners.values().map(|partner| partner.card.node.id);
-                self.node.admit_only(partners.chain(self.listed_peers.iter().copied()).collect());
-            });
-        }
     }
 
     /// Fails while a change of the ledger could only stay open.
@@ -327,6 +328,11 @@ pub(crate) async fn stalled_since(node: &NodeClient) -> Option<u64> {
     let finality = node.status().await.ok()?.finality;
     let age = machine_time().as_millis().saturating_sub(finality.made_at);
     (age > STALLED_MS).then_some(finality.time)
+}
+
+pub(crate) fn demo_lacks_partners() -> Error {
+    Error::usage("`weft dev` has no partners and no remote logins")
+        .next("start a site with `weft up`")
 }
 
 fn node_url(node: &Node) -> String {

@@ -21,9 +21,6 @@ const FREE_BYTES_MIN: u64 = 1 << 30;
 /// Waiting messages from which the queue counts as filling: a tenth of its default limit.
 const FILLING_MESSAGES: usize = 100_000;
 
-/// Time after a start in which the partners connect, in ms.
-const CONNECT_TIME_MS: u64 = 30_000;
-
 /// Checks the files of a stopped site, and returns its warnings.
 pub fn of_stopped(folder: &Folder) -> Result<Vec<String>, Error> {
     let settings = SiteSettings::load(folder)?.filter(|settings| settings.is_created);
@@ -50,12 +47,14 @@ pub(crate) fn of_queue(site: &Site) -> Option<String> {
 /// The warnings after a restore. They explain a standstill, so they precede all others.
 pub(crate) fn of_restore(site: &Site) -> Vec<String> {
     let access = site.access.get();
-    let invited = Vec::from_iter(access.invited().map(|(name, _)| name.as_str())).join(", ");
+    let roster = site.members.roster();
+    let linked = roster.admitted().filter(|member| member.is_linked);
+    let invited = Vec::from_iter(linked.map(|member| member.name.as_str())).join(", ");
     let mut warnings = Vec::new();
     if !invited.is_empty() && weft_node::copy::is_unchecked(&site.plan.folder.node()) {
         warnings.push(format!(
             "the restored site signs nothing until it has the ledger of {invited}; start each \
-             partner, after a new address with `weft up --set partners.{}=HOST`; if one is gone \
+             partner, behind NAT with `weft up --set partners.{}=HOST`; if one is gone \
              for good, run `weft invite NAME --end` and restart; `weft up --accept-rollback` \
              continues without them, and cuts off each partner that is ahead",
             site.name()
@@ -98,38 +97,13 @@ pub(crate) async fn of_running(site: &Site) -> Result<Vec<String>, Error> {
     }
     warnings.extend(pruning(folder, settings));
     warnings.extend(only_copy(site, settings).await?);
-    warnings.extend(missing_partners(site).await?);
+    warnings.extend(crate::members::of_members(site).await?);
     let validators = site.node_client().network().await?.config.decoded().committee.len();
     if matches!(validators, 2 | 3) {
         warnings.push(format!(
             "the network has {validators} validators, so the outage of any one stops the ledger \
              for all; use `weft committee` to go back to one validator, or up to four"
         ));
-    }
-    Ok(warnings)
-}
-
-async fn missing_partners(site: &Site) -> Result<Vec<String>, Error> {
-    let node = site.node_client();
-    let access = site.access.get();
-    if access.partners.is_empty() || node.status().await?.uptime_ms < CONNECT_TIME_MS {
-        return Ok(Vec::new());
-    }
-    let peers = node.peers().await?;
-    let mut warnings = Vec::new();
-    for (name, partner) in &access.partners {
-        let address = &partner.card.node;
-        if peers.iter().any(|peer| peer.id == address.id.to_string()) {
-            continue;
-        }
-        let next = match partner.ticket {
-            Some(_) => format!("and reaches UDP port {} of this one", site.parts()?.ports.peers),
-            None => format!(
-                "at {}, UDP port {}; name a new address with `weft up --set partners.{name}=HOST`",
-                address.host, address.port
-            ),
-        };
-        warnings.push(format!("{name} is not connected; check that its site runs {next}"));
     }
     Ok(warnings)
 }

@@ -86,12 +86,18 @@ pub fn parse_name(text: &str) -> Result<String, String> {
 pub fn load() -> Result<Labels, TextError> {
     static ADDED: LazyLock<Labels> =
         LazyLock::new(|| SOURCE.get().map_or(Labels::new(), |it| it()));
-    let mut labels: Labels = FILE.load()?;
+    let mut labels = stored()?;
     if SOURCE.get().is_some() {
         // The owner of a site expects its partner, whatever an old label of that name says.
         labels.extend(ADDED.clone());
     }
     Ok(labels)
+}
+
+/// Reads the address book without the labels of [`add_source`].
+#[doc(hidden)]
+pub fn stored() -> Result<Labels, TextError> {
+    FILE.load()
 }
 
 /// Adds the labels of `source`, which is called at most once: the partners of a site.

@@ -84,8 +84,8 @@ impl Party {
 
     fn of_account(site: &Site, account: Address) -> Self {
         let address = account.text(site.plan.kind);
-        match site.access.get().partners.iter().find(|(_, it)| it.card.owner == address) {
-            Some((name, _)) => Self::Partner { name: name.clone() },
+        match site.members.roster().name_of_account(&address) {
+            Some(name) => Self::Partner { name: name.to_owned() },
             None => Self::Account { name: address },
         }
     }

@@ -135,6 +135,7 @@ pub(super) fn new_code(
     };
     let balance = request.balance.unwrap_or(0);
     let issued = IssuedCode {
+        member: None,
         name,
         code: code.to_string(),
         until,
@@ -143,7 +144,7 @@ pub(super) fn new_code(
         ports: settings.ports,
         links,
     };
-    Ok((issued, OpenCode { secret: text.hash(), until, balance }))
+    Ok((issued, OpenCode { secret: text.hash(), until, balance, member: None }))
 }
 
 fn read_authority(site: &Site) -> Result<String, Error> {

@@ -17,7 +17,7 @@ mod partners;
 pub(crate) mod readings;
 mod reports;
 mod sales;
-mod shares;
+pub(crate) mod shares;
 pub(crate) mod status;
 #[cfg(test)]
 mod tests;
@@ -115,6 +115,8 @@ fn table() -> Vec<Route> {
         Route::new(Method::POST, "/partners", CodeHolder, partners::join),
         Route::new(Method::GET, "/partners", Owner, partners::list),
         Route::new(Method::DELETE, "/partners/{name}", Owner, partners::remove),
+        Route::new(Method::GET, "/members", Owner, partners::list_members),
+        Route::new(Method::PATCH, "/members/{name}", Owner, partners::change),
         Route::new(Method::POST, "/shares", Owner, shares::give),
         Route::new(Method::GET, "/shares", Owner, shares::list),
         Route::new(Method::DELETE, "/shares", Owner, shares::end),

@@ -1,6 +1,6 @@
-//! Partners: tickets, their use, and the end of a partnership.
+//! Partners: tickets and their use, the list of members, and the end of a link.
 //!
-//! Invariant: a ticket admits one node and pays one account, once.
+//! Invariant: a ticket admits one node and pays one account, once. A member gets no money by it.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -9,22 +9,23 @@ use axum::{
     extract::{Path, State},
 };
 use weft_client::host::machine_time;
-use weft_registry::{TokenHash, parse_address};
+use weft_registry::{DeviceFiles, TokenHash, parse_address};
 use weft_sdk::{
     Error, ErrorKind,
     site::{
         api::{
-            Changed, CodeRequest, EndedShares, IssuedCode, JoinRequest, ListedPartner, SiteCard,
-            Welcome,
+            Changed, CodeRequest, EndedShares, IssuedCode, ListedPartner, MemberChange, SiteCard,
         },
         code::InvitingNetwork,
     },
 };
+use weft_text::labels::parse_name;
 
 use super::{Answer, JsonBody, logins::new_code, shares};
 use crate::{
     access::{Access, Partner, take_code},
-    join::{card, check_card},
+    join::{JoinRequest, Welcome, WelcomeLink, card, check_card},
+    members::{CheckedCard, Counterpart, Member, Roster},
     site::Site,
 };
 
@@ -35,32 +36,63 @@ const TICKET_MS: u64 = 7 * 86_400_000;
 /// its balance.
 const STARTING_BALANCE: u64 = 100_000_000;
 
-/// A further ticket for the same name replaces the open one.
+/// A further ticket for the same name replaces the open one. A member is linked at once. Its ticket
+/// is for programs that expect one, and only that member can use it.
 pub(super) async fn invite(
     State(site): State<Arc<Site>>,
     JsonBody(mut request): JsonBody<CodeRequest>,
 ) -> Answer<IssuedCode> {
-    let own = site.client.balance().await?;
-    let dust = site.node_client().network().await?.config.decoded().params.dust.0;
-    let affordable = Some(STARTING_BALANCE.min(own / 10)).filter(|amount| *amount >= dust);
-    let balance = *request.balance.get_or_insert(affordable.unwrap_or(0));
-    if balance > 0 && !(dust..=own.saturating_sub(dust)).contains(&balance) {
-        let cause = format!("cannot give {balance}: the least is {dust}, and the site has {own}");
-        return Err(Error::usage(cause).next("select another --balance, or 0").into());
-    }
+    let roster = roster(&site)?;
+    let member = roster.others().find(|member| member.name == request.name);
+    request.balance = Some(match member {
+        Some(member) => check_further_link(member, request.balance).map(|()| 0)?,
+        None => starting_balance(&site, request.balance).await?,
+    });
     request.until.get_or_insert(machine_time().as_millis() + TICKET_MS);
     let genesis = site.node_client().tips().await?.genesis;
     let network = InvitingNetwork { genesis, node: site.node_id, kind: site.plan.kind };
-    let (issued, code) = new_code(&site, &request, Some(network))?;
+    let (mut issued, mut code) = new_code(&site, &request, Some(network))?;
+    code.member = member.map(|member| member.card.owner.clone());
+    issued.member.clone_from(&code.member);
     site.access.update(|access| {
-        let name = request.name;
-        if access.partners.contains_key(&name) {
-            return Err(Error::usage(format!("{name} is a partner already"))
-                .next(format!("select another name, or first run `weft invite {name} --end`")));
+        if access.partners.contains_key(&request.name) {
+            return Err(partner_already(&request.name));
         }
-        Ok(access.tickets.insert(name, code))
+        Ok(access.tickets.insert(request.name, code))
     })?;
+    member.map(|member| site.members.link(member)).transpose()?;
     Ok(Json(issued))
+}
+
+fn check_further_link(member: &Member, balance: Option<u64>) -> Result<(), Error> {
+    let name = &member.name;
+    if member.is_linked {
+        return Err(partner_already(name));
+    }
+    if balance.is_some_and(|balance| balance > 0) {
+        return Err(Error::usage(format!(
+            "{name} is a member already, and gets no starting balance"
+        ))
+        .next("omit --balance, and pay with `weft send`; a new company needs another name"));
+    }
+    Ok(())
+}
+
+fn partner_already(name: &str) -> Error {
+    Error::usage(format!("{name} is a partner already"))
+        .next(format!("select another name, or first run `weft invite {name} --end`"))
+}
+
+async fn starting_balance(site: &Site, wanted: Option<u64>) -> Result<u64, Error> {
+    let own = site.client.balance().await?;
+    let dust = site.node_client().network().await?.config.decoded().params.dust.0;
+    let affordable = Some(STARTING_BALANCE.min(own / 10)).filter(|amount| *amount >= dust);
+    let balance = wanted.or(affordable).unwrap_or(0);
+    if balance > 0 && !(dust..=own.saturating_sub(dust)).contains(&balance) {
+        let cause = format!("cannot give {balance}: the least is {dust}, and the site has {own}");
+        return Err(Error::usage(cause).next("select another --balance, or 0"));
+    }
+    Ok(balance)
 }
 
 pub(super) async fn join(
@@ -73,44 +105,82 @@ pub(super) async fn join(
     if used_by(&known, &request).is_none() {
         take_code(&mut known.tickets.clone(), &request.secret)?;
     }
-    check_card(&request.card)?;
+    check_card(&request.card.facts)?;
+    let signed = check_signed(&site, &request).await?;
     let host = site.hosts().into_iter().next().unwrap_or_default();
     let own = card(&site.plan.folder, settings, site.plan.kind, &host)?;
     let currency = settings.node(&site.plan.folder)?.added.currency.stated();
-    let (partner, balance) = site.access.update(|access| admit(access, request, &own))?;
-    site.admit_partners();
+    let roster = site.members.roster();
+    let owner = &request.card.facts.owner;
+    let serial = site.members.link_by_ticket(owner, Counterpart::Invitee(signed), |access| {
+        admit(access, &request, &own, &roster)
+    })?;
+    site.network.admit();
+    let access = site.access.get();
+    let (partner, stored) = used_by(&access, &request).ok_or_else(|| {
+        Error::usage("the inviting site has ended this link").next("ask its owner for a new ticket")
+    })?;
     tracing::info!(partner, "a partner has joined");
-    Ok(Json(Welcome { name: settings.name.clone(), partner, card: own, balance, currency }))
+    Ok(Json(Welcome {
+        name: settings.name.clone(),
+        partner: partner.clone(),
+        card: own,
+        balance: stored.balance,
+        currency,
+        link: Some(WelcomeLink { serial, validators: site.members.validators() }),
+    }))
+}
+
+/// `None` if the program of the joining site has no cards.
+async fn check_signed(site: &Site, request: &JoinRequest) -> Result<Option<CheckedCard>, Error> {
+    let Some(signed) = request.card.signed.clone() else { return Ok(None) };
+    let facts = &request.card.facts;
+    let fits = signed.owner == facts.owner
+        && signed.gateway == facts.gateway
+        && signed.node() == facts.node.id;
+    match site.network.check(signed).await {
+        Some(checked) if fits => Ok(Some(checked)),
+        _ => Err(Error::usage("the card of the site is not signed with its keys in force")
+            .next("run `weft doctor` at both sites")),
+    }
 }
 
 /// The partner that has made the same request before.
 fn used_by<'a>(access: &'a Access, request: &JoinRequest) -> Option<(&'a String, &'a Partner)> {
     access.partners.iter().find(|(_, partner)| {
         partner.ticket.is_some_and(|ticket| ticket.matches(request.secret.as_bytes()))
-            && identity(&partner.card) == identity(&request.card)
+            && identity(&partner.card) == identity(&request.card.facts)
     })
 }
 
-/// Returns the name and the starting balance of the partner.
 fn admit(
     access: &mut Access,
-    request: JoinRequest,
+    request: &JoinRequest,
     own: &SiteCard,
-) -> Result<(String, u64), Error> {
-    if let Some((name, partner)) = used_by(access, &request) {
-        return Ok((name.clone(), partner.balance));
+    roster: &Roster,
+) -> Result<(), Error> {
+    if used_by(access, request).is_some() {
+        return Ok(());
     }
     let (name, code) = take_code(&mut access.tickets, &request.secret)?;
-    let cards = access.partners.values().map(|partner| &partner.card).chain([own]);
+    let card = request.card.facts.clone();
+    let is_proved =
+        |member: &Member| request.card.signed.is_some() && member.card.owner == card.owner;
+    let others = roster.others().filter(|member| !is_proved(member)).map(|member| &member.card);
+    let cards = access.partners.values().map(|partner| &partner.card).chain(others).chain([own]);
     let known = BTreeSet::from_iter(cards.flat_map(identity));
-    if identity(&request.card).iter().any(|part| known.contains(part)) {
+    if identity(&card).iter().any(|part| known.contains(part)) {
         return Err(Error::usage("the inviting site already has a partner with these keys")
             .next("its owner ends that partnership with `weft invite NAME --end`"));
     }
+    if code.member.as_ref().is_some_and(|member| *member != card.owner) {
+        return Err(Error::usage(format!("this ticket is for the member {name}"))
+            .next("ask the owner of the inviting site for a ticket under another name"));
+    }
+    let balance = if roster.others().any(is_proved) { 0 } else { code.balance };
     let ticket = Some(TokenHash::of(request.secret.as_bytes()));
-    let partner = Partner { ticket, balance: code.balance, is_paid: false, card: request.card };
-    access.partners.insert(name.clone(), partner);
-    Ok((name, code.balance))
+    access.partners.insert(name, Partner { ticket, balance, is_paid: balance == 0, card });
+    Ok(())
 }
 
 /// The node and the accounts of a site, in one spelling.
@@ -120,46 +190,123 @@ fn identity(card: &SiteCard) -> [String; 3] {
     [card.node.id.to_string(), owner, gateway]
 }
 
-pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedPartner>> {
-    let access = site.access.get();
-    let peers = site.node_client().peers().await?;
-    let joined = access.partners.iter().map(|(name, partner)| ListedPartner {
-        name: name.clone(),
-        card: Some(partner.card.clone()),
-        invited_until: None,
-        connected: peers.iter().any(|peer| peer.id == partner.card.node.id.to_string()),
-    });
-    let now = machine_time().as_millis();
-    let open = access.tickets.iter().filter(|(_, ticket)| ticket.until > now);
-    let invited = open.map(|(name, ticket)| ListedPartner {
-        name: name.clone(),
-        card: None,
-        invited_until: Some(ticket.until),
-        connected: false,
-    });
-    Ok(Json(joined.chain(invited).collect()))
+/// The members, of which none has taken the name of one of the site's devices.
+pub(super) fn roster(site: &Site) -> Result<Arc<Roster>, Error> {
+    if site.members.roster().others().any(|member| !member.is_named) {
+        let devices = DeviceFiles::load(&site.plan.registry)?.page(None, usize::MAX).devices;
+        site.members.reserve_names(devices.iter().map(|it| it.name.to_string()).collect());
+    }
+    Ok(site.members.roster())
 }
 
-/// Ends a ticket, or a partnership with its connection and its shares.
+/// Only the site's own links, because released commands let these names replace labels.
+pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedPartner>> {
+    let Json(mut listed) = list_members(State(site)).await?;
+    listed.retain(|it| it.linked || it.card.is_none());
+    Ok(Json(listed))
+}
+
+pub(super) async fn list_members(State(site): State<Arc<Site>>) -> Answer<Vec<ListedPartner>> {
+    let roster = roster(&site)?;
+    let access = site.access.get();
+    let now = machine_time().as_millis();
+    let open = access.tickets.iter().filter(|(_, it)| it.until > now && it.member.is_none());
+    let invited = open.map(|(name, ticket)| ListedPartner {
+        name: name.clone(),
+        invited_until: Some(ticket.until),
+        ..ListedPartner::default()
+    });
+    Ok(Json(roster.others().map(|member| describe(&site, member)).chain(invited).collect()))
+}
+
+pub(super) fn describe(site: &Site, member: &Member) -> ListedPartner {
+    ListedPartner {
+        name: member.name.clone(),
+        card: Some(member.card.clone()),
+        invited_until: None,
+        connected: site.network.is_connected(member),
+        linked: member.is_linked,
+        named: member.is_named,
+        invited_by: member.invited_by.clone(),
+        claimed_name: member.claimed_name.clone(),
+        blocked: member.is_blocked,
+        is_new: member.is_new,
+        dependants: member.dependants.clone(),
+    }
+}
+
+/// Each change also tells the site that its owner has seen the member.
+pub(super) async fn change(
+    State(site): State<Arc<Site>>,
+    Path(name): Path<String>,
+    JsonBody(change): JsonBody<MemberChange>,
+) -> Answer<Changed<ListedPartner>> {
+    let before = roster(&site)?;
+    let member = before.find(&name)?;
+    let owner = &member.card.owner;
+    let mut notes = Vec::new();
+    if let Some(name) = &change.name {
+        let name = parse_name(name).map_err(|it| Error::usage(format!("invalid name: {it}")))?;
+        site.members.set_name(owner, &name)?;
+    }
+    if let Some(is_blocked) = change.blocked {
+        site.members.set_blocked(site.members.roster().find(owner)?, is_blocked)?;
+        site.network.admit();
+    }
+    if change.blocked == Some(true) {
+        notes = shares::end_partner(&site, member).await?.notes;
+        notes.push("note: its shares have ended; it still gets the ledger from others".to_owned());
+        if before.is_validator(&member.node()) {
+            notes.push(format!(
+                "warning: {} validates, so the ledger can stop here or for all; see `weft committee`",
+                member.name
+            ));
+        }
+    }
+    site.members.mark_seen(owner)?;
+    Ok(Json(Changed { value: describe(&site, site.members.roster().find(owner)?), notes }))
+}
+
+/// Ends a ticket, or a link with the shares of each site that drops out.
 pub(super) async fn remove(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
 ) -> Answer<Changed<EndedShares>> {
-    if site.access.update(|access| Ok(access.tickets.remove(&name)))?.is_some() {
+    let ticket = site.access.update(|access| Ok(access.tickets.remove(&name)))?;
+    if ticket.is_some_and(|ticket| ticket.member.is_none()) {
         return Ok(Json(Changed::default()));
     }
-    let access = site.access.get();
-    let partner = access.partner(&name)?;
+    let roster = roster(&site)?;
+    let member = roster.find(&name)?;
+    let Some(dependants) = &member.dependants else {
+        let inviter = member.invited_by.as_deref().unwrap_or("another member");
+        return Err(Error::usage(format!("this site has no link to {name}"))
+            .next(format!("ask {inviter} to end its link, or run `weft invite {name} --block`"))
+            .into());
+    };
     let network = site.node_client().network().await?;
-    if network.config.decoded().committee.author_of(&partner.card.node.id).is_some() {
+    let mut configs = network.pending.iter().map(|it| &it.config).chain([&network.config]);
+    if configs.any(|config| config.decoded().committee.author_of(&member.node()).is_some()) {
         let cause = format!("{name} runs a validator, without which the ledger could stop here");
         return Err(Error::new(ErrorKind::Refused, cause)
             .next("first remove it with `weft committee remove`; `weft share --end` ends shares")
             .into());
     }
-    let mut ended = shares::end_partner(&site, &name, partner).await?;
-    site.access.update(|access| Ok(access.partners.remove(&name)))?;
-    site.admit_partners();
-    ended.notes.push(format!("note: {name} keeps its money, and all that it has already received"));
+    let mut ended = shares::end_partner(&site, member).await?;
+    for other in
+        roster.others().filter(|it| it.name != member.name && dependants.contains(&it.name))
+    {
+        let Changed { value, notes } = shares::end_partner(&site, other).await?;
+        ended.value.ended.extend(value.ended);
+        ended.notes.extend(notes);
+    }
+    site.members.end_link(member)?;
+    site.network.admit();
+    ended.notes.push(match site.members.roster().find(&member.card.owner) {
+        Ok(_) => format!(
+            "warning: {name} stays a member, through another link; `weft invite` shows which"
+        ),
+        Err(_) => format!("note: {name} keeps its money, and all that it has already received"),
+    });
     Ok(Json(ended))
 }

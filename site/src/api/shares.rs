@@ -28,9 +28,9 @@ use weft_sdk::{
     site::api::{Changed, EndedShares, ListedShare, ShareRequest},
 };
 
-use super::{Answer, JsonBody, links, readings::prove_waiting};
+use super::{Answer, JsonBody, links, partners, readings::prove_waiting};
 use crate::{
-    access::Partner,
+    members::Member,
     restore::require_caught_up,
     site::{Site, stalled_since},
 };
@@ -57,8 +57,17 @@ pub(super) async fn give(
     State(site): State<Arc<Site>>,
     JsonBody(request): JsonBody<ShareRequest>,
 ) -> Answer<Changed<ListedShare>> {
-    let access = site.access.get();
-    let partner = access.partner(&request.with)?;
+    let roster = partners::roster(&site)?;
+    let partner = roster.find(&request.with).map_err(|error| {
+        match site.access.get().tickets.contains_key(&request.with) {
+            true => error.next("wait until it has run `weft up --join TICKET`"),
+            false => error,
+        }
+    })?;
+    if partner.is_blocked {
+        let next = format!("first run `weft invite {} --unblock`", partner.name);
+        return Err(Error::usage(format!("{} is blocked", partner.name)).next(next).into());
+    }
     let (record, address) = find_device(&site, &request.device)?;
     let name = &record.name;
     let mut notes = Vec::new();
@@ -75,7 +84,12 @@ pub(super) async fn give(
     }
     site.require_progress().await?;
 
-    let mut earlier = given_to(&site, &request.with, partner).await?;
+    if !partner.is_named {
+        notes.push(partners::describe(&site, partner).introduction());
+        site.members.set_name(&partner.card.owner, &partner.name)?;
+    }
+
+    let mut earlier = given_to(&site, &partner.name, &partner.card.owner).await?;
     earlier.retain(|share| share.address == address);
     let now = machine_time().as_millis();
     let since = request.since.or(earlier.first().and_then(|share| share.since)).unwrap_or(now);
@@ -88,11 +102,11 @@ pub(super) async fn give(
     let grants = give_grants(&site, grant, name.as_str(), since).await?;
     notes.extend(end_all(&site, earlier).await?.notes);
 
-    let ShareRequest { with: partner, until, commands, .. } = request;
+    let ShareRequest { until, commands, .. } = request;
     let value = ListedShare {
         device: name.to_string(),
         address,
-        partner,
+        partner: partner.name.clone(),
         received: false,
         link: false,
         guest: None,
@@ -106,11 +120,11 @@ pub(super) async fn give(
 }
 
 pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedShare>> {
-    let access = site.access.get();
+    let roster = partners::roster(&site)?;
     let received = grants_to(&site, &site.owner).await?;
     let mut shares = given(&site).await?;
-    for (name, partner) in &access.partners {
-        shares.extend(group(&site, &received, &partner.card.owner, name).await?);
+    for member in roster.admitted() {
+        shares.extend(group(&site, &received, &member.card.owner, &member.name).await?);
     }
     Ok(Json(shares))
 }
@@ -124,7 +138,7 @@ pub(super) async fn end(
     let mut shares = given(&site).await?;
     if let Some(name) = with {
         // A guest can have the name of a partner, and an ended link cannot be given again.
-        let can_be_guest = link || site.access.get().partner(&name).is_err();
+        let can_be_guest = link || site.members.roster().find(&name).is_err();
         shares.retain(|share| {
             share.partner == name || (can_be_guest && share.guest.as_ref() == Some(&name))
         });
@@ -218,10 +232,9 @@ pub(super) fn end_grants(site: &Site, grants: &[String]) -> Result<(), Error> {
 /// Ends each Grant of the owner to `partner`, also those that are part of no share.
 pub(super) async fn end_partner(
     site: &Site,
-    name: &str,
-    partner: &Partner,
+    partner: &Member,
 ) -> Result<Changed<EndedShares>, Error> {
-    let shares = given_to(site, name, partner).await?;
+    let shares = given_to(site, &partner.name, &partner.card.owner).await?;
     let owner = parse_address(&site.owner).map_err(Error::failed)?;
     let grants = grants_to(site, &partner.card.owner).await?;
     let given = grants.iter().filter(|grant| grant.giver == owner);
@@ -237,6 +250,7 @@ async fn given(site: &Site) -> Result<Vec<ListedShare>, Error> {
         async |after: Option<String>| node.grants_by(&site.owner, after.as_deref(), PAGE).await;
     let guest = links::guest_account(site)?;
     let access = site.access.get();
+    let roster = site.members.roster();
     let mut by_name = BTreeMap::<_, Vec<_>>::new();
     for grant in in_force(site, page).await? {
         let name = match &grant.rights.receiver {
@@ -245,8 +259,7 @@ async fn given(site: &Site) -> Result<Vec<ListedShare>, Error> {
             }
             Receiver::Account(to) => {
                 let address = to.address.text(site.plan.kind);
-                let partner = access.partners.iter().find(|(_, it)| it.card.owner == address);
-                partner.map_or(address, |(name, _)| name.clone())
+                roster.name_of_account(&address).map_or(address, str::to_owned)
             }
             Receiver::Anyone => "(anyone)".to_owned(),
             _ => "(a group)".to_owned(),
@@ -261,12 +274,12 @@ async fn given(site: &Site) -> Result<Vec<ListedShare>, Error> {
 }
 
 /// The shares of the site's devices with one partner.
-pub(super) async fn given_to(
+pub(crate) async fn given_to(
     site: &Site,
     name: &str,
-    partner: &Partner,
+    account: &str,
 ) -> Result<Vec<ListedShare>, Error> {
-    group(site, &grants_to(site, &partner.card.owner).await?, &site.owner, name).await
+    group(site, &grants_to(site, account).await?, &site.owner, name).await
 }
 
 /// The Grants in force to `receiver`.

@@ -1,7 +1,12 @@
-//! `weft invite`: makes the ticket of a partner, lists the partners, and removes one.
+//! `weft invite`: makes the ticket of a partner, lists the members, and changes one.
+
+use std::io::{IsTerminal as _, stdin};
 
 use weft_core::time::Time;
-use weft_sdk::{Client, Settings};
+use weft_sdk::{
+    Client, Settings,
+    site::api::{ListedPartner, MemberChange},
+};
 use weft_text::{
     format::date,
     parse::{parse_amount, parse_expiry},
@@ -11,7 +16,7 @@ use crate::{failure::Failure, output::Output, print::list::List, target::open_cl
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Your name for the partner, such as carrier [default: list the partners]
+    /// Your name for the partner, such as carrier [default: list all members]
     name: Option<String>,
     /// End of the ticket: a span such as 2h, or a time in UTC [default: 7d]
     #[arg(long, value_name = "TIME", requires = "name", value_parser = parse_expiry)]
@@ -23,23 +28,51 @@ pub(crate) struct Args {
     /// Name or IP address at which the partner reaches this site [default: those of the site]
     #[arg(long, value_name = "NAME", requires = "name")]
     host: Option<String>,
-    /// Remove the partner: end its ticket, its connection and its shares
-    #[arg(long, visible_alias = "remove", requires = "name")]
-    #[arg(conflicts_with_all = ["until", "balance", "host"])]
+    #[command(flatten)]
+    change: Change,
+    /// With --end: do not ask if further sites drop out
+    #[arg(long, requires = "end")]
+    yes: bool,
+}
+
+#[derive(Debug, clap::Args)]
+#[group(multiple = false, requires = "name", conflicts_with_all = ["until", "balance", "host"])]
+struct Change {
+    /// Remove the partner: end its ticket, its link and its shares
+    #[arg(long, visible_alias = "remove")]
     end: bool,
+    /// Give the member this name at your site
+    #[arg(long, value_name = "NAME")]
+    rename: Option<String>,
+    /// Refuse the member's connections at your site, and end its shares
+    #[arg(long)]
+    block: bool,
+    /// Admit a blocked member again
+    #[arg(long)]
+    unblock: bool,
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let client = open_client(Settings::default(), output)?;
     let Some(name) = args.name else { return list(&client, output).await };
-    if args.end {
-        let shares = client.internal().remove_partner(&name).await?;
-        return output
-            .show(&shares, || format!("removed {name}; ended shares: {}", shares.ended.len()));
+    let Change { end, rename, block, unblock } = args.change;
+    if end {
+        return remove(&client, &name, args.yes, output).await;
+    }
+    if rename.is_some() || block || unblock {
+        let change = MemberChange { name: rename, blocked: (block || unblock).then_some(block) };
+        let member = client.internal().change_member(&name, &change).await?;
+        return show(&[member], output);
     }
     let ticket =
         client.internal().invite(name.clone(), args.host, args.until, args.balance).await?;
     output.show(&ticket, || {
+        if let Some(account) = &ticket.member {
+            return format!(
+                "linked to {name} ({account}), which is a member already and has nothing to do.\n\
+                 For another company, run `weft invite {name} --end`, and select another name."
+            );
+        }
         format!(
             "Send this command to {name} in private. It works once, until {}:\n\n  \
              weft up --join {}\n\n\
@@ -59,20 +92,49 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     })
 }
 
+/// Asks only at a terminal, because scripts of earlier versions have no --yes.
+async fn remove(client: &Client, name: &str, is_yes: bool, output: Output) -> Result<(), Failure> {
+    let members = client.internal().partners().await?;
+    let member = members.into_iter().find(|member| member.name == name);
+    let dependants = member.and_then(|member| member.dependants).unwrap_or_default();
+    if dependants.iter().any(|other| other != name) {
+        let preview =
+            format!("warning: these sites drop out of the network: {}", dependants.join(", "));
+        output.require_consent(is_yes || !stdin().is_terminal(), &preview, "End the link?")?;
+    }
+    let shares = client.internal().remove_partner(name).await?;
+    output.show(&shares, || format!("removed {name}; ended shares: {}", shares.ended.len()))
+}
+
 async fn list(client: &Client, output: Output) -> Result<(), Failure> {
-    let partners = client.internal().partners().await?;
-    if partners.is_empty() {
+    let members = client.internal().partners().await?;
+    if members.is_empty() {
         output.note("note: no partners; add one with `weft invite NAME`");
     }
-    let mut list = List::new(["PARTNER", "STATE", "ACCOUNT"], output);
-    for partner in &partners {
-        let state = match partner.invited_until {
+    show(&members, output)?;
+    // A program that reads the list does not tell the owner.
+    let seen = members.iter().filter(|member| member.is_new && !output.is_json());
+    for card in seen.filter_map(|member| member.card.as_ref()) {
+        client.internal().change_member(&card.owner, &MemberChange::default()).await?;
+    }
+    Ok(())
+}
+
+fn show(members: &[ListedPartner], output: Output) -> Result<(), Failure> {
+    let mut list = List::new(["PARTNER", "STATE", "ACCOUNT", "MEMBERSHIP"], output);
+    for member in members {
+        let state = match member.invited_until {
             Some(until) => format!("invited until {}", date(until)),
-            None if partner.connected => "connected".to_owned(),
+            None if member.blocked => "blocked".to_owned(),
+            None if member.connected => "connected".to_owned(),
             None => "not connected".to_owned(),
         };
-        let account = partner.card.as_ref().map(|card| card.owner.clone());
-        list.add(partner, || [partner.name.clone(), state, account.unwrap_or_default()])?;
+        let account = member.card.as_ref().map(|card| card.owner.clone()).unwrap_or_default();
+        let mut facts = Vec::from_iter(member.linked.then(|| "linked".to_owned()));
+        facts.extend(member.is_new.then(|| "new".to_owned()));
+        facts.extend(member.invited_by.iter().map(|name| format!("invited by {name}")));
+        facts.extend(member.claimed_name.iter().map(|name| format!("calls itself {name}")));
+        list.add(member, || [member.name.clone(), state, account, facts.join(", ")])?;
     }
     list.finish()
 }

@@ -3,7 +3,10 @@
 //! Invariant: the command succeeds only if the transfer took effect, unless `--wait attached` is
 //! set.
 
-use std::path::PathBuf;
+use std::{
+    io::{IsTerminal as _, stdin},
+    path::PathBuf,
+};
 
 use weft_sdk::Transfer;
 use weft_text::parse::parse_amount;
@@ -12,7 +15,7 @@ use crate::{failure::Failure, output::Output, target::Target};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Address, label or device name of the receiver
+    /// Address, label, member or device name of the receiver
     address: String,
     /// Amount in base units, the smallest amount: a whole number
     #[arg(allow_negative_numbers = true, value_parser = parse_amount)]
@@ -39,6 +42,16 @@ enum Wait {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let client = args.target.library(args.key.as_deref(), output)?;
+    if stdin().is_terminal()
+        && let Some(member) = client.internal().unconfirmed_receiver(&args.address).await?
+    {
+        output.note(&member.introduction());
+        if !output.confirm("Pay this member, for the first time?") {
+            return Err(Failure::usage("the receiver was not confirmed; nothing was sent")
+                .next("answer y, or write the address of the receiver"));
+        }
+        client.internal().confirm_receiver(&member).await?;
+    }
     let transfer = Transfer::new(args.address, args.amount).with_reference(args.reference);
     if args.wait == Wait::Committed {
         return output.paid(&client.send(&transfer).await?);

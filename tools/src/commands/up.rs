@@ -57,7 +57,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "NAME")]
     host: Option<String>,
     /// Change a setting for good, such as ports.mqtt=1884, gateway.queue.proof_interval=5m, or
-    /// partners.NAME=HOST for the new address of a partner
+    /// partners.NAME=HOST for a member whose new address has not arrived
     #[arg(long, value_name = "KEY=VALUE", value_parser = parse_setting)]
     set: Vec<Setting>,
     /// After a restore: sign without the ledger of the partners, and cut off those that are ahead
@@ -125,6 +125,7 @@ async fn serve(
 ) -> Result<(), Failure> {
     let Prepared { settings, gateway: mut config, is_new, .. } = prepared;
     let site = Site::new(SitePlan::lasting(folder, settings.clone())?, node)?;
+    let _members = site.connect_members(node)?;
     site.node_url().clone_into(&mut config.gateway.node);
     let is_stopping = Arc::new(AtomicBool::new(false));
     let gateway = gateway::open(config, site.host(), is_stopping.clone(), output).await;

@@ -95,6 +95,10 @@ impl Client {
     }
 
     pub(super) async fn pay(&self, transfer: &Transfer, waits: bool) -> Result<Applied, Error> {
+        if let Some(member) = self.internal().unconfirmed_receiver(&transfer.to).await? {
+            self.notes.note(&member.introduction());
+            self.internal().confirm_receiver(&member).await?;
+        }
         let to = &self.internal().account(&transfer.to).await?;
         let payment = Payment { to, amount: transfer.amount, reference: &transfer.reference };
         let _turn = self.posts.lock().await;

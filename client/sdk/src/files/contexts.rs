@@ -122,11 +122,15 @@ pub(crate) fn is_other_site(nodes: Option<&str>) -> bool {
     nodes.is_some() && nodes != context.node.as_deref()
 }
 
-/// The partners of the site. A site that does not answer has none, and the command reports that.
+/// The members of the site. A site that does not answer has none, and the command reports that.
 fn partner_labels() -> Labels {
-    let partners = SiteClient::blocking(async |site| site.get(&["partners"]).await);
-    let label = |partner: ListedPartner| Some((partner.name, partner.card?.owner));
-    partners.unwrap_or_else(|_| Vec::new()).into_iter().filter_map(label).collect()
+    let mut members = SiteClient::blocking(async |site| site.members().await).unwrap_or_default();
+    // Only the owner's own invitation replaces a label. Any other member chooses its name itself.
+    let stored = labels::stored().unwrap_or_default();
+    members
+        .retain(|it| it.linked || !stored.keys().any(|name| name.eq_ignore_ascii_case(&it.name)));
+    let label = |member: ListedPartner| Some((member.name, member.card?.owner));
+    members.into_iter().filter_map(label).collect()
 }
 
 /// The path in `variable`, or else in the context, for a command without the flag.

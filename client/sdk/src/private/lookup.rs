@@ -58,7 +58,7 @@ pub(super) async fn endpoint(url: &Path, device: Option<Address>) -> Result<Fixe
         let shares: Vec<ListedShare> = site.get(&["shares"]).await?;
         let is_source = |it: &&ListedShare| it.received && parse_address(&it.address) == Ok(device);
         if let Some(share) = shares.iter().find(is_source) {
-            let partners: Vec<ListedPartner> = site.get(&["partners"]).await?;
+            let partners = site.members().await?;
             let partner = partners.into_iter().find(|partner| partner.name == share.partner);
             if let Some(card) = partner.and_then(|partner| partner.card) {
                 return Ok(card.readers);
@@ -70,7 +70,7 @@ pub(super) async fn endpoint(url: &Path, device: Option<Address>) -> Result<Fixe
 
 /// The name of the partner of the site at `url` that has this gateway.
 pub(crate) async fn partner_of(url: &Path, gateway: Address) -> Option<String> {
-    let partners: Vec<ListedPartner> = site_at(url)?.get(&["partners"]).await.ok()?;
+    let partners = site_at(url)?.members().await.ok()?;
     let has_gateway = |partner: &ListedPartner| {
         partner.card.as_ref().is_some_and(|card| parse_address(&card.gateway) == Ok(gateway))
     };
@@ -95,7 +95,7 @@ pub(super) async fn received(
 ) -> Result<Option<SavedShare>, Error> {
     let Some(site) = site_at(url) else { return Ok(None) };
     let shares: Vec<ListedShare> = site.get(&["shares"]).await?;
-    let partners: Vec<ListedPartner> = site.get(&["partners"]).await?;
+    let partners = site.members().await?;
     let mut found = Vec::new();
     for share in shares.into_iter().filter(|it| it.received && it.device == name.as_str()) {
         let partner = partners.iter().find(|partner| partner.name == share.partner);

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use weft_client::host::{
-    Currency, FixedPeer, StreamPattern,
+    FixedPeer, StreamPattern,
     content::{Decoded, foreign},
 };
 use weft_registry::CommandDefinition;
@@ -178,6 +178,9 @@ pub struct IssuedCode {
     pub ports: SitePorts,
     /// For a login code: the links that use it in a browser, on the site's machine and elsewhere.
     pub links: Vec<String>,
+    /// For the ticket of a site that is a member already, and now linked: its account.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub member: Option<String>,
 }
 
 /// Request of `POST /logins`.
@@ -219,31 +222,9 @@ pub struct SiteCard {
     pub readers: FixedPeer,
 }
 
-/// Request of `POST /partners`.
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct JoinRequest {
-    pub secret: String,
-    pub card: SiteCard,
-}
-
-/// Answer of `POST /partners`.
-#[derive(Serialize, Deserialize)]
-pub struct Welcome {
-    /// Name of the inviting site.
-    pub name: String,
-    /// The name that the inviting site has for the new partner.
-    pub partner: String,
-    pub card: SiteCard,
-    /// The starting balance, which the inviting site sends.
-    pub balance: u64,
-    /// The base unit, as the inviting site describes it.
-    #[serde(default)]
-    pub currency: Currency,
-}
-
-/// An entry of `GET /partners`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+/// An entry of `GET /members` and of `GET /partners`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct ListedPartner {
     pub name: String,
     /// `None` until the partner has used its ticket.
@@ -251,6 +232,44 @@ pub struct ListedPartner {
     /// The end of an open ticket.
     pub invited_until: Option<u64>,
     pub connected: bool,
+    /// Whether this site vouches for the member.
+    pub linked: bool,
+    /// Whether the name is reserved for this account, because the owner has given or used it.
+    pub named: bool,
+    pub invited_by: Option<String>,
+    /// The name in the member's card, if it differs.
+    pub claimed_name: Option<String>,
+    pub blocked: bool,
+    /// Whether the owner has yet to see this member.
+    pub is_new: bool,
+    /// The sites that drop out if the link ends; `None` without a link.
+    pub dependants: Option<Vec<String>>,
+}
+
+impl ListedPartner {
+    /// The sentence that precedes the first payment to this member.
+    pub fn introduction(&self) -> String {
+        let account = self.card.as_ref().map_or("", |card| &card.owner);
+        let inviter = self.invited_by.as_ref().map(|name| format!(", invited by {name}"));
+        format!("note: {} is the member {account}{}", self.name, inviter.unwrap_or_default())
+    }
+}
+
+/// The error for a name that the members `claimants` have in their cards.
+pub fn ambiguous_name<'a>(name: &str, claimants: impl Iterator<Item = &'a str>) -> Error {
+    let claimants = Vec::from_iter(claimants).join(" or ");
+    Error::usage(format!("the name {name} is not unique, and can mean {claimants}")).next(format!(
+        "compare the accounts in `weft invite`, then run `weft invite NAME --rename {name}`"
+    ))
+}
+
+/// Request of `PATCH /members/{name}`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct MemberChange {
+    /// The name to reserve for the member.
+    pub name: Option<String>,
+    pub blocked: Option<bool>,
 }
 
 /// Request of `POST /shares`.

@@ -9,7 +9,7 @@ use tokio::time::{sleep, timeout};
 use weft_client::host::{ClientError, GatewayClient, SiteAnswer, SiteRequest};
 use weft_core::{epoch::Trust, tx::NetworkId};
 
-use super::api::{FeedLine, SiteProblem, SiteReading};
+use super::api::{Changed, FeedLine, ListedPartner, MemberChange, SiteProblem, SiteReading};
 use crate::{Bill, Error, ErrorKind, Notes, Settings, devices::registry::remote, files::contexts};
 
 /// Limit of a request. A change waits up to a minute for each of its transactions.
@@ -88,6 +88,33 @@ impl SiteClient {
     ) -> Result<T, Error> {
         let body = serde_json::to_vec(body).map_err(Error::usage)?;
         self.call("POST", path, &[], Some(body)).await
+    }
+
+    /// All other sites of the network, and the open tickets.
+    pub async fn members(&self) -> Result<Vec<ListedPartner>, Error> {
+        match self.get(&["members"]).await {
+            // A site of an older version knows only its own links.
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                let partners: Vec<ListedPartner> = self.get(&["partners"]).await?;
+                let linked = |it: ListedPartner| ListedPartner {
+                    linked: it.card.is_some(),
+                    named: true,
+                    ..it
+                };
+                Ok(partners.into_iter().map(linked).collect())
+            }
+            listed => listed,
+        }
+    }
+
+    /// `member` is a name or an account.
+    pub async fn change_member(
+        &self,
+        member: &str,
+        change: &MemberChange,
+    ) -> Result<Changed<ListedPartner>, Error> {
+        let body = serde_json::to_vec(change).map_err(Error::usage)?;
+        self.call("PATCH", &["members", member], &[], Some(body)).await
     }
 
     pub async fn delete<T: DeserializeOwned>(

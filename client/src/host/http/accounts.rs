@@ -114,6 +114,17 @@ impl NodeClient {
         })
     }
 
+    /// Returns the key in force of the account at `address`, if the ledger names one.
+    #[doc(hidden)]
+    pub async fn key_in_force(&self, address: &str) -> Result<Option<KeyId>, ClientError> {
+        #[derive(Deserialize)]
+        struct Answer {
+            key: Option<String>,
+        }
+        let answer: Answer = self.json(&["v1", "accounts", address], &[]).await?;
+        Ok(answer.key.and_then(|key| key.parse().ok()))
+    }
+
     /// Returns the obstacle for bodies that `key` signs for the account at `address`. A node of an
     /// older version does not report a missing membership.
     pub async fn obstacle(

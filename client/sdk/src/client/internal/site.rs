@@ -21,8 +21,8 @@ use crate::{
         SiteClient,
         api::{
             Changed, CodeRequest, EndedShares, IssuedCode, IssuedToken, LinkRequest, ListedLogin,
-            ListedPartner, ListedShare, ListedToken, LoginRequest, NewLink, NewLogin, ShareRequest,
-            SiteStatus,
+            ListedPartner, ListedShare, ListedToken, LoginRequest, MemberChange, NewLink, NewLogin,
+            ShareRequest, SiteStatus, ambiguous_name,
         },
         code::SiteCode,
         finder,
@@ -114,7 +114,44 @@ impl Internal<'_> {
     }
 
     pub async fn partners(&self) -> Result<Vec<ListedPartner>, Error> {
-        self.require_site()?.get(&["partners"]).await
+        self.require_site()?.members().await
+    }
+
+    /// Renames or blocks a member. Each change also marks it as seen.
+    pub async fn change_member(
+        &self,
+        member: &str,
+        change: &MemberChange,
+    ) -> Result<ListedPartner, Error> {
+        Ok(self.noted(self.require_site()?.change_member(member, change).await?))
+    }
+
+    /// The member that `name` selects as a receiver, if the owner has neither given nor used that
+    /// name. Fails if several members claim the name.
+    pub async fn unconfirmed_receiver(&self, name: &str) -> Result<Option<ListedPartner>, Error> {
+        let Some(site) = self.site().filter(|_| labels::parse_name(name).is_ok()) else {
+            return Ok(None);
+        };
+        let mut unnamed = site.members().await?;
+        unnamed.retain(|member| !member.named);
+        let Some(address) = labels::find(name)? else {
+            unnamed.retain(|member| member.claimed_name.as_deref() == Some(name));
+            return match unnamed.as_slice() {
+                [_, _, ..] => Err(ambiguous_name(name, unnamed.iter().map(|it| it.name.as_str()))),
+                _ => Ok(None),
+            };
+        };
+        let is_receiver = |member: &ListedPartner| {
+            member.name == name && member.card.as_ref().is_some_and(|card| card.owner == address)
+        };
+        Ok(unnamed.into_iter().find(is_receiver))
+    }
+
+    /// Reserves the name of `member` for its account, so that no later card redirects a payment.
+    pub async fn confirm_receiver(&self, member: &ListedPartner) -> Result<(), Error> {
+        let account = member.card.as_ref().map_or(&member.name, |card| &card.owner);
+        let change = MemberChange { name: Some(member.name.clone()), blocked: None };
+        self.change_member(account, &change).await.map(drop)
     }
 
     /// Ends a partner's ticket, connection and shares.

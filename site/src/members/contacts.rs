@@ -1,0 +1,318 @@
+//! Contacts: decides when this site calls a member, to compare cards or to connect their nodes.
+//!
+//! A site calls each peer after a change of its directory, and each other member once per address.
+//! Sites that agree send nothing.
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    net::SocketAddr,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use tokio::{
+    net::lookup_host,
+    task::JoinSet,
+    time::{Instant, sleep, timeout},
+};
+use weft_core::{digest::NodeId, message::PeerAddress, time::Backoff};
+use weft_net::Connection;
+
+use super::{
+    Network, Version,
+    card::bare_host,
+    exchange::{ALPN, CONNECTION_TIME, compare_cards},
+    rate::{Allowance, Rate},
+    roster::Member,
+};
+
+/// Pause between two looks at the connections of the node.
+const TICK: Duration = Duration::from_millis(500);
+
+/// Pauses after failed calls. The first maximum holds while the two nodes should be connected.
+const FIRST_PAUSE: Duration = Duration::from_millis(250);
+const REDIAL_PAUSE_MAX: Duration = Duration::from_secs(8);
+const PAUSE_MAX: Duration = Duration::from_secs(300);
+
+/// Calls that one member answers. A member whose card changes without end causes no more.
+const OUTBOUND_RATE: Rate = Rate { burst: 12, interval: Duration::from_secs(5) };
+
+/// Delay of each further address of a member, so that the best one wins if several work.
+const ADDRESS_DELAY: Duration = Duration::from_millis(300);
+
+/// Longest wait for a name server.
+const LOOKUP_TIME: Duration = Duration::from_secs(3);
+
+#[derive(Default)]
+pub(super) struct Contacts(Mutex<HashMap<NodeId, Contact>>);
+
+struct Contact {
+    /// The version of the directory when both sites last had the same cards.
+    agreed: Option<Version>,
+    /// The state at the last look. After a change, the next call is due at once.
+    seen: Option<Situation>,
+    has_answered: bool,
+    /// Whether the member has said that it does not admit this site.
+    is_refusing: bool,
+    is_calling: bool,
+    due: Instant,
+    backoff: Backoff,
+    allowance: Allowance,
+}
+
+#[derive(Clone, PartialEq)]
+struct Situation {
+    hosts: Vec<String>,
+    port: u16,
+    is_connected: bool,
+    is_dialled: bool,
+    /// `None` for a member that is no peer, because the peers pass changes on.
+    version: Option<Version>,
+}
+
+/// An open connection to a member.
+pub(super) struct Call {
+    pub(super) connection: Connection,
+    /// `None` if the member has answered at the address from which its node is connected.
+    host: Option<String>,
+}
+
+impl Contacts {
+    pub(super) fn note_agreement(&self, node: NodeId, version: Version) {
+        if let Some(contact) = self.all().get_mut(&node) {
+            contact.agreed = Some(version);
+        }
+    }
+
+    pub(super) fn is_refusing(&self, node: &NodeId) -> bool {
+        self.all().get(node).is_some_and(|contact| contact.is_refusing)
+    }
+
+    fn all(&self) -> MutexGuard<'_, HashMap<NodeId, Contact>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Contact {
+    fn new(now: Instant) -> Self {
+        Self {
+            agreed: None,
+            seen: None,
+            has_answered: false,
+            is_refusing: false,
+            is_calling: false,
+            due: now,
+            backoff: Backoff::new(FIRST_PAUSE, PAUSE_MAX),
+            allowance: Allowance::new(OUTBOUND_RATE),
+        }
+    }
+
+    /// Returns whether a call begins now.
+    fn begin_call(&mut self, situation: Situation, now: Instant) -> bool {
+        if self.is_calling {
+            return false;
+        }
+        if self.seen.as_ref() != Some(&situation) {
+            self.due = now;
+            self.backoff.reset();
+        }
+        if let Some(seen) = &self.seen {
+            self.has_answered &= seen.hosts == situation.hosts && seen.port == situation.port;
+            // A member that was away can come back with an old directory.
+            if seen.is_connected && !situation.is_connected {
+                self.agreed = None;
+            }
+        }
+        let is_needed = match situation.is_connected {
+            true => self.agreed != situation.version || !self.has_answered,
+            false => situation.is_dialled || !self.has_answered,
+        };
+        self.seen = Some(situation);
+        self.is_calling = is_needed && now >= self.due && self.allowance.spend(now);
+        self.is_calling
+    }
+
+    fn end_call(&mut self, now: Instant) {
+        let lacks_peer = self.seen.as_ref().is_some_and(|it| it.is_dialled && !it.is_connected);
+        let pause_max = if lacks_peer { REDIAL_PAUSE_MAX } else { PAUSE_MAX };
+        self.due = now + self.backoff.next_pause().min(pause_max);
+        self.is_calling = false;
+    }
+}
+
+/// Makes the calls that are due, until the future is dropped.
+pub(super) async fn run(network: Arc<Network>) {
+    let mut changes = network.members.changes();
+    let mut calls = JoinSet::new();
+    loop {
+        changes.mark_unchanged();
+        while calls.try_join_next().is_some() {}
+        network.admit();
+        for node in begin_calls(&network) {
+            let network = network.clone();
+            calls.spawn(async move {
+                // A timeout is a failed call.
+                let _ = timeout(CONNECTION_TIME, contact(&network, node)).await;
+                if let Some(contact) = network.contacts.all().get_mut(&node) {
+                    contact.end_call(Instant::now());
+                }
+            });
+        }
+        // A timeout begins the next look, too.
+        let _ = timeout(TICK, changes.changed()).await;
+    }
+}
+
+fn begin_calls(network: &Network) -> Vec<NodeId> {
+    let roster = network.members.roster();
+    let members = BTreeMap::from_iter(roster.admitted().map(|member| (member.node(), member)));
+    let version = network.members.version();
+    let peers = network.node.peers();
+    let now = Instant::now();
+    let mut contacts = network.contacts.all();
+    contacts.retain(|node, contact| contact.is_calling || members.contains_key(node));
+    let mut due = Vec::new();
+    for (node, member) in members {
+        let is_connected = peers.contains_key(&node);
+        let mut hosts = hosts_of(member);
+        hosts.sort_unstable();
+        let situation = Situation {
+            hosts,
+            port: member.card.node.port,
+            is_connected,
+            is_dialled: roster.dials(member),
+            version: is_connected.then_some(version),
+        };
+        if contacts.entry(node).or_insert_with(|| Contact::new(now)).begin_call(situation, now) {
+            due.push(node);
+        }
+    }
+    due
+}
+
+async fn contact(network: &Network, node: NodeId) -> Option<()> {
+    let roster = network.members.roster();
+    let member = roster.of_node(&node)?;
+    let Some(call) = call(network, member).await else {
+        // A program without cards refuses the call, but accepts the node.
+        if !member.has_card() {
+            let address = resolve(bare_host(&member.card.node), member.card.node.port).await?;
+            network.node.dial(PeerAddress { id: node, address }).await;
+        }
+        return None;
+    };
+    let comparison = compare_cards(network, &call.connection).await?;
+    let address = call.connection.remote_address();
+    drop(call.connection);
+    let other_host = call.host.filter(|host| host != bare_host(&member.card.node));
+    let mut stored =
+        other_host.map_or(Ok(()), |it| network.members.set_host(&member.card.owner, &it));
+    if comparison.is_admitted {
+        stored = stored.and(network.members.end_joining());
+    }
+    if let Err(error) = stored {
+        tracing::debug!(%error, "cannot store the result of a call");
+    }
+    let version = network.members.version();
+    let agrees = comparison.known == network.members.digests();
+    if let Some(contact) = network.contacts.all().get_mut(&node) {
+        contact.has_answered = true;
+        contact.is_refusing = !comparison.is_admitted;
+        contact.agreed = agrees.then_some(version);
+    }
+    if comparison.is_admitted && roster.dials(member) {
+        network.node.dial(PeerAddress { id: node, address }).await;
+    }
+    Some(())
+}
+
+/// Opens a connection to `member`, at the first of its addresses that proves its node key.
+pub(super) async fn call(network: &Network, member: &Member) -> Option<Call> {
+    let id = member.node();
+    // A router keeps that address open for this node, also without a forwarded port.
+    let connected = network.node.peers().get(&id).copied();
+    let attempt = async |host: Option<String>, place: u32| {
+        sleep(ADDRESS_DELAY * place).await;
+        let address = match &host {
+            Some(host) => resolve(host, member.card.node.port).await?,
+            None => connected?,
+        };
+        let connection = network.node.call(PeerAddress { id, address }, ALPN).await?;
+        Some(Call { connection, host })
+    };
+    let hosts = hosts_of(member).into_iter().map(Some).chain([None]);
+    let mut attempts = FuturesUnordered::from_iter(hosts.zip(0..).map(|(it, at)| attempt(it, at)));
+    loop {
+        if let Some(call) = attempts.next().await? {
+            return Some(call);
+        }
+    }
+}
+
+fn hosts_of(member: &Member) -> Vec<String> {
+    let best = bare_host(&member.card.node);
+    let others = member.signed.iter().flat_map(|card| &card.hosts).filter(|host| *host != best);
+    [best.to_owned()].into_iter().chain(others.cloned()).collect()
+}
+
+/// Each call asks the name server again, because the address behind a name can change.
+async fn resolve(host: &str, port: u16) -> Option<SocketAddr> {
+    let found = Vec::from_iter(timeout(LOOKUP_TIME, lookup_host((host, port))).await.ok()?.ok()?);
+    found.iter().find(|address| address.is_ipv4()).or(found.first()).copied()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The seconds at which calls begin within an hour, if each one has this result.
+    fn calls(situation: impl Fn(u64) -> Situation, is_answered: bool) -> Vec<u64> {
+        let start = Instant::now();
+        let mut contact = Contact::new(start);
+        let mut seconds = Vec::from_iter(0..3_600);
+        seconds.retain(|&second| {
+            let now = start + Duration::from_secs(second);
+            let begins = contact.begin_call(situation(second), now);
+            if begins {
+                contact.has_answered = is_answered;
+                contact.agreed = situation(second).version.filter(|_| is_answered);
+                contact.end_call(now);
+            }
+            begins
+        });
+        seconds
+    }
+
+    fn peer(version: u64) -> Situation {
+        let hosts = vec!["192.0.2.1".to_owned()];
+        Situation { hosts, port: 1, is_connected: true, is_dialled: true, version: Some(version) }
+    }
+
+    #[test]
+    fn a_peer_is_called_once_per_change_and_within_the_rate() {
+        assert_eq!(calls(|second| peer(second / 1_000), true), [0, 1_000, 2_000, 3_000]);
+        assert!((720..=732).contains(&calls(peer, true).len()));
+    }
+
+    #[test]
+    fn only_a_needed_member_is_called_often() {
+        let away =
+            |is_dialled| Situation { is_connected: false, is_dialled, version: None, ..peer(0) };
+        assert!(calls(|_| away(true), false).windows(2).all(|pair| pair[1] - pair[0] <= 8));
+        assert!(calls(|_| away(false), false).len() < 25);
+        assert_eq!(calls(|_| away(false), true), [0]);
+    }
+
+    #[test]
+    fn a_new_address_is_tried_at_once() {
+        let moving = |second: u64| Situation {
+            hosts: vec![format!("192.0.2.{}", second / 2_000)],
+            is_connected: false,
+            is_dialled: false,
+            version: None,
+            port: 1,
+        };
+        assert_eq!(calls(moving, true), [0, 2_000]);
+    }
+}

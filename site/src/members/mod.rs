@@ -1,0 +1,429 @@
+//! Members: the sites of the network, known by their signed cards (docs/spec/members.md).
+//!
+//! ```text
+//! tickets, owner -> Members (members.toml) -> Roster -> names, shares, peers of the node
+//!                      ^           |
+//!                   exchange <- contacts -> other sites
+//! ```
+//!
+//! Invariant: the site's own card decides which links exist. `access.toml` has their tickets and
+//! names, and each change here brings that file in line.
+
+mod card;
+mod contacts;
+mod directory;
+mod exchange;
+mod graph;
+mod network;
+mod pairs;
+mod rate;
+mod roster;
+#[cfg(test)]
+mod tests;
+mod warnings;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    hash::{DefaultHasher, Hash as _, Hasher as _},
+    sync::{Arc, Mutex, PoisonError},
+};
+
+use tokio::sync::watch;
+use weft_core::{address::NetworkKind, digest::NodeId, genesis::Genesis, keys::Sign as _};
+use weft_node::SitePeers;
+use weft_registry::TokenHash;
+use weft_sdk::{Error, account::address_of, devices::private};
+
+use self::{
+    card::{Card, CardKeys, HOSTS_MAX, Link},
+    directory::Directory,
+    roster::Sources,
+};
+pub(crate) use self::{
+    card::{SignedCard, bare_host, is_address, peer_host},
+    directory::{CheckedCard, Validators},
+    exchange::ALPN,
+    graph::MEMBERS_MAX,
+    network::Network,
+    pairs::{Pair, PairState, check_pairs, connected_pairs},
+    roster::{Member, Roster},
+    warnings::of_members,
+};
+use crate::{
+    access::{Access, AccessStore},
+    folder::Folder,
+    hosts::lan_addresses,
+    join::WelcomeLink,
+    settings::SiteSettings,
+    state_file::StateFile,
+};
+
+/// Differs between two directories with other cards or validators.
+type Version = u64;
+
+pub(crate) struct Members {
+    file: StateFile<Directory>,
+    access: Arc<AccessStore>,
+    /// `None` at `weft dev`, which has no members.
+    identity: Option<Identity>,
+    view: Mutex<View>,
+}
+
+/// The sources of the site's own card.
+struct Identity {
+    folder: Folder,
+    kind: NetworkKind,
+    /// The card without number, hosts and links.
+    card: Card,
+    chosen_host: Option<String>,
+    founders: Vec<NodeId>,
+}
+
+/// The roster, with the inputs from which it was made.
+#[derive(Default)]
+struct View {
+    directory: Arc<Directory>,
+    access: Arc<Access>,
+    device_names: Vec<String>,
+    roster: Arc<Roster>,
+}
+
+/// The other side of a ticket that was just used.
+pub(crate) enum Counterpart {
+    /// This site has invited the other one, whose program may have no cards.
+    Invitee(Option<CheckedCard>),
+    /// The other site has invited this one, and its program may have no cards.
+    Inviter(Option<WelcomeLink>),
+}
+
+impl Members {
+    /// Opens the directory of a site, and brings its own card up to date.
+    pub(crate) fn open(
+        folder: &Folder,
+        settings: &SiteSettings,
+        genesis: &Genesis,
+        access: Arc<AccessStore>,
+    ) -> Result<Self, Error> {
+        let card = Card {
+            network: genesis.id().to_string(),
+            number: 0,
+            name: settings.name.clone(),
+            owner: address_of(Some(&folder.owner_key()))?.text(genesis.kind),
+            gateway: address_of(Some(&folder.gateway_key()))?.text(genesis.kind),
+            readers: private::socket(&folder.registry())?.id.to_string(),
+            hosts: Vec::new(),
+            peers_port: settings.ports.peers,
+            readers_port: settings.ports.readers,
+            links: BTreeMap::new(),
+        };
+        let identity = Identity {
+            folder: folder.clone(),
+            kind: genesis.kind,
+            card,
+            chosen_host: settings.host.clone(),
+            founders: genesis.committee.nodes().to_vec(),
+        };
+        let file = StateFile::open(folder.members())?;
+        let members = Self { file, access, identity: Some(identity), view: Mutex::default() };
+        members.change(|directory, own| {
+            let identity = members.identity()?;
+            let owner_key = weft_keys::open(&folder.owner_key())?.public_key().id();
+            let gateway_key = weft_keys::open(&folder.gateway_key())?.public_key().id();
+            let node = weft_keys::open(&folder.node_key())?.public_key().id().into();
+            let has_keys = |card: &SignedCard| {
+                (card.owner_key(), card.gateway_key(), card.node())
+                    == (owner_key, gateway_key, node)
+            };
+            if !directory.own.as_ref().is_some_and(has_keys) {
+                own.number = own.number.saturating_add(1);
+            }
+            if directory.validators.nodes.is_empty() {
+                directory.validators.nodes.extend(&identity.founders);
+            }
+            Ok(())
+        })?;
+        Ok(members)
+    }
+
+    pub(crate) fn of_demo(folder: &Folder, access: Arc<AccessStore>) -> Result<Self, Error> {
+        let file = StateFile::open(folder.members())?;
+        Ok(Self { file, access, identity: None, view: Mutex::default() })
+    }
+
+    pub(crate) fn roster(&self) -> Arc<Roster> {
+        let mut view = self.view.lock().unwrap_or_else(PoisonError::into_inner);
+        let directory = self.file.get();
+        let access = self.access.get();
+        if !Arc::ptr_eq(&view.directory, &directory) || !Arc::ptr_eq(&view.access, &access) {
+            let open = access.tickets.iter().filter(|(_, ticket)| ticket.member.is_none());
+            view.roster = Arc::new(Roster::new(&Sources {
+                directory: &directory,
+                partners: &access.partners,
+                reserved: open.map(|(name, _)| name).chain(&view.device_names).collect(),
+                founders: self.identity.as_ref().map_or(&[], |identity| &identity.founders),
+            }));
+            view.directory = directory;
+            view.access = access;
+        }
+        view.roster.clone()
+    }
+
+    /// Keeps members from claiming the names of the site's devices, which commands also accept.
+    pub(crate) fn reserve_names(&self, device_names: Vec<String>) {
+        let mut view = self.view.lock().unwrap_or_else(PoisonError::into_inner);
+        if view.device_names != device_names {
+            *view = View { device_names, ..View::default() };
+        }
+    }
+
+    /// The nodes that the validator of this site asks at its start.
+    pub(crate) fn site_peers(&self, accepts_rollback: bool) -> SitePeers {
+        let roster = self.roster();
+        let linked = roster.admitted().filter(|member| member.is_linked);
+        SitePeers {
+            members: roster.admitted().map(Member::node).collect(),
+            links: linked.map(Member::node).collect(),
+            accepts_rollback,
+        }
+    }
+
+    pub(crate) fn own_card(&self) -> Option<SignedCard> {
+        self.file.get().own.clone()
+    }
+
+    pub(crate) fn validators(&self) -> Validators {
+        self.file.get().validators.clone()
+    }
+
+    pub(crate) fn has_used(&self, ticket: &TokenHash) -> bool {
+        self.file.get().tickets.contains(ticket)
+    }
+
+    pub(crate) fn note_ticket(&self, ticket: TokenHash) -> Result<(), Error> {
+        self.change(|directory, _| {
+            directory.tickets.retain(|used| *used != ticket);
+            directory.tickets.insert(0, ticket);
+            directory.tickets.truncate(MEMBERS_MAX);
+            Ok(())
+        })
+    }
+
+    /// Links this site to `other`, which `store` puts into `access.toml`. Returns the serial of the
+    /// link.
+    pub(crate) fn link_by_ticket(
+        &self,
+        other: &str,
+        counterpart: Counterpart,
+        store: impl FnOnce(&mut Access) -> Result<(), Error>,
+    ) -> Result<u32, Error> {
+        self.change(|directory, own| {
+            self.access.update(store)?;
+            let mut link = Link::default();
+            match counterpart {
+                Counterpart::Invitee(card) => {
+                    link.is_inviter = true;
+                    link.needs_both = card.is_none();
+                    card.into_iter().for_each(|card| directory.add(card));
+                }
+                Counterpart::Inviter(None) => link.needs_both = true,
+                Counterpart::Inviter(Some(WelcomeLink { serial, validators })) => {
+                    link.serial = serial;
+                    // The genesis can name a validator that has left long ago.
+                    if directory.cards.is_empty() {
+                        directory.is_joining = true;
+                        directory.validators = validators;
+                    }
+                }
+            }
+            Ok(directory.open_link(own, other, link))
+        })
+    }
+
+    /// Vouches for a site that is a member already, and reserves its name.
+    pub(crate) fn link(&self, member: &Member) -> Result<(), Error> {
+        self.change(|directory, own| {
+            let link = Link { is_inviter: true, ..Link::default() };
+            directory.open_link(own, &member.card.owner, link);
+            directory.set_name(&member.card.owner, &member.name);
+            Ok(())
+        })
+    }
+
+    pub(crate) fn end_link(&self, member: &Member) -> Result<(), Error> {
+        self.change(|directory, own| {
+            directory.end_link(own, &member.card.owner);
+            Ok(())
+        })
+    }
+
+    /// Reserves `name` for the member with the account `site`. A former member loses that name.
+    pub(crate) fn set_name(&self, site: &str, name: &str) -> Result<(), Error> {
+        self.change(|directory, _| {
+            let is_holder = |it: &Member| it.is_named && it.name == name && it.card.owner != site;
+            if self.roster().others().any(is_holder) {
+                return Err(Error::usage(format!("another member has the name {name}"))
+                    .next(format!("first run `weft invite {name} --rename OTHER`")));
+            }
+            self.access.update(|access| access.rename_partner(site, name))?;
+            directory.set_name(site, name);
+            Ok(())
+        })
+    }
+
+    pub(crate) fn set_blocked(&self, member: &Member, is_blocked: bool) -> Result<(), Error> {
+        self.change(|directory, _| {
+            directory.note_of(&member.card.owner).is_blocked = is_blocked;
+            Ok(())
+        })
+    }
+
+    /// Tries `host` first. The node key stays, so no other machine can answer for the member.
+    pub(crate) fn set_host(&self, site: &str, host: &str) -> Result<(), Error> {
+        self.change(|directory, _| {
+            directory.note_of(site).host = Some(host.to_owned());
+            Ok(())
+        })
+    }
+
+    pub(crate) fn mark_seen(&self, site: &str) -> Result<(), Error> {
+        self.change(|directory, _| {
+            directory.note_of(site).is_new = false;
+            Ok(())
+        })
+    }
+
+    fn changes(&self) -> watch::Receiver<Arc<Directory>> {
+        self.file.changes()
+    }
+
+    fn digests(&self) -> BTreeSet<String> {
+        self.file.get().all_cards().into_values().map(SignedCard::digest).collect()
+    }
+
+    fn version(&self) -> Version {
+        let mut hasher = DefaultHasher::new();
+        (self.digests(), &self.file.get().validators.nodes).hash(&mut hasher);
+        hasher.finish()
+    }
+
+    /// The cards without the `known` digests. Each one follows a card that links to it, so that a
+    /// part of the list proves the membership of its sites.
+    fn cards_except(&self, known: &BTreeSet<String>) -> Vec<SignedCard> {
+        let directory = self.file.get();
+        let mut cards = directory.membership().evidence;
+        let rest = directory.all_cards().into_values().filter(|card| !cards.contains(card));
+        cards.extend(Vec::from_iter(rest));
+        cards.into_iter().filter(|card| !known.contains(&card.digest())).cloned().collect()
+    }
+
+    fn is_of_network(&self, card: &Card) -> bool {
+        self.identity.as_ref().is_some_and(|identity| {
+            // An account has one address per kind of network.
+            let prefix = format!("{}1", identity.kind.prefix());
+            card.network == identity.card.network && card.owner.starts_with(&prefix)
+        })
+    }
+
+    fn is_news(&self, card: &SignedCard) -> bool {
+        let directory = self.file.get();
+        directory.own.as_ref() != Some(card) && directory.is_news(card)
+    }
+
+    fn add_cards(&self, cards: Vec<CheckedCard>) -> Result<(), Error> {
+        let is_restored = self.access.get().suspension.is_some();
+        self.change(|directory, own| {
+            directory.add_all(own, cards, is_restored);
+            Ok(())
+        })
+    }
+
+    /// Notes that this site has got all cards of a member.
+    fn end_joining(&self) -> Result<(), Error> {
+        self.change(|directory, _| {
+            directory.is_joining = false;
+            Ok(())
+        })
+    }
+
+    fn follow(&self, ledger: Validators, has_caught_up: bool) -> Result<(), Error> {
+        // A restored ledger can look recent, and still lack a change of the committee.
+        let has_caught_up = has_caught_up && !self.access.get().is_behind;
+        self.change(|directory, _| {
+            directory.validators.follow(ledger, has_caught_up);
+            Ok(())
+        })
+    }
+
+    /// Signs a new card if the addresses of this machine have changed.
+    fn renew_card(&self) -> Result<(), Error> {
+        let hosts = self.identity()?.hosts(&self.access.get());
+        if self.own_card().is_some_and(|own| own.hosts == hosts) {
+            return Ok(());
+        }
+        self.change(|_, _| Ok(()))
+    }
+
+    /// Applies `change` to the directory and to the own card, which is signed again if it differs.
+    fn change<R>(
+        &self,
+        change: impl FnOnce(&mut Directory, &mut Card) -> Result<R, Error>,
+    ) -> Result<R, Error> {
+        let identity = self.identity()?;
+        self.file.update(|directory| {
+            let access = self.access.get();
+            let mut own = Card { hosts: identity.hosts(&access), ..identity.card.clone() };
+            if let Some(before) = &directory.own {
+                own.number = before.number;
+                own.links.clone_from(&before.links);
+            }
+            // Partners without a link come from a program without cards.
+            for partner in access.partners.values() {
+                let is_inviter = partner.ticket.is_some();
+                let link = Link { is_inviter, needs_both: true, ..Link::default() };
+                own.links.entry(partner.card.owner.clone()).or_insert(link);
+            }
+            let result = change(directory, &mut own)?;
+            directory.settle(own, |card| identity.sign(card))?;
+            self.remove_unlinked_partners(directory)?;
+            directory.prune();
+            Ok(result)
+        })
+    }
+
+    fn remove_unlinked_partners(&self, directory: &mut Directory) -> Result<(), Error> {
+        self.access.update(|access| {
+            let unlinked =
+                access.partners.extract_if(.., |_, it| !directory.is_linked(&it.card.owner));
+            for (name, partner) in Vec::from_iter(unlinked) {
+                directory.set_name(&partner.card.owner, &name);
+            }
+            Ok(())
+        })
+    }
+
+    fn identity(&self) -> Result<&Identity, Error> {
+        self.identity.as_ref().ok_or_else(crate::site::demo_lacks_partners)
+    }
+}
+
+impl Identity {
+    fn hosts(&self, access: &Access) -> Vec<String> {
+        let own = lan_addresses().into_iter().map(|address| address.to_string());
+        let mut hosts = Vec::new();
+        let of_machine = self.chosen_host.iter().cloned().chain(own).take(HOSTS_MAX - 2);
+        for host in of_machine.chain(access.hosts.iter().cloned()) {
+            if !hosts.contains(&host) && hosts.len() < HOSTS_MAX {
+                hosts.push(host);
+            }
+        }
+        if hosts.is_empty() { vec!["127.0.0.1".to_owned()] } else { hosts }
+    }
+
+    fn sign(&self, card: &Card) -> Result<SignedCard, Error> {
+        card.sign(&CardKeys {
+            owner: &weft_keys::open(&self.folder.owner_key())?,
+            gateway: &weft_keys::open(&self.folder.gateway_key())?,
+            node: &weft_keys::open(&self.folder.node_key())?,
+        })
+    }
+}

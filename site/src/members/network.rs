@@ -1,0 +1,157 @@
+//! Network: joins the directory with the node, which admits the members and knows the ledger.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use tokio::{sync::Mutex, task::JoinSet, time::sleep};
+use weft_client::host::{NodeClient, machine_time};
+use weft_core::digest::{KeyId, NodeId};
+use weft_net::AlpnListener;
+use weft_node::NodeHandle;
+use weft_registry::parse_address;
+use weft_sdk::Error;
+
+use super::{
+    Members,
+    card::SignedCard,
+    contacts::{self, Contacts},
+    directory::{CheckedCard, Validators},
+    exchange,
+    pairs::AnswerCache,
+    roster::Member,
+};
+use crate::site::STALLED_MS;
+
+/// Pause between two looks at the committee and at the addresses of this machine.
+const REFRESH_PAUSE: Duration = Duration::from_secs(2);
+
+/// Pause after cards of others have changed the file, which limits its writes in all.
+const WRITE_PAUSE: Duration = Duration::from_millis(200);
+
+pub(crate) struct Network {
+    pub(super) members: Arc<Members>,
+    pub(super) own: NodeId,
+    pub(super) node: NodeHandle,
+    ledger: NodeClient,
+    /// The peers of the settings, which stay admitted.
+    listed: Vec<NodeId>,
+    pub(super) contacts: Contacts,
+    pub(super) answers: AnswerCache,
+    /// Held while received cards are checked and stored. Callers get their turns in order.
+    receiving: Mutex<()>,
+    /// Held while the node gets its list, so that no older list replaces a newer one.
+    admitting: std::sync::Mutex<()>,
+}
+
+impl Network {
+    pub(crate) fn new(
+        members: Arc<Members>,
+        node: &weft_node::Node,
+        ledger: NodeClient,
+        listed: Vec<NodeId>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            members,
+            own: node.id(),
+            node: node.handle(),
+            ledger,
+            listed,
+            contacts: Contacts::default(),
+            answers: AnswerCache::default(),
+            receiving: Mutex::default(),
+            admitting: std::sync::Mutex::default(),
+        })
+    }
+
+    /// Starts to answer and to call members. The drop of the result ends that.
+    pub(crate) fn start(self: &Arc<Self>, listener: AlpnListener) -> JoinSet<()> {
+        let mut tasks = JoinSet::new();
+        tasks.spawn(exchange::serve(self.clone(), listener));
+        tasks.spawn(contacts::run(self.clone()));
+        tasks.spawn(self.clone().refresh());
+        tasks
+    }
+
+    /// Lets exactly the members be peers of the node.
+    pub(crate) fn admit(&self) {
+        let _admitting = self.admitting.lock();
+        let roster = self.members.roster();
+        let mut nodes = roster.peers();
+        nodes.extend(&self.listed);
+        let linked = roster.admitted().filter(|member| member.is_linked).map(Member::node);
+        self.node.admit_only(nodes, linked.collect());
+    }
+
+    pub(crate) fn is_connected(&self, member: &Member) -> bool {
+        self.node.peers().contains_key(&member.node())
+    }
+
+    /// Whether `member` has said that it does not admit this site.
+    pub(crate) fn is_refused_by(&self, member: &Member) -> bool {
+        self.contacts.is_refusing(&member.node())
+    }
+
+    /// Checks and stores the cards that another site has sent.
+    pub(super) async fn receive(&self, mut cards: Vec<SignedCard>) {
+        if cards.is_empty() {
+            return;
+        }
+        let _receiving = self.receiving.lock().await;
+        cards.retain(|card| self.members.is_news(card));
+        let mut checked = Vec::new();
+        for card in cards {
+            checked.extend(self.check(card).await);
+        }
+        let before = self.members.version();
+        if let Err(error) = self.members.add_cards(checked) {
+            tracing::warn!(%error, "cannot store the cards of members");
+        }
+        if self.members.version() != before {
+            self.admit();
+            sleep(WRITE_PAUSE).await;
+        }
+    }
+
+    /// `None` for a forged card, and for one with a key that this site's ledger does not know yet.
+    pub(crate) async fn check(&self, card: SignedCard) -> Option<CheckedCard> {
+        if !self.members.is_of_network(&card) || !card.verify() {
+            return None;
+        }
+        self.is_in_force(&card.gateway, card.gateway_key()).await?;
+        let is_in_force = self.is_in_force(&card.owner, card.owner_key()).await?;
+        Some(CheckedCard { card, is_in_force })
+    }
+
+    /// `Some(false)` for a first key that was replaced, and `None` for any other key.
+    async fn is_in_force(&self, account: &str, key: KeyId) -> Option<bool> {
+        let first = parse_address(account).ok()?.first_key();
+        // A node that takes over a snapshot has no accounts meanwhile.
+        let in_force = self.ledger.key_in_force(account).await.ok().map(|it| it.unwrap_or(first));
+        if in_force == Some(key) { Some(true) } else { (key == first).then_some(false) }
+    }
+
+    async fn refresh(self: Arc<Self>) {
+        loop {
+            if let Err(error) = self.members.renew_card().and(self.follow_committee().await) {
+                tracing::debug!(%error, "the members are not up to date");
+            }
+            sleep(REFRESH_PAUSE).await;
+        }
+    }
+
+    async fn follow_committee(&self) -> Result<(), Error> {
+        let info = self.ledger.network().await?;
+        let configs = info.pending.iter().map(|pending| &pending.config).chain([&info.config]);
+        let mut nodes = BTreeSet::new();
+        configs.for_each(|config| nodes.extend(config.decoded().committee.nodes()));
+        let ledger = Validators { epoch: info.epoch, nodes };
+        if ledger == self.members.validators() {
+            return Ok(());
+        }
+        let status = self.ledger.status().await?;
+        let age_ms = machine_time().as_millis().saturating_sub(status.finality.made_at);
+        // The ledger can have caught up between the two requests.
+        let is_same_epoch = self.ledger.network().await?.epoch == info.epoch;
+        let has_caught_up = !status.syncing && age_ms < STALLED_MS && is_same_epoch;
+        self.members.follow(ledger, has_caught_up)
+    }
+}

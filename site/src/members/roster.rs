@@ -1,0 +1,291 @@
+//! Roster: the other members as the owner sees them, each under a name that selects only that one.
+//!
+//! Invariant: a name that the owner has given or used never passes to another account by a card.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use weft_core::digest::NodeId;
+use weft_sdk::{
+    Error, ErrorKind,
+    site::api::{SiteCard, ambiguous_name},
+};
+
+use super::{
+    card::{SignedCard, SiteId, bare_host, peer_host},
+    directory::Directory,
+    graph::{Cards, membership},
+};
+use crate::access::Partner;
+
+/// Characters of its address that tell a member apart from another one with the same name. A forger
+/// would have to try 2^60 keys.
+const SUFFIX_CHARS: usize = 12;
+
+#[derive(Default)]
+pub(crate) struct Roster {
+    own: Option<(NodeId, String)>,
+    /// By name.
+    members: Vec<Member>,
+    /// The names of the sites that the owner has dealt with, and that are no members now.
+    former: BTreeMap<SiteId, String>,
+    validators: BTreeSet<NodeId>,
+    /// Each follower without which other sites would be no members, with their names.
+    pub(super) sole_inviters: Vec<(String, Vec<String>)>,
+}
+
+pub(crate) struct Member {
+    pub(crate) name: String,
+    /// With the host that has answered last.
+    pub(crate) card: SiteCard,
+    /// The name in its card, if this site has another one for it.
+    pub(crate) claimed_name: Option<String>,
+    pub(crate) invited_by: Option<String>,
+    /// Whether this site vouches for the member.
+    pub(crate) is_linked: bool,
+    /// Whether the name is reserved for this account.
+    pub(crate) is_named: bool,
+    pub(crate) is_blocked: bool,
+    pub(crate) is_new: bool,
+    /// The sites that drop out when the link ends; `None` if neither side lists a link.
+    pub(crate) dependants: Option<Vec<String>>,
+    /// `None` for a site whose program has no cards.
+    pub(super) signed: Option<SignedCard>,
+}
+
+/// The inputs of a roster.
+pub(super) struct Sources<'a> {
+    pub(super) directory: &'a Directory,
+    pub(super) partners: &'a BTreeMap<String, Partner>,
+    /// Names that no member can claim: those of open tickets, and of the site's devices.
+    pub(super) reserved: Vec<&'a String>,
+    /// The validators of the genesis, whom nobody has invited.
+    pub(super) founders: &'a [NodeId],
+}
+
+impl Roster {
+    pub(super) fn new(sources: &Sources<'_>) -> Self {
+        let directory = sources.directory;
+        let Some(own) = &directory.own else { return Self::default() };
+        let cards = directory.all_cards();
+        let validators = &directory.validators.nodes;
+        let in_network = directory.membership().members;
+        let linked = own.links.keys().map(String::as_str).filter(|id| directory.is_linked(id));
+        let mut listed = BTreeSet::from_iter(in_network.iter().copied().chain(linked));
+        listed.remove(own.owner.as_str());
+
+        let chosen = sources.chosen_names();
+        let mut names = sources.claimed_names(&listed, &chosen);
+        names.extend(chosen.clone());
+        names.insert(&own.owner, own.name.clone());
+        let lost_by = |is_cut: &dyn Fn(&str, &str) -> bool| {
+            let left = membership(&cards, validators, is_cut).members;
+            Vec::from_iter(in_network.difference(&left).filter_map(|id| names.get(id).cloned()))
+        };
+
+        let mut members = Vec::new();
+        for &id in &listed {
+            let Some((name, card)) = names.get(id).zip(sources.facts(id)) else { continue };
+            let signed = directory.cards.get(id);
+            let note = directory.notes.get(id).cloned().unwrap_or_default();
+            let is_linked = directory.is_linked(id);
+            let has_link =
+                is_linked || signed.is_some_and(|it| it.vouches_for(&own.owner, Some(own)));
+            let ends = [id, own.owner.as_str()];
+            let is_this_link = |from: &str, to: &str| ends.contains(&from) && ends.contains(&to);
+            let inviter = sources.inviter(id, &card, &in_network, &cards);
+            members.push(Member {
+                name: name.clone(),
+                claimed_name: signed.map(|it| it.name.clone()).filter(|claimed| claimed != name),
+                invited_by: inviter.and_then(|inviter| names.get(inviter).cloned()),
+                is_linked,
+                is_named: chosen.contains_key(id),
+                is_blocked: note.is_blocked,
+                is_new: note.is_new && !is_linked && !chosen.contains_key(id),
+                dependants: has_link.then(|| lost_by(&is_this_link)),
+                signed: signed.cloned(),
+                card,
+            });
+        }
+        members.sort_by(|one, other| one.name.cmp(&other.name));
+
+        let mut sole_inviters = Vec::new();
+        for (&id, card) in cards.iter().filter(|(id, _)| in_network.contains(*id)) {
+            if !validators.contains(&card.node()) && card.links.len() > 1 {
+                let lost = lost_by(&|from, _| from == id);
+                sole_inviters.extend(names.get(id).cloned().map(|name| (name, lost)));
+            }
+        }
+        sole_inviters.retain(|(_, lost)| !lost.is_empty());
+
+        let former = chosen.into_iter().filter(|(id, _)| !listed.contains(id));
+        Self {
+            own: Some((own.node(), own.name.clone())),
+            members,
+            former: former.map(|(id, name)| (id.to_owned(), name)).collect(),
+            validators: validators.clone(),
+            sole_inviters,
+        }
+    }
+
+    pub(crate) fn others(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter()
+    }
+
+    /// The other members, except the blocked ones.
+    pub(crate) fn admitted(&self) -> impl Iterator<Item = &Member> {
+        self.others().filter(|member| !member.is_blocked)
+    }
+
+    pub(crate) fn find(&self, name: &str) -> Result<&Member, Error> {
+        if let Some(member) = self.others().find(|it| it.name == name || it.card.owner == name) {
+            return Ok(member);
+        }
+        let is_claimant = |it: &&Member| !it.is_named && it.claimed_name.as_deref() == Some(name);
+        let claimants = Vec::from_iter(self.others().filter(is_claimant).map(|it| &*it.name));
+        if !claimants.is_empty() {
+            return Err(ambiguous_name(name, claimants.into_iter()));
+        }
+        Err(Error::new(ErrorKind::NotFound, format!("the site has no partner {name:?}"))
+            .next(format!("invite it with `weft invite {name}`; `weft invite` lists all")))
+    }
+
+    pub(crate) fn of_node(&self, node: &NodeId) -> Option<&Member> {
+        let running = self.others().filter(|member| member.node() == *node);
+        running.min_by_key(|member| !member.is_named)
+    }
+
+    /// The name of the site with this node, which can be the own one.
+    pub(crate) fn name_of(&self, node: &NodeId) -> Option<&str> {
+        match &self.own {
+            Some((own, name)) if own == node => Some(name),
+            _ => self.of_node(node).map(|member| member.name.as_str()),
+        }
+    }
+
+    /// The name of the present or former member with this owner.
+    pub(crate) fn name_of_account(&self, address: &str) -> Option<&str> {
+        let member = self.others().find(|member| member.card.owner == address);
+        member.map(|member| &member.name).or(self.former.get(address)).map(String::as_str)
+    }
+
+    /// The accounts and names of the former members that the owner has dealt with.
+    pub(crate) fn former(&self) -> impl Iterator<Item = (&SiteId, &String)> {
+        self.former.iter()
+    }
+
+    /// Whether the owner has given `name` to a present or former member, or has used it for one.
+    pub(crate) fn is_reserved(&self, name: &str) -> bool {
+        self.others().any(|member| member.is_named && member.name == name)
+            || self.former.values().any(|former| former == name)
+    }
+
+    pub(crate) fn is_validator(&self, node: &NodeId) -> bool {
+        self.validators.contains(node)
+    }
+
+    /// The nodes that may be peers. A validator can be a separate node, which has no card.
+    pub(super) fn peers(&self) -> BTreeSet<NodeId> {
+        let mut nodes = self.validators.clone();
+        nodes.extend(self.others().map(Member::node));
+        for blocked in self.others().filter(|member| member.is_blocked) {
+            nodes.remove(&blocked.node());
+        }
+        nodes.retain(|node| self.own.as_ref().is_none_or(|(own, _)| own != node));
+        nodes
+    }
+
+    /// Whether this site keeps a connection to `member`. A validator dials all, so that members
+    /// learn its new address, and so that it hears of commits that its own disk has lost.
+    pub(crate) fn dials(&self, member: &Member) -> bool {
+        member.is_linked
+            || self.is_validator(&member.node())
+            || self.own.as_ref().is_some_and(|(own, _)| self.is_validator(own))
+    }
+}
+
+impl Member {
+    pub(crate) const fn node(&self) -> NodeId {
+        self.card.node.id
+    }
+
+    pub(crate) const fn has_card(&self) -> bool {
+        self.signed.is_some()
+    }
+}
+
+impl<'a> Sources<'a> {
+    fn partner(&self, id: &str) -> Option<&'a Partner> {
+        self.partners.values().find(|partner| partner.card.owner == id)
+    }
+
+    fn chosen_names(&self) -> BTreeMap<&'a str, String> {
+        let notes = self.directory.notes.iter();
+        let noted = notes.filter_map(|(id, note)| Some((id.as_str(), note.name.clone()?)));
+        let mut names =
+            BTreeMap::from_iter(noted.filter(|(_, it)| !self.partners.contains_key(it)));
+        names.extend(self.partners.iter().map(|(name, it)| (&*it.card.owner, name.clone())));
+        names
+    }
+
+    /// A member gets the name in its card only if nothing else has that name, in any case.
+    fn claimed_names(
+        &self,
+        listed: &BTreeSet<&'a str>,
+        chosen: &BTreeMap<&'a str, String>,
+    ) -> BTreeMap<&'a str, String> {
+        let unnamed = listed.iter().filter(|id| !chosen.contains_key(*id));
+        let claims = Vec::from_iter(unnamed.filter_map(|id| self.directory.cards.get(*id)));
+        let qualified = |card: &SignedCard| {
+            let start = card.owner.find('1').map_or(0, |separator| separator + 3);
+            let suffix = card.owner.get(start..).unwrap_or_default();
+            format!("{:.19}-{suffix:.SUFFIX_CHARS$}", card.name)
+        };
+        let mut taken = Vec::from_iter(chosen.values().cloned());
+        taken.extend(self.reserved.iter().map(|name| name.to_string()));
+        taken.extend(self.directory.own.iter().map(|own| own.name.clone()));
+        taken.extend(claims.iter().flat_map(|card| [card.name.clone(), qualified(card)]));
+        let name = |card: &SignedCard| {
+            let uses = taken.iter().filter(|name| name.eq_ignore_ascii_case(&card.name)).count();
+            if uses == 1 { card.name.clone() } else { qualified(card) }
+        };
+        claims.iter().map(|card| (card.owner.as_str(), name(card))).collect()
+    }
+
+    fn facts(&self, id: &str) -> Option<SiteCard> {
+        let noted = self.directory.notes.get(id).and_then(|note| note.host.as_deref());
+        let stored = self.partner(id).map(|partner| &partner.card);
+        let Some(signed) = self.directory.cards.get(id) else {
+            let mut card = stored?.clone();
+            if let Some(host) = noted {
+                card.node.host = peer_host(host);
+                card.readers.host = peer_host(host);
+            }
+            return Some(card);
+        };
+        let of_ticket = stored.map(|card| bare_host(&card.node));
+        let of_ticket = of_ticket.filter(|host| signed.hosts.iter().any(|listed| listed == host));
+        Some(signed.facts(noted.or(of_ticket).or(signed.hosts.first().map(String::as_str))?))
+    }
+
+    /// Any member can claim to have invited any site, so a link that both sides list comes first.
+    fn inviter(
+        &self,
+        id: &str,
+        facts: &SiteCard,
+        members: &BTreeSet<&'a str>,
+        cards: &Cards<'a>,
+    ) -> Option<&'a str> {
+        if self.founders.contains(&facts.node.id) {
+            return None;
+        }
+        let theirs = self.directory.card_of(id);
+        let vouching = cards
+            .iter()
+            .filter(|(other, card)| members.contains(*other) && card.vouches_for(id, theirs));
+        let rank = |(other, card): &(&&str, &&SignedCard)| {
+            let is_inviter = card.links.get(id).is_some_and(|link| link.is_inviter);
+            (is_inviter, theirs.is_some_and(|theirs| theirs.links.contains_key(**other)))
+        };
+        vouching.max_by_key(rank).map(|(other, _)| *other)
+    }
+}

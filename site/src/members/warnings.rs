@@ -1,0 +1,85 @@
+//! Warnings about the members of the network. Each is a cause, a semicolon and a next step.
+
+use weft_sdk::Error;
+
+use super::{MEMBERS_MAX, Member, Roster};
+use crate::{api::shares, site::Site};
+
+/// Time after a start in which the members connect, in ms.
+const CONNECT_TIME_MS: u64 = 30_000;
+
+pub(crate) async fn of_members(site: &Site) -> Result<Vec<String>, Error> {
+    let roster = site.members.roster();
+    let mut warnings = Vec::from_iter(refusals(site, &roster));
+    if site.node_client().status().await?.uptime_ms >= CONNECT_TIME_MS {
+        warnings.extend(missing(site, &roster, site.parts()?.ports.peers));
+    }
+    warnings.extend(of_roster(&roster));
+    for (account, name) in roster.former() {
+        if shares::given_to(site, name, account).await.is_ok_and(|shares| !shares.is_empty()) {
+            warnings.push(format!(
+                "{name} is no member now, but still has a share; end it with `weft share DEVICE \
+                 --with {name} --end`"
+            ));
+        }
+    }
+    Ok(warnings)
+}
+
+fn refusals(site: &Site, roster: &Roster) -> Option<String> {
+    let refusing = roster.admitted().filter(|member| site.network.is_refused_by(member));
+    let names = Vec::from_iter(refusing.map(|member| member.name.as_str())).join(", ");
+    (!names.is_empty()).then(|| {
+        format!(
+            "this site is not admitted by {names}, which has ended a link or blocked this site; \
+             ask its owner, or join again with a new ticket"
+        )
+    })
+}
+
+fn missing(site: &Site, roster: &Roster, own_port: u16) -> Vec<String> {
+    let is_missing = |member: &&Member| {
+        roster.dials(member)
+            && !site.network.is_connected(member)
+            && !site.network.is_refused_by(member)
+    };
+    let warning = |Member { name, card, .. }: &Member| {
+        format!(
+            "{name} is not connected; check that its site runs at {}, UDP port {}, or reaches UDP \
+             port {own_port} of this one; name a new address with `weft up --set \
+             partners.{name}=HOST`",
+            card.node.host, card.node.port
+        )
+    };
+    roster.admitted().filter(is_missing).map(warning).collect()
+}
+
+fn of_roster(roster: &Roster) -> Vec<String> {
+    let mut warnings = Vec::new();
+    let introduction = |member: &Member| match &member.invited_by {
+        Some(inviter) => format!("{} (invited by {inviter})", member.name),
+        None => member.name.clone(),
+    };
+    let new = Vec::from_iter(roster.others().filter(|member| member.is_new).map(introduction));
+    if !new.is_empty() {
+        warnings.push(format!(
+            "new in the network, with a copy of the ledger: {}; review the members with `weft \
+             invite`",
+            new.join(", ")
+        ));
+    }
+    for (follower, dependants) in &roster.sole_inviters {
+        warnings.push(format!(
+            "the membership of {} depends on {follower}, which does not validate; a validator adds \
+             a link with `weft invite NAME`",
+            dependants.join(", ")
+        ));
+    }
+    if roster.others().count() + 1 >= MEMBERS_MAX {
+        warnings.push(format!(
+            "the network has its maximum of {MEMBERS_MAX} sites, so a further one displaces a site \
+             of the largest branch of invitations; end a link with `weft invite NAME --end`"
+        ));
+    }
+    warnings
+}
