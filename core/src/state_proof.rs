@@ -190,3 +190,11 @@ impl Decode for ObjectProof {
         Ok(Self { key, object, path: TrieProof::decode(reader)? })
     }
 }
+
+impl StateProof {
+    /// The commit of the state, and the certified one. They are not verified.
+    #[doc(hidden)]
+    pub fn commits(&self) -> [crate::checkpoint::Vote; 2] {
+        [self.record.vote(), self.certificate.vote]
+    }
+}

@@ -103,6 +103,14 @@ impl Decode for Evidence {
     }
 }
 
+#[cfg(feature = "machine")]
+impl Evidence {
+    /// The time that the earlier of both statements names.
+    pub(crate) fn time(&self) -> crate::time::Time {
+        self.first.core.time.min(self.second.core.time)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

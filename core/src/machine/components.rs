@@ -16,6 +16,7 @@ use super::{
     network::Network,
     open_bodies::OpenBodies,
     sync::{Join, StateSync},
+    witness::Witness,
 };
 
 /// The components of one node.
@@ -30,6 +31,7 @@ pub(super) struct Components {
     pub(super) split: SplitGuard,
     pub(super) replaced: ReplacedValidators,
     pub(super) sync: StateSync,
+    pub(super) witness: Witness,
     pub(super) keys: KeySync,
     pub(super) join: Join,
     pub(super) open_bodies: OpenBodies,

@@ -77,6 +77,7 @@ impl Components {
             Timer::Keys => return self.continue_key_sync(cx),
             Timer::Epoch => return Some(self.watch_epoch(cx)),
             Timer::Turn => self.admit_queued(cx),
+            Timer::Frontier if self.witness.is_stopped() => {}
             Timer::Frontier => {
                 self.ask_validators(cx);
                 if let Some(peer) = self.network.next_frontier_peer() {

@@ -15,6 +15,7 @@
 //! | `execution` | ledger, commit records, certificates, snapshots |
 //! | `epochs` | closing phase, handovers, reports of peers, the guard against a split |
 //! | `sync` | state sync of a node that is far behind |
+//! | `witness` | evidence of a second history |
 //! | `keys` | public keys that a snapshot did not bring |
 //! | `open_bodies` | acknowledged bodies without a settled outcome |
 //!
@@ -35,6 +36,7 @@ mod open_bodies;
 mod restore;
 mod step;
 mod sync;
+mod witness;
 
 use alloc::vec::Vec;
 use core::{cmp::Reverse, fmt};
@@ -60,6 +62,10 @@ pub(crate) use self::dag::{IdHasher, IdMap};
 
 #[doc(hidden)]
 pub use self::interface::{LinkWindow, WindowBudget};
+#[doc(hidden)]
+pub use self::witness::{
+    AbandonedHistory, Adoption, HistoryEvidence, SecondHistory, WitnessStatus,
+};
 pub use self::{
     execution::{Archive, NoProof, NoRange, Place, RangeRequest, Verdict, recount},
     interface::{
@@ -206,6 +212,12 @@ impl Machine {
         self.components.begin_join(has_peers, may_start_chain, &self.shared);
     }
 
+    /// Names a history that the operator has given up; call it before the first input.
+    #[doc(hidden)]
+    pub const fn abandon_history(&mut self, abandoned: AbandonedHistory) {
+        self.components.witness.abandoned = abandoned;
+    }
+
     /// Returns acknowledged bodies that need another attachment. Call it with an empty outbox.
     ///
     /// The caller submits the bodies in this order, each as a child of the one before with the same
@@ -224,6 +236,7 @@ impl Machine {
             is_joining: self.components.is_joining(),
             lacks_chain: self.components.lacks_chain(),
             missing_keys: self.components.keys.missing.count(),
+            witness: self.components.witness_status(&self.shared),
         }
     }
 
@@ -250,6 +263,8 @@ impl Machine {
         let epoch = components.epoch_status(shared, *now);
         let lacks_chain = components.lacks_chain();
         let is_checking_peers = components.is_checking_peers() || components.suspects_split(shared);
+        // A stopped node still answers queries about its own history.
+        let is_at_rest = components.witness.is_stopped() && !components.witness.is_ledger_mixed;
         let Components { network, mempool, dag, consensus, execution, sync, .. } = components;
         let committee = &shared.committee;
         let validator = consensus.validator.as_ref();
@@ -273,7 +288,7 @@ impl Machine {
             round: consensus.engine.quorum_round(),
             heard: consensus.reached.round(committee),
             unordered: dag.citations.len(),
-            sync: sync.status(execution.chain.last().index),
+            sync: if is_at_rest { None } else { sync.status(execution.chain.last().index) },
             lowest: execution.floor.commit,
             signing: match validator.map(|validator| validator.signing(committee)) {
                 None => Signing::Follower,
@@ -284,7 +299,7 @@ impl Machine {
                 Some(signing) => signing,
             },
             signs_from: validator.and_then(Validator::signs_from),
-            convicted: consensus.convicted.iter().copied().collect(),
+            convicted: consensus.convicted.keys().copied().collect(),
             live_count: dag.tangle.count(),
             live_bytes: dag.tangle.bytes(),
             waiting_count: mempool.solidifier.count(),

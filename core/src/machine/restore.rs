@@ -25,7 +25,8 @@ use super::{
     mempool::{Mempool, Scheduler, Solidifier},
     network::Network,
     open_bodies::OpenBodies,
-    sync::{Join, StateSync},
+    sync::{Join, Stage, StateSync},
+    witness::Witness,
 };
 use crate::{
     checkpoint::{Checkpoint, VerifiedCheckpoint},
@@ -98,7 +99,12 @@ impl Restored {
         let accepted: Vec<_> = engine.accepted().map(|one| one.checkpoint()).collect();
         execution.restore_certificate(&accepted, &shared.committee, &mut tables);
         let open_bodies = OpenBodies::restore(now, execution.anchor.round, &mut tables);
-        let is_lost = tables.state_bytes(StateKey::Syncing).is_some();
+        let witness =
+            Witness::restore(execution.floor.commit, execution.chain.last().index, &mut tables);
+        let mut sync = StateSync::new(tables.state_bytes(StateKey::Syncing).is_some());
+        if witness.is_stopped() {
+            sync.stage = Stage::Broken;
+        }
         let missing = MissingKeys::restore(execution.floor.commit > CommitIndex(1), &tables);
         let limits = &shared.limits;
         let mut components = Components {
@@ -113,7 +119,8 @@ impl Restored {
             epochs: EpochChange::default(),
             split: SplitGuard::restore(&tables),
             replaced: ReplacedValidators::default(),
-            sync: StateSync::new(is_lost),
+            sync,
+            witness,
             keys: KeySync { missing, listings: Listings::default() },
             join: Join::default(),
             open_bodies,

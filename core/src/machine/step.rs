@@ -10,11 +10,12 @@
 //!
 //! Architecture invariant: only `dispatch`, `restore` and this module know more than one component.
 //! Calls go downwards alone: `dispatch`, this file, then `peers`, `reports`, `recovery`,
-//! `sync_requests`, `sync_start`, `sync_method`, `sync_apply`, `rounds`, `commit`, `far_anchors`,
-//! `attach`, `keys`, `epoch_status`, `handover`.
+//! `sync_requests`, `sync_start`, `sync_method`, `sync_apply`, `rounds`, `commit`, `compare`,
+//! `far_anchors`, `attach`, `keys`, `epoch_status`, `handover`.
 
 mod attach;
 mod commit;
+mod compare;
 mod epoch_status;
 mod far_anchors;
 mod handover;
@@ -213,6 +214,9 @@ impl Components {
         checkpoint: Arc<VerifiedCheckpoint>,
         cx: &mut Context<'_>,
     ) {
+        if !self.compare_checkpoint(&checkpoint, cx) {
+            return;
+        }
         let reference = checkpoint.reference();
         let peer = source.peer();
         match reference.round.epoch().cmp(&cx.shared.epoch.number()) {

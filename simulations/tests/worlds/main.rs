@@ -27,6 +27,7 @@ mod shapes;
 mod strangers;
 mod sync;
 mod validate;
+mod witness;
 
 use weft_core::time::Span;
 use weft_simulations::{Posting, World};

@@ -5,7 +5,7 @@
 //!
 //! Left out on purpose: references. The engine leaves convicted authors out if a quorum remains.
 
-use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
+use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 
 use super::Consensus;
 use crate::{
@@ -14,6 +14,7 @@ use crate::{
     commit::{Evidence, Offence, Signer},
     committee::Author,
     machine::interface::{Context, Event, Reads, Table, scan},
+    time::Time,
 };
 
 impl Consensus {
@@ -45,7 +46,7 @@ impl Consensus {
             Offence::TwoCheckpoints(_) => 0,
             Offence::TwoVotes(_) => 1,
         };
-        self.convicted.insert(evidence.author());
+        convict(&evidence, &mut self.convicted);
         let [high, low] = evidence.author().0.to_be_bytes();
         let mut key = Vec::from([high, low, kind]);
         if evidence.epoch() > 0 {
@@ -66,6 +67,15 @@ pub(crate) fn stored_evidence(reads: &dyn Reads) -> Vec<Evidence> {
 }
 
 /// Validators of `epoch` against which the store has evidence.
-pub(super) fn convicted(epoch: u32, reads: &dyn Reads) -> BTreeSet<Author> {
-    stored_evidence(reads).iter().filter(|one| one.epoch() == epoch).map(Evidence::author).collect()
+pub(super) fn convicted(epoch: u32, reads: &dyn Reads) -> BTreeMap<Author, Time> {
+    let mut convicted = BTreeMap::new();
+    for evidence in stored_evidence(reads).iter().filter(|one| one.epoch() == epoch) {
+        convict(evidence, &mut convicted);
+    }
+    convicted
+}
+
+fn convict(evidence: &Evidence, convicted: &mut BTreeMap<Author, Time>) {
+    let time = convicted.entry(evidence.author()).or_default();
+    *time = evidence.time().max(*time);
 }

@@ -11,7 +11,7 @@ mod reached_rounds;
 mod round_budget;
 mod validator;
 
-use alloc::{collections::BTreeSet, string::String, sync::Arc};
+use alloc::{collections::BTreeMap, string::String, sync::Arc};
 
 pub(crate) use self::{
     checkpoint_requests::CheckpointRequests,
@@ -51,8 +51,8 @@ pub(crate) struct Consensus {
     pub(crate) requests: CheckpointRequests,
     /// Quorum round at the end of the last request for missing checkpoints.
     requested_at: Round,
-    /// Validators against which the store has evidence.
-    pub(crate) convicted: BTreeSet<Author>,
+    /// Validators against which the store has evidence, each with the time of its last offence.
+    pub(crate) convicted: BTreeMap<Author, Time>,
 }
 
 impl Consensus {

@@ -21,6 +21,10 @@ use crate::{
 pub(crate) enum StateKey {
     /// Cause of the alarm after which this validator signs nothing.
     Alarm,
+    /// The commits that came with snapshots.
+    Adoption,
+    /// Evidence of a second history.
+    SecondHistory,
     /// Copy of an open body, with its seal.
     OpenBody(BodyId),
     /// Log position below which each open body has a copy.
@@ -92,6 +96,8 @@ impl StateKey {
     pub(crate) fn to_bytes(self) -> Vec<u8> {
         let letter = match self {
             Self::Alarm => b'a',
+            Self::Adoption => b'A',
+            Self::SecondHistory => b'H',
             Self::OpenBody(id) => return [b"b".as_slice(), id.as_bytes()].concat(),
             Self::OpenFrom => b'B',
             Self::OpenUntil(id) => return [b"W".as_slice(), id.as_bytes()].concat(),
@@ -179,6 +185,8 @@ mod tests {
     fn no_key_is_the_same_as_another() {
         let keys = [
             StateKey::Alarm,
+            StateKey::Adoption,
+            StateKey::SecondHistory,
             StateKey::Consensus,
             StateKey::ChainHead,
             StateKey::ChangeLog,

@@ -170,6 +170,9 @@ pub struct SubmissionStatus {
     pub lacks_chain: bool,
     /// Number of public keys that the ledger needs and the store lacks.
     pub missing_keys: u64,
+    /// The findings about the history of the network.
+    #[doc(hidden)]
+    pub witness: crate::machine::WitnessStatus,
     /// A configured peer whose report the validator needs before it signs.
     pub awaited_peer: Option<NodeId>,
     /// A commit of a configured peer that the validator must reach before it signs.

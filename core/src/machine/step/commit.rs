@@ -2,7 +2,7 @@
 //!
 //! Invariant: the transactions of one leader are recorded in as few commit records as hold them.
 
-use alloc::{string::ToString as _, sync::Arc, vec::Vec};
+use alloc::{sync::Arc, vec::Vec};
 
 use super::super::{
     components::Components,
@@ -121,7 +121,7 @@ impl Components {
         }
         self.open_bodies.handle_commit(transactions, &leaves, cx);
         if let Some(divergence) = divergence {
-            self.consensus.alarm(divergence.to_string(), cx);
+            self.stop_at_divergence(divergence, cx);
         }
         record
     }

@@ -17,9 +17,11 @@ use super::super::{
     sync::{Objects, Page, PartRequest},
 };
 use crate::{
-    digest::{KeyId, NodeId, TxId},
+    checkpoint::Vote,
+    digest::{CommitId, KeyId, NodeId, TxId},
     message::{End, GetObjects, Message},
     params::IDS_MAX,
+    units::CommitIndex,
 };
 
 impl Components {
@@ -158,7 +160,12 @@ impl Components {
         if self.replaced.is_visiting(&from) {
             return self.answer_visitor(from, ticket, message, cx);
         }
-        let report = self.report(cx.shared);
+        let mut report = self.report(cx.shared);
+        let is_stopped = self.witness.is_stopped();
+        if is_stopped {
+            // No validator may wait for commits that this node withholds.
+            report.commit = Vote { index: CommitIndex::ZERO, id: CommitId::ZERO };
+        }
         let Self { network, dag, execution, epochs, .. } = self;
         let now = cx.now;
         let reads = cx.reads;
@@ -166,6 +173,9 @@ impl Components {
         let server = Server { tangle: &dag.tangle, view: cx.view(), limits: &cx.shared.limits };
         let mut spend = |bytes: u64| network.peers.spend_budget(now, &from, bytes);
         let parts = match message {
+            Message::GetCheckpoints(_) | Message::GetSnapshot if is_stopped => {
+                Vec::from([Message::End(End { next: None })])
+            }
             Message::GetCone(request) => server.ancestors(request, &mut spend),
             Message::GetTransactions(ids) => server.transactions(ids, &mut spend),
             Message::GetKey(id) => server.key(id),
@@ -263,7 +273,9 @@ impl Components {
             return;
         }
         self.send_frontier(&[peer], cx);
-        self.consensus.send_newest(peer, cx);
+        if !self.witness.is_stopped() {
+            self.consensus.send_newest(peer, cx);
+        }
         self.wake_key_sync(cx);
         if self.is_joining() || self.join.peers.is_silent(&peer) || self.split.is_in_outage() {
             self.request_report(peer, cx);

@@ -3,7 +3,7 @@
 //! Invariant: a node stores a reported handover only if the committee before signed it. A node that
 //! lacks commits before a stored handover fetches them by state sync.
 
-use alloc::{format, vec::Vec};
+use alloc::vec::Vec;
 
 use super::super::{
     components::Components,
@@ -93,15 +93,7 @@ impl Components {
         let last = next.last.vote();
         match self.sync.stage {
             Stage::Live if own.index < last.index => self.request_offers(cx),
-            Stage::Live if own != last => {
-                let cause = format!(
-                    "epoch {} follows commit {} ({}), but this node executed commit {} ({}); keep \
-                     a copy of the data folder, and start the node with an empty one",
-                    next.config.number, last.index, last.id, own.index, own.id
-                );
-                self.consensus.alarm(cause, cx);
-                self.sync.stage = Stage::Broken;
-            }
+            Stage::Live if own != last => self.stop_at(own, next.signers.clone(), cx),
             _ => {}
         }
     }

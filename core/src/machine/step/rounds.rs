@@ -44,7 +44,7 @@ impl Components {
                 self.consensus.handle_double_vote([double.first, double.second], cx);
             }
             if let Some(divergence) = divergence {
-                self.consensus.alarm(divergence.to_string(), cx);
+                self.stop_at_divergence(divergence, cx);
             }
             if self.consensus.engine.is_near(reference.round) {
                 self.network.forward(&checkpoint, from, cx);
@@ -122,6 +122,7 @@ impl Components {
     /// The key of this validator, if it may sign. State sync pauses signing.
     fn signing_key(&self, cx: &Context<'_>) -> Option<Arc<dyn Sign>> {
         let is_paused = self.sync.is_active()
+            || self.witness.awaited_round(self.consensus.engine.quorum_round()).is_some()
             || self.lacks_chain()
             || self.is_checking_peers()
             || self.suspects_split(cx.shared);

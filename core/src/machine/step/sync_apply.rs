@@ -4,13 +4,11 @@
 //! Invariant: a commit is written with its bodies in one step, in the order of commits. Consensus
 //! continues only when the store has everything that the offer names.
 
-use alloc::{collections::BTreeMap, string::ToString as _, sync::Arc, vec::Vec};
+use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 
 use super::super::{
     components::Components,
-    execution::{
-        Archive, CommitHeader, Divergence, Ledger, OrderedTx, address_index, consumed_key,
-    },
+    execution::{Archive, CommitHeader, Ledger, OrderedTx, address_index, consumed_key},
     interface::{
         By, Context, Event, Source, StateKey, SyncStatus, TIMER_MIN, Table, Timer, WaitsFor,
     },
@@ -30,12 +28,18 @@ impl Components {
             };
             let by = fetch.by;
             let Some(PendingCommit { commit, bodies, .. }) = fetch.ready(next) else { return };
+            let own = self.execution.chain.vote();
             if !fetch.has_jumped
                 && let Some(offer) = &fetch.target.offer
             {
+                if Self::contradicts_mountain(&offer.mountain, cx) {
+                    return self.stop_sync(own, cx);
+                }
                 fetch.has_jumped = true;
                 let mountain = offer.mountain.clone();
                 self.execution.chain.jump(&commit.record, mountain, &mut cx.tables());
+            } else if commit.record.previous != own.id {
+                return self.stop_sync(own, cx);
             }
             // A commit is reported once it is on disk.
             cx.out.durable = true;
@@ -93,9 +97,7 @@ impl Components {
         };
         let own = self.record(&header, transactions, cx);
         if own.id() != record.id() {
-            let cause = Divergence { index: record.index, own: own.id(), certified: record.id() };
-            self.consensus.alarm(cause.to_string(), cx);
-            self.sync.stage = Stage::Broken;
+            self.stop_sync(own.vote(), cx);
         }
     }
 

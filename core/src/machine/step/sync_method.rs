@@ -28,6 +28,9 @@ impl Components {
     /// Whether the running replay ends in favour of the snapshot of `offer`.
     pub(super) fn abandons_replay(&self, offer: &Offer, cx: &Context<'_>) -> bool {
         let Some((at, since)) = self.sync.replayed else { return false };
+        if self.witness.is_stopped() {
+            return false;
+        }
         let is_stalled = since + REPLAY_TIMEOUT <= cx.now && offer.lowest.0 > at.0 + 1;
         self.has_gap_before(offer) && (is_stalled || is_short_of_space(cx))
     }

@@ -42,7 +42,7 @@ impl Components {
 
     /// Asks the peers whose offer is unknown which snapshot and commits they have.
     pub(super) fn request_offers(&mut self, cx: &mut Context<'_>) {
-        if cx.now < self.sync.offers_due {
+        if cx.now < self.sync.offers_due || self.witness.is_stopped() {
             return;
         }
         if !self.sync.is_active() {
@@ -69,6 +69,7 @@ impl Components {
         let is_whole = end.is_some() && !bytes.is_empty();
         let has_brought = match &ask {
             SyncRequest::Offer => is_whole && self.handle_offer(peer, &bytes, cx),
+            SyncRequest::Link(request, offer) => self.handle_link(request, offer, &bytes, cx),
             SyncRequest::Part(part) => is_whole && self.handle_part(peer, part, &bytes, cx),
             SyncRequest::Commits(request) => {
                 is_whole && self.handle_commits(peer, request, &bytes, cx)
@@ -186,7 +187,9 @@ impl Components {
                 let message = match &ask {
                     SyncRequest::Offer => Message::GetSnapshot,
                     SyncRequest::Part(part) => part.message(fetch.target.record.index),
-                    SyncRequest::Commits(request) => Message::GetCommits(*request),
+                    SyncRequest::Link(request, _) | SyncRequest::Commits(request) => {
+                        Message::GetCommits(*request)
+                    }
                     SyncRequest::Bodies(ids) => Message::GetTransactions(ids.clone()),
                     SyncRequest::Checkpoints { .. } => Message::GetCheckpoints(
                         fetch.checkpoints_request(validators_of(&fetch.target, cx)),

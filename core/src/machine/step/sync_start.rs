@@ -8,9 +8,16 @@ use super::super::{
     interface::{By, Context, Fault, StateKey},
     mempool::Solidifier,
     network::RequestManager,
-    sync::{Fetch, Stage, SyncServer, Target},
+    sync::{Fetch, Page, Stage, SyncRequest, SyncServer, Target},
 };
-use crate::{codec::Decode as _, digest::NodeId, epoch::Handover, time::Time};
+use crate::{
+    codec::Decode as _,
+    digest::NodeId,
+    epoch::Handover,
+    message::{GetCommits, Message},
+    time::Time,
+    units::CommitIndex,
+};
 
 impl Components {
     /// Handles an offer. A node that is behind starts with the first one that leads on. Returns
@@ -22,15 +29,62 @@ impl Components {
         cx: &mut Context<'_>,
     ) -> bool {
         let Some(offer) = self.verified_offer(peer, bytes, cx) else { return false };
+        if !self.compare_offer(&offer, cx) {
+            return false;
+        }
         let snapshot = offer.record.index;
         let lowest = offer.lowest;
         self.sync.servers.insert(peer, SyncServer { snapshot, lowest, paused_until: Time::ZERO });
-        if self.leads_on(&offer, cx) || self.abandons_replay(&offer, cx) {
-            let executes = self.prefers_replay(&offer, cx) && !is_ledger_mixed(cx);
-            self.execution.snapshots.clear(&mut cx.tables());
-            self.begin_sync(if executes { By::Commits } else { By::Snapshot }, offer.into(), cx);
+        let own = self.execution.chain.last().index;
+        let next = self.execution.chain.next();
+        match self.method_for(&offer, cx) {
+            // A snapshot replaces the ledger, so the link to the own chain is checked before.
+            Some(By::Snapshot) if own > CommitIndex::ZERO && lowest <= next && next <= snapshot => {
+                let request = GetCommits { from: next, to: next, under: snapshot };
+                let id = self.sync.open(peer, SyncRequest::Link(request, Box::new(offer)));
+                cx.out.ask(peer, id, Message::GetCommits(request));
+            }
+            Some(by) => self.follow_offer(by, offer, own >= snapshot, cx),
+            None => {}
         }
         true
+    }
+
+    /// Handles the answer with the commit after the last own one. Without that commit, the node
+    /// follows `offer` all the same, and says that it could not compare.
+    pub(super) fn handle_link(
+        &mut self,
+        request: &GetCommits,
+        offer: &Offer,
+        bytes: &[u8],
+        cx: &mut Context<'_>,
+    ) -> bool {
+        let page = Page::from_bytes(bytes).ok().filter(|page| page.answers(request, &offer.record));
+        let link = page.as_ref().and_then(|page| page.commits.first());
+        if link.is_some_and(|link| !self.compare_certified(&link.record, offer, cx)) {
+            return false;
+        }
+        if let Some(by) = self.method_for(offer, cx) {
+            self.follow_offer(by, offer.clone(), link.is_some(), cx);
+        }
+        true
+    }
+
+    /// The way to reach `offer`; `None` if this node does not need it.
+    fn method_for(&self, offer: &Offer, cx: &mut Context<'_>) -> Option<By> {
+        if !self.leads_on(offer, cx) && !self.abandons_replay(offer, cx) {
+            return None;
+        }
+        let executes = self.prefers_replay(offer, cx) && !cx.tables().is_ledger_mixed();
+        Some(if executes { By::Commits } else { By::Snapshot })
+    }
+
+    fn follow_offer(&mut self, by: By, offer: Offer, is_compared: bool, cx: &mut Context<'_>) {
+        if by == By::Snapshot {
+            self.note_snapshot(offer.record.index, is_compared, cx);
+        }
+        self.execution.snapshots.clear(&mut cx.tables());
+        self.begin_sync(by, offer.into(), cx);
     }
 
     fn verified_offer(
@@ -96,7 +150,7 @@ impl Components {
         let own = self.execution.chain.vote();
         let is_ahead = own.index < newest.last.index || own == newest.last.vote();
         let is_supported = newest.config.protocol <= cx.shared.limits.protocol_max;
-        (is_ahead && is_supported && !is_ledger_mixed(cx)).then(|| newest.clone())
+        (is_ahead && is_supported && !cx.tables().is_ledger_mixed()).then(|| newest.clone())
     }
 
     /// Replays the commits up to the newest handover, unless a snapshot is the target. `peer` has
@@ -131,9 +185,4 @@ impl Components {
         }
         self.sync.stage = Stage::Fetching(Box::new(fetch));
     }
-}
-
-/// Whether the stored ledger contains parts of a snapshot, so that no commit can be executed on it.
-fn is_ledger_mixed(cx: &mut Context<'_>) -> bool {
-    cx.tables().state_bytes(StateKey::Syncing).is_some_and(|mark| mark[..] == [1])
 }

@@ -4,6 +4,7 @@
 //! in flight, or received.
 
 use alloc::{
+    boxed::Box,
     collections::{BTreeMap, BTreeSet, VecDeque},
     sync::Arc,
     vec,
@@ -19,7 +20,10 @@ use crate::{
     checkpoint::{CheckpointRef, VerifiedCheckpoint},
     digest::TxId,
     epoch::Horizon,
-    machine::interface::{By, Source},
+    machine::{
+        execution::Offer,
+        interface::{By, Source},
+    },
     message::{GetCheckpoints, GetCommits},
     time::Time,
     units::{CommitIndex, Round},
@@ -38,6 +42,8 @@ const BODIES_AT_ONCE: usize = 256;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum SyncRequest {
     Offer,
+    /// The commit after the last own one, under an offer whose snapshot this node needs.
+    Link(GetCommits, Box<Offer>),
     Part(PartRequest),
     Commits(GetCommits),
     Bodies(Vec<TxId>),
@@ -188,14 +194,14 @@ impl Fetch {
             SyncRequest::Part(_) => self.parts_open -= 1,
             SyncRequest::Commits(_) => self.pages_open -= 1,
             SyncRequest::Checkpoints { .. } => self.checkpoints_open = false,
-            SyncRequest::Offer | SyncRequest::Bodies(_) => {}
+            SyncRequest::Offer | SyncRequest::Link(..) | SyncRequest::Bodies(_) => {}
         }
     }
 
     /// Marks the missing data of a request as to be requested again.
     pub(crate) fn retry(&mut self, ask: SyncRequest) {
         match ask {
-            SyncRequest::Offer | SyncRequest::Checkpoints { .. } => {}
+            SyncRequest::Offer | SyncRequest::Link(..) | SyncRequest::Checkpoints { .. } => {}
             SyncRequest::Part(part) => self.parts.push(part),
             SyncRequest::Commits(GetCommits { from, to, .. }) => {
                 self.ranges.insert(from, to);

@@ -4,7 +4,10 @@
 //! names the one that ends it; random faults that end by themselves are the task of `dst`.
 
 use serde::{Deserialize, Serialize};
-use weft_core::time::Span;
+use weft_core::{
+    machine::{AbandonedHistory, Archive},
+    time::Span,
+};
 
 use crate::world::{
     byzantine_validator::Behaviour,
@@ -275,6 +278,18 @@ impl World {
             node.forget();
         }
         self.restart(number);
+    }
+
+    /// Restarts a node with an empty store, as its operator does to leave a history.
+    pub fn rejoin(&mut self, number: usize) {
+        self.crash(number);
+        let until = self.now;
+        if let Some(node) = self.node_mut(number) {
+            let signed = Archive::new(node.store()).last_signed_round().unwrap_or_default();
+            node.abandoned = AbandonedHistory { until, signed };
+        }
+        self.copies.remove(&number);
+        self.roll_back(number);
     }
 
     fn pause(&mut self, number: usize) {

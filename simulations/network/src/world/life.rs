@@ -129,7 +129,9 @@ impl Node {
         let own = self.id;
         let verify = Arc::new(self.verifier());
         let setup = Setup { genesis, limits, own, key: Some(key), verify, seed };
-        Machine::restore(setup, self.clock.at(now), reads)
+        let mut machine = Machine::restore(setup, self.clock.at(now), reads);
+        machine.abandon_history(self.abandoned);
+        machine
     }
 
     /// The status of the machine if it were restarted now.

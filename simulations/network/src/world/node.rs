@@ -77,6 +77,8 @@ pub struct Node {
     pub(super) behaviour: Option<Behaviour>,
     /// Whether the node lost its disk, which counts as a fault of a validator.
     pub(crate) forgot: bool,
+    /// The history that the operator has given up.
+    pub(crate) abandoned: weft_core::machine::AbandonedHistory,
     /// Point within a step at which the node loses power, if it reaches it by this time.
     pub(super) trap: Option<(Boundary, Time)>,
     /// Transitions at which the node loses power, once for each entry.
@@ -155,6 +157,7 @@ impl Node {
             signed: SignedCheckpoints::default(),
             behaviour: None,
             forgot: false,
+            abandoned: Default::default(),
             trap: None,
             transition_traps: Vec::new(),
             ambush: None,
@@ -210,6 +213,11 @@ impl Node {
     /// Reports of peers about a recovery that the node has missed, if the node runs.
     pub fn split_status(&self) -> Option<SplitStatus> {
         self.live.as_ref().map(|live| live.machine.split_status())
+    }
+
+    /// The findings about the history of the network, if the node runs.
+    pub fn witness_status(&self) -> Option<weft_core::machine::WitnessStatus> {
+        self.live.as_ref().map(|live| live.machine.submission_status().witness)
     }
 
     /// Bytes held for a missing key, for the peer with the highest number.

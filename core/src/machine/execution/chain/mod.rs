@@ -158,6 +158,11 @@ impl Chain {
         self.anchors.get(&anchor.index) == Some(anchor)
     }
 
+    /// Whether `vote` is for a recent commit of this chain. Reads nothing from the store.
+    pub(crate) fn has_recent(&self, vote: &Vote) -> bool {
+        self.anchors.get(&vote.index).is_some_and(|anchor| vote.id.0.starts_with(&anchor.tag))
+    }
+
     /// Time of the next record of a leader whose references have the median `time`.
     pub(crate) fn next_time(&self, time: Time) -> Time {
         time.max(self.head.time + Span::from_millis(1))
