@@ -30,7 +30,7 @@ use weft_core::{
 };
 use weft_keys::{Key, RetryingKey};
 use weft_net::{Events, Net};
-use weft_storage::{FjallStore, Opened, Store, time_index::TimeIndex};
+use weft_storage::{FjallStore, Opened, Store, StoreError, time_index::TimeIndex};
 use weft_tls::{ConnectionLimits, ConnectionSlots};
 
 use self::{
@@ -55,6 +55,7 @@ use crate::{
     ops::{
         config::{Config, added::NodeSettings},
         health::StopCause,
+        history,
         metrics::Metrics,
         retention::{self, DiskMonitor},
     },
@@ -268,6 +269,9 @@ impl Components {
         // not count: the disk is the cause.
         self.store.health()?;
         let mut machine = restored?;
+        let path = self.config.node.data_dir.clone();
+        let abandoned = history::read(&path).map_err(|source| StoreError::File { path, source });
+        machine.abandon_history(abandoned?);
         let store = self.store.clone();
         if let Some(writes) = machine.take_initial_writes() {
             blocking(move || store.commit(&writes, false)).await??;

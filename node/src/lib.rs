@@ -44,7 +44,7 @@ pub use ops::{
 #[doc(hidden)]
 pub use ops::{
     config::added::{NodeSettings, SitePeers},
-    copy,
+    copy, history,
 };
 pub use pipeline::submit::{Pending, Placed, SubmitError, Submitter};
 pub use weft_keys::{self as keys, Seed, genesis_file, key_file};

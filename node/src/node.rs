@@ -113,6 +113,12 @@ pub struct Node {
 }
 
 impl Node {
+    /// The state of submissions, with the findings about the history of the network.
+    #[doc(hidden)]
+    pub fn submission_status(&self) -> watch::Receiver<weft_core::machine::SubmissionStatus> {
+        self.submitter.status.clone()
+    }
+
     /// Checks settings, key and genesis without opening ports or the store.
     pub fn check(config: &Config) -> Result<(), StartError> {
         config.check()?;

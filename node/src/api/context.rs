@@ -130,6 +130,15 @@ impl Api {
         Ok(())
     }
 
+    /// Fails at a node that has stopped at a second history. The status is that of a passing fault,
+    /// so that a gateway keeps its readings, and a client turns to its next node.
+    pub(super) fn require_one_history(&self) -> ApiResult<()> {
+        let second = self.submitter.status.borrow().witness.second_history;
+        let Some(history) = second.filter(|history| history.is_stopped) else { return Ok(()) };
+        let status = StatusCode::SERVICE_UNAVAILABLE;
+        Err(Problem::new(status, "second_history", crate::ops::history::describe(&history)))
+    }
+
     /// The last commit of this node.
     pub(super) fn committed(&self) -> CommitIndex {
         self.status.borrow().anchor.index

@@ -17,7 +17,7 @@ use weft_core::{
 use weft_storage::{Stats, StoreError};
 
 use self::progress::sync_progress;
-use super::{peer_check::describe_wait, split};
+use super::{history, peer_check::describe_wait, split};
 use crate::clock::ClockState;
 
 /// Longest time to handle one group of inputs before the machine counts as hanging.
@@ -114,11 +114,13 @@ impl HealthSnapshot<'_> {
     /// Runs all checks.
     pub(crate) fn readiness(&self) -> Readiness {
         let [store, machine, peers] = [self.store(), self.machine(), self.peers()];
-        let sync = self.sync();
-        let finality = self.finality();
-        let mut checks =
-            vec![store, machine, peers, sync, finality, self.validator(), self.evidence()];
-        checks.push(self.clock());
+        let mut checks = vec![store, machine, peers];
+        checks.extend(self.history());
+        // The advice of these checks would be wrong for a node that has stopped on purpose.
+        if !self.submissions.witness.second_history.is_some_and(|history| history.is_stopped) {
+            checks.extend([self.sync(), self.finality(), self.validator()]);
+        }
+        checks.extend([self.evidence(), self.clock()]);
         checks.extend(self.awaited_protocol.map(|protocol| {
             let next = "wait, and check their state with `weft committee`";
             Check::failed("protocol", format!("the validators start protocol {protocol}; {next}"))
@@ -291,8 +293,34 @@ impl HealthSnapshot<'_> {
         Check::passed("finality", format!("at commit {index}, certified up to {certified}"))
     }
 
-    /// Evidence against a validator is permanent and does not affect this node, so the check
-    /// passes, with the validator and the next step as its detail.
+    /// Present if the node has met a second history, or cannot rule one out.
+    fn history(&self) -> Option<Check> {
+        let witness = &self.submissions.witness;
+        if let Some(second) = &witness.second_history {
+            return Some(Check::failed("history", history::describe(second)));
+        }
+        if let Some(round) = witness.awaited_round {
+            let detail = format!(
+                "signing paused: this validator has signed up to round {} of epoch {} in the \
+                 history that it left; wait until the committee has passed that round, or begin \
+                 an epoch with `weft committee`",
+                round.count(),
+                round.epoch()
+            );
+            return Some(Check::failed("history", detail));
+        }
+        witness.adoption.uncompared.map(|commit| {
+            let detail = format!(
+                "this node cannot tell whether its snapshot continues its own commit {commit}, \
+                 because the peer lacked the commits between them; compare your balance and an \
+                 earlier proof at a node that keeps all history"
+            );
+            Check::passed("history", detail)
+        })
+    }
+
+    /// Evidence against a validator is permanent, and does not affect this node while the committee
+    /// tolerates the faults. The check then passes, with the next step as its detail.
     fn evidence(&self) -> Check {
         let convicted = &self.status.convicted;
         if convicted.is_empty() {
@@ -303,6 +331,15 @@ impl HealthSnapshot<'_> {
             format!("{} (node {})", author.0, node.as_deref().unwrap_or("unknown"))
         };
         let names = convicted.iter().map(name).collect::<Vec<_>>().join(", ");
+        if self.submissions.witness.has_too_many_faults {
+            let detail = format!(
+                "validator {names} signed two checkpoints of one round, or two conflicting votes, \
+                 and the committee does not tolerate that weight, so a second history can exist; \
+                 keep /v1/evidence, and replace the validator with `weft committee`, or accept the \
+                 risk at a site with `weft up --accept-rollback`"
+            );
+            return Check::failed("evidence", detail);
+        }
         let detail = format!(
             "validator {names} signed two checkpoints of one round, or two conflicting votes, and \
              counts as faulty; run its key on one machine only, and never with an old copy of its \

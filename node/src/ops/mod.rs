@@ -4,6 +4,7 @@ pub(crate) mod chain_marker;
 pub mod config;
 pub mod copy;
 pub(crate) mod health;
+pub mod history;
 pub mod logging;
 pub(crate) mod metrics;
 pub(crate) mod peer_check;

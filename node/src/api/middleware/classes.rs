@@ -92,6 +92,7 @@ impl RouteClass {
             | "/v1/accounts/{address}/agreements"
             | "/v1/devices/{address}/history"
             | "/v1/evidence"
+            | "/v1/second-history"
             | "/v1/dag"
             | "/v1/accounts/{address}/history"
             | "/v1/accounts/{address}/statement"

@@ -13,12 +13,19 @@ use weft_core::{
 };
 
 use super::table::{Routes, routes};
-#[cfg(test)]
-use crate::api::http::problem::Problem;
-use crate::api::{context::SharedApi, http::problem::ApiResult};
+use crate::{
+    api::{
+        context::SharedApi,
+        http::problem::{ApiResult, Problem},
+    },
+    ops::history::HistoryEvidenceView,
+};
 
 pub(super) fn routes() -> Routes {
-    routes! { get "/v1/evidence" => evidence }
+    routes! {
+        get "/v1/evidence" => evidence,
+        get "/v1/second-history" => second_history,
+    }
 }
 
 /// Proof that a validator broke the protocol.
@@ -60,4 +67,16 @@ impl EvidenceView {
 async fn evidence(State(api): State<SharedApi>) -> ApiResult<Json<Vec<EvidenceView>>> {
     let found = api.read(|store| Archive::new(store).evidence()).await?;
     Ok(Json(found.iter().map(EvidenceView::of).collect()))
+}
+
+/// Returns the votes with which the committee has signed a second history, and its votes for the
+/// chain of this node.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/v1/second-history", tag = "ledger",
+    responses((status = 200, body = HistoryEvidenceView), (status = 404, body = Problem))
+))]
+async fn second_history(State(api): State<SharedApi>) -> ApiResult<Json<HistoryEvidenceView>> {
+    let found = api.read(|store| Archive::new(store).second_history()).await?;
+    let found = found.ok_or_else(|| Problem::not_found("this node has seen no second history"))?;
+    Ok(Json(HistoryEvidenceView::from(&found)))
 }

@@ -16,6 +16,7 @@ use crate::{
         http::params::Cursor,
     },
     ops::{
+        history::SecondHistoryView,
         metrics::signing_kind,
         throughput::{ThroughputView, millis},
     },
@@ -94,6 +95,12 @@ struct StatusAnswer {
     sync: Option<SyncView>,
     /// Progress of finality.
     finality: FinalityStatus,
+    /// Present once the committee has signed a history that contradicts the chain of this node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    second_history: Option<SecondHistoryView>,
+    /// Present if the node has taken commits from a snapshot, without executing them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    adopted: Option<AdoptedCommits>,
     /// Same as `throughput`; kept for older clients.
     pace: ThroughputView,
     /// Throughput and commit latency of the last minute.
@@ -105,6 +112,17 @@ struct StatusAnswer {
     /// `node.history`: URL of tables that contain pruned data.
     #[serde(skip_serializing_if = "Option::is_none")]
     history: Option<String>,
+}
+
+/// The commits that came with snapshots.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct AdoptedCommits {
+    /// The node has executed each commit after this index.
+    last: u64,
+    /// An earlier commit of this node that no peer could link to the snapshot.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    uncompared: Option<u64>,
 }
 
 /// Progress of finality at this node.
@@ -195,6 +213,11 @@ async fn status(State(api): State<SharedApi>) -> Json<StatusAnswer> {
     let (count, bytes) = api.checks.held_size();
     let throughput = api.metrics.throughput();
     let commit_age = api.clock.now().since(api.activity.committed_at());
+    let witness = api.submitter.status.borrow().witness;
+    let adopted = AdoptedCommits {
+        last: witness.adoption.last.0,
+        uncompared: witness.adoption.uncompared.map(|commit| commit.0),
+    };
     Json(StatusAnswer {
         node: api.own.to_string(),
         version: crate::VERSION,
@@ -228,6 +251,8 @@ async fn status(State(api): State<SharedApi>) -> Json<StatusAnswer> {
             signing: signing_kind(status.signing),
             signs_from: status.signs_from.map(Round::count),
         },
+        second_history: witness.second_history.map(SecondHistoryView::from),
+        adopted: (adopted.last > 0).then_some(adopted),
         pace: throughput.clone(),
         throughput,
         retention: api.retention(),

@@ -107,6 +107,7 @@ async fn post_transaction(
         .inspect_err(|refusal| api.metrics.refusal("local", refusal.code()))?;
     let id = candidate.id();
     let body = candidate.body_id();
+    api.require_one_history()?;
     api.submitter.joined().await?;
     let kept = api.read(move |store| store.entry(&id).filter(|entry| is_kept(store, entry)));
     if let Some(entry) = kept.await?
@@ -223,6 +224,7 @@ impl Api {
 
     /// Checks a body and determines whether this node has to attach it.
     async fn known_or_due(&self, sealed: &SealedBody) -> ApiResult<Attachable> {
+        self.require_one_history()?;
         self.submitter.joined().await?;
         match &sealed.seal.key {
             // A registration supplies its key, even if it is refused as a repetition.

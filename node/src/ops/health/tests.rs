@@ -202,6 +202,26 @@ fn evidence_names_the_validator_and_does_not_fail_the_node() {
 }
 
 #[test]
+fn a_second_history_or_too_much_convicted_weight_fails_the_node() {
+    let mut status = status();
+    status.convicted = vec![Author(1), Author(2)];
+    let committee = committee();
+    let mut snapshot = snapshot(&status, &committee);
+    snapshot.submissions.witness.adoption.uncompared = Some(CommitIndex(7));
+    assert!(failing(&snapshot).is_empty());
+    assert!(snapshot.history().unwrap().detail.unwrap().contains("cannot tell"));
+    snapshot.submissions.witness.has_too_many_faults = true;
+    assert_eq!(failing(&snapshot), ["evidence"]);
+    for is_stopped in [false, true] {
+        let commit = weft_core::checkpoint::Vote { index: CommitIndex(7), id: CommitId([1; 32]) };
+        let history =
+            weft_core::machine::SecondHistory { commit, seen_at: Time::ZERO, epoch: 0, is_stopped };
+        snapshot.submissions.witness.second_history = Some(history);
+        assert_eq!(failing(&snapshot), ["history", "evidence"]);
+    }
+}
+
+#[test]
 fn a_node_stays_ready_while_an_epoch_starts() {
     let (mut status, committee) = (status(), committee());
     let own = committee.nodes()[0];

@@ -113,6 +113,7 @@ pub(super) async fn post_transactions(
     Octets(bytes): Octets<BYTES_MAX>,
 ) -> ApiResult<Json<SubmittedBodies>> {
     let transactions: Vec<Transaction> = parse(&bytes, "transactions")?;
+    api.require_one_history()?;
     api.submitter.joined().await?;
     let keyless = transactions.iter().filter(|tx| tx.seal.key.is_none());
     let fetched = join_all(keyless.map(|tx| api.fetch_key(tx.body.signing_key()))).await;
