@@ -51,6 +51,8 @@ pub struct StartOptions {
     pub set: Vec<Setting>,
     /// Whether a restored validator signs without the ledger of its partners.
     pub accepts_rollback: bool,
+    /// Whether a site that has stopped at a second history leaves its own.
+    pub rejoins: bool,
 }
 
 /// A site that is ready to start.
@@ -128,6 +130,11 @@ pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared,
     moves.iter().try_for_each(|(site, host)| members.set_host(site, host))?;
     if options.accepts_rollback {
         copy::accept(&folder.node()).map_err(|error| cannot_use(&folder.node(), &error))?;
+        let accepted = weft_node::history::accept(&folder.node());
+        accepted.map_err(|error| cannot_use(&folder.node(), &error))?;
+    }
+    if options.rejoins {
+        notes.push(crate::history::leave(folder, &access)?);
     }
 
     let access = access.get();

@@ -9,6 +9,7 @@
 //! guest.key        the account of all links                sales.toml    streams for sale
 //! last-backup      time of the last backup                 market/       records of the seller
 //! alarms.json      alarm rules and their reports           members.toml  cards of all sites
+//! abandoned/       ledgers that the site has left after a second history
 //! ```
 
 use std::{
@@ -232,6 +233,10 @@ impl Folder {
     /// The directory of the site's seller.
     pub(crate) fn market(&self) -> PathBuf {
         self.0.join("market")
+    }
+
+    pub(crate) fn abandoned(&self) -> PathBuf {
+        self.0.join("abandoned")
     }
 
     pub(crate) fn alarms(&self) -> PathBuf {

@@ -25,6 +25,7 @@ mod counter;
 mod first_start;
 mod folder;
 mod front;
+mod history;
 mod hosts;
 mod join;
 mod later_payments;

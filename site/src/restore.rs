@@ -166,6 +166,7 @@ fn remove(path: &Path) -> Result<(), Error> {
 
 /// Waits a moment for the end of [`await_ledger`], and fails if the site is still behind.
 pub(crate) async fn require_caught_up(site: &Site) -> Result<(), Error> {
+    site.history.require_one()?;
     let mut changes = site.access.changes();
     let limit = if lacks_partners(site).await { Duration::ZERO } else { CATCH_UP_TIME };
     if timeout(limit, changes.wait_for(|access| !access.is_behind)).await.is_ok() {

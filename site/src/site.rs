@@ -32,6 +32,7 @@ use crate::{
     counter::Counter,
     folder::{Folder, cannot_use, read_optional, write_secret},
     front,
+    history::{self, History},
     hosts::lan_addresses,
     members::{self, Members, Network},
     restore,
@@ -83,6 +84,7 @@ pub struct Site {
     pub(crate) node_token: String,
     pub(crate) local_login: TokenHash,
     pub(crate) counter: Arc<Counter>,
+    pub(crate) history: History,
     pub(crate) signers: Signers,
     pub(crate) sales: Arc<Sales>,
     /// One permit, because a report can take some hundred megabytes of memory.
@@ -154,6 +156,7 @@ impl Site {
             node_id: node.id(),
             node_token: node.reader_token().to_owned(),
             local_login: open_local_login(&plan.folder)?,
+            history: History::open(&plan.folder, node.submission_status())?,
             signers: Signers::default(),
             sales: Arc::new(Sales::open(&plan.folder)?),
             links: tokio::sync::Semaphore::new(1),
@@ -183,7 +186,9 @@ impl Site {
         let site = self.clone();
         host.is_grant_ended = Some(Arc::new(move |id| {
             let id = id.to_string();
-            site.access.has_ended(&id) || site.access.get().is_suspended(&id)
+            site.history.is_rejoining()
+                || site.access.has_ended(&id)
+                || site.access.get().is_suspended(&id)
         }));
         if let Role::Lasting(_) = self.plan.role {
             host.node_token = Some(self.node_token.clone());
@@ -191,8 +196,9 @@ impl Site {
             host.retain = RetainMode::Flagged;
             host.counter = Some(self.counter.clone());
             host.merges_points = true;
-            let access = self.access.changes();
-            host.is_node_behind = Some(Arc::new(move || access.borrow().is_behind));
+            let site = self.clone();
+            let is_behind = move || site.access.get().is_behind || site.history.is_rejoining();
+            host.is_node_behind = Some(Arc::new(is_behind));
         }
         host
     }
@@ -271,6 +277,7 @@ impl Site {
     /// Pays starting balances and revokes ended shares, until the future is dropped.
     pub async fn maintain(&self) -> std::convert::Infallible {
         restore::await_ledger(self).await;
+        history::complete(self).await;
         upkeep::run(self).await
     }
 
@@ -314,6 +321,7 @@ impl Site {
 
     /// Fails while a change of the ledger could only stay open.
     pub(crate) async fn require_progress(&self) -> Result<(), Error> {
+        self.history.require_one()?;
         let Some(since) = stalled_since(self.node_client()).await else { return Ok(()) };
         let cause = format!("the ledger stands still since {}", weft_text::format::date(since));
         Err(Error::new(ErrorKind::Refused, cause)

@@ -69,6 +69,8 @@ pub enum Finding {
     Gap { since: u64 },
     /// The ledger of a site makes no progress.
     Standstill,
+    /// The committee of a site has signed two histories.
+    SecondHistory,
     /// The queue of a site fills up, or refuses readings.
     Queue { cause: String },
     /// A site has dropped so many reports from the full outbox of a receiver.
@@ -247,6 +249,13 @@ impl Report {
             Finding::Standstill => {
                 let text = "the ledger stands still, so only private readings are watched; run \
                             `weft doctor`";
+                (subject.into(), text.into())
+            }
+            Finding::SecondHistory if is_recovery => {
+                (subject.into(), "the site follows the history of its network again".into())
+            }
+            Finding::SecondHistory => {
+                let text = "the validators have signed a second history; run `weft doctor`";
                 (subject.into(), text.into())
             }
             Finding::Queue { .. } if is_recovery => {

@@ -102,8 +102,12 @@ function footOf({ filter, after, total, next }) {
 }
 
 /** @param {Status} status */
-function attentionNotice({ warnings, stalled_since: stalled }) {
+function attentionNotice({ warnings, stalled_since: stalled, second_history: second }) {
   const link = el("a", { href: "#/site" }, `See ${counted(warnings.length, "warning")}`);
+  if (second !== null) {
+    return el("p", { class: "notice bad first", role: "alert" },
+      sentence(warnings[0].split("; ")[0]), " ", link);
+  }
   if (stalled !== null) {
     return el("p", { class: "notice warn first" }, `The network has stood still since`
       + ` ${when(stalled)}. Private readings and their alarms continue; sharing waits. `, link);

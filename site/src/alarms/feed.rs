@@ -68,6 +68,8 @@ pub(super) async fn follow_private(site: &Site) -> Result<Infallible, Error> {
 }
 
 pub(super) async fn follow_public(site: &Site) -> Result<Infallible, Error> {
+    // A node that fetches the other history would bring all earlier readings again.
+    site.history.await_rejoined().await;
     let Err(error) = relay_public(site).await;
     if error.code() == Some(codes::PRUNED) {
         let end = ledger_end(site).await?;

@@ -22,6 +22,8 @@ pub(super) struct Health {
     /// Observed time since the last commit.
     waited_ms: u64,
     has_standstill: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_second_history: bool,
     queue: Option<QueueAlarm>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     feed: Option<FeedFailure>,
@@ -47,7 +49,14 @@ struct QueueAlarm {
 
 impl Health {
     pub(super) const fn new(now: u64) -> Self {
-        Self { last_commit: now, waited_ms: 0, has_standstill: false, queue: None, feed: None }
+        Self {
+            last_commit: now,
+            waited_ms: 0,
+            has_standstill: false,
+            has_second_history: false,
+            queue: None,
+            feed: None,
+        }
     }
 
     pub(super) const fn handle_commit(&mut self, now: u64) {
@@ -68,6 +77,16 @@ impl Health {
         self.has_standstill = has_standstill;
         let time = self.last_commit;
         Some(Report { event: Event::of(has_standstill), time, finding: Finding::Standstill })
+    }
+
+    pub(super) fn check_history(&mut self, now: u64, has_second: bool) -> Option<Report> {
+        let had_second = std::mem::replace(&mut self.has_second_history, has_second);
+        let finding = Finding::SecondHistory;
+        (had_second != has_second).then(|| Report {
+            event: Event::of(has_second),
+            time: now,
+            finding,
+        })
     }
 
     pub(super) fn handle_feed_failure(&mut self, cause: &str) {

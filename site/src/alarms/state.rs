@@ -196,6 +196,13 @@ impl State {
         }
     }
 
+    /// Reports the discovery of a second history, and the end of the rejoin after it.
+    pub(super) fn handle_history(&mut self, now: u64, has_second: bool) {
+        if let Some(report) = self.health.check_history(now, has_second) {
+            self.report_to_all(report);
+        }
+    }
+
     pub(super) fn report_to_all(&mut self, report: Report) {
         let entry = self.outboxes.new_entry(None, SITE_SUBJECT, report);
         self.outboxes.push(&entry, |_| true);

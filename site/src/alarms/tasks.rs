@@ -109,6 +109,8 @@ async fn keep_time(site: &Site) -> Infallible {
         }
         let queue_problem = warnings::of_queue(site);
         site.alarms.state().handle_tick(now(), queue_problem);
+        let has_second = site.history.second().is_some() || site.history.is_rejoining();
+        site.alarms.state().handle_history(now(), has_second);
         if has_delivered || is_save_due(site, saved_at) {
             let saved = site.alarms.save().await;
             if is_stored && let Err(error) = &saved {

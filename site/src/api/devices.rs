@@ -119,10 +119,11 @@ pub(super) async fn replace_token(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
 ) -> Answer<DeviceToken> {
-    if find_record(&site, &name).await?.removed
-        && let Some(token) = site.client.internal().restore_device(&name, None).await?
-    {
-        return Ok(Json(token));
+    if find_record(&site, &name).await?.removed {
+        site.history.require_one()?;
+        if let Some(token) = site.client.internal().restore_device(&name, None).await? {
+            return Ok(Json(token));
+        }
     }
     Ok(Json(site.client.replace_device_token(&name).await?))
 }

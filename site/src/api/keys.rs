@@ -11,7 +11,7 @@ use weft_core::{codec::Encode as _, keys::Sign as _};
 use weft_keys::Key;
 use weft_sdk::{
     Error, ErrorKind,
-    site::api::{HexBytes, SiteKey},
+    site::api::{HexBytes, SiteKey, SiteProblem},
 };
 
 use super::{Answer, JsonBody};
@@ -23,7 +23,8 @@ pub(super) async fn show(
 ) -> Answer<SiteKey> {
     let key = open(&site, &name)?;
     let account = key.signs_for().text(site.plan.kind);
-    Ok(Json(SiteKey { key: HEXLOWER.encode(&key.public_key().to_bytes()), account }))
+    let refusal = require_signing(&site, &name).err().as_ref().map(SiteProblem::from);
+    Ok(Json(SiteKey { key: HEXLOWER.encode(&key.public_key().to_bytes()), account, refusal }))
 }
 
 pub(super) async fn sign(
@@ -33,8 +34,13 @@ pub(super) async fn sign(
 ) -> Answer<HexBytes> {
     let message = HEXLOWER_PERMISSIVE.decode(message.bytes.as_bytes());
     let message = message.map_err(|error| Error::usage(format!("invalid bytes: {error}")))?;
+    require_signing(&site, &name)?;
     let signature = open(&site, &name)?.sign(&message).map_err(Error::failed)?;
     Ok(Json(HexBytes { bytes: HEXLOWER.encode(signature.as_bytes()) }))
+}
+
+fn require_signing(site: &Site, name: &str) -> Result<(), Error> {
+    if name == "owner" { site.history.require_one() } else { Ok(()) }
 }
 
 fn open(site: &Site, name: &str) -> Result<Key, Error> {

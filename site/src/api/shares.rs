@@ -29,11 +29,7 @@ use weft_sdk::{
 };
 
 use super::{Answer, JsonBody, links, partners, readings::prove_waiting};
-use crate::{
-    members::Member,
-    restore::require_caught_up,
-    site::{Site, stalled_since},
-};
+use crate::{members::Member, restore::require_caught_up, site::Site};
 
 /// Name and address of the device in a Grant for all devices, which `weft grant create` can give.
 const ALL_DEVICES: &str = "*";
@@ -211,7 +207,7 @@ pub(super) async fn end_all(
 ) -> Result<Changed<EndedShares>, Error> {
     let grants = Vec::from_iter(ended.iter().flat_map(|share| share.grants.clone()));
     end_grants(site, &grants)?;
-    let is_stalled = stalled_since(site.node_client()).await.is_some();
+    let is_stalled = site.require_progress().await.is_err();
     let limit = if is_stalled { Duration::ZERO } else { REVOCATION_TIME };
     let mut changes = site.access.changes();
     let revoked = changes.wait_for(|access| grants.iter().all(|id| !access.ending.contains(id)));

@@ -27,9 +27,12 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
     let stalled_since = stalled_since(site.node_client()).await;
     let waiting = parts.queue.waiting();
 
-    let mut warnings = Vec::from_iter(of_queue(site));
+    // A second history explains a standstill, and needs another step.
+    let mut warnings = Vec::from_iter(site.history.warning());
+    let unexplained = stalled_since.filter(|_| site.history.require_one().is_ok());
+    warnings.extend(of_queue(site));
     warnings.extend(of_restore(site));
-    warnings.extend(stalled_since.map(|since| {
+    warnings.extend(unexplained.map(|since| {
         format!(
             "the ledger stands still since {}: readings are stored, but not proved or shared; \
              check that the validators run, and that this site reaches their UDP ports",
@@ -60,6 +63,8 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
         usable: site.is_usable().await,
         waiting: waiting as u64,
         stalled_since,
+        second_history: site.history.second().map(|history| history.seen_at.as_millis()),
+        rejoined: site.history.rejoined(),
         warnings,
         now: machine_time().as_millis(),
         last_backup: backup::last_time(&site.plan.folder),

@@ -48,6 +48,7 @@ async fn keep_selling(site: &Site) {
     let sales = &site.sales;
     loop {
         let needed = async {
+            site.history.await_rejoined().await;
             // A restored ledger can lack batches and offers of the lost site.
             let _ = site.access.changes().wait_for(|access| !access.is_behind).await;
             sales.wait_for(|stored| !stored.offered.is_empty()).await;

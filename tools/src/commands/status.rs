@@ -4,7 +4,10 @@ use serde_json::{Value, json};
 use weft_client::host::{Peer, ReadinessCheck, Status};
 
 use crate::{
-    failure::Failure, output::Output, print::retention::RetentionStatus, target::Target,
+    failure::Failure,
+    output::Output,
+    print::{rejoined, retention::RetentionStatus},
+    target::Target,
     time::now_ms,
 };
 
@@ -34,6 +37,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         head =
             format!("site       {}; {} readings wait for their proof\n", site.name, site.waiting);
         head.extend(site.warnings.iter().map(|warning| format!("warning    {warning}\n")));
+        head.extend(site.rejoined.as_ref().map(rejoined::lines));
         if let Some(fields) = value.as_object_mut() {
             fields.insert("site".to_owned(), json!(site));
         }
@@ -47,6 +51,7 @@ fn text(status: &Status, peers: &[Peer], failed: Option<&[ReadinessCheck]>) -> S
     let hours = seconds / 3_600;
     let minutes = seconds / 60 % 60;
     let syncing = match failed {
+        _ if has_second_history(status) => "stopped at a second history",
         _ if status.syncing => "syncing",
         Some([]) => "up to date",
         Some(_) => "not ready",
@@ -66,6 +71,10 @@ fn text(status: &Status, peers: &[Peer], failed: Option<&[ReadinessCheck]>) -> S
     for (name, value) in &status.more {
         // Nodes also report `throughput` under its earlier name.
         if name == "pace" && status.more.contains_key("throughput") {
+            continue;
+        }
+        // The failed check has the same facts.
+        if name == "second_history" {
             continue;
         }
         if name == "retention"
@@ -88,12 +97,17 @@ fn text(status: &Status, peers: &[Peer], failed: Option<&[ReadinessCheck]>) -> S
     text
 }
 
+fn has_second_history(status: &Status) -> bool {
+    let stopped = status.more.get("second_history").and_then(|history| history.get("stopped"));
+    stopped.and_then(Value::as_bool).unwrap_or(false)
+}
+
 fn finality(status: &Status) -> String {
     let finality = &status.finality;
     let ago = now_ms().saturating_sub(finality.made_at) / 1_000;
     let when = if finality.committed == 0 { "none yet".to_owned() } else { format!("{ago} s ago") };
     let is_stopped = finality.committed > 0 && ago >= STOPPED_AFTER_S && !status.syncing;
-    let stopped = if is_stopped { STOPPED } else { "" };
+    let stopped = if is_stopped && !has_second_history(status) { STOPPED } else { "" };
     format!(
         "finality   commit {} ({when}), certified {}, round {}, {} transactions not final\n\
          {stopped}epoch      {}\nvalidator  {}\n",

@@ -63,6 +63,10 @@ pub(crate) struct Args {
     /// After a restore: sign without the ledger of the partners, and cut off those that are ahead
     #[arg(long)]
     accept_rollback: bool,
+    /// After a second history: keep the site's own ledger aside, and follow that of the network.
+    /// Readings, devices and shares stay, and `weft status` lists the lost payments
+    #[arg(long)]
+    rejoin: bool,
     /// As root: run the site of /var/lib/weft-site as a system service, also after a reboot
     /// [default: on, if that site exists and this user has none]
     #[arg(long, conflicts_with_all = ["dir", "log"])]
@@ -73,9 +77,17 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let Args { dir, name, join, port, host, set, accept_rollback, service, log } = args;
+    let Args { dir, name, join, port, host, set, accept_rollback, rejoin, service, log } = args;
     let ticket = join.filter(|ticket| !ticket.is_empty());
-    let options = StartOptions { name, port, host, ticket, set, accepts_rollback: accept_rollback };
+    let options = StartOptions {
+        name,
+        port,
+        host,
+        ticket,
+        set,
+        accepts_rollback: accept_rollback,
+        rejoins: rejoin,
+    };
     if service || (dir.is_none() && finder::is_service_meant()?) {
         return service::start(options, output).await;
     }

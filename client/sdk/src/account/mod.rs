@@ -81,6 +81,8 @@ pub struct Account {
     counts: Option<File>,
     /// Whether this is the owner of a site. The site and all its logins sign without a common lock.
     is_of_site: bool,
+    /// Whether the key stays at the site, which signs on request.
+    is_at_site: bool,
     notes: Notes,
 }
 
@@ -161,9 +163,10 @@ impl Account {
     fn without_lock(path: &Path, key: Arc<Key>, notes: Notes) -> Result<Self, Error> {
         let address = address_for(path, &key)?;
         let stem = key_source::stem(path, &key)?;
-        let is_of_site =
-            path == Path::new(OWNER_KEY) || path.with_file_name(SETTINGS_FILE).exists();
-        Ok(Self { key, address, counts: open_counts(&stem, notes), is_of_site, stem, notes })
+        let is_at_site = path == Path::new(OWNER_KEY);
+        let is_of_site = is_at_site || path.with_file_name(SETTINGS_FILE).exists();
+        let counts = open_counts(&stem, notes);
+        Ok(Self { key, address, counts, is_of_site, is_at_site, stem, notes })
     }
 
     /// The same account with the key in the file `path`, to which the account is to rotate.
@@ -192,7 +195,7 @@ impl Account {
             ));
         }
         let stem = key_source::stem(path, &key)?;
-        Ok(Self { stem, key, address, counts: None, is_of_site: false, notes })
+        Ok(Self { stem, key, address, counts: None, is_of_site: false, is_at_site: false, notes })
     }
 
     /// Writes `KEYFILE.account` for the key file `path`, which must hold the key of this account.
@@ -237,7 +240,13 @@ impl Account {
     pub(crate) async fn prepare(&mut self, poster: &Poster) -> Result<(), Error> {
         let node = poster.node();
         let journal = Journal::of(&self.stem, poster);
+        if self.is_at_site {
+            crate::site::key::require_signing().await?;
+        }
         journal.report(node, self.notes, true).await;
+        if self.is_of_site {
+            journal.forget_abandoned(node).await?;
+        }
         journal.recall()?;
         let counted = self.read_counts().remove(&poster.genesis().to_string());
         // Older nodes reported such a sequence after a foreign body.

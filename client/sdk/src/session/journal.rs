@@ -195,6 +195,19 @@ impl Journal {
         Ok(found.is_some())
     }
 
+    /// Frees the running call's id if its body took effect only in a history that `node` has left.
+    pub(crate) async fn forget_abandoned(&self, node: &NodeClient) -> Result<(), Error> {
+        let Some(record) = self.find()? else { return Ok(()) };
+        let (Some(id), Some(settled)) = (&record.once, &record.settled) else { return Ok(()) };
+        if settled.refusal().is_none() {
+            let found = node.examine(&self.address, &record.sealed.body, Origin::Journal).await?;
+            if matches!(found.verdict, Verdict::Refused(_)) {
+                self.forget(id);
+            }
+        }
+        Ok(())
+    }
+
     /// The record of the running call's id.
     pub(super) fn find(&self) -> Result<Option<Record>, Error> {
         let Some(name) = once::id().as_deref().map(name_of_id) else { return Ok(None) };

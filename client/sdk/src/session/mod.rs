@@ -5,6 +5,7 @@
 //! journal    the bodies of a key on disk, which the next call reports
 //! once       the id under which a repeated call finds the body of the first one
 //! readings   the outcomes of acknowledged readings
+//! refill     the sequences whose bodies only an abandoned history has
 //! ```
 //! Invariants: a change is on disk before it is sent. It is reported as refused only if the
 //! delivery machine says so. Each other failure after the signature is open, and names the body.
@@ -17,6 +18,7 @@ pub mod key_check;
 pub mod once;
 pub mod payment;
 pub mod readings;
+pub mod refill;
 pub mod sender;
 pub mod shared_key;
 

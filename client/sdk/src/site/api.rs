@@ -44,6 +44,10 @@ pub struct SiteStatus {
     pub waiting: u64,
     /// Time of the newest commit, if the ledger stands still.
     pub stalled_since: Option<u64>,
+    /// Time at which the site saw a second history, while that needs the owner.
+    pub second_history: Option<u64>,
+    /// The last time that the site left its history for another one.
+    pub rejoined: Option<Rejoined>,
     /// Problems that need the owner, each with its next step.
     pub warnings: Vec<String>,
     /// The time of the site.
@@ -55,6 +59,57 @@ pub struct SiteStatus {
     pub disk_total: Option<u64>,
     /// Only at `weft dev`: the URL of its first node.
     pub demo_node: Option<String>,
+}
+
+/// The way of a site from an abandoned history to that of its network.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Rejoined {
+    /// Time at which the site saw the second history.
+    pub seen_at: u64,
+    /// The folder with the evidence, the abandoned store and all abandoned transactions.
+    pub folder: String,
+    /// Whether the site takes changes again.
+    pub complete: bool,
+    /// The newest transactions that the site has not repeated, and the number of all such.
+    pub lost: Vec<AbandonedTransaction>,
+    pub lost_count: u64,
+    /// Number of transactions with readings that the other history has refused.
+    pub refused_readings: u64,
+}
+
+/// A transaction that took effect in an abandoned history.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct AbandonedTransaction {
+    pub kind: AbandonedKind,
+    pub body: String,
+    pub sequence: u64,
+    /// The ledger time of its commit.
+    pub time: u64,
+    /// For a payment: the sum that left or reached the owner.
+    pub amount: Option<u64>,
+    /// For a payment: the sender, or the first receiver.
+    pub account: Option<String>,
+    pub summary: String,
+    pub state: AbandonedState,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum AbandonedKind {
+    Sent,
+    Received,
+    Other,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum AbandonedState {
+    /// The other history lacks it.
+    Lost,
+    /// The site has restored its lasting effect.
+    Repeated,
+    /// The other history has pruned the commits that could have it.
+    Unknown,
 }
 
 /// The ports of a site. `coap`, `peers` and `readers` are UDP ports.
@@ -81,6 +136,9 @@ pub struct SiteKey {
     /// The encoded public key.
     pub key: String,
     pub account: String,
+    /// The cause for which the site signs nothing with the key now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refusal: Option<SiteProblem>,
 }
 
 /// Request and answer of `POST /keys/{name}/signatures`: the message, and then its signature.

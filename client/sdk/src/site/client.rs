@@ -73,6 +73,11 @@ impl SiteClient {
         self.0.url()
     }
 
+    /// The node of the site, with the same login.
+    pub const fn node(&self) -> &weft_client::host::NodeClient {
+        self.0.site_node()
+    }
+
     pub fn host(&self) -> &str {
         self.0.host()
     }

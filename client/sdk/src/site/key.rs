@@ -11,7 +11,7 @@ use super::{
     SiteClient,
     api::{HexBytes, SiteKey},
 };
-use crate::{Error, ErrorKind};
+use crate::{Error, ErrorKind, Settings};
 
 /// URI of the key of the owner's account.
 pub const OWNER_KEY: &str = "site:owner";
@@ -23,6 +23,13 @@ pub const NODE_KEY: &str = "site:node";
 pub(crate) fn open(uri: &Path) -> Option<Result<Key, Error>> {
     let uri = [OWNER_KEY, NODE_KEY].into_iter().find(|known| uri == Path::new(known))?;
     Some(open_named(uri.trim_start_matches("site:")))
+}
+
+/// Fails with the cause for which the context's site signs no change of its owner now.
+pub(crate) async fn require_signing() -> Result<(), Error> {
+    let site = SiteClient::of(&Settings::default()).ok_or_else(super::finder::missing)?;
+    let key: SiteKey = site.get(&["keys", "owner"]).await?;
+    key.refusal.map_or(Ok(()), |problem| Err(problem.into()))
 }
 
 fn open_named(name: &'static str) -> Result<Key, Error> {

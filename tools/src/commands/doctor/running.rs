@@ -70,6 +70,7 @@ async fn readiness(node: &NodeClient) -> Vec<Finding> {
             "finality" => "finality",
             "validator" => "validator",
             "evidence" => "evidence",
+            "history" => "history",
             "clock" => "time",
             "protocol" => "start",
             "files" => "files",
@@ -80,7 +81,7 @@ async fn readiness(node: &NodeClient) -> Vec<Finding> {
         match (check.ok, name) {
             // Evidence is permanent and does not stop the node: not a problem, but it has a next
             // step. The check `committee` fails for a ledger time that is ahead.
-            (true, "evidence" | "time") if detail.contains("; ") => {
+            (true, "evidence" | "history" | "time") if detail.contains("; ") => {
                 Finding { ok: true, ..from_node(name, &detail) }
             }
             // The first upgrade takes seconds. Other checks fail if validators are missing.

@@ -3,7 +3,7 @@
 use weft_site::{Folder, SiteClient, SiteStatus, finder, warnings};
 
 use super::{Finding, expiry, gateway, running};
-use crate::{failure::Failure, target::Target};
+use crate::{failure::Failure, print::rejoined::summary, target::Target};
 
 /// Name of a finding that needs the owner, but is no failure.
 pub(super) const WARNING: &str = "warning";
@@ -20,6 +20,7 @@ pub(super) async fn look(target: &Target) -> Result<Option<Vec<Finding>>, Failur
     let detail = format!("{}, {} readings wait for their proof", status.name, status.waiting);
     let mut findings = vec![Finding::fine("site", detail)];
     findings.extend(status.warnings.iter().map(|text| warning(text)));
+    findings.extend(status.rejoined.iter().map(|it| Finding::fine("history", summary(it))));
     findings.extend(running::look(&target.client()?).await.into_iter().map(with_site_advice));
     // Both parts have one route for metrics, so the node's checks have the expiries.
     let of_gateway = gateway::look(site.url(), target.authorities()?).await?;
