@@ -155,7 +155,7 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         Command::Faucet(args) => args.run(async |args| faucet::run(args, output).await).await,
         Command::Count(args) => commands::count::run(args, output).await,
         Command::Proof(args) => proof::run(args, output).await,
-        Command::Verify(args) => verify::run(&args, output),
+        Command::Verify(args) => verify::run(&args, output).await,
         Command::Bench(args) => bench::run(args, output),
         Command::Status(args) => status::run(args, output).await,
         Command::Doctor(args) => doctor::run(args, output).await,

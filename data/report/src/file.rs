@@ -202,3 +202,9 @@ fn compare(found: &str, expected: &str) -> Result<(), ReportError> {
     let line = before.split('\n').count();
     Err(ReportError::Changed { line, found: quote(found), expected: quote(expected) })
 }
+
+/// The range proof in a file, which is not verified.
+#[doc(hidden)]
+pub fn proof(file: &[u8]) -> Option<Vec<u8>> {
+    Attachments::read(&String::from_utf8_lossy(file)).ok().map(|attachments| attachments.proof)
+}

@@ -1,5 +1,7 @@
 //! `weft verify`: verifies a proof with the keys of the committee, without a node.
 //!
+//! A site of the same network also compares the commits of the proof with its own (`witness`).
+//!
 //! Exit codes: 0 for a valid proof, 6 for an invalid one, 2 for a file that is unreadable or not a
 //! proof. A transaction without effect has a valid proof too: see `applied`. The code is 4 if
 //! the ledger has not authorised the signing key for the issuer that the body names.
@@ -14,6 +16,7 @@ mod range_file;
 mod report_file;
 mod saved_agreement;
 mod trace_file;
+mod witness;
 
 use std::path::{Path, PathBuf};
 
@@ -39,13 +42,16 @@ use weft_text::{
 };
 use weft_trace::TraceFile;
 
-use self::{batch_reading::BatchReading, content::Comparison};
+use self::{batch_reading::BatchReading, content::Comparison, witness::Witness};
 use crate::{
     failure::{Exit, Failure},
     output::Output,
     print::describe::OtherPayload,
     time::now_ms,
 };
+
+/// Width of the labels of a verdict, with the gap after them.
+const LABEL_WIDTH: usize = 13;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -93,13 +99,14 @@ pub(crate) struct Args {
     list: bool,
 }
 
-pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
+pub(crate) async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let name = args.file.display();
     let trust = committee_file::require(args.committee.as_deref())?;
     let bytes = weft_durable::read_file(&args.file)
         .map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
+    let witness = &Witness::ask(&bytes, trust.genesis).await;
     if weft_report::file::is_html(&bytes) {
-        return report_file::verify(&bytes, &trust, args, output);
+        return report_file::verify(&bytes, &trust, args, witness, output);
     }
     if args.cut_off.is_some() {
         return Err(Failure::new(Exit::NotProven, format!("{name} is no report"))
@@ -107,13 +114,7 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
     }
     if bytes.starts_with(&RangeProof::HEADER) {
         args.check_no_reading("a range proof")?;
-        return range_file::verify(
-            &bytes,
-            &args.range_check(),
-            args.summary,
-            args.content.as_deref(),
-            output,
-        );
+        return range_file::verify(&bytes, args, witness, output);
     }
     if [&args.since, &args.until, &args.issuer, &args.stream].into_iter().any(Option::is_some) {
         let cause = format!("{name} is no range proof, so it proves no span of a stream");
@@ -129,11 +130,11 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
     }
     if saved_agreement::is_agreement(&bytes) {
         args.check_no_reading("an agreement")?;
-        return saved_agreement::verify(&args.file, &bytes, &trust, output);
+        return saved_agreement::verify(&args.file, &bytes, &trust, witness, output);
     }
     if TraceFile::is_file(&bytes) {
         args.check_no_reading("a trace file")?;
-        return trace_file::verify(&args.file, &bytes, &trust, output);
+        return trace_file::verify(&args.file, &bytes, &trust, witness, output);
     }
     let whole = InclusionProof::from_bytes(&bytes)
         .map_err(|error| Failure::usage(format!("{name} is not a proof: {error}")))?;
@@ -146,6 +147,7 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
         };
         Failure::new(Exit::NotProven, format!("invalid proof {name}: {error}")).next(next)
     })?;
+    witness.require()?;
     let linked = &whole.linked;
     let proof = &linked.proof;
     let proven = &proven;
@@ -166,7 +168,7 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let reading = reading.as_ref();
     let member = whole.opening.as_ref();
     let shown = VerifiedProof { proof, proven, sizes, trust, handovers, reading, member };
-    shown.print(signers, args.content.as_deref(), output)
+    shown.print(signers, args.content.as_deref(), witness, output)
 }
 
 impl Args {
@@ -229,6 +231,7 @@ impl VerifiedProof<'_> {
         &self,
         signers: &NetworkConfig,
         content: Option<&Path>,
+        witness: &Witness,
         output: Output,
     ) -> Result<(), Failure> {
         let mut value = self.value();
@@ -245,7 +248,7 @@ impl VerifiedProof<'_> {
             ]);
             text += &files.text();
         }
-        output.show(&value, || text)?;
+        witness.show(output, &value, LABEL_WIDTH, || text)?;
         files.iter().try_for_each(Comparison::require)
     }
 

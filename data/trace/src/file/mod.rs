@@ -105,6 +105,13 @@ impl TraceFile {
         }
     }
 
+    /// The encoded proofs of the batches, which are not verified.
+    #[doc(hidden)]
+    pub fn proofs(&self) -> impl Iterator<Item = Vec<u8>> {
+        let texts = self.batches.iter().filter_map(|batch| batch.proof.as_ref());
+        texts.filter_map(|text| BASE64.decode(text.as_bytes()).ok())
+    }
+
     /// Encodes the file as JSON.
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = serde_json::to_vec_pretty(self).expect("texts and numbers are JSON");

@@ -1,7 +1,5 @@
 //! Verification of a range proof: prints its readings, its figures and its statement.
 
-use std::path::Path;
-
 use serde::Serialize;
 use weft_client::host::{
     content::Decoded,
@@ -9,13 +7,13 @@ use weft_client::host::{
 };
 use weft_core::time::Time;
 use weft_report::{Figures, text::Clock};
-use weft_sdk::{Period, RangeCheck, RangeReading, VerifiedRange};
+use weft_sdk::{Period, RangeReading, VerifiedRange};
 use weft_text::{
     format::{date, span, values},
     labels::labelled,
 };
 
-use super::content::Comparison;
+use super::{Args, LABEL_WIDTH, content::Comparison, witness::Witness};
 use crate::{failure::Failure, output::Output, print::report::figure_lines};
 
 /// Size of the lines that are printed together, in bytes.
@@ -34,17 +32,18 @@ struct Verdict<'a> {
     content: Option<serde_json::Value>,
 }
 
-/// `is_summary` omits the readings. So does a comparison with the files at `content`.
+/// A comparison with the files of `--content` omits the readings, as `--summary` does.
 pub(super) fn verify(
     bytes: &[u8],
-    check: &RangeCheck,
-    is_summary: bool,
-    content: Option<&Path>,
+    args: &Args,
+    witness: &Witness,
     output: Output,
 ) -> Result<(), Failure> {
-    let range = &weft_sdk::verify_range(bytes, check)?;
-    let files = content.map(|path| Comparison::of_range(path, range)).transpose()?;
-    print(range, is_summary || files.is_some(), files.as_ref(), output)?;
+    let range = &weft_sdk::verify_range(bytes, &args.range_check())?;
+    witness.require()?;
+    let files =
+        args.content.as_deref().map(|path| Comparison::of_range(path, range)).transpose()?;
+    print(range, args.summary || files.is_some(), files.as_ref(), witness, output)?;
     files.iter().try_for_each(Comparison::require)
 }
 
@@ -69,6 +68,7 @@ fn print(
     range: &VerifiedRange,
     is_summary: bool,
     files: Option<&Comparison>,
+    witness: &Witness,
     output: Output,
 ) -> Result<(), Failure> {
     let statement =
@@ -79,14 +79,16 @@ fn print(
         let ok = files.is_none_or(Comparison::is_ok);
         let content = files.map(Comparison::value);
         let figures = range.figures();
-        return output.value(&Verdict { ok, statement, range, figures, readings, content });
+        let verdict = Verdict { ok, statement, range, figures, readings, content };
+        return witness.show_value(output, &verdict);
     }
     if !is_summary {
         print_readings(range.readings().map(|reading| reading.decoded), output)?;
     }
     let files = files.map(Comparison::text).unwrap_or_default();
     let statement = statement(labelled(&range.issuer));
-    output.line(&format!("proved       {statement}\n{}{files}", figures(range)))
+    let text = format!("proved       {statement}\n{}{files}", figures(range));
+    witness.show_text(output, &text, LABEL_WIDTH)
 }
 
 fn figures(range: &VerifiedRange) -> String {

@@ -10,7 +10,7 @@ use weft_core::epoch::Trust;
 use weft_report::Report;
 use weft_text::format::date;
 
-use super::{Args, range_file::print_readings};
+use super::{Args, LABEL_WIDTH, range_file::print_readings, witness::Witness};
 use crate::{
     failure::{Exit, Failure},
     output::Output,
@@ -30,6 +30,7 @@ pub(super) fn verify(
     bytes: &[u8],
     trust: &Trust,
     args: &Args,
+    witness: &Witness,
     output: Output,
 ) -> Result<(), Failure> {
     args.check_no_reading("a report")?;
@@ -38,6 +39,7 @@ pub(super) fn verify(
             .next("ask for a file of `weft proof STREAM --out FILE.range`"));
     }
     let report = &args.range_check().verify_report(bytes, trust)?;
+    witness.require()?;
     if let Some(text) = &args.cut_off {
         let required =
             parse_past(text, machine_time(), &args.zone.clone().unwrap_or(TimeZone::UTC));
@@ -50,7 +52,8 @@ pub(super) fn verify(
     }
     let readings = args.list.then(|| report.rows().map(|row| row.decoded));
     if output.is_json() {
-        return output.value(&Verdict { ok: true, report, readings: readings.map(Vec::from_iter) });
+        let verdict = Verdict { ok: true, report, readings: readings.map(Vec::from_iter) };
+        return witness.show_value(output, &verdict);
     }
     print_readings(readings.into_iter().flatten(), output)?;
     let lines = [
@@ -61,5 +64,5 @@ pub(super) fn verify(
         line("genesis", &report.evidence.genesis),
         line("report id", report.id.as_deref().unwrap_or_default()),
     ];
-    output.line(&lines.concat())
+    witness.show_text(output, &lines.concat(), LABEL_WIDTH)
 }

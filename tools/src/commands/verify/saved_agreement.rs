@@ -10,6 +10,7 @@ use weft_core::{
     agreement::{
         Action, Agreement, AgreementProof, FUEL_MAX, PartialProof, ProvenAgreement, Step, Topic,
     },
+    checkpoint::Vote,
     codec::Decode as _,
     epoch::Trust,
     keys::HostVerifier,
@@ -26,6 +27,7 @@ use weft_sdk::{
 use weft_text::format::{minute, missing_text};
 use weft_vm::Entry;
 
+use super::witness::Witness;
 use crate::{
     failure::{Exit, Failure},
     output::Output,
@@ -34,10 +36,20 @@ use crate::{
 /// The first bytes of an [`AgreementProof`].
 const HEADER: &[u8] = b"weft.agr\x01";
 
+/// Width of the labels of an agreement, with the gap after them.
+const LABEL_WIDTH: usize = 11;
+
 /// Whether `bytes` are a saved agreement, even one with a damaged byte in its header.
 pub(super) fn is_agreement(bytes: &[u8]) -> bool {
     HEADER.iter().zip(bytes).filter(|(expected, actual)| expected == actual).count() + 1
         >= HEADER.len()
+}
+
+/// The commits on which a saved agreement rests; none for a damaged file.
+pub(super) fn commits(bytes: &[u8]) -> Vec<Vote> {
+    let partial = PartialProof::from_bytes(bytes).map(|proof| proof.state);
+    let state = partial.or_else(|_| AgreementProof::from_bytes(bytes).map(|proof| proof.state));
+    state.map(|state| state.commits().into()).unwrap_or_default()
 }
 
 /// Verifies and prints the saved agreement `bytes` from `file`.
@@ -45,6 +57,7 @@ pub(super) fn verify(
     file: &Path,
     bytes: &[u8],
     trust: &Trust,
+    witness: &Witness,
     output: Output,
 ) -> Result<(), Failure> {
     let invalid = |cause: String| {
@@ -61,7 +74,7 @@ pub(super) fn verify(
         let proof = PartialProof::from_bytes(bytes).map_err(|error| invalid(error.to_string()))?;
         let proven = proof.verify(committee(&proof.state)?, trust.network(), &HostVerifier);
         let proven = proven.map_err(|error| invalid(error.to_string()))?;
-        return show_partial(&proven, &proof.steps, trust, output);
+        return show_partial(&proven, &proof.steps, trust, witness, output);
     }
     let proof = AgreementProof::from_bytes(bytes).map_err(|error| invalid(error.to_string()))?;
     let proven = proof.verify(committee(&proof.state)?, trust.network(), &HostVerifier);
@@ -90,7 +103,7 @@ pub(super) fn verify(
     }
     let summary = format!("the module gave the same {} answers here", proven.invocations.len());
     let course = Course { proposal: Some(&proposal), lines, last_state, missing: 0, summary };
-    show(&proven, &rules, &course, trust, output)
+    show(&proven, &rules, &course, trust, witness, output)
 }
 
 /// The steps of a verified file, as they are printed.
@@ -109,6 +122,7 @@ fn show_partial(
     proven: &ProvenAgreement<'_>,
     steps: &[Step],
     trust: &Trust,
+    witness: &Witness,
     output: Output,
 ) -> Result<(), Failure> {
     let rules = Rules::load(proven.module)?;
@@ -124,7 +138,7 @@ fn show_partial(
     );
     let proposal = Some(agreement).filter(|agreement| !agreement.has_ended());
     let course = Course { proposal, lines, last_state: Vec::new(), missing, summary };
-    show(proven, &rules, &course, trust, output)
+    show(proven, &rules, &course, trust, witness, output)
 }
 
 fn show(
@@ -132,6 +146,7 @@ fn show(
     rules: &Rules,
     Course { proposal, lines, last_state, missing, summary }: &Course<'_>,
     trust: &Trust,
+    witness: &Witness,
     output: Output,
 ) -> Result<(), Failure> {
     let agreement = proven.agreement;
@@ -163,7 +178,7 @@ fn show(
     if let (Some(all), Some(verdict)) = (value.as_object_mut(), verdict.as_object()) {
         all.extend(verdict.clone());
     }
-    output.show(&value, || {
+    witness.show(output, &value, LABEL_WIDTH, || {
         format!(
             "agreement  {}\n{}{}{}verified   {} steps until commit {commit} of {}; {summary}",
             agreement.id,

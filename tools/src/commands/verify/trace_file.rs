@@ -8,11 +8,15 @@ use weft_client::host::content::foreign;
 use weft_core::{epoch::Trust, keys::HostVerifier};
 use weft_trace::{NOT_COVERED, TraceFile, Verification};
 
+use super::witness::Witness;
 use crate::{
     failure::{Exit, Failure},
     output::Output,
     print::trace::{TraceText, section},
 };
+
+/// Width of the labels of a trace, with the gap after them.
+const LABEL_WIDTH: usize = 10;
 
 /// Number of faults that an error names.
 const FAULTS_SHOWN: usize = 5;
@@ -21,6 +25,7 @@ pub(super) fn verify(
     path: &Path,
     bytes: &[u8],
     trust: &Trust,
+    witness: &Witness,
     output: Output,
 ) -> Result<(), Failure> {
     let name = path.display();
@@ -38,7 +43,7 @@ pub(super) fn verify(
         "doubts": assessment.doubts, "balances": assessment.balances,
         "not_after": assessment.not_after,
     });
-    output.show(&value, || {
+    witness.show(output, &value, LABEL_WIDTH, || {
         let signers = batches.iter().map(|one| format!("{}  {}", one.company.name, one.company.id));
         let notes = notes.iter().map(|note| format!("{note} (stated by the author, not proved)"));
         let text = TraceText {

@@ -11,13 +11,13 @@ use super::*;
 
 /// An SMTP server on this machine, which refuses e-mail until it is opened.
 #[derive(Default)]
-struct MailServer {
-    is_open: bool,
+pub(super) struct MailServer {
+    pub(super) is_open: bool,
     /// Headers and bodies, without the soft line breaks of quoted-printable.
-    accepted: String,
+    pub(super) accepted: String,
 }
 
-fn serve(mut stream: &TcpStream, server: &Mutex<MailServer>) -> io::Result<()> {
+pub(super) fn serve(mut stream: &TcpStream, server: &Mutex<MailServer>) -> io::Result<()> {
     let mut lines = BufReader::new(stream).lines().map_while(Result::ok);
     stream.write_all(b"220 ready\r\n")?;
     while let Some(line) = lines.next() {
@@ -44,7 +44,7 @@ fn refuse(mut stream: &TcpStream) -> io::Result<()> {
 }
 
 /// Returns the address of a new server.
-fn listen(handle: impl Fn(&TcpStream) -> io::Result<()> + Send + 'static) -> String {
+pub(super) fn listen(handle: impl Fn(&TcpStream) -> io::Result<()> + Send + 'static) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();
     // A killed site ends its connection with an error.
@@ -53,7 +53,7 @@ fn listen(handle: impl Fn(&TcpStream) -> io::Result<()> + Send + 'static) -> Str
 }
 
 #[track_caller]
-fn await_mail(server: &Mutex<MailServer>, part: &str) {
+pub(super) fn await_mail(server: &Mutex<MailServer>, part: &str) {
     let start = Instant::now();
     loop {
         let accepted = server.lock().unwrap().accepted.clone();

@@ -8,6 +8,7 @@ mod partners;
 mod readings;
 mod reports;
 mod sales;
+mod witness;
 
 use std::{
     path::{Path, PathBuf},
