@@ -144,6 +144,7 @@ const ROUTES: &[&str] = &[
     "/v1/ranges",
     "/v1/readings",
     "/v1/readings.csv",
+    "/v1/second-history",
     "/v1/selectors/{stream}",
     "/v1/series",
     "/v1/status",
