@@ -88,8 +88,9 @@ mod tests {
     use super::*;
 
     #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
-    #[serde(deny_unknown_fields, default)]
+    #[serde(deny_unknown_fields)]
     struct Count<const FORMAT: i64> {
+        #[serde(default)]
         count: u32,
     }
 
