@@ -102,7 +102,8 @@ impl PendingDials {
 
 /// Dials once, on request of the machine.
 pub(crate) fn dial_once(shared: &Arc<Shared>, target: PeerAddress) {
-    if target.id == shared.own || shared.pending_dials.count() >= DIALS_MAX {
+    let is_admitted = shared.admitted().as_ref().is_none_or(|it| it.nodes.contains(&target.id));
+    if target.id == shared.own || !is_admitted || shared.pending_dials.count() >= DIALS_MAX {
         return shared.emit(FromNet::DialFailed { peer: target.id });
     }
     if shared.registry.expect_up(&target.id) || !shared.pending_dials.begin(target.id, true) {

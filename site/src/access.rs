@@ -192,22 +192,6 @@ impl Access {
         self.links.keys().chain(commands)
     }
 
-    /// The partners that have joined with a ticket of this site.
-    pub(crate) fn invited(&self) -> impl Iterator<Item = (&String, &Partner)> {
-        self.partners.iter().filter(|(_, partner)| partner.ticket.is_some())
-    }
-
-    /// Gives the partner with the account `owner`, if there is one, this name.
-    pub(crate) fn rename_partner(&mut self, owner: &str, name: &str) -> Result<(), Error> {
-        if self.tickets.get(name).is_some_and(|ticket| ticket.member.is_none()) {
-            return Err(Error::usage(format!("an open ticket has the name {name}"))
-                .next(format!("select another name, or first run `weft invite {name} --end`")));
-        }
-        let found = self.partners.extract_if(.., |_, partner| partner.card.owner == owner).next();
-        self.partners.extend(found.map(|(_, partner)| (name.to_owned(), partner)));
-        Ok(())
-    }
-
     fn check_size(&self) -> Result<(), Error> {
         let sizes = [
             ("logins", self.logins.len() + self.login_codes.len(), "`weft login --end NAME`"),

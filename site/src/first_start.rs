@@ -171,12 +171,16 @@ fn check_moves<'a>(
             return Err(Error::usage(format!("invalid host {host:?} for the partner {name}"))
                 .next("write a name or an IP address, without a scheme and a port"));
         }
-        Ok((roster.find(name)?.card.owner.clone(), host))
+        // A unit passes the same flag at each start, also after the partner has left.
+        let former = roster.former().find(|(_, former)| *former == name);
+        let account =
+            former.map_or_else(|| roster.find(name).map(|it| &it.card.owner), |it| Ok(it.0))?;
+        Ok((account.clone(), host))
     };
     hosts.iter().map(check).collect()
 }
 
-fn open_members(
+pub(crate) fn open_members(
     folder: &Folder,
     settings: &SiteSettings,
     access: &Arc<AccessStore>,

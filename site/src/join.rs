@@ -129,8 +129,10 @@ pub(crate) async fn join(
     let name = name.expect("the numbers have no end");
     members.link_by_ticket(&owner, Counterpart::Inviter(link), |access| {
         access.partners.retain(|_, known| known.card.node.id != card.node.id);
-        access.partners.insert(name, Partner { ticket: None, balance, is_paid: true, card });
-        Ok(())
+        access
+            .partners
+            .insert(name.clone(), Partner { ticket: None, balance, is_paid: true, card });
+        Ok(name)
     })?;
     members.set_host(&owner, reached.site.host().trim_matches(['[', ']']))?;
     members.note_ticket(hash_of(ticket))?;
@@ -156,7 +158,9 @@ pub(crate) async fn join_again(
     if members.has_used(&hash_of(ticket)) {
         return Ok(None);
     }
-    let node = network_of(ticket)?.node;
+    let network = network_of(ticket)?;
+    require_network(folder, &network)?;
+    let node = network.node;
     let known = access.get();
     let partner = known.partners.iter().find(|(_, partner)| partner.card.node.id == node);
     match (join(folder, settings, access, ticket).await, partner) {
@@ -165,6 +169,10 @@ pub(crate) async fn join_again(
             "note: {name} stays a partner, without this ticket: {}",
             error.cause()
         ))),
+        // The ticket can be that of a former partner, and an older version has used it.
+        (Err(error), None) if members.roster().former().next().is_some() => {
+            Ok(Some(format!("warning: the ticket had no effect: {}", error.cause())))
+        }
         (Err(error), None) => Err(error),
     }
 }

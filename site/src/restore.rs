@@ -23,8 +23,10 @@ use crate::{
     alarms::AlarmStore,
     archive::{CheckedBackup, Existing, RestoredPlace, install},
     backup,
-    folder::{Folder, cannot_use},
+    first_start::open_members,
+    folder::{Folder, cannot_use, read_optional},
     later_payments,
+    members::replaced,
     sales::Sales,
     settings::SiteSettings,
     site::Site,
@@ -70,10 +72,14 @@ pub fn restore(
     // Windows renames no folder with an open file.
     lock.take_if(|_| cfg!(windows));
     let owner = fs::metadata(folder.path()).ok();
+    let time = backup.manifest.time;
+    let later_members =
+        folder.as_owner(|| Ok(read_optional(&folder.members()).unwrap_or_default()))?;
     let mut notes = Vec::new();
     install(backup, std::slice::from_ref(&place), |draft| {
         let draft = Folder::at(draft)?;
-        notes = end_access(&draft, backup.manifest.time)?;
+        notes = end_access(&draft, time)?;
+        notes.extend(restore_members(&draft, later_members.as_deref())?);
         if AlarmStore::open(&draft).is_ok_and(|alarms| alarms.has_rules()) {
             notes.push(
                 "note: the alarm rules of the backup apply at once, also those that you have \
@@ -84,7 +90,7 @@ pub fn restore(
         owner.iter().try_for_each(|owner| draft.give_to(owner))
     })?;
     let restored = Folder::at(&place.path)?;
-    notes.extend(later_payments::notes(&restored, place.moved_to.as_deref(), backup.manifest.time));
+    notes.extend(later_payments::notes(&restored, place.moved_to.as_deref(), time));
     Ok(RestoredSite { place, notes })
 }
 
@@ -133,20 +139,6 @@ fn notes(access: &Access, settings: &SiteSettings, time: u64) -> Vec<String> {
          `weft share --confirm`"
             .to_owned(),
     ];
-    let invited = Vec::from_iter(access.invited().map(|(name, _)| name.as_str())).join(", ");
-    if access.partners.is_empty() {
-        notes.push(
-            "warning: the backup has no partner, so the ledger continues from the backup at once; \
-             a partner that has joined since is cut off, and needs a new site and a new ticket"
-                .to_owned(),
-        );
-    } else if !invited.is_empty() {
-        notes.push(format!(
-            "note: the site signs again once it has the ledger of {invited}. If it has a new \
-             address, each partner behind NAT runs `weft up --set partners.{}=HOST`",
-            settings.name
-        ));
-    }
     for (name, _) in access.partners.iter().filter(|(_, partner)| !partner.is_paid) {
         notes.push(format!("note: if {name} lacks its starting balance, pay it with `weft send`"));
     }
@@ -154,6 +146,37 @@ fn notes(access: &Access, settings: &SiteSettings, time: u64) -> Vec<String> {
         format!("note: tickets name the host {host}; `weft up --host NAME` changes that")
     }));
     notes
+}
+
+/// Takes over the `later` directory of the replaced folder. Returns the notes for the owner.
+fn restore_members(folder: &Folder, later: Option<&str>) -> Result<Vec<String>, Error> {
+    let is_current = later.map_or(Ok(false), |text| replaced::take_over(folder, text))?;
+    let settings = SiteSettings::load(folder)?;
+    let settings = settings.ok_or_else(|| Error::usage("the backup has no site"))?;
+    let roster = open_members(folder, &settings, &AccessStore::open(folder)?.into())?.roster();
+    let links = roster.link_names().join(", ");
+    let mut notes = Vec::new();
+    if roster.others().next().is_none() {
+        notes.push(
+            "warning: the backup has no partner, so the ledger continues from the backup at once; \
+             a partner that has joined since is cut off, and needs a new site and a new ticket"
+                .to_owned(),
+        );
+    } else if !is_current {
+        notes.push(
+            "note: the members tell the site of later links and their ends. Blocks and names are \
+             as in the backup: repeat each later `weft invite --block` and `--rename`"
+                .to_owned(),
+        );
+    }
+    if roster.validates() && !links.is_empty() {
+        notes.push(format!(
+            "note: the site signs again once it has the ledger of {links}. If it has a new \
+             address, each partner behind NAT runs `weft up --set partners.{}=HOST`",
+            settings.name
+        ));
+    }
+    Ok(notes)
 }
 
 fn remove(path: &Path) -> Result<(), Error> {
@@ -179,8 +202,7 @@ pub(crate) async fn require_caught_up(site: &Site) -> Result<(), Error> {
 
 /// Whether the site needs the ledger of its partners, none of which is connected.
 async fn lacks_partners(site: &Site) -> bool {
-    let has_invited = site.access.get().invited().next().is_some();
-    has_invited
+    !site.members.roster().link_names().is_empty()
         && weft_node::copy::is_unchecked(&site.plan.folder.node())
         && site.node_client().peers().await.is_ok_and(|peers| peers.is_empty())
 }

@@ -47,9 +47,7 @@ pub(crate) fn of_queue(site: &Site) -> Option<String> {
 /// The warnings after a restore. They explain a standstill, so they precede all others.
 pub(crate) fn of_restore(site: &Site) -> Vec<String> {
     let access = site.access.get();
-    let roster = site.members.roster();
-    let linked = roster.admitted().filter(|member| member.is_linked);
-    let invited = Vec::from_iter(linked.map(|member| member.name.as_str())).join(", ");
+    let invited = site.members.roster().link_names().join(", ");
     let mut warnings = Vec::new();
     if !invited.is_empty() && weft_node::copy::is_unchecked(&site.plan.folder.node()) {
         warnings.push(format!(

@@ -54,13 +54,13 @@ pub(super) async fn invite(
     let (mut issued, mut code) = new_code(&site, &request, Some(network))?;
     code.member = member.map(|member| member.card.owner.clone());
     issued.member.clone_from(&code.member);
+    member.map(|member| site.members.link(member)).transpose()?;
     site.access.update(|access| {
         if access.partners.contains_key(&request.name) {
             return Err(partner_already(&request.name));
         }
         Ok(access.tickets.insert(request.name, code))
     })?;
-    member.map(|member| site.members.link(member)).transpose()?;
     Ok(Json(issued))
 }
 
@@ -153,14 +153,15 @@ fn used_by<'a>(access: &'a Access, request: &JoinRequest) -> Option<(&'a String,
     })
 }
 
+/// Returns the name of the partner.
 fn admit(
     access: &mut Access,
     request: &JoinRequest,
     own: &SiteCard,
     roster: &Roster,
-) -> Result<(), Error> {
-    if used_by(access, request).is_some() {
-        return Ok(());
+) -> Result<String, Error> {
+    if let Some((name, _)) = used_by(access, request) {
+        return Ok(name.clone());
     }
     let (name, code) = take_code(&mut access.tickets, &request.secret)?;
     let card = request.card.facts.clone();
@@ -173,14 +174,15 @@ fn admit(
         return Err(Error::usage("the inviting site already has a partner with these keys")
             .next("its owner ends that partnership with `weft invite NAME --end`"));
     }
-    if code.member.as_ref().is_some_and(|member| *member != card.owner) {
+    let holder = roster.others().find(|member| member.is_named && member.name == name);
+    if holder.is_some_and(|holder| holder.card.owner != card.owner || holder.is_blocked) {
         return Err(Error::usage(format!("this ticket is for the member {name}"))
             .next("ask the owner of the inviting site for a ticket under another name"));
     }
     let balance = if roster.others().any(is_proved) { 0 } else { code.balance };
     let ticket = Some(TokenHash::of(request.secret.as_bytes()));
-    access.partners.insert(name, Partner { ticket, balance, is_paid: balance == 0, card });
-    Ok(())
+    access.partners.insert(name.clone(), Partner { ticket, balance, is_paid: balance == 0, card });
+    Ok(name)
 }
 
 /// The node and the accounts of a site, in one spelling.
@@ -199,10 +201,10 @@ pub(super) fn roster(site: &Site) -> Result<Arc<Roster>, Error> {
     Ok(site.members.roster())
 }
 
-/// Only the site's own links, because released commands let these names replace labels.
+/// Only the partners by a ticket, because released commands let these names replace labels.
 pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedPartner>> {
     let Json(mut listed) = list_members(State(site)).await?;
-    listed.retain(|it| it.linked || it.card.is_none());
+    listed.retain(|it| it.by_ticket || it.card.is_none());
     Ok(Json(listed))
 }
 
@@ -226,6 +228,7 @@ pub(super) fn describe(site: &Site, member: &Member) -> ListedPartner {
         invited_until: None,
         connected: site.network.is_connected(member),
         linked: member.is_linked,
+        by_ticket: member.is_by_ticket,
         named: member.is_named,
         invited_by: member.invited_by.clone(),
         claimed_name: member.claimed_name.clone(),
@@ -286,7 +289,9 @@ pub(super) async fn remove(
     };
     let network = site.node_client().network().await?;
     let mut configs = network.pending.iter().map(|it| &it.config).chain([&network.config]);
-    if configs.any(|config| config.decoded().committee.author_of(&member.node()).is_some()) {
+    let validates = configs.any(|it| it.decoded().committee.author_of(&member.node()).is_some());
+    // A further link to a validator can be a mistake, and its end disconnects nobody.
+    if validates && (member.is_by_ticket || !dependants.is_empty()) {
         let cause = format!("{name} runs a validator, without which the ledger could stop here");
         return Err(Error::new(ErrorKind::Refused, cause)
             .next("first remove it with `weft committee remove`; `weft share --end` ends shares")
@@ -304,7 +309,7 @@ pub(super) async fn remove(
     site.network.admit();
     ended.notes.push(match site.members.roster().find(&member.card.owner) {
         Ok(_) => format!(
-            "warning: {name} stays a member, through another link; `weft invite` shows which"
+            "warning: {name} stays a member, by its vote or another link; see `weft invite`"
         ),
         Err(_) => format!("note: {name} keeps its money, and all that it has already received"),
     });

@@ -129,10 +129,21 @@ impl Card {
         other.links.iter().all(has)
     }
 
+    /// Fails if the card cannot list its links together with the sites `further`.
+    pub(super) fn require_room(&self, further: &[&str]) -> Result<(), Error> {
+        let new = further.iter().filter(|site| !self.links.contains_key(**site)).count();
+        if self.links.len() + new <= LINKS_MAX {
+            return Ok(());
+        }
+        Err(Error::usage(format!("a site can link to {LINKS_MAX} sites in its life"))
+            .next("ask another member to invite the company"))
+    }
+
     pub(super) fn sign(&self, keys: &CardKeys<'_>) -> Result<SignedCard, Error> {
-        if self.links.len() > LINKS_MAX {
-            return Err(Error::usage(format!("a site can link to {LINKS_MAX} sites in its life"))
-                .next("ask another member to invite the company"));
+        self.require_room(&[])?;
+        if !self.is_well_formed() {
+            return Err(Error::usage("the card of this site would be invalid")
+                .next("check the hosts and partners in access.toml"));
         }
         let text = serde_json::to_string(self).map_err(Error::failed)?;
         let digest = digest_of(&text, [keys.owner, keys.gateway, keys.node].map(Sign::public_key));

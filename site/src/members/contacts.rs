@@ -5,15 +5,15 @@
 
 use std::{
     collections::{BTreeMap, HashMap},
-    net::SocketAddr,
+    net::{SocketAddr, ToSocketAddrs as _},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use tokio::{
-    net::lookup_host,
-    task::JoinSet,
+    sync::Semaphore,
+    task::{JoinSet, spawn_blocking},
     time::{Instant, sleep, timeout},
 };
 use weft_core::{digest::NodeId, message::PeerAddress, time::Backoff};
@@ -30,9 +30,11 @@ use super::{
 /// Pause between two looks at the connections of the node.
 const TICK: Duration = Duration::from_millis(500);
 
-/// Pauses after failed calls. The first maximum holds while the two nodes should be connected.
+/// Pauses after failed calls. Two nodes that should be connected try most often, unless one refuses:
+/// all strangers share one rate there.
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
 const REDIAL_PAUSE_MAX: Duration = Duration::from_secs(8);
+const REFUSED_PAUSE_MAX: Duration = Duration::from_secs(60);
 const PAUSE_MAX: Duration = Duration::from_secs(300);
 
 /// Calls that one member answers. A member whose card changes without end causes no more.
@@ -43,6 +45,10 @@ const ADDRESS_DELAY: Duration = Duration::from_millis(300);
 
 /// Longest wait for a name server.
 const LOOKUP_TIME: Duration = Duration::from_secs(3);
+
+/// Threads that wait for name servers. No timeout frees one, and any member can list slow names.
+static PREFERRED_LOOKUPS: Semaphore = Semaphore::const_new(16);
+static OTHER_LOOKUPS: Semaphore = Semaphore::const_new(16);
 
 #[derive(Default)]
 pub(super) struct Contacts(Mutex<HashMap<NodeId, Contact>>);
@@ -135,7 +141,11 @@ impl Contact {
 
     fn end_call(&mut self, now: Instant) {
         let lacks_peer = self.seen.as_ref().is_some_and(|it| it.is_dialled && !it.is_connected);
-        let pause_max = if lacks_peer { REDIAL_PAUSE_MAX } else { PAUSE_MAX };
+        let pause_max = match lacks_peer {
+            true if self.is_refusing => REFUSED_PAUSE_MAX,
+            true => REDIAL_PAUSE_MAX,
+            false => PAUSE_MAX,
+        };
         self.due = now + self.backoff.next_pause().min(pause_max);
         self.is_calling = false;
     }
@@ -175,7 +185,7 @@ fn begin_calls(network: &Network) -> Vec<NodeId> {
     let mut due = Vec::new();
     for (node, member) in members {
         let is_connected = peers.contains_key(&node);
-        let mut hosts = hosts_of(member);
+        let mut hosts = member.hosts.clone();
         hosts.sort_unstable();
         let situation = Situation {
             hosts,
@@ -196,13 +206,13 @@ async fn contact(network: &Network, node: NodeId) -> Option<()> {
     let member = roster.of_node(&node)?;
     let Some(call) = call(network, member).await else {
         // A program without cards refuses the call, but accepts the node.
-        if !member.has_card() {
-            let address = resolve(bare_host(&member.card.node), member.card.node.port).await?;
+        if !member.has_card {
+            let address = resolve(network, member, bare_host(&member.card.node)).await?;
             network.node.dial(PeerAddress { id: node, address }).await;
         }
         return None;
     };
-    let comparison = compare_cards(network, &call.connection).await?;
+    let comparison = compare_cards(network, node, &call.connection).await?;
     let address = call.connection.remote_address();
     drop(call.connection);
     let other_host = call.host.filter(|host| host != bare_host(&member.card.node));
@@ -235,13 +245,13 @@ pub(super) async fn call(network: &Network, member: &Member) -> Option<Call> {
     let attempt = async |host: Option<String>, place: u32| {
         sleep(ADDRESS_DELAY * place).await;
         let address = match &host {
-            Some(host) => resolve(host, member.card.node.port).await?,
+            Some(host) => resolve(network, member, host).await?,
             None => connected?,
         };
         let connection = network.node.call(PeerAddress { id, address }, ALPN).await?;
         Some(Call { connection, host })
     };
-    let hosts = hosts_of(member).into_iter().map(Some).chain([None]);
+    let hosts = member.hosts.iter().cloned().map(Some).chain([None]);
     let mut attempts = FuturesUnordered::from_iter(hosts.zip(0..).map(|(it, at)| attempt(it, at)));
     loop {
         if let Some(call) = attempts.next().await? {
@@ -250,15 +260,21 @@ pub(super) async fn call(network: &Network, member: &Member) -> Option<Call> {
     }
 }
 
-fn hosts_of(member: &Member) -> Vec<String> {
-    let best = bare_host(&member.card.node);
-    let others = member.signed.iter().flat_map(|card| &card.hosts).filter(|host| *host != best);
-    [best.to_owned()].into_iter().chain(others.cloned()).collect()
-}
-
 /// Each call asks the name server again, because the address behind a name can change.
-async fn resolve(host: &str, port: u16) -> Option<SocketAddr> {
-    let found = Vec::from_iter(timeout(LOOKUP_TIME, lookup_host((host, port))).await.ok()?.ok()?);
+async fn resolve(network: &Network, member: &Member, host: &str) -> Option<SocketAddr> {
+    let port = member.card.node.port;
+    if let Ok(ip) = host.parse() {
+        return Some(SocketAddr::new(ip, port));
+    }
+    let is_preferred = network.members.roster().is_preferred(&member.node());
+    let lookups = if is_preferred { &PREFERRED_LOOKUPS } else { &OTHER_LOOKUPS };
+    let permit = timeout(LOOKUP_TIME, lookups.acquire()).await.ok()?.ok()?;
+    let name = (host.to_owned(), port);
+    let lookup = spawn_blocking(move || {
+        let _permit = permit;
+        name.to_socket_addrs()
+    });
+    let found = Vec::from_iter(timeout(LOOKUP_TIME, lookup).await.ok()?.ok()?.ok()?);
     found.iter().find(|address| address.is_ipv4()).or(found.first()).copied()
 }
 

@@ -17,6 +17,9 @@ use super::{
 };
 use crate::state_file::State;
 
+/// Maximum number of recorded names. A further one selects no member until the owner gives it.
+const CLAIMS_MAX: usize = 1_024;
+
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct Directory {
@@ -26,6 +29,9 @@ pub(super) struct Directory {
     pub(super) tickets: Vec<TokenHash>,
     pub(super) validators: Validators,
     pub(super) notes: BTreeMap<SiteId, MemberNote>,
+    /// The first site that has had each name, in lower case. No other site gets that name by its
+    /// card, also after the first one has left.
+    pub(super) first_claims: BTreeMap<String, SiteId>,
     /// `None` before the first start of a program with cards, and at `weft dev`.
     pub(super) own: Option<SignedCard>,
     pub(super) cards: BTreeMap<SiteId, SignedCard>,
@@ -81,11 +87,13 @@ impl Directory {
         self.own.as_ref().is_some_and(|own| own.vouches_for(other, self.card_of(other)))
     }
 
-    /// Whether `card` can replace the stored one, if its key is in force.
+    /// Whether `card` can replace the stored one, if its key is in force. The digest decides between
+    /// equal numbers, so that all sites keep the same card.
     pub(super) fn is_news(&self, card: &SignedCard) -> bool {
         self.cards.get(&card.owner).is_none_or(|stored| {
             stored.owner_key() != card.owner_key()
-                || (card.number > stored.number && card.covers(stored))
+                || (card.covers(stored)
+                    && (card.number, card.digest()) > (stored.number, stored.digest()))
         })
     }
 
@@ -132,18 +140,23 @@ impl Directory {
         if !self.is_news(&card) || (!is_in_force && stored.is_some()) {
             return;
         }
-        let has_moved = stored.is_some_and(|stored| stored.hosts != card.hosts);
-        let is_new = stored.is_none() && !self.is_joining && !self.is_linked(&card.owner);
-        let note = self.note_of(&card.owner);
-        note.is_new |= is_new;
-        if has_moved {
-            note.host = None;
+        let has_new_name = stored.is_none_or(|stored| stored.name != card.name);
+        if has_new_name && !self.is_joining {
+            self.note_of(&card.owner).is_new = true;
         }
         self.cards.insert(card.owner.clone(), card);
     }
 
     pub(super) fn note_of(&mut self, site: &str) -> &mut MemberNote {
         self.notes.entry(site.to_owned()).or_default()
+    }
+
+    pub(super) fn name_of(&self, site: &str) -> Option<&String> {
+        self.notes.get(site)?.name.as_ref()
+    }
+
+    pub(super) fn is_reserved(&self, name: &str) -> bool {
+        self.notes.values().any(|note| note.name.as_deref() == Some(name))
     }
 
     /// Reserves `name` for `site` alone.
@@ -153,12 +166,17 @@ impl Directory {
         self.note_of(site).name = Some(name.to_owned());
     }
 
-    /// Drops the cards and notes that nothing needs.
+    /// Drops the cards and notes that nothing needs, and records the names in the other cards.
     pub(super) fn prune(&mut self) {
         let evidence = self.membership().evidence.into_iter().map(|card| card.owner.clone());
         let links = self.own.iter().flat_map(|own| &own.links).filter(|(_, link)| !link.is_ended);
         let needed = BTreeSet::from_iter(evidence.chain(links.map(|(id, _)| id.clone())));
         self.cards.retain(|id, _| needed.contains(id));
+        for (id, card) in &self.cards {
+            if self.first_claims.len() < CLAIMS_MAX {
+                self.first_claims.entry(card.name.to_lowercase()).or_insert_with(|| id.clone());
+            }
+        }
         self.notes.retain(|id, note| {
             let is_chosen = note.name.is_some() || note.is_blocked;
             is_chosen || (needed.contains(id) && *note != MemberNote::default())

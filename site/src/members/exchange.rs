@@ -89,7 +89,11 @@ struct Caller {
 }
 
 /// Gives the other site the cards that it lacks, and takes those that this site lacks.
-pub(super) async fn compare_cards(network: &Network, link: &Connection) -> Option<Comparison> {
+pub(super) async fn compare_cards(
+    network: &Network,
+    other: NodeId,
+    link: &Connection,
+) -> Option<Comparison> {
     // A card that one side refuses must not fill each further message.
     let mut received = BTreeSet::new();
     let mut sent = BTreeSet::new();
@@ -100,7 +104,7 @@ pub(super) async fn compare_cards(network: &Network, link: &Connection) -> Optio
         let answer: CardsAnswer = ask(link, &Request::Cards { known, cards }).await?;
         let has_more = answer.cards.len() >= CARDS_MAX;
         received.extend(answer.cards.iter().take(CARDS_MAX).map(SignedCard::digest));
-        network.receive(first_cards(answer.cards)).await;
+        network.receive(other, first_cards(answer.cards)).await;
         cards = first_cards(network.members.cards_except(&(&answer.known | &sent)));
         sent.extend(cards.iter().map(SignedCard::digest));
         result = Some(Comparison { is_admitted: answer.is_admitted, known: answer.known });
@@ -166,7 +170,7 @@ async fn answer(network: &Network, caller: NodeId, request: Request) -> Option<V
     let is_admitted = || members.roster().peers().contains(&caller);
     match request {
         Request::Cards { known, cards } => {
-            network.receive(first_cards(cards)).await;
+            network.receive(caller, first_cards(cards)).await;
             let is_admitted = is_admitted();
             let own = members.digests();
             if is_admitted && own == known {

@@ -3,7 +3,7 @@
 //! Any member can invite any number of sites. So the walk takes sites from the links of each member
 //! in turns, and the limit cuts off only the longest branches.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use weft_core::digest::NodeId;
 
@@ -25,9 +25,16 @@ pub(super) struct Membership<'a> {
 }
 
 struct Walk<'a> {
-    /// The steps that are left from each site, the next one last. The validators follow `START`.
-    steps: BTreeMap<&'a str, Vec<Step<'a>>>,
+    /// The steps from each place, the next one last.
+    steps: BTreeMap<Place<'a>, Vec<Step<'a>>>,
     found: Membership<'a>,
+}
+
+/// A validator is a place of its own, because its node key can sign the cards of many accounts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Place<'a> {
+    Validator(NodeId),
+    Site(&'a str),
 }
 
 #[derive(Clone, Copy)]
@@ -36,52 +43,61 @@ struct Step<'a> {
     is_open: bool,
 }
 
-/// No address is empty.
-const START: &str = "";
-
 /// Finds the members. A link for which `is_cut` holds counts as ended.
 pub(super) fn membership<'a>(
     cards: &Cards<'a>,
     validators: &BTreeSet<NodeId>,
     is_cut: impl Fn(&str, &str) -> bool,
 ) -> Membership<'a> {
-    let validating = cards.values().filter(|card| validators.contains(&card.node()));
-    let first = validating.map(|to| Step { to, is_open: true });
-    let mut steps = BTreeMap::from([(START, first.collect())]);
-    for (&id, card) in cards {
+    let mut steps = BTreeMap::<_, Vec<_>>::new();
+    for (&id, &card) in cards {
+        if validators.contains(&card.node()) {
+            let step = Step { to: card, is_open: true };
+            steps.entry(Place::Validator(card.node())).or_default().push(step);
+        }
         let listed = card.links.iter().filter(|(other, link)| !link.is_ended && !is_cut(id, other));
         let known = listed.filter_map(|(other, _)| cards.get(other.as_str()));
         let step =
             |to: &&'a SignedCard| Step { to, is_open: card.vouches_for(&to.owner, Some(to)) };
-        steps.insert(id, known.map(step).collect());
+        steps.insert(Place::Site(id), known.map(step).collect());
     }
     let mut walk = Walk { steps, found: Membership::default() };
-    while walk.found.evidence.len() < MEMBERS_MAX && walk.advance(START, &mut BTreeSet::new()) {}
+    let mut turns = VecDeque::from_iter(validators.iter().copied().map(Place::Validator));
+    while walk.found.evidence.len() < MEMBERS_MAX
+        && let Some(validator) = turns.pop_front()
+    {
+        if walk.advance(validator, &mut BTreeSet::new()) {
+            turns.push_back(validator);
+        }
+    }
     walk.found
 }
 
 impl<'a> Walk<'a> {
     /// Finds one further site behind `from`. Returns whether there was one.
-    fn advance(&mut self, from: &'a str, visited: &mut BTreeSet<&'a str>) -> bool {
+    fn advance(&mut self, from: Place<'a>, visited: &mut BTreeSet<Place<'a>>) -> bool {
         if !visited.insert(from) {
             return false;
         }
-        for _ in 0..self.steps.get(from).map_or(0, Vec::len) {
+        for _ in 0..self.steps.get(&from).map_or(0, Vec::len) {
             let Some(Step { to, is_open }) = self.next_step(from) else { break };
             let is_new_evidence = !self.found.evidence.contains(&to);
             if is_new_evidence {
                 self.found.evidence.push(to);
             }
             let is_new_member = is_open && self.found.members.insert(&to.owner);
-            if is_new_evidence || is_new_member || (is_open && self.advance(&to.owner, visited)) {
+            if is_new_evidence
+                || is_new_member
+                || (is_open && self.advance(Place::Site(&to.owner), visited))
+            {
                 return true;
             }
         }
         false
     }
 
-    fn next_step(&mut self, from: &str) -> Option<Step<'a>> {
-        let steps = self.steps.get_mut(from)?;
+    fn next_step(&mut self, from: Place<'a>) -> Option<Step<'a>> {
+        let steps = self.steps.get_mut(&from)?;
         let step = *steps.last()?;
         steps.rotate_right(1);
         Some(step)

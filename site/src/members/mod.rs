@@ -6,8 +6,8 @@
 //!                   exchange <- contacts -> other sites
 //! ```
 //!
-//! Invariant: the site's own card decides which links exist. `access.toml` has their tickets and
-//! names, and each change here brings that file in line.
+//! Invariant: the site's own card decides which links exist. `access.toml` has their tickets, and
+//! each change here brings that file in line afterwards.
 
 mod card;
 mod contacts;
@@ -17,6 +17,7 @@ mod graph;
 mod network;
 mod pairs;
 mod rate;
+pub(crate) mod replaced;
 mod roster;
 #[cfg(test)]
 mod tests;
@@ -123,6 +124,12 @@ impl Members {
             chosen_host: settings.host.clone(),
             founders: genesis.committee.nodes().to_vec(),
         };
+        // An older version has stored the addresses of partners as they were sent.
+        access.update(|access| {
+            let cards = access.partners.values_mut().map(|partner| &mut partner.card);
+            cards.for_each(|card| card.owner = card.owner.trim().to_lowercase());
+            Ok(())
+        })?;
         let file = StateFile::open(folder.members())?;
         let members = Self { file, access, identity: Some(identity), view: Mutex::default() };
         members.change(|directory, own| {
@@ -208,16 +215,18 @@ impl Members {
         })
     }
 
-    /// Links this site to `other`, which `store` puts into `access.toml`. Returns the serial of the
-    /// link.
+    /// Links this site to `other`, which `store` puts into `access.toml`, under the name that it
+    /// returns. Returns the serial of the link.
     pub(crate) fn link_by_ticket(
         &self,
         other: &str,
         counterpart: Counterpart,
-        store: impl FnOnce(&mut Access) -> Result<(), Error>,
+        store: impl FnOnce(&mut Access) -> Result<String, Error>,
     ) -> Result<u32, Error> {
         self.change(|directory, own| {
-            self.access.update(store)?;
+            own.require_room(&[other])?;
+            let name = self.access.update(store)?;
+            directory.set_name(other, &name);
             let mut link = Link::default();
             match counterpart {
                 Counterpart::Invitee(card) => {
@@ -264,7 +273,11 @@ impl Members {
                 return Err(Error::usage(format!("another member has the name {name}"))
                     .next(format!("first run `weft invite {name} --rename OTHER`")));
             }
-            self.access.update(|access| access.rename_partner(site, name))?;
+            if self.access.get().tickets.get(name).is_some_and(|ticket| ticket.member.is_none()) {
+                return Err(Error::usage(format!("an open ticket has the name {name}")).next(
+                    format!("select another name, or first run `weft invite {name} --end`"),
+                ));
+            }
             directory.set_name(site, name);
             Ok(())
         })
@@ -369,7 +382,7 @@ impl Members {
         change: impl FnOnce(&mut Directory, &mut Card) -> Result<R, Error>,
     ) -> Result<R, Error> {
         let identity = self.identity()?;
-        self.file.update(|directory| {
+        let result = self.file.update(|directory| {
             let access = self.access.get();
             let mut own = Card { hosts: identity.hosts(&access), ..identity.card.clone() };
             if let Some(before) = &directory.own {
@@ -377,28 +390,28 @@ impl Members {
                 own.links.clone_from(&before.links);
             }
             // Partners without a link come from a program without cards.
-            for partner in access.partners.values() {
+            for (name, partner) in &access.partners {
+                if directory.name_of(&partner.card.owner).is_none() && !directory.is_reserved(name)
+                {
+                    directory.set_name(&partner.card.owner, name);
+                }
                 let is_inviter = partner.ticket.is_some();
                 let link = Link { is_inviter, needs_both: true, ..Link::default() };
                 own.links.entry(partner.card.owner.clone()).or_insert(link);
             }
             let result = change(directory, &mut own)?;
             directory.settle(own, |card| identity.sign(card))?;
-            self.remove_unlinked_partners(directory)?;
             directory.prune();
             Ok(result)
-        })
-    }
-
-    fn remove_unlinked_partners(&self, directory: &mut Directory) -> Result<(), Error> {
-        self.access.update(|access| {
-            let unlinked =
-                access.partners.extract_if(.., |_, it| !directory.is_linked(&it.card.owner));
-            for (name, partner) in Vec::from_iter(unlinked) {
-                directory.set_name(&partner.card.owner, &name);
-            }
-            Ok(())
-        })
+        })?;
+        // After a kill between the two files, the next start does this.
+        self.file.update(|directory| {
+            self.access.update(|access| {
+                align(access, directory);
+                Ok(())
+            })
+        })?;
+        Ok(result)
     }
 
     fn identity(&self) -> Result<&Identity, Error> {
@@ -426,4 +439,19 @@ impl Identity {
             node: &weft_keys::open(&self.folder.node_key())?,
         })
     }
+}
+
+/// Gives the partners their present names, and removes partners and tickets whose link has ended.
+fn align(access: &mut Access, directory: &Directory) {
+    for partner in std::mem::take(&mut access.partners).into_values() {
+        let owner = &partner.card.owner;
+        if directory.is_linked(owner) {
+            access.partners.insert(directory.name_of(owner).unwrap_or(owner).clone(), partner);
+        }
+    }
+    access.tickets.retain(|name, ticket| {
+        let is_valid =
+            |site: &String| directory.is_linked(site) && directory.name_of(site) == Some(name);
+        ticket.member.as_ref().is_none_or(is_valid)
+    });
 }

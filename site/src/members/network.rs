@@ -24,8 +24,9 @@ use crate::site::STALLED_MS;
 /// Pause between two looks at the committee and at the addresses of this machine.
 const REFRESH_PAUSE: Duration = Duration::from_secs(2);
 
-/// Pause after cards of others have changed the file, which limits its writes in all.
-const WRITE_PAUSE: Duration = Duration::from_millis(200);
+/// Pause after a site that is not preferred has changed the file. One member can invent many such
+/// sites, so this limits their writes in all.
+const WRITE_PAUSE: Duration = Duration::from_secs(1);
 
 pub(crate) struct Network {
     pub(super) members: Arc<Members>,
@@ -36,7 +37,7 @@ pub(crate) struct Network {
     listed: Vec<NodeId>,
     pub(super) contacts: Contacts,
     pub(super) answers: AnswerCache,
-    /// Held while received cards are checked and stored. Callers get their turns in order.
+    /// Held for the cards of a site that is not preferred. Callers get their turns in order.
     receiving: Mutex<()>,
     /// Held while the node gets its list, so that no older list replaces a newer one.
     admitting: std::sync::Mutex<()>,
@@ -91,12 +92,15 @@ impl Network {
     }
 
     /// Checks and stores the cards that another site has sent.
-    pub(super) async fn receive(&self, mut cards: Vec<SignedCard>) {
+    pub(super) async fn receive(&self, sender: NodeId, mut cards: Vec<SignedCard>) {
+        cards.retain(|card| self.members.is_news(card));
         if cards.is_empty() {
             return;
         }
-        let _receiving = self.receiving.lock().await;
-        cards.retain(|card| self.members.is_news(card));
+        let turn = match self.members.roster().is_preferred(&sender) {
+            true => None,
+            false => Some(self.receiving.lock().await),
+        };
         let mut checked = Vec::new();
         for card in cards {
             checked.extend(self.check(card).await);
@@ -105,8 +109,8 @@ impl Network {
         if let Err(error) = self.members.add_cards(checked) {
             tracing::warn!(%error, "cannot store the cards of members");
         }
-        if self.members.version() != before {
-            self.admit();
+        self.admit();
+        if turn.is_some() && self.members.version() != before {
             sleep(WRITE_PAUSE).await;
         }
     }

@@ -42,14 +42,17 @@ pub(crate) struct Member {
     pub(crate) invited_by: Option<String>,
     /// Whether this site vouches for the member.
     pub(crate) is_linked: bool,
+    /// Whether a ticket has made that link.
+    pub(crate) is_by_ticket: bool,
     /// Whether the name is reserved for this account.
     pub(crate) is_named: bool,
     pub(crate) is_blocked: bool,
     pub(crate) is_new: bool,
     /// The sites that drop out when the link ends; `None` if neither side lists a link.
     pub(crate) dependants: Option<Vec<String>>,
-    /// `None` for a site whose program has no cards.
-    pub(super) signed: Option<SignedCard>,
+    /// False for a site of an older version.
+    pub(crate) has_card: bool,
+    pub(super) hosts: Vec<String>,
 }
 
 /// The inputs of a roster.
@@ -102,7 +105,9 @@ impl Roster {
                 is_blocked: note.is_blocked,
                 is_new: note.is_new && !is_linked && !chosen.contains_key(id),
                 dependants: has_link.then(|| lost_by(&is_this_link)),
-                signed: signed.cloned(),
+                has_card: signed.is_some(),
+                hosts: sources.hosts(id),
+                is_by_ticket: sources.partner(id).is_some(),
                 card,
             });
         }
@@ -183,6 +188,20 @@ impl Roster {
         self.validators.contains(node)
     }
 
+    /// Whether the owner or the committee has chosen this node. Its work waits for no other member.
+    pub(super) fn is_preferred(&self, node: &NodeId) -> bool {
+        self.is_validator(node) || self.of_node(node).is_some_and(|member| member.is_linked)
+    }
+
+    pub(crate) fn validates(&self) -> bool {
+        self.own.as_ref().is_some_and(|(own, _)| self.is_validator(own))
+    }
+
+    /// The names of the members that this site is linked to and admits.
+    pub(crate) fn link_names(&self) -> Vec<&str> {
+        self.admitted().filter(|it| it.is_linked).map(|it| it.name.as_str()).collect()
+    }
+
     /// The nodes that may be peers. A validator can be a separate node, which has no card.
     pub(super) fn peers(&self) -> BTreeSet<NodeId> {
         let mut nodes = self.validators.clone();
@@ -197,19 +216,13 @@ impl Roster {
     /// Whether this site keeps a connection to `member`. A validator dials all, so that members
     /// learn its new address, and so that it hears of commits that its own disk has lost.
     pub(crate) fn dials(&self, member: &Member) -> bool {
-        member.is_linked
-            || self.is_validator(&member.node())
-            || self.own.as_ref().is_some_and(|(own, _)| self.is_validator(own))
+        member.is_linked || self.is_validator(&member.node()) || self.validates()
     }
 }
 
 impl Member {
     pub(crate) const fn node(&self) -> NodeId {
         self.card.node.id
-    }
-
-    pub(crate) const fn has_card(&self) -> bool {
-        self.signed.is_some()
     }
 }
 
@@ -220,14 +233,10 @@ impl<'a> Sources<'a> {
 
     fn chosen_names(&self) -> BTreeMap<&'a str, String> {
         let notes = self.directory.notes.iter();
-        let noted = notes.filter_map(|(id, note)| Some((id.as_str(), note.name.clone()?)));
-        let mut names =
-            BTreeMap::from_iter(noted.filter(|(_, it)| !self.partners.contains_key(it)));
-        names.extend(self.partners.iter().map(|(name, it)| (&*it.card.owner, name.clone())));
-        names
+        notes.filter_map(|(id, note)| Some((id.as_str(), note.name.clone()?))).collect()
     }
 
-    /// A member gets the name in its card only if nothing else has that name, in any case.
+    /// A member gets the name in its card only if nothing else has or had that name, in any case.
     fn claimed_names(
         &self,
         listed: &BTreeSet<&'a str>,
@@ -246,25 +255,40 @@ impl<'a> Sources<'a> {
         taken.extend(claims.iter().flat_map(|card| [card.name.clone(), qualified(card)]));
         let name = |card: &SignedCard| {
             let uses = taken.iter().filter(|name| name.eq_ignore_ascii_case(&card.name)).count();
-            if uses == 1 { card.name.clone() } else { qualified(card) }
+            let first = self.directory.first_claims.get(&card.name.to_lowercase());
+            if uses == 1 && first == Some(&card.owner) {
+                card.name.clone()
+            } else {
+                qualified(card)
+            }
         };
         claims.iter().map(|card| (card.owner.as_str(), name(card))).collect()
     }
 
-    fn facts(&self, id: &str) -> Option<SiteCard> {
+    /// The hosts of a site, the one that has answered last first. That of its ticket stays,
+    /// because a card lacks the address of a router that its owner has not named.
+    fn hosts(&self, id: &str) -> Vec<String> {
         let noted = self.directory.notes.get(id).and_then(|note| note.host.as_deref());
-        let stored = self.partner(id).map(|partner| &partner.card);
-        let Some(signed) = self.directory.cards.get(id) else {
-            let mut card = stored?.clone();
-            if let Some(host) = noted {
-                card.node.host = peer_host(host);
-                card.readers.host = peer_host(host);
+        let of_ticket = self.partner(id).map(|partner| bare_host(&partner.card.node));
+        let of_card = self.directory.card_of(id).into_iter().flat_map(|card| &card.hosts);
+        let mut hosts = Vec::new();
+        for host in noted.into_iter().chain(of_ticket).chain(of_card.map(String::as_str)) {
+            if !hosts.iter().any(|known| known == host) {
+                hosts.push(host.to_owned());
             }
-            return Some(card);
-        };
-        let of_ticket = stored.map(|card| bare_host(&card.node));
-        let of_ticket = of_ticket.filter(|host| signed.hosts.iter().any(|listed| listed == host));
-        Some(signed.facts(noted.or(of_ticket).or(signed.hosts.first().map(String::as_str))?))
+        }
+        hosts
+    }
+
+    fn facts(&self, id: &str) -> Option<SiteCard> {
+        let host = self.hosts(id).into_iter().next()?;
+        if let Some(signed) = self.directory.cards.get(id) {
+            return Some(signed.facts(&host));
+        }
+        let mut card = self.partner(id)?.card.clone();
+        card.node.host = peer_host(&host);
+        card.readers.host = peer_host(&host);
+        Some(card)
     }
 
     /// Any member can claim to have invited any site, so a link that both sides list comes first.

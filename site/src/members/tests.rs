@@ -251,6 +251,26 @@ fn endless_invitations_displace_no_other_branch() {
 }
 
 #[test]
+fn a_validator_with_endless_accounts_displaces_no_other_branch() {
+    let mut founder = Site::new(0, 2..20);
+    founder.directory.validators.nodes.insert(node(1));
+    let keys = |site| CardKeys { owner: &KEYS[site], gateway: &KEYS[site], node: &KEYS[1] };
+    founder.receive((20..KEYS.len()).map(|site| draft(site, []).sign(&keys(site)).unwrap()));
+    founder.receive((2..20).map(|site| card(site, [0])));
+    assert!(founder.members().is_superset(&(2..20).collect()));
+}
+
+#[test]
+fn two_cards_with_one_number_leave_the_same_one_at_each_site() {
+    let cards =
+        [4811, 4812].map(|peers_port| sign_with(&Card { peers_port, ..draft(1, [0]) }, 1, 1));
+    let mut sites = [Site::new(0, [1]), Site::new(0, [1])];
+    sites[0].receive(cards.clone());
+    sites[1].receive(cards.into_iter().rev());
+    assert_eq!(sites[0].cards(), sites[1].cards());
+}
+
+#[test]
 fn a_link_of_a_program_without_cards_needs_both_sides() {
     let inherited = |site, other| {
         let mut card = draft(site, []);
@@ -314,9 +334,10 @@ fn each_change_of_a_signed_card_is_refused() {
 
 #[test]
 fn a_card_beyond_the_limits_is_refused_and_the_largest_honest_one_is_not() {
-    let is_read = |card: &Card| {
-        let text = serde_json::to_string(&sign_with(card, 1, 1)).unwrap();
-        serde_json::from_str::<SignedCard>(&text).is_ok()
+    let is_read = |content: &Card| {
+        let mut envelope = serde_json::to_value(card(1, [])).unwrap();
+        envelope["text"] = serde_json::to_string(content).unwrap().into();
+        serde_json::from_value::<SignedCard>(envelope).is_ok()
     };
     let mut largest = Card { hosts: vec!["h".repeat(253); 6], number: u64::MAX, ..draft(1, []) };
     for number in 0..LINKS_MAX {
@@ -348,6 +369,12 @@ fn a_name_selects_one_account_or_none() {
     let qualified = site.roster().find(&id(2)).unwrap().name.clone();
     site.receive([named(6, &qualified)]);
     assert_eq!(site.account_of(&qualified), Some(id(2)));
+
+    let mut unused = Site::new(1, [0]);
+    unused.receive([card(0, 1..8), named(2, "cargo")]);
+    let renamed = sign_with(&Card { number: 2, ..draft(2, [0]) }, 2, 2);
+    unused.receive([renamed, named(5, "cargo")]);
+    assert_eq!(unused.account_of("cargo"), None);
 
     paid.receive([named(5, "cargo")]);
     assert_eq!(paid.account_of("cargo"), Some(id(2)));

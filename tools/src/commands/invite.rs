@@ -23,7 +23,7 @@ pub(crate) struct Args {
     until: Option<Time>,
     /// Starting balance of the partner in base units, for the bonds of its devices [default:
     /// 100000000]
-    #[arg(long, value_name = "AMOUNT", requires = "name", value_parser = parse_amount)]
+    #[arg(long, value_name = "AMOUNT", requires = "name", value_parser = parse_balance)]
     balance: Option<u64>,
     /// Name or IP address at which the partner reaches this site [default: those of the site]
     #[arg(long, value_name = "NAME", requires = "name")]
@@ -70,7 +70,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         if let Some(account) = &ticket.member {
             return format!(
                 "linked to {name} ({account}), which is a member already and has nothing to do.\n\
-                 For another company, run `weft invite {name} --end`, and select another name."
+                 For another company, run `weft invite {name} --end`, and invite it under another name."
             );
         }
         format!(
@@ -90,6 +90,10 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             ticket.ports.readers,
         )
     })
+}
+
+fn parse_balance(text: &str) -> Result<u64, String> {
+    if text == "0" { Ok(0) } else { parse_amount(text) }
 }
 
 /// Asks only at a terminal, because scripts of earlier versions have no --yes.

@@ -125,10 +125,11 @@ pub(crate) fn is_other_site(nodes: Option<&str>) -> bool {
 /// The members of the site. A site that does not answer has none, and the command reports that.
 fn partner_labels() -> Labels {
     let mut members = SiteClient::blocking(async |site| site.members().await).unwrap_or_default();
-    // Only the owner's own invitation replaces a label. Any other member chooses its name itself.
+    // Only a partner by a ticket replaces a label. Any other member chooses its name itself.
     let stored = labels::stored().unwrap_or_default();
-    members
-        .retain(|it| it.linked || !stored.keys().any(|name| name.eq_ignore_ascii_case(&it.name)));
+    members.retain(|it| {
+        it.by_ticket || !stored.keys().any(|name| name.eq_ignore_ascii_case(&it.name))
+    });
     let label = |member: ListedPartner| Some((member.name, member.card?.owner));
     members.into_iter().filter_map(label).collect()
 }

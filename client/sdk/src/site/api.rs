@@ -292,6 +292,8 @@ pub struct ListedPartner {
     pub connected: bool,
     /// Whether this site vouches for the member.
     pub linked: bool,
+    /// Whether a ticket has made that link.
+    pub by_ticket: bool,
     /// Whether the name is reserved for this account, because the owner has given or used it.
     pub named: bool,
     pub invited_by: Option<String>,

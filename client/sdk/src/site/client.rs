@@ -103,6 +103,7 @@ impl SiteClient {
                 let partners: Vec<ListedPartner> = self.get(&["partners"]).await?;
                 let linked = |it: ListedPartner| ListedPartner {
                     linked: it.card.is_some(),
+                    by_ticket: it.card.is_some(),
                     named: true,
                     ..it
                 };

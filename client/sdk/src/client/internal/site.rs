@@ -109,12 +109,33 @@ impl Internal<'_> {
         until: Option<Time>,
         balance: Option<u64>,
     ) -> Result<IssuedCode, Error> {
+        self.refuse_name_of_label(&name).await?;
         let request = CodeRequest { name, host, until: until.map(Time::as_millis), balance };
         self.require_site()?.post(&["tickets"], &request).await
     }
 
     pub async fn partners(&self) -> Result<Vec<ListedPartner>, Error> {
         self.require_site()?.members().await
+    }
+
+    /// Fails if a member has chosen `name`, while the user's label of that name means another
+    /// account. The site knows no labels, and would select the member.
+    async fn refuse_name_of_label(&self, name: &str) -> Result<(), Error> {
+        let stored = labels::stored().unwrap_or_default();
+        let label = stored.iter().find(|(label, _)| label.eq_ignore_ascii_case(name));
+        let Some((_, address)) = label else { return Ok(()) };
+        let members = self.partners().await?;
+        let member = members.into_iter().find(|it| it.name == name && !it.by_ticket);
+        match member.and_then(|member| member.card).filter(|card| card.owner != *address) {
+            Some(card) => Err(Error::usage(format!(
+                "your label {name} is {address}, but the member {name} is {}",
+                card.owner
+            ))
+            .next(format!(
+                "first give the member another name: `weft invite {name} --rename NAME`"
+            ))),
+            None => Ok(()),
+        }
     }
 
     /// Renames or blocks a member. Each change also marks it as seen.
@@ -163,6 +184,7 @@ impl Internal<'_> {
     /// Shares the device of `grant` with the partner `grant.to`. Uses only these two, the span, and
     /// the commands.
     pub async fn share(&self, grant: NewGrant) -> Result<ListedShare, Error> {
+        self.refuse_name_of_label(&grant.to).await?;
         let since = parse_optional("since", grant.since.as_deref(), parse_start)?;
         let until = parse_optional("until", grant.until.as_deref(), parse_expiry)?;
         let request = ShareRequest {
@@ -209,6 +231,7 @@ impl Internal<'_> {
             Error::usage(format!("{name} has not joined yet"))
                 .next("wait until it has run `weft up --join TICKET`")
         })?;
+        self.refuse_name_of_label(name).await?;
         let key =
             data_encoding::HEXLOWER.decode(card.node_key.as_bytes()).map_err(Error::failed)?;
         PublicKey::from_bytes(&key).map(Some).map_err(Error::failed)
