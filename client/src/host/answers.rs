@@ -375,8 +375,8 @@ pub struct Readiness {
 pub struct ReadinessCheck {
     /// `store`, `machine`, `peers`, `sync`, `finality`, `validator`, `evidence` or `clock`; also
     /// `protocol` while a new network starts, `recovery` after a peer has reported a committee
-    /// recovery, `buyer` while the key for purchases is not in force, and `files` for a minute
-    /// after a lack of open files.
+    /// recovery, `buyer` while the key for purchases is not in force, `history` about a second
+    /// history, and `files` for a minute after a lack of open files.
     pub name: String,
     /// Whether the check passed.
     pub ok: bool,
