@@ -58,6 +58,53 @@ fn a_restore_keeps_readings_and_sensors_and_ends_logins_and_tickets() {
     late.run(&format!("up --port {} --join {ticket}", late.port)).fails(4, &[]);
 }
 
+/// The name and the content of each file below `folder`.
+fn files(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
+    let mut found = Vec::new();
+    for entry in std::fs::read_dir(folder).unwrap() {
+        let path = entry.unwrap().path();
+        match std::fs::read(&path) {
+            Ok(bytes) => found.push((path.strip_prefix(folder).unwrap().to_owned(), bytes)),
+            Err(_) => found.extend(files(&path)),
+        }
+    }
+    found.sort();
+    found
+}
+
+#[test]
+#[ignore = "long"]
+fn a_restore_lists_the_payments_that_it_undoes() {
+    let mut site = TestSite::start("");
+    site.add_sensor("freezer");
+    assert!(!site.run("doctor").out.contains("second site"), "a bond is the site's own money");
+    site.run("key new buyer.key").ok();
+    let buyer = site.run("address --key buyer.key").ok().trim().to_owned();
+    site.run(&format!("send {buyer} 70000")).ok();
+    assert!(site.run("doctor").out.contains("second site"));
+    let file = back_up(&site);
+    for number in 1..=11 {
+        site.run(&format!("send {buyer} {} --reference ={number}", 1000 + number)).ok();
+    }
+    site.kill();
+
+    let before = files(&site.folder().join("node"));
+    let Ended { out, err, .. } = site.run(&format!("restore {file} --replace"));
+    let first = format!("1001 from this site to {buyer}, reference \"=1\"");
+    for part in ["undoes all payments", "has 11 payments", &first, "and 1 more"] {
+        assert!(err.contains(part), "{err}");
+    }
+    let replaced = out.lines().find_map(|line| line.strip_prefix("moved to  ")).unwrap();
+    assert!(files(&Path::new(replaced).join("node")) == before, "the replaced store has changed");
+    let table = std::fs::read_to_string(format!("{replaced}.payments.csv")).unwrap();
+    assert_eq!(table.lines().count(), 12, "{table}");
+    assert!(table.ends_with(&format!(",{buyer},1011,'=11,transfer\n")), "{table}");
+
+    site.run(&format!("restore {file} --replace")).fails(0, &["no payment that the backup lacks"]);
+    std::fs::write(site.folder().join("node/store/data/version"), "damaged").unwrap();
+    site.run(&format!("restore {file} --replace")).fails(0, &["cannot list the later payments"]);
+}
+
 #[test]
 fn a_restored_validator_says_that_it_waits_for_its_partner() {
     let mut lost = TestSite::start("--name acme");
