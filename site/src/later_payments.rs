@@ -49,6 +49,8 @@ struct Payment {
 /// The copy of the store of a site. The drop removes it.
 struct StoreCopy {
     store: FjallStore,
+    /// Whether the disk has lost the end of the store.
+    is_cut: bool,
     _folder: TempDir,
 }
 
@@ -90,7 +92,8 @@ pub(crate) fn notes(restored: &Folder, replaced: Option<&Path>, time: u64) -> Ve
             "warning: cannot list the later payments from {}: {}; ask your buyers and partners \
              for theirs",
             replaced.display(),
-            error.cause()
+            // The store appends the next step for a node.
+            error.cause().split("; ").next().unwrap_or_default()
         )),
     }
     notes
@@ -138,6 +141,13 @@ fn list(restored: &Folder, replaced: &Path) -> Result<Vec<String>, Error> {
             "warning: the replaced folder lacks the payments of commits {lacking} to {}",
             logged.0 - 1
         ));
+    }
+    if newer.is_cut {
+        notes.push(
+            "warning: the replaced folder has lost its newest transactions, so it can lack further \
+             payments; ask your buyers and partners for theirs"
+                .to_owned(),
+        );
     }
     if count == 0 {
         notes.push("note: the replaced folder has no payment that the backup lacks".to_owned());
@@ -302,8 +312,11 @@ impl StoreCopy {
         let failed = |error: io::Error| Error::failed(error).during(source.display());
         fs::copy(source.join("format"), folder.path().join("format")).map_err(failed)?;
         copy_database(&source.join("data"), &folder.path().join("data")).map_err(failed)?;
+        // Without its witness, a store cannot notice a loss, but it still opens.
+        let _ = fs::copy(source.join("witness"), folder.path().join("witness"));
         let opened = FjallStore::open(folder.path(), weft_storage::Config::default());
-        Ok(Self { store: opened.map_err(Error::failed)?.store, _folder: folder })
+        let opened = opened.map_err(Error::failed)?;
+        Ok(Self { store: opened.store, is_cut: opened.lost.is_some(), _folder: folder })
     }
 }
 
