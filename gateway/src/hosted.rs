@@ -14,7 +14,7 @@ use weft_client::host::NodeClient;
 use weft_core::{
     address::Address,
     device::{AccountRef, Grant, Scope},
-    digest::BodyId,
+    digest::{BodyId, NodeId},
     tx::StreamName,
 };
 use weft_market::{
@@ -48,11 +48,16 @@ pub struct Host {
     pub is_grant_ended: Option<Arc<GrantTest>>,
     /// Whether the node is a copy that can lack bodies of the gateway. Nothing is sent meanwhile.
     pub is_node_behind: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
+    /// The present addresses of other gateways, which precede those of trace sources.
+    pub find_endpoint: Option<Arc<EndpointLookup>>,
     /// Whether the points of a device without that setting merge.
     pub merges_points: bool,
     /// Wraps the HTTP routes of the gateway.
     pub front: Option<Box<Front>>,
 }
+
+/// Returns `HOST:PORT` of the reader endpoint with an id.
+pub type EndpointLookup = dyn Fn(NodeId) -> Option<String> + Send + Sync;
 
 /// Returns the routes that the HTTP ports serve, given those of the gateway.
 pub type Front = dyn Fn(Router) -> Router + Send + Sync;

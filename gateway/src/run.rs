@@ -143,7 +143,7 @@ impl Gateway {
         let loaded = shared.current.store().and_then(|store| engine.load(&store));
         loaded.map_err(|error| not_opened(&config, &error))?;
         let registry = config.gateway.devices_file.clone();
-        let context = Context::new(&engine, shared.ingest.clone(), registry);
+        let context = Context::new(&engine, shared.ingest.clone(), registry, &host);
         let epcis = Epcis::open(&config.gateway.data_dir, context);
         let epcis = epcis.map_err(|error| not_opened(&config, &error.into()))?;
         let mut listeners = JoinSet::new();

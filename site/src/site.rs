@@ -199,6 +199,12 @@ impl Site {
             let site = self.clone();
             let is_behind = move || site.access.get().is_behind || site.history.is_rejoining();
             host.is_node_behind = Some(Arc::new(is_behind));
+            let site = self.clone();
+            host.find_endpoint = Some(Arc::new(move |id| {
+                let roster = site.members.roster();
+                let readers = roster.others().map(|it| &it.card.readers).find(|it| it.id == id)?;
+                Some(format!("{}:{}", readers.host, readers.port))
+            }));
         }
         host
     }

@@ -12,6 +12,7 @@ use weft_core::{address::Address, keys::Sign as _, time::Time};
 use super::{budget::CommonBudget, trust::TrustedCommittee};
 use crate::{
     clock::Clock,
+    hosted::{EndpointLookup, Host},
     ingest::Ingest,
     lock::lock,
     private::ChunkStore,
@@ -31,13 +32,19 @@ pub(crate) struct Context {
     pub(super) trust: TrustedCommittee,
     /// Opened for the first source.
     pub(super) socket: OnceCell<Arc<BuyerEndpoint>>,
+    pub(super) find_endpoint: Option<Arc<EndpointLookup>>,
     pub(super) budget: Arc<CommonBudget>,
     backlog: Arc<Mutex<Backlog>>,
     clock: Clock,
 }
 
 impl Context {
-    pub(crate) fn new(queue: &QueueSupervisor, ingest: Arc<Ingest>, registry: PathBuf) -> Self {
+    pub(crate) fn new(
+        queue: &QueueSupervisor,
+        ingest: Arc<Ingest>,
+        registry: PathBuf,
+        host: &Host,
+    ) -> Self {
         Self {
             ingest,
             queue: queue.current.clone(),
@@ -47,6 +54,7 @@ impl Context {
             registry,
             node: queue.node.clone(),
             socket: OnceCell::new(),
+            find_endpoint: host.find_endpoint.clone(),
             budget: CommonBudget::new(),
             backlog: queue.backlog.clone(),
             clock: queue.clock.clone(),

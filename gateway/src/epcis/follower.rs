@@ -220,9 +220,28 @@ impl SourceReader {
         Ok((self.connect(0, received).await?, None))
     }
 
+    /// Tries the address that the site knows for the source, and then the stored one.
     async fn connect(&self, next: u64, received: u64) -> Result<AccessClient, Interruption> {
-        let SourceTarget { endpoint, ref host, device, ref stream, grant, account, .. } =
-            self.target;
+        let stored = &self.target.host;
+        let find = self.prover.context.find_endpoint.as_ref();
+        if let Some(host) = find.and_then(|find| find(self.target.endpoint))
+            && host != *stored
+        {
+            match self.connect_at(&host, next, received).await {
+                Err(Interruption(SourceState::Unreachable, _)) => {}
+                answered => return answered,
+            }
+        }
+        self.connect_at(stored, next, received).await
+    }
+
+    async fn connect_at(
+        &self,
+        host: &str,
+        next: u64,
+        received: u64,
+    ) -> Result<AccessClient, Interruption> {
+        let SourceTarget { endpoint, device, ref stream, grant, account, .. } = self.target;
         let unreachable = |cause| Interruption(SourceState::Unreachable, cause);
         let key = self.open_key().await?;
         let socket = self.prover.context.socket.get_or_try_init(BuyerEndpoint::open).await;
