@@ -20,6 +20,7 @@ pub mod alarms;
 mod api;
 pub mod archive;
 pub mod backup;
+mod committee;
 pub mod copies;
 mod counter;
 mod first_start;

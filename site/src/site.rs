@@ -91,6 +91,8 @@ pub struct Site {
     pub(crate) reports: tokio::sync::Semaphore,
     /// Held while a link is given, whose Grants meanwhile look like those of a lost link.
     pub(crate) links: tokio::sync::Semaphore,
+    /// Held during an approval, so that a repeat sees its result.
+    pub(crate) approvals: tokio::sync::Semaphore,
     parts: OnceLock<GatewayParts>,
 }
 
@@ -161,6 +163,7 @@ impl Site {
             sales: Arc::new(Sales::open(&plan.folder)?),
             links: tokio::sync::Semaphore::new(1),
             reports: tokio::sync::Semaphore::new(1),
+            approvals: tokio::sync::Semaphore::new(1),
             parts: OnceLock::new(),
             plan,
         };

@@ -8,7 +8,8 @@ use weft_sdk::Error;
 use weft_text::format::span;
 
 use crate::{
-    backup, first_start::require_files, folder::Folder, settings::SiteSettings, site::Site,
+    backup, committee, first_start::require_files, folder::Folder, settings::SiteSettings,
+    site::Site,
 };
 
 /// Age from which a backup is old, in ms.
@@ -97,6 +98,7 @@ pub(crate) async fn of_running(site: &Site) -> Result<Vec<String>, Error> {
     warnings.extend(only_copy(site, settings).await?);
     warnings.extend(crate::members::of_members(site).await?);
     let validators = site.node_client().network().await?.config.decoded().committee.len();
+    warnings.extend(committee::warning(site).await?);
     if matches!(validators, 2 | 3) {
         warnings.push(format!(
             "the network has {validators} validators, so the outage of any one stops the ledger \
@@ -108,7 +110,7 @@ pub(crate) async fn of_running(site: &Site) -> Result<Vec<String>, Error> {
 
 /// The warning about money of others on a ledger that no other node has.
 async fn only_copy(site: &Site, settings: &SiteSettings) -> Result<Option<String>, Error> {
-    if !site.access.get().partners.is_empty()
+    if site.members.roster().others().next().is_some()
         || !settings.node(&site.plan.folder)?.p2p.peers.is_empty()
     {
         return Ok(None);

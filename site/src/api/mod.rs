@@ -6,6 +6,7 @@ mod accesses;
 mod alarms;
 mod backups;
 mod bill;
+mod committee;
 mod devices;
 pub(crate) mod export;
 mod guests;
@@ -124,6 +125,11 @@ fn table() -> Vec<Route> {
         Route::new(Method::GET, "/guest/share", CodeHolder, guests::share),
         Route::new(Method::GET, "/guest/series", CodeHolder, guests::series),
         Route::new(Method::POST, "/guest/commands", CodeHolder, guests::send_command),
+        Route::new(Method::GET, "/nodes", Owner, committee::nodes),
+        Route::new(Method::POST, "/connections", Owner, committee::connections),
+        Route::new(Method::GET, "/committee", Owner, committee::show),
+        Route::new(Method::GET, "/proposals/{id}", Owner, committee::preview),
+        Route::new(Method::POST, "/proposals/{id}/approvals", Owner, committee::approve),
         Route::new(Method::POST, "/tokens", Owner, tokens::create),
         Route::new(Method::GET, "/tokens", Owner, tokens::list),
         Route::new(Method::DELETE, "/tokens/{name}", Owner, tokens::remove),

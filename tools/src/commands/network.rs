@@ -14,13 +14,14 @@ use weft_core::{
 };
 use weft_sdk::{
     Error, addresses,
+    governance::{NetworkView, Sites, obstacles::too_old},
     network::{UPGRADE_STEP, fetch_started},
 };
 use weft_text::labels;
 
 use crate::{
     failure::{Exit, Failure},
-    governance::{GovernorSession, ProposalArgs, ProposalResult, obstacles::too_old, overview},
+    governance::{ProposalArgs, ProposalResult, overview},
     output::Output,
     target::Target,
 };
@@ -51,19 +52,19 @@ enum Action {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let node = args.target.client()?;
     match args.action {
-        None => overview::show(&node, overview::parameters, output).await,
-        Some(Action::Proposals) => overview::show_proposals(&node, output).await,
+        None => overview::show_parameters(node, output).await,
+        Some(Action::Proposals) => overview::show_proposals(node, output).await,
         Some(Action::Upgrade(proposal)) => {
             let info = fetch_started(&node).await?;
             let supported = info.validators.iter().filter_map(|one| one.newest_protocol).max();
             if info.config.protocol == PROTOCOL_NEWEST && supported <= Some(PROTOCOL_NEWEST) {
                 return ProposalResult::show_needless(&info, output);
             }
-            proposal.run(node, output, async |session| upgrade(&session.info)).await
+            proposal.run(node, output, async |view| upgrade(&view.info, &view.sites)).await
         }
         Some(Action::Set { setting, proposal }) => {
-            let change = async |session: &GovernorSession| {
-                setting.change(&session.base().params, session.info.config.decoded(), session.kind)
+            let change = async |view: &NetworkView| {
+                setting.change(&view.base().params, view.info.config.decoded(), view.kind)
             };
             proposal.run(node, output, change).await
         }
@@ -71,7 +72,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 }
 
 /// The change to the newest protocol that a quorum supports.
-fn upgrade(info: &NetworkInfo) -> Result<ConfigChange, Failure> {
+fn upgrade(info: &NetworkInfo, sites: &Sites) -> Result<ConfigChange, Failure> {
     let has_quorum = |protocol: &u16| {
         let able = info.validators.iter().filter(|one| one.newest_protocol >= Some(*protocol));
         able.map(|one| one.weight).sum::<u64>() >= info.config.quorum
@@ -81,7 +82,7 @@ fn upgrade(info: &NetworkInfo) -> Result<ConfigChange, Failure> {
         Some(newest) if newest > in_force => Ok(ConfigChange::Protocol(newest)),
         _ => {
             let cause = format!("protocol {in_force} is in force, and no quorum has a newer one");
-            let causes = [vec![cause], too_old(info, in_force.saturating_add(1))].concat();
+            let causes = [vec![cause], too_old(info, in_force.saturating_add(1), sites)].concat();
             Err(Failure::new(Exit::Refused, causes.join("; "))
                 .next("install a newer weft on the validators, and restart them one by one"))
         }

@@ -3,13 +3,9 @@
 //! Invariant: a command posts nothing before it has checked the proposal with the rules of the
 //! ledger, shown effect and obstacles, and received a confirmation.
 
-mod conflict;
-pub(crate) mod effect;
-pub(crate) mod obstacles;
 pub(crate) mod operator;
 mod outcome;
 pub(crate) mod overview;
-pub(crate) mod repeat;
 mod session;
 
 use std::{path::PathBuf, time::Duration};
@@ -19,6 +15,7 @@ use weft_client::host::{
     time_text::{self, TimeTextError, TimeZone},
 };
 use weft_core::{epoch::ConfigChange, time::Time};
+use weft_sdk::governance::NetworkView;
 
 use crate::{failure::Failure, output::Output};
 
@@ -75,10 +72,10 @@ impl ProposalArgs {
         self,
         node: NodeClient,
         output: Output,
-        change: impl AsyncFnOnce(&GovernorSession) -> Result<ConfigChange, Failure>,
+        change: impl AsyncFnOnce(&NetworkView) -> Result<ConfigChange, Failure>,
     ) -> Result<(), Failure> {
         let session = GovernorSession::open(node, self.governor, output).await?;
-        let change = change(&session).await?;
+        let change = change(&session.view).await?;
         session.propose(change, self.deadline).await?.show(output)
     }
 }

@@ -4,16 +4,15 @@
 //! validator can stop only after a commit of that epoch is certified.
 
 use serde::Serialize;
-use weft_client::host::{NodeClient, network::NetworkInfo};
+use weft_client::host::network::NetworkInfo;
 use weft_core::{
     digest::{BodyId, NodeId},
     epoch::NetworkConfig,
 };
-use weft_text::ids::short;
+use weft_sdk::governance::{NetworkView, effect::rows};
 
 use super::{
     DialogArgs,
-    effect::rows,
     overview::{describe_epoch, wait_for_epoch},
 };
 use crate::{
@@ -77,7 +76,7 @@ impl ProposalResult {
     /// Waits until the config is in force, unless `dialog` says otherwise.
     pub(super) async fn of_approved(
         Approved { id, config, before, is_repeated }: Approved<'_>,
-        node: &NodeClient,
+        view: &NetworkView,
         dialog: DialogArgs,
     ) -> Result<Self, Failure> {
         let number = config.number;
@@ -88,7 +87,7 @@ impl ProposalResult {
         if dialog.no_wait && !is_repeated {
             return Ok(pending);
         }
-        let started = wait_for_epoch(node, number, dialog.patience()).await;
+        let started = wait_for_epoch(&view.node, &view.sites, number, dialog.patience()).await;
         let (info, took) =
             started.map_err(|failure| failure.during(format!("config {number} is approved")))?;
         let in_force = info.config.decoded();
@@ -106,7 +105,7 @@ impl ProposalResult {
         let has_left =
             |node: &&NodeId| is_certified && in_force.committee.author_of(node).is_none();
         let left = before.iter().filter(has_left);
-        text.extend(left.clone().map(|node| format!("{} can be stopped\n", short(node))));
+        text.extend(left.clone().map(|node| format!("{} can be stopped\n", view.sites.name(node))));
         if !is_certified {
             text += "this node is no validator and no member, so it sees no further commits; check \
                      `weft status` at a validator before you stop a node\n";

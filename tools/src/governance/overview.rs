@@ -2,18 +2,21 @@
 
 use std::time::Duration;
 
+use serde::Serialize;
 use tokio::time::Instant;
 use weft_client::host::{NodeClient, network::NetworkInfo};
-use weft_core::{address::NetworkKind, epoch::NodePolicy};
-use weft_sdk::network::{fetch, watch};
+use weft_core::epoch::NodePolicy;
+use weft_sdk::{
+    governance::{
+        NetworkView, Sites,
+        connections::{Pairs, PresentTolerance},
+        effect::{differences, governors, rows, settings, tolerance},
+        obstacles,
+    },
+    network::{fetch, watch},
+};
 use weft_text::ids::short;
 
-use super::{
-    conflict::Conflict,
-    effect::{differences, governors, rows, settings, tolerance, warnings},
-    obstacles,
-    session::describe_approvals,
-};
 use crate::{
     failure::{Exit, Failure},
     output::Output,
@@ -22,88 +25,103 @@ use crate::{
 /// Time in which a node that stays connected sees a certified commit of a new epoch.
 const COMMIT_TIME: Duration = Duration::from_secs(3);
 
-/// Prints the epoch, a change in progress, and the part of the config that `details` describes.
-pub(crate) async fn show(
-    node: &NodeClient,
-    details: fn(&NetworkInfo, NetworkKind) -> String,
-    output: Output,
-) -> Result<(), Failure> {
-    let info = fetch(node).await?;
-    if output.is_json() {
-        return output.value(&info);
-    }
-    let kind = node.genesis().await?.kind;
-    let mut text = describe_epoch(&info) + "\n";
-    if let Some(pending) = &info.pending {
-        text += &rows("pending", [format!("config {}", pending.config.epoch)]);
-        text += &rows("effect", differences(info.config.decoded(), pending.config.decoded(), kind));
-    }
-    if obstacles::phase(&info).is_some() {
-        text += &rows("waiting", obstacles::of_change(node, &info).await?);
-    }
-    if let count @ 1.. = info.proposals.len() {
-        text += &format!("proposals  {count} open; `weft network proposals` lists them\n");
-    }
-    output.line(&(text + &details(&info, kind)))
+/// The JSON form of `weft committee`.
+#[derive(Serialize)]
+struct CommitteeValue<'a> {
+    #[serde(flatten)]
+    info: &'a NetworkInfo,
+    /// Null without a connected quorum.
+    tolerates_now: Option<u64>,
 }
 
-/// The committee with one row per validator.
-pub(crate) fn validators(info: &NetworkInfo, kind: NetworkKind) -> String {
+/// Prints the committee, with one row per validator.
+pub(crate) async fn show_committee(node: NodeClient, output: Output) -> Result<(), Failure> {
+    let view = load(node).await?;
+    let NetworkView { node, info, kind, sites } = &view;
     let config = info.config.decoded();
-    let mut text = format!(
-        "committee  {}\ngovernors  {}\n\nplace  node      weight  newest protocol  state\n",
-        tolerance(&config.committee),
-        governors(&config.governors, kind),
-    );
+    let pairs = Pairs::load(node, sites, config.committee.nodes()).await?;
+    let now = PresentTolerance::of(info, &pairs, sites);
+    if output.is_json() {
+        return output.value(&CommitteeValue { info, tolerates_now: now.weight });
+    }
+    let mut text = describe_progress(&view).await?;
+    text += &rows("committee", [tolerance(&config.committee)]);
+    text += &rows("now", [now.describe(&config.committee)]);
+    text += &rows("next:", &now.steps);
+    text += &rows("governors", [governors(&config.governors, *kind)]);
+
+    let longest = sites.0.iter().map(|site| site.name.len().max("site".len())).max();
+    let column = |name: &str| longest.map_or(String::new(), |width| format!("{name:<width$}  "));
+    text += &format!("\nplace  {}node      weight  newest protocol  state\n", column("site"));
     for one in &info.validators {
         let protocol = one.newest_protocol.map_or("unknown".to_owned(), |known| known.to_string());
+        let site = column(sites.find(&one.node).map_or("-", |site| &site.name));
         let node = short(one.node);
         let state = obstacles::state(one);
-        text += &format!("{:<6} {node}  {:<7} {protocol:<16} {state}\n", one.place, one.weight);
+        text +=
+            &format!("{:<6} {site}{node}  {:<7} {protocol:<16} {state}\n", one.place, one.weight);
     }
-    text
+    output.line(&text)
 }
 
-/// Protocol version, parameters and governors.
-pub(crate) fn parameters(info: &NetworkInfo, kind: NetworkKind) -> String {
-    let settings = settings(info.config.decoded(), kind).into_iter();
-    settings.map(|(name, value)| format!("\n{name:<15} {value}")).collect()
+/// Prints protocol version, parameters and governors.
+pub(crate) async fn show_parameters(node: NodeClient, output: Output) -> Result<(), Failure> {
+    let view = load(node).await?;
+    if output.is_json() {
+        return output.value(&view.info);
+    }
+    let mut text = describe_progress(&view).await?;
+    for (name, value) in settings(view.info.config.decoded(), view.kind) {
+        text += &format!("\n{name:<15} {value}");
+    }
+    output.line(&text)
 }
 
 /// Prints the open proposals, oldest first.
-pub(crate) async fn show_proposals(node: &NodeClient, output: Output) -> Result<(), Failure> {
-    let info = fetch(node).await?;
-    let kind = node.genesis().await?.kind;
-    if info.proposals.is_empty() {
+pub(crate) async fn show_proposals(node: NodeClient, output: Output) -> Result<(), Failure> {
+    let view = load(node).await?;
+    if view.info.proposals.is_empty() {
         output.note("no proposal is open");
     }
-    let base = info.pending.as_ref().map_or(&info.config, |pending| &pending.config).decoded();
-    for open in &info.proposals {
+    for open in &view.info.proposals {
         if output.is_json() {
             output.value(open)?;
             continue;
         }
-        let changes = &open.decoded().changes;
-        let conflict = Conflict::find(open, node, &info, kind).await?.map(|it| {
-            format!(
-                "undoes a later change with {}; propose it anew with {}",
-                it.undone, it.commands
-            )
-        });
-        let (effects, warning) = match info.config.decoded().changed(Some(base), changes) {
-            Ok(next) => (differences(base, &next, kind), warnings(base, &next)),
-            Err(error) => (Vec::new(), vec![format!("nobody can approve this now: {error}")]),
-        };
+        let text = view.describe(open).await?;
         output.line(&format!(
             "proposal   {}\n{}{}{}approved   {}",
             open.id,
-            rows("change", changes.iter().map(|change| change.describe_against(base, kind))),
-            rows("effect", effects),
-            rows("warning", conflict.into_iter().chain(warning)),
-            describe_approvals(open, &info, kind),
+            rows("change", text.changes),
+            rows("effect", text.effects),
+            rows("warning", text.warnings),
+            text.approvals,
         ))?;
     }
     Ok(())
+}
+
+async fn load(node: NodeClient) -> Result<NetworkView, Failure> {
+    let info = fetch(&node).await?;
+    let sites = Sites::load(&node).await;
+    Ok(NetworkView::new(node, info, sites).await?)
+}
+
+/// The lines on the epoch, on a change in progress and on open proposals.
+async fn describe_progress(view: &NetworkView) -> Result<String, Failure> {
+    let NetworkView { node, info, kind, sites } = view;
+    let mut text = describe_epoch(info) + "\n";
+    if let Some(pending) = &info.pending {
+        text += &rows("pending", [format!("config {}", pending.config.epoch)]);
+        text += &rows("effect", differences(info.config.decoded(), view.base(), *kind, sites));
+    }
+    if obstacles::phase(info, sites).is_some() {
+        text += &rows("waiting", obstacles::of_change(node, info, sites).await?);
+    }
+    if let count @ 1.. = info.proposals.len() {
+        text += &format!("proposals  {count} open; `weft network proposals` lists them\n");
+    }
+    Ok(text)
 }
 
 /// Waits for a certified commit in the epoch `number` or a later one. Also returns the time until
@@ -111,6 +129,7 @@ pub(crate) async fn show_proposals(node: &NodeClient, output: Output) -> Result<
 /// commit, so for it the start of the epoch is enough.
 pub(crate) async fn wait_for_epoch(
     node: &NodeClient,
+    sites: &Sites,
     number: u32,
     patience: Duration,
 ) -> Result<(NetworkInfo, Duration), Failure> {
@@ -134,7 +153,7 @@ pub(crate) async fn wait_for_epoch(
     }
     let state = if info.epoch >= number { "has no certified commit" } else { "has not started" };
     let mut causes = vec![format!("the new epoch {state} after {} s", patience.as_secs())];
-    causes.extend(obstacles::of_change(node, &info).await?);
+    causes.extend(obstacles::of_change(node, &info, sites).await?);
     Err(Failure::new(Exit::Refused, causes.join("; ")).next(
         "keep all validators running and remove the obstacles; the change then completes by \
          itself, and `weft committee` shows its progress",

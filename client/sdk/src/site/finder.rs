@@ -119,6 +119,14 @@ pub fn context_of(folder: &Path) -> Option<Context> {
     Some(Context::of_site(&url, login.trim()))
 }
 
+/// The folder of the site that runs at `url`, if this user can read its login.
+pub fn folder_at(url: &str) -> Option<PathBuf> {
+    let runs_there = |folder: &PathBuf| {
+        context_of(folder).is_some_and(|context| context.node.as_deref() == Some(url))
+    };
+    folders().into_iter().find(runs_there)
+}
+
 /// The status of the site that runs in `folder`, whatever the context is.
 pub async fn status_of(folder: &Path) -> Result<SiteStatus, Error> {
     client_of(folder)?.get(&["status"]).await

@@ -13,16 +13,20 @@ use weft_core::{
     epoch::ConfigChange,
     keys::PublicKey,
 };
-use weft_sdk::{Error, ErrorKind};
+use weft_sdk::{
+    Error, ErrorKind,
+    governance::{
+        NetworkView, Sites,
+        repeat::{former_validator, holds},
+    },
+    network::fetch,
+};
 use weft_text::ids::{find_by_prefix, parse_prefix};
 
 use crate::{
     failure::{Exit, Failure},
     files::public_key_file,
-    governance::{
-        GovernorArgs, GovernorSession, ProposalArgs, overview,
-        repeat::{former_validator, holds},
-    },
+    governance::{GovernorArgs, GovernorSession, ProposalArgs, overview},
     output::Output,
     target::Target,
 };
@@ -39,7 +43,7 @@ pub(crate) struct Args {
 enum Action {
     /// Propose a further validator; start its node first
     Add {
-        /// A partner of your site, or the public key of a node: node.pub of `weft init --join` or
+        /// The name of a site, or the public key of a node: node.pub of `weft init --join` or
         /// `weft key public`
         file: PathBuf,
         /// Weight of its votes
@@ -52,7 +56,7 @@ enum Action {
     Replace {
         #[command(flatten)]
         validator: ValidatorArgs,
-        /// A partner of your site, or the public key of the new node: node.pub of `weft init
+        /// The name of a site, or the public key of the new node: node.pub of `weft init
         /// --join` or `weft key public`
         file: PathBuf,
     },
@@ -85,7 +89,7 @@ enum Action {
 /// Arguments of a proposal about one validator.
 #[derive(Debug, clap::Args)]
 struct ValidatorArgs {
-    /// Node id of the validator, or its first digits; or a partner of your site
+    /// Node id of the validator, or its first digits; or the name of its site
     #[arg(value_name = "NODE")]
     validator: String,
     #[command(flatten)]
@@ -96,7 +100,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let target = &args.target;
     let client = target.client()?;
     let Some(action) = args.action else {
-        return overview::show(&client, overview::validators, output).await;
+        return overview::show_committee(client, output).await;
     };
     match action {
         Action::Add { file, weight, proposal } => {
@@ -118,7 +122,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         }
         Action::Save(args) => trust::save(&args, &client, output).await,
         Action::Trust(args) => trust::run(&args, &client, output).await,
-        Action::Recover(args) => recover::run(&args, client, output).await,
+        Action::Recover(args) => recover::run(&args, target, output).await,
     }
 }
 
@@ -129,19 +133,12 @@ impl ValidatorArgs {
         output: Output,
         change: impl FnOnce(NodeId) -> ConfigChange,
     ) -> Result<(), Failure> {
-        let name = &self.validator;
-        let prefix = match target.library(None, output)?.internal().partner_node(name).await? {
-            Some(key) => key.id().to_string(),
-            None => parse_prefix(name).map_err(|rule| {
-                Failure::usage(format!("{name:?} is no partner and no node id: {rule}"))
-                    .next("`weft committee` lists the validators, and `weft invite` the partners")
-            })?,
-        };
-        let change = async |session: &GovernorSession| {
-            let base = session.base();
+        let prefix = node_prefix(&self.validator, target, output).await?;
+        let change = async |view: &NetworkView| {
+            let base = view.base();
             match find_validator(&prefix, &base.committee) {
                 Err(error) if error.kind() == Exit::NotFound => {
-                    let former = former_validator(&prefix, &session.node, &session.info).await?;
+                    let former = former_validator(&prefix, &view.node, &view.info).await?;
                     former.map(change).filter(|done| holds(done, base)).ok_or_else(|| error.into())
                 }
                 found => Ok(change(found?)),
@@ -151,17 +148,49 @@ impl ValidatorArgs {
     }
 }
 
-/// The key in the file `name`, or else that of the partner with this name.
+/// The key in the file `name`, or else that of the site with this name.
 async fn node_key(name: &Path, target: &Target, output: Output) -> Result<PublicKey, Failure> {
-    let client = target.library(None, output)?;
-    let site = client.internal();
-    let Some(partner) = name.to_str().filter(|_| !name.is_file() && site.site().is_some()) else {
+    let is_at_site = Sites::client(&target.client()?).is_some();
+    let Some(site) = name.to_str().filter(|_| is_at_site && !name.is_file()) else {
         return public_key_file::load(name);
     };
-    site.partner_node(partner).await?.ok_or_else(|| {
-        Failure::usage(format!("{partner:?} is no partner of the site, and no file"))
-            .next("`weft invite` lists the partners")
+    site_key(site, target, output).await?.ok_or_else(|| {
+        Failure::usage(format!("{site:?} is no site of the network, and no file"))
+            .next("`weft invite` lists the sites")
     })
+}
+
+/// The id of the node of the site `name`, or else `name` as the first digits of an id.
+async fn node_prefix(name: &str, target: &Target, output: Output) -> Result<String, Failure> {
+    if let Some(key) = site_key(name, target, output).await? {
+        // A member chooses its own name, which must not stand in for the id of another node.
+        let id = key.id().to_string();
+        let validators = fetch(&target.client()?).await?.validators;
+        let mut ids = validators.iter().map(|one| one.node.to_string());
+        if parse_prefix(name).is_ok() && ids.any(|other| other != id && other.starts_with(name)) {
+            return Err(Failure::usage(format!(
+                "{name} names a site, and begins a validator's id"
+            ))
+            .next("pass the whole id; `weft committee --json` has those of the validators"));
+        }
+        return Ok(id);
+    }
+    parse_prefix(name).map_err(|rule| {
+        Failure::usage(format!("{name:?} is no site and no node id: {rule}"))
+            .next("`weft committee` lists the validators, and `weft invite` the sites")
+    })
+}
+
+async fn site_key(
+    name: &str,
+    target: &Target,
+    output: Output,
+) -> Result<Option<PublicKey>, Failure> {
+    if let Some(key) = Sites::load(&target.client()?).await.key_of(name)? {
+        return Ok(Some(key));
+    }
+    // Finds the partners of an older site, and explains an open ticket.
+    Ok(target.library(None, output)?.internal().partner_node(name).await?)
 }
 
 /// The validator whose id begins with `prefix`.

@@ -29,26 +29,27 @@ use weft_core::{
 };
 use weft_keys::Key;
 use weft_node::NodeSettings;
-use weft_sdk::network::{fetch, watch};
-use weft_text::{
-    format::span,
-    ids::{parse_prefix, short},
+use weft_sdk::{
+    governance::{
+        Sites,
+        effect::{differences, dominance, list, rows},
+        obstacles::{self, state},
+    },
+    network::{fetch, watch},
 };
+use weft_text::{format::span, ids::short};
 
-use super::{find_validator, recovery_file};
+use super::{find_validator, node_prefix, recovery_file};
 use crate::{
     args::environment,
     failure::{Exit, Failure},
-    files::public_key_file,
     governance::{
         DialogArgs,
-        effect::{differences, dominance, list, rows},
-        obstacles::{self, state},
         operator::node_key,
         overview::{describe_epoch, wait_for_epoch},
     },
     output::Output,
-    target::local_client,
+    target::{Target, local_client},
     time::now_ms,
 };
 
@@ -72,13 +73,13 @@ pub(super) struct Args {
     #[arg(long, value_name = "FILE")]
     key: Option<PathBuf>,
     /// Ignore a validator that cannot start; commits that only this validator has are lost
-    #[arg(long, value_name = "NODE", value_delimiter = ',', value_parser = parse_prefix)]
+    #[arg(long, value_name = "NODE", value_delimiter = ',')]
     #[arg(group = "mode")]
     without: Vec<String>,
     /// Tell the node that the peers who report a recovery are wrong; ask the other operators first
     #[arg(long, group = "mode")]
     dismiss: bool,
-    /// Create a recovery file for the validators with these public keys
+    /// Create a recovery file for the validators with these public keys, or for these sites
     #[arg(long, value_name = "FILE", num_args = 1.., requires = "out", group = "mode")]
     committee: Vec<PathBuf>,
     /// New recovery file
@@ -89,21 +90,33 @@ pub(super) struct Args {
     dialog: DialogArgs,
 }
 
-pub(super) async fn run(args: &Args, node: NodeClient, output: Output) -> Result<(), Failure> {
+pub(super) async fn run(args: &Args, target: &Target, output: Output) -> Result<(), Failure> {
     let config =
         args.config.as_deref().map(|file| NodeSettings::load(Some(file), environment(), &[]));
     let config = config.transpose()?.map(|settings| settings.released);
-    let node = config.as_ref().map_or(Ok(node), local_client)?;
+    let node = config.as_ref().map_or_else(|| target.client(), local_client)?;
+    let sites = &Sites::load(&node).await;
     if let Some(out) = &args.out {
-        return create_file(args, out, &node, output).await;
+        let mut keys = Vec::new();
+        for name in &args.committee {
+            keys.push(super::node_key(name, target, output).await?);
+        }
+        return create_file(args, keys, out, &node, sites, output).await;
+    }
+    let mut without = Vec::new();
+    for name in &args.without {
+        without.push(node_prefix(name, target, output).await?);
     }
     let key = node_key(args.key.clone().or(config.map(|one| one.node.key_file)), &node).await?;
     if args.dismiss {
         return dismiss(&node, &key, args.dialog, output).await;
     }
     let (command, number) = match &args.file {
-        Some(file) => confirm_file(args, file, &node, output).await?,
-        None => confirm_commit(args, &node, output).await.map(|(sign, at)| (Some(sign), at))?,
+        Some(file) => confirm_file(args, file, &node, sites, output).await?,
+        None => {
+            let (sign, number) = confirm_commit(args, &without, &node, sites, output).await?;
+            (Some(sign), number)
+        }
     };
     if let Some(command) = &command {
         node.recover(&*key, command).await?;
@@ -112,12 +125,13 @@ pub(super) async fn run(args: &Args, node: NodeClient, output: Output) -> Result
         fetch(&node).await?
     } else {
         output.note("waiting    for the other validators; an interruption undoes nothing");
-        wait_for_epoch(&node, number, args.dialog.patience()).await?.0
+        wait_for_epoch(&node, sites, number, args.dialog.patience()).await?.0
     };
     if info.epoch < number {
         let value = json!({ "state": "pending", "epoch": null, "signed": info.recovery_weight });
-        let waiting = rows("waiting", obstacles::phase(&info));
-        return output.show(&value, || format!("accepted   by {}\n{waiting}", short(info.node)));
+        let waiting = rows("waiting", obstacles::phase(&info, sites));
+        return output
+            .show(&value, || format!("accepted   by {}\n{waiting}", sites.name(&info.node)));
     }
     let value =
         json!({ "state": "in_force", "epoch": info.epoch, "first_commit": info.first_commit });
@@ -127,16 +141,19 @@ pub(super) async fn run(args: &Args, node: NodeClient, output: Output) -> Result
 /// Returns the command to sign for the newest commit, and the lowest number of the next epoch.
 async fn confirm_commit(
     args: &Args,
+    without: &[String],
     node: &NodeClient,
+    sites: &Sites,
     output: Output,
 ) -> Result<(RecoveryCommand, u32), Failure> {
     // A node with an empty disk learns the committee only during the wait.
-    let is_excluded = |id: &NodeId| args.without.iter().any(|one| id.to_string().starts_with(one));
-    let info = wait_for_standstill(node, is_excluded, args.dialog.patience(), output).await?;
+    let is_excluded = |id: &NodeId| without.iter().any(|one| id.to_string().starts_with(one));
+    let info =
+        wait_for_standstill(node, sites, is_excluded, args.dialog.patience(), output).await?;
     let committee = &info.config.decoded().committee;
-    let without = args.without.iter().map(|prefix| find_validator(prefix, committee));
+    let without = without.iter().map(|prefix| find_validator(prefix, committee));
     let without = without.collect::<Result<Vec<_>, _>>()?;
-    let preview = describe_standstill(&info) + &describe_signing(&info, &without);
+    let preview = describe_standstill(&info, sites) + &describe_signing(&info, &without);
     args.dialog.confirm(&preview, "Compare the id with the other operators. Sign?", output)?;
     let commit = Vote { index: CommitIndex(info.last_commit.index), id: info.last_commit.id };
     Ok((RecoveryCommand::Sign { commit, without }, info.epoch.saturating_add(1)))
@@ -167,6 +184,7 @@ async fn confirm_file(
     args: &Args,
     file: &Path,
     node: &NodeClient,
+    sites: &Sites,
     output: Output,
 ) -> Result<(Option<RecoveryCommand>, u32), Failure> {
     let genesis = node.genesis().await?;
@@ -186,7 +204,7 @@ async fn confirm_file(
             "apply the file to the remaining nodes first, and let this node fetch their ledger",
         ));
     }
-    let preview = describe_file(file, &handover, &info, genesis.kind);
+    let preview = describe_file(file, &handover, &info, genesis.kind, sites);
     let question = "No validator signed this file. Compare its id with the other operators. Apply?";
     args.dialog.confirm(&preview, question, output)?;
     Ok((Some(RecoveryCommand::Trust { handover: Box::new(handover) }), number))
@@ -194,31 +212,34 @@ async fn confirm_file(
 
 async fn create_file(
     args: &Args,
+    keys: Vec<PublicKey>,
     out: &Path,
     node: &NodeClient,
+    sites: &Sites,
     output: Output,
 ) -> Result<(), Failure> {
-    let keys = args.committee.iter().map(|file| public_key_file::load(file));
-    let keys = keys.collect::<Result<Vec<_>, _>>()?;
     let is_excluded = |id: &NodeId| keys.iter().all(|key| *id != key.id().into());
-    let info = wait_for_standstill(node, is_excluded, args.dialog.patience(), output).await?;
+    let info =
+        wait_for_standstill(node, sites, is_excluded, args.dialog.patience(), output).await?;
     let last = info.last_commit.record().cloned().ok_or_else(|| {
         Failure::new(Exit::Refused, format!("the node at {} has no commit", node.url()))
             .next("select a node with data, or restore a backup")
     })?;
     let handover = Handover { config: next_config(&info, keys)?, last, signers: Vec::new() };
-    let described = describe_file(out, &handover, &info, node.genesis().await?.kind);
+    let described = describe_file(out, &handover, &info, node.genesis().await?.kind, sites);
     recovery_file::store(&handover, out)?;
     let file = out.display().to_string();
     let value = json!({
         "file": file, "id": recovery_file::id(&handover), "epoch": handover.config.number,
         "commit": handover.last.index.0,
     });
+    let place =
+        if sites.0.is_empty() { " --config FILE, on every node" } else { ", at every site" };
     let next = format!(
-        "next:      weft committee recover {file} --config FILE, on every node\n\
+        "next:      weft committee recover {file}{place}\n\
          then:      weft committee trust {file}, on each machine with a gateway, reader or buyer"
     );
-    output.show(&value, || describe_standstill(&info) + &described + &next)
+    output.show(&value, || describe_standstill(&info, sites) + &described + &next)
 }
 
 /// The config in force with the committee of `keys`. Validators that stay keep their weights.
@@ -243,13 +264,17 @@ fn describe_file(
     handover: &Handover,
     info: &NetworkInfo,
     kind: NetworkKind,
+    sites: &Sites,
 ) -> String {
     let old = info.config.decoded();
     let new = &handover.config;
     let replaced =
         old.committee.nodes().iter().filter(|one| new.committee.author_of(one).is_none());
     let retire = replaced.map(|node| {
-        format!("node {}: if it still exists, disable its service and delete its key", short(node))
+        format!(
+            "node {}: if it still exists, disable its service and delete its key",
+            sites.name(node)
+        )
     });
     format!(
         "file       {}, id {}\neffect     epoch {} starts after commit {}\n{}{}{}",
@@ -257,8 +282,8 @@ fn describe_file(
         recovery_file::id(handover),
         new.number,
         handover.last.index,
-        rows("effect", differences(old, new, kind)),
-        rows("warning", dominance(&old.committee, &new.committee)),
+        rows("effect", differences(old, new, kind, sites)),
+        rows("warning", dominance(&old.committee, &new.committee, sites)),
         rows("retire", retire),
     )
 }
@@ -266,6 +291,7 @@ fn describe_file(
 /// Waits for the rest of the required standstill, and up to `patience` longer for the validators.
 async fn wait_for_standstill(
     node: &NodeClient,
+    sites: &Sites,
     is_excluded: impl Fn(&NodeId) -> bool,
     patience: Duration,
     output: Output,
@@ -279,7 +305,8 @@ async fn wait_for_standstill(
     let rest = Duration::from_millis(first.recovery_after_ms.saturating_sub(first.standstill_ms));
     let mut shown = None;
     let info = watch(node, rest + patience, |info| {
-        let Some(obstacle) = standstill_obstacles(info, &is_excluded).into_iter().next() else {
+        let Some(obstacle) = standstill_obstacles(info, sites, &is_excluded).into_iter().next()
+        else {
             return true;
         };
         if shown.as_ref() != Some(&obstacle) {
@@ -288,7 +315,7 @@ async fn wait_for_standstill(
         is_live(info)
     });
     let info = info.await?;
-    let obstacles = standstill_obstacles(&info, &is_excluded);
+    let obstacles = standstill_obstacles(&info, sites, &is_excluded);
     if obstacles.is_empty() {
         return Ok(info);
     }
@@ -305,7 +332,11 @@ async fn wait_for_standstill(
     ))
 }
 
-fn standstill_obstacles(info: &NetworkInfo, is_excluded: impl Fn(&NodeId) -> bool) -> Vec<String> {
+fn standstill_obstacles(
+    info: &NetworkInfo,
+    sites: &Sites,
+    is_excluded: impl Fn(&NodeId) -> bool,
+) -> Vec<String> {
     let mut lines = Vec::new();
     if info.standstill_ms < info.recovery_after_ms {
         lines.push(format!("a recovery needs {} without a commit", span(info.recovery_after_ms)));
@@ -317,16 +348,17 @@ fn standstill_obstacles(info: &NetworkInfo, is_excluded: impl Fn(&NodeId) -> boo
             Some(commit) if commit.id == info.last_commit.id => continue,
             Some(commit) => format!("has another newest commit, number {}", commit.index),
         };
-        lines.push(format!("validator {} {cause}", short(one.node)));
+        lines.push(format!("validator {} {cause}", sites.name(&one.node)));
     }
     lines
 }
 
 /// The lines `state` and `newest`.
-fn describe_standstill(info: &NetworkInfo) -> String {
+fn describe_standstill(info: &NetworkInfo, sites: &Sites) -> String {
     let last = &info.last_commit;
     let all = &info.validators;
-    let states = all.iter().map(|one| format!("validator {} {}", short(one.node), state(one)));
+    let states =
+        all.iter().map(|one| format!("validator {} {}", sites.name(&one.node), state(one)));
     let same = all.iter().filter_map(|one| one.commit.as_ref()).filter(|one| one.id == last.id);
     format!(
         "state      no commit for {}\n{}\

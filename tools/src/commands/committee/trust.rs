@@ -18,8 +18,11 @@ use weft_keys::committee_file::VARIABLE;
 use weft_sdk::{
     devices::names::is_url,
     files::{committee_file, contexts},
+    governance::effect::{list, rows},
     network::fetch,
+    site::finder,
 };
+use weft_site::Folder;
 use weft_text::{
     files::{create_file, is_taken, replace_file},
     ids::short,
@@ -28,7 +31,6 @@ use weft_text::{
 use super::recovery_file;
 use crate::{
     failure::{Exit, Failure},
-    governance::effect::{list, rows},
     output::Output,
 };
 
@@ -57,7 +59,8 @@ pub(super) struct Args {
 }
 
 pub(super) async fn run(args: &Args, node: &NodeClient, output: Output) -> Result<(), Failure> {
-    let files = args.files(output)?;
+    let site = local_site(node);
+    let files = args.files(site.as_ref(), output)?;
     let Some(source) = &args.file else { return show_all(&files, output) };
     let mut present = Vec::new();
     for file in files.iter().filter(|file| is_taken(file)) {
@@ -88,7 +91,14 @@ pub(super) async fn run(args: &Args, node: &NodeClient, output: Output) -> Resul
         let question = "Compare this with what the operators of the network have published. Trust?";
         output.require_consent(args.yes, &preview, question)?;
     }
-    outdated.iter().try_for_each(|file| store(file, &trust))?;
+    for file in &outdated {
+        match &site {
+            Some(site) if file.starts_with(site.path()) => {
+                site.as_owner(|| Ok(store(file, &trust)))??;
+            }
+            _ => store(file, &trust)?,
+        }
+    }
     let verb = if outdated.is_empty() { "in force" } else { "trusted" };
     let epoch = trust.config.number;
     let lines =
@@ -98,9 +108,14 @@ pub(super) async fn run(args: &Args, node: &NodeClient, output: Output) -> Resul
     output.show(&value, || rows(verb, lines))
 }
 
+/// The folder of the site of `node`, if this user can open that folder.
+fn local_site(node: &NodeClient) -> Option<Folder> {
+    Folder::at(&finder::folder_at(node.url())?).ok()
+}
+
 impl Args {
     /// The files that the command reads and writes.
-    fn files(&self, output: Output) -> Result<Vec<PathBuf>, Failure> {
+    fn files(&self, site: Option<&Folder>, output: Output) -> Result<Vec<PathBuf>, Failure> {
         match (&self.out, &self.devices) {
             (Some(file), _) => return Ok(vec![file.clone()]),
             (_, Some(url)) if is_url(url) => {
@@ -113,6 +128,9 @@ impl Args {
         let own = committee_file::of_active_context()?;
         if let Some(other) = contexts::path(VARIABLE).filter(|other| *other != own) {
             output.note(&format!("warning: {VARIABLE} selects {} instead", other.display()));
+        }
+        if let Some(site) = site {
+            return Ok(vec![own, committee_file::of_gateway(&site.registry())?]);
         }
         let gateway = committee_file::of_local_gateway(output.notes()).unwrap_or_else(|error| {
             output.note(&format!("warning: no gateway is included: {}", error.cause()));

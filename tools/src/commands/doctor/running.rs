@@ -3,14 +3,11 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use weft_client::host::{Finality, NodeClient};
+use weft_sdk::governance::{Sites, effect::tolerance, obstacles};
 use weft_text::{format::span, ids::short};
 
 use super::{Finding, expiry, links};
-use crate::{
-    failure::Failure,
-    governance::{effect::tolerance, obstacles},
-    print::retention::RetentionStatus,
-};
+use crate::{failure::Failure, print::retention::RetentionStatus};
 
 /// Tolerated difference between two clocks, in ms.
 const CLOCK_APART_MS: u64 = 2_000;
@@ -26,10 +23,11 @@ pub(super) async fn look(node: &NodeClient) -> Vec<Finding> {
     let seconds = status.uptime_ms / 1_000;
     let detail = format!("{id} at {}, version {version}, {label:?}, up {seconds} s", node.url());
     let mut findings = vec![Finding::fine("node", detail), version_of(version)];
-    findings.extend(readiness(node).await);
+    let sites = Sites::load(node).await;
+    findings.extend(readiness(node, &sites).await);
     findings.extend(links::look(node).await);
     findings.extend(missing_keys(&status.more));
-    findings.extend(epoch(node).await);
+    findings.extend(epoch(node, &sites).await);
     let lost = lost(&status.more);
     let damage = damage(&status.more);
     findings.extend(Some(lost).filter(|lost| !lost.ok || damage.is_empty()));
@@ -55,13 +53,13 @@ fn version_of(theirs: &str) -> Finding {
 }
 
 /// Lists the readiness checks of the node.
-async fn readiness(node: &NodeClient) -> Vec<Finding> {
+async fn readiness(node: &NodeClient, sites: &Sites) -> Vec<Finding> {
     let readiness = match node.readiness().await {
         Ok(readiness) => readiness,
         Err(error) => return vec![Finding::failure("ready", &Failure::from(error))],
     };
     let findings = readiness.checks.into_iter().map(|check| {
-        let detail = check.detail.unwrap_or_default();
+        let detail = sites.with_names(&check.detail.unwrap_or_default());
         let name = match check.name.as_str() {
             "store" => "store",
             "machine" => "machine",
@@ -95,7 +93,7 @@ async fn readiness(node: &NodeClient) -> Vec<Finding> {
 }
 
 /// Reports the epoch and a change in progress. `None` for a node of protocol 1.
-async fn epoch(node: &NodeClient) -> Option<Finding> {
+async fn epoch(node: &NodeClient, sites: &Sites) -> Option<Finding> {
     let info = node.network().await.ok()?;
     let config = info.config.decoded();
     let supported = info.newest_protocol;
@@ -105,7 +103,8 @@ async fn epoch(node: &NodeClient) -> Option<Finding> {
         let next = "install a newer weft or raise machine.protocol_max, and restart the node";
         return Some(Finding::wrong("epoch", detail, next));
     }
-    let change = obstacles::phase(&info).map(|phase| format!("; change in progress: {phase}"));
+    let change =
+        obstacles::phase(&info, sites).map(|phase| format!("; change in progress: {phase}"));
     let committee = tolerance(&config.committee);
     let change = change.unwrap_or_default();
     let detail = format!("{}, protocol {}, {committee}{change}", info.epoch, config.protocol);

@@ -324,11 +324,7 @@ fn registry_file(registry: &RegistryAccess) -> Result<PathBuf, Failure> {
 
 /// The folder of the site that runs at the URL of `registry`, if this user can open that folder.
 fn local_site(registry: &RegistryAccess) -> Option<Folder> {
-    let is_selected = |folder: &PathBuf| {
-        let url = finder::context_of(folder).and_then(|context| context.devices);
-        url.as_deref() == Some(registry.location())
-    };
-    Folder::at(&finder::folders().into_iter().find(is_selected)?).ok()
+    Folder::at(&finder::folder_at(registry.location().to_str()?)?).ok()
 }
 
 /// Claim and record of a company: a private and claimed device of `registry`.

@@ -17,7 +17,7 @@ use weft_core::{
 use weft_text::ids::short;
 
 use super::effect::{list, settings};
-use crate::failure::{Exit, Failure};
+use crate::{Error, ErrorKind};
 
 /// Epochs that one search reads at most.
 const EPOCHS_MAX: usize = 256;
@@ -36,7 +36,7 @@ impl Conflict {
         node: &NodeClient,
         info: &NetworkInfo,
         kind: NetworkKind,
-    ) -> Result<Option<Self>, Failure> {
+    ) -> Result<Option<Self>, Error> {
         let proposed = open.expiry.saturating_sub(PROPOSAL_LIFETIME.as_millis());
         let mut configs = earlier_epochs(node, info, |epoch| epoch.since >= proposed).await?;
         configs.reverse();
@@ -81,11 +81,11 @@ impl Conflict {
         })
     }
 
-    pub(super) fn refusal(&self, open: &ProposalInfo) -> Failure {
+    pub(super) fn refusal(&self, open: &ProposalInfo) -> Error {
         let id = short(open.id);
         let Self { undone, commands } = self;
         let cause = format!("proposal {id} would undo a later change: it sets {undone}");
-        Failure::new(Exit::Refused, cause).next(format!("propose it anew with {commands}"))
+        Error::new(ErrorKind::Refused, cause).next(format!("propose it anew with {commands}"))
     }
 }
 
@@ -95,7 +95,7 @@ pub(super) async fn earlier_epochs(
     node: &NodeClient,
     info: &NetworkInfo,
     goes_on: impl Fn(&EpochInfo) -> bool,
-) -> Result<Vec<NetworkConfig>, Failure> {
+) -> Result<Vec<NetworkConfig>, Error> {
     let mut configs = Vec::new();
     let mut number = Some(info.epoch);
     while let Some(current) = number.filter(|_| configs.len() < EPOCHS_MAX) {

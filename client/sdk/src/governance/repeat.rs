@@ -13,13 +13,13 @@ use weft_core::{
 use weft_text::ids::find_by_prefix;
 
 use super::{conflict::earlier_epochs, effect::weight_of};
-use crate::failure::Failure;
+use crate::Error;
 
 /// Transactions of each governor in which an applied proposal is searched.
 const SEARCHED_MAX: u16 = 100;
 
 /// Whether `config` has the result of `change`.
-pub(crate) fn holds(change: &ConfigChange, config: &NetworkConfig) -> bool {
+pub fn holds(change: &ConfigChange, config: &NetworkConfig) -> bool {
     let weight = |node: NodeId| weight_of(&node, &config.committee);
     match change {
         ConfigChange::Add(new) => weight(new.key.id().into()) == u64::from(new.weight),
@@ -34,11 +34,11 @@ pub(crate) fn holds(change: &ConfigChange, config: &NetworkConfig) -> bool {
 }
 
 /// The validator of this or an earlier epoch whose id begins with `prefix`.
-pub(crate) async fn former_validator(
+pub async fn former_validator(
     prefix: &str,
     node: &NodeClient,
     info: &NetworkInfo,
-) -> Result<Option<NodeId>, Failure> {
+) -> Result<Option<NodeId>, Error> {
     let has_it = |config: &NetworkConfig| {
         find_by_prefix(prefix, config.committee.nodes()).map(|it| it.copied())
     };

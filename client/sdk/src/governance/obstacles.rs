@@ -5,45 +5,47 @@ use weft_client::host::{
     network::{NetworkInfo, ValidatorInfo},
 };
 use weft_core::{digest::NodeId, epoch::NetworkConfig};
-use weft_text::{format::date, ids::short};
+use weft_text::format::date;
 
-use super::effect::list;
-use crate::failure::Failure;
+use super::{Sites, effect::list};
+use crate::Error;
 
 /// Obstacles for the config `next`.
 pub(super) async fn of_config(
     node: &NodeClient,
     info: &NetworkInfo,
     next: &NetworkConfig,
-) -> Result<Vec<String>, Failure> {
-    let mut lines = too_old(info, next.protocol);
-    let inactive = info.validators.iter().filter(|one| one.state != "signing");
-    lines.extend(inactive.map(|one| format!("validator {} {}", short(one.node), state(one))));
+    sites: &Sites,
+) -> Result<Vec<String>, Error> {
     let peers = node.peers().await?;
-    let own = short(info.node);
+    let mut lines = too_old(info, next.protocol, sites);
+    let inactive = info.validators.iter().filter(|one| one.state != "signing");
+    lines.extend(inactive.map(|one| format!("validator {} {}", sites.name(&one.node), state(one))));
+    let own = sites.name(&info.node);
     let is_absent = |id: &&NodeId| {
         **id != info.node
             && info.config.decoded().committee.author_of(id).is_none()
             && peers.iter().all(|peer| peer.id != id.to_string())
     };
-    let absent = next.committee.nodes().iter().filter(is_absent).map(short);
+    let absent = next.committee.nodes().iter().filter(is_absent).map(|id| sites.name(id));
     lines.extend(absent.map(|id| format!("new validator {id} is not connected to node {own}")));
     Ok(lines)
 }
 
 /// Obstacles for the epoch change in progress.
-pub(crate) async fn of_change(
+pub async fn of_change(
     node: &NodeClient,
     info: &NetworkInfo,
-) -> Result<Vec<String>, Failure> {
+    sites: &Sites,
+) -> Result<Vec<String>, Error> {
     let next = info.pending.as_ref().map_or(&info.config, |pending| &pending.config);
-    let mut lines = Vec::from_iter(phase(info));
-    lines.extend(of_config(node, info, next.decoded()).await?);
+    let mut lines = Vec::from_iter(phase(info, sites));
+    lines.extend(of_config(node, info, next.decoded(), sites).await?);
     Ok(lines)
 }
 
 /// The step for which an epoch change waits. `None` without a change.
-pub(crate) fn phase(info: &NetworkInfo) -> Option<String> {
+pub fn phase(info: &NetworkInfo, sites: &Sites) -> Option<String> {
     let quorum = info.config.quorum;
     Some(match (info.phase.as_str(), info.recovery_weight) {
         (_, Some(signed)) => format!(
@@ -55,7 +57,8 @@ pub(crate) fn phase(info: &NetworkInfo) -> Option<String> {
         _ => {
             let deadline = info.pending.as_ref()?.deadline;
             let late = info.validators.iter().filter(|one| !one.ready);
-            let late = Some(list(late.map(|one| short(one.node)))).filter(|ids| !ids.is_empty());
+            let late =
+                Some(list(late.map(|one| sites.name(&one.node)))).filter(|ids| !ids.is_empty());
             let late = late.as_deref().unwrap_or("none");
             format!("{} (not ready: {late})", required_readiness(deadline, info))
         }
@@ -71,16 +74,16 @@ pub(super) fn required_readiness(deadline_ms: u64, info: &NetworkInfo) -> String
 }
 
 /// One line per validator that is known to lack `protocol`.
-pub(crate) fn too_old(info: &NetworkInfo, protocol: u16) -> Vec<String> {
+pub fn too_old(info: &NetworkInfo, protocol: u16, sites: &Sites) -> Vec<String> {
     let line = |one: &ValidatorInfo| {
         let newest = one.newest_protocol.filter(|newest| *newest < protocol)?;
-        Some(format!("node {} supports protocol {newest} at most", short(one.node)))
+        Some(format!("node {} supports protocol {newest} at most", sites.name(&one.node)))
     };
     info.validators.iter().filter_map(line).collect()
 }
 
 /// The state of a validator, as the predicate of a sentence.
-pub(crate) fn state(validator: &ValidatorInfo) -> String {
+pub fn state(validator: &ValidatorInfo) -> String {
     let state = match validator.state.as_str() {
         "signing" => "signs",
         "syncing" => "is syncing",

@@ -8,15 +8,18 @@ use weft_core::{
     digest::NodeId,
     epoch::{Governors, NetworkConfig, NodePolicy, PROTOCOL_BUNDLES},
 };
-use weft_text::{ids::short, labels::labelled};
+use weft_text::labels::labelled;
+
+use super::Sites;
 
 /// One line per difference between two configs.
-pub(crate) fn differences(
+pub fn differences(
     old: &NetworkConfig,
     new: &NetworkConfig,
     kind: NetworkKind,
+    sites: &Sites,
 ) -> Vec<String> {
-    let mut lines = committee_differences(&old.committee, &new.committee);
+    let mut lines = committee_differences(&old.committee, &new.committee, sites);
     for ((name, old), (_, new)) in settings(old, kind).into_iter().zip(settings(new, kind)) {
         if old != new {
             let verb = if matches!(name, "schemes" | "governors" | "members" | "nodes") {
@@ -30,15 +33,16 @@ pub(crate) fn differences(
     lines
 }
 
-fn committee_differences(old: &Committee, new: &Committee) -> Vec<String> {
+fn committee_differences(old: &Committee, new: &Committee, sites: &Sites) -> Vec<String> {
     let joining = new.nodes().iter().filter(|node| old.author_of(node).is_none());
     let mut lines = Vec::new();
     for node in old.nodes().iter().chain(joining) {
-        let name = short(node);
+        let name = sites.name(node);
         lines.push(match (weight_of(node, old), weight_of(node, new)) {
             (from, to) if from == to => continue,
             // The whole id, because a proposer can search for another key with the same prefix.
-            (0, to) => format!("node {node} joins with weight {to}"),
+            (0, to) if sites.find(node).is_none() => format!("node {node} joins with weight {to}"),
+            (0, to) => format!("node {name} joins with weight {to}, and has the id {node}"),
             (_, 0) => format!("node {name} leaves"),
             (from, to) => format!("weight of node {name} changes from {from} to {to}"),
         });
@@ -53,13 +57,17 @@ fn committee_differences(old: &Committee, new: &Committee) -> Vec<String> {
 }
 
 /// The warnings for those who approve a change from `old` to `new`.
-pub(crate) fn warnings(old: &NetworkConfig, new: &NetworkConfig) -> Vec<String> {
+pub fn warnings(old: &NetworkConfig, new: &NetworkConfig, sites: &Sites) -> Vec<String> {
     let adds_bundles = old.protocol < PROTOCOL_BUNDLES && new.protocol >= PROTOCOL_BUNDLES;
     let verifiers = "released programs that verify bytes cannot read bundles, or agreements after \
                      a halt; upgrade them first. Other clients continue";
     let verifiers = adds_bundles.then(|| verifiers.to_owned());
     let outage = shared_outage(&old.committee, &new.committee);
-    dominance(&old.committee, &new.committee).into_iter().chain(outage).chain(verifiers).collect()
+    dominance(&old.committee, &new.committee, sites)
+        .into_iter()
+        .chain(outage)
+        .chain(verifiers)
+        .collect()
 }
 
 /// A warning if a committee grows to two or three validators, and needs one that joins.
@@ -79,7 +87,7 @@ fn shared_outage(old: &Committee, new: &Committee) -> Option<String> {
 }
 
 /// A warning if one validator of `new` can decide or halt alone, unless that held for `old`.
-pub(crate) fn dominance(old: &Committee, new: &Committee) -> Option<String> {
+pub fn dominance(old: &Committee, new: &Committee, sites: &Sites) -> Option<String> {
     let heaviest = |committee: &Committee| {
         let weights = committee.nodes().iter().map(|node| (weight_of(node, committee), *node));
         let (weight, node) = weights.max()?;
@@ -88,7 +96,7 @@ pub(crate) fn dominance(old: &Committee, new: &Committee) -> Option<String> {
     };
     let (_, decided, halted) = heaviest(old)?;
     let (node, decides, halts) = heaviest(new)?;
-    let node = short(node);
+    let node = sites.name(&node);
     if decides && !decided {
         return Some(format!("node {node} then decides alone, and can certify anything"));
     }
@@ -101,7 +109,7 @@ pub(super) fn weight_of(node: &NodeId, committee: &Committee) -> u64 {
 }
 
 /// Size, quorum and tolerated faults, such as `5 validators, 4 needed; tolerates 1`.
-pub(crate) fn tolerance(committee: &Committee) -> String {
+pub fn tolerance(committee: &Committee) -> String {
     let count = committee.len();
     let total = committee.total();
     let quorum = committee.quorum();
@@ -114,7 +122,7 @@ pub(crate) fn tolerance(committee: &Committee) -> String {
 }
 
 /// Names and values of all fields of a config except number and committee.
-pub(crate) fn settings(config: &NetworkConfig, kind: NetworkKind) -> Vec<(&'static str, String)> {
+pub fn settings(config: &NetworkConfig, kind: NetworkKind) -> Vec<(&'static str, String)> {
     let params = &config.params;
     let members = config.members.map_or("every account".to_owned(), |organisation| {
         format!("the members of {}", labelled(&organisation.text(kind)))
@@ -136,7 +144,7 @@ pub(crate) fn settings(config: &NetworkConfig, kind: NetworkKind) -> Vec<(&'stat
     ]
 }
 
-pub(crate) fn governors(governors: &Governors, kind: NetworkKind) -> String {
+pub fn governors(governors: &Governors, kind: NetworkKind) -> String {
     match governors {
         Governors::Validators => "a quorum of the validators".to_owned(),
         Governors::Accounts { required, accounts } => {
@@ -145,26 +153,31 @@ pub(crate) fn governors(governors: &Governors, kind: NetworkKind) -> String {
     }
 }
 
-/// The name of a governor: the node id of a validator, or else the address.
-pub(super) fn governor(account: &Address, config: &NetworkConfig, kind: NetworkKind) -> String {
+/// The name of a governor: the name of a validator, or else the address.
+pub(super) fn governor(
+    account: &Address,
+    config: &NetworkConfig,
+    kind: NetworkKind,
+    sites: &Sites,
+) -> String {
     match config.committee.author_of(&account.first_key().into()) {
-        Some(_) => short(account.first_key()),
+        Some(_) => sites.name(&account.first_key().into()),
         None => labelled(&account.text(kind)),
     }
 }
 
 /// Joins items with commas.
-pub(crate) fn list(items: impl IntoIterator<Item = impl Display>) -> String {
+pub fn list(items: impl IntoIterator<Item = impl Display>) -> String {
     items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(", ")
 }
 
 /// Puts `label` in front of each line.
-pub(crate) fn rows(label: &str, lines: impl IntoIterator<Item = impl Display>) -> String {
+pub fn rows(label: &str, lines: impl IntoIterator<Item = impl Display>) -> String {
     lines.into_iter().map(|line| format!("{label:<10} {line}\n")).collect()
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use weft_core::{
         committee::Validator,
         keys::{HostKey, Scheme, Sign as _},
@@ -172,7 +185,7 @@ mod tests {
 
     use super::*;
 
-    fn committee(weights: &[u32]) -> Committee {
+    pub(in crate::governance) fn committee(weights: &[u32]) -> Committee {
         let validator = |(seed, weight): (u8, &u32)| {
             let key = HostKey::from_seed(Scheme::MlDsa44, &[seed; 32]).unwrap();
             Validator { key: key.public_key().clone(), weight: *weight }
@@ -207,7 +220,7 @@ mod tests {
             (&[1, 1, 1, 1], &[1, 1, 1, 1, 1], None),
         ];
         for (old, new, part) in cases {
-            let warning = dominance(&committee(old), &committee(new));
+            let warning = dominance(&committee(old), &committee(new), &Sites::default());
             assert_eq!(warning.is_some(), part.is_some(), "{old:?} to {new:?}: {warning:?}");
             assert!(warning.unwrap_or_default().contains(part.unwrap_or_default()));
         }

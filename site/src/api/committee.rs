@@ -1,0 +1,182 @@
+//! Committee: the validators and open proposals for the console, and the approval of a proposal.
+//!
+//! Invariant: an approval passes the checks of its preview again, and a repeat posts nothing.
+
+use std::sync::Arc;
+
+use axum::{
+    Json,
+    extract::{Path, State},
+};
+use serde::Serialize;
+use weft_client::host::network::ProposalInfo;
+use weft_core::digest::{BodyId, NodeId};
+use weft_sdk::{
+    Error, Notes,
+    governance::{
+        NetworkView, Preview, ProposalText, SiteNode,
+        connections::{ConnectionRequest, ListedPair, PresentTolerance},
+        effect::{differences, tolerance},
+        obstacles,
+    },
+};
+
+use super::{Answer, JsonBody};
+use crate::{committee, site::Site};
+
+/// Nodes in one request for connections. More are refused.
+const NODES_MAX: usize = 256;
+
+/// Answer of `GET /committee`.
+#[derive(Serialize)]
+pub(super) struct CommitteeState {
+    validators: Vec<ListedValidator>,
+    tolerates: u64,
+    tolerates_now: Option<u64>,
+    by_size: String,
+    /// The validators that do not sign, and the pairs that are not connected.
+    causes: Vec<String>,
+    /// The effect of an approved change, and the reasons why it is not in force.
+    pending: Vec<String>,
+    proposals: Vec<ListedProposal>,
+}
+
+#[derive(Serialize)]
+struct ListedValidator {
+    name: String,
+    node: String,
+    weight: u64,
+    is_own: bool,
+    signs: bool,
+    state: String,
+}
+
+#[derive(Serialize)]
+struct ListedProposal {
+    id: String,
+    #[serde(flatten)]
+    text: ProposalText,
+    /// Whether this site governs, and its approval is missing.
+    can_approve: bool,
+}
+
+/// Answer of `POST /proposals/{id}/approvals`.
+#[derive(Serialize)]
+pub(super) struct ApprovalState {
+    /// The given and the missing approvals; `None` once the proposal has all.
+    approvals: Option<String>,
+}
+
+pub(super) async fn nodes(State(site): State<Arc<Site>>) -> Answer<Vec<SiteNode>> {
+    Ok(Json(committee::sites(&site)?.0))
+}
+
+pub(super) async fn connections(
+    State(site): State<Arc<Site>>,
+    JsonBody(request): JsonBody<ConnectionRequest>,
+) -> Answer<Vec<ListedPair>> {
+    site.settings()?;
+    if request.nodes.len() > NODES_MAX {
+        return Err(Error::usage(format!("a request has at most {NODES_MAX} nodes")).into());
+    }
+    let nodes = request.nodes.iter().map(|id| id.parse()).collect::<Result<Vec<NodeId>, _>>();
+    let mut nodes = nodes.map_err(|error| Error::usage(format!("invalid node id: {error}")))?;
+    nodes.sort_unstable();
+    nodes.dedup();
+    let pairs = match request.connect {
+        true => committee::probe(&site, &nodes).await,
+        false => committee::connections(&site, &nodes).await,
+    };
+    Ok(Json(pairs.listed()))
+}
+
+pub(super) async fn show(State(site): State<Arc<Site>>) -> Answer<CommitteeState> {
+    site.settings()?;
+    let view = committee::view(&site).await?;
+    let NetworkView { node, info, kind, sites } = &view;
+    let config = info.config.decoded();
+    let pairs = committee::connections(&site, config.committee.nodes()).await;
+    let now = PresentTolerance::of(info, &pairs, sites);
+
+    let mut pending = differences(config, view.base(), *kind, sites);
+    if obstacles::phase(info, sites).is_some() {
+        pending.extend(obstacles::of_change(node, info, sites).await?);
+    }
+    let mut proposals = Vec::new();
+    for open in &info.proposals {
+        let is_missing =
+            committee::governor(&site, &view).is_ok_and(|key| view.lacks_approval(open, &key));
+        let can_approve = is_missing && !view.is_needless(open);
+        let text = view.describe(open).await?;
+        proposals.push(ListedProposal { id: open.id.to_string(), text, can_approve });
+    }
+    let validators = info.validators.iter().map(|one| ListedValidator {
+        name: sites.name(&one.node),
+        node: one.node.to_string(),
+        weight: one.weight,
+        is_own: one.node == info.node,
+        signs: one.state == "signing",
+        state: obstacles::state(one),
+    });
+    Ok(Json(CommitteeState {
+        validators: validators.collect(),
+        tolerates: config.committee.faulty(),
+        tolerates_now: now.weight,
+        by_size: tolerance(&config.committee),
+        causes: now.causes,
+        pending,
+        proposals,
+    }))
+}
+
+pub(super) async fn preview(
+    State(site): State<Arc<Site>>,
+    Path(id): Path<String>,
+) -> Answer<Preview> {
+    site.settings()?;
+    let id = parse_id(&id)?;
+    let view = committee::view(&site).await?;
+    let Some(open) = view.open_proposal(id) else {
+        view.find_applied(&id.to_string()).await?;
+        let effects = vec!["none, because the proposal has all approvals".to_owned()];
+        return Ok(Json(Preview { effects, ..Preview::default() }));
+    };
+    Ok(Json(check(&site, &view, open).await?))
+}
+
+pub(super) async fn approve(
+    State(site): State<Arc<Site>>,
+    Path(id): Path<String>,
+) -> Answer<ApprovalState> {
+    site.settings()?;
+    let id = parse_id(&id)?;
+    let _permit = site.approvals.acquire().await.map_err(Error::failed)?;
+    let mut view = committee::view(&site).await?;
+    let Some(open) = view.open_proposal(id).cloned() else {
+        view.find_applied(&id.to_string()).await?;
+        return Ok(Json(ApprovalState { approvals: None }));
+    };
+    if view.is_needless(&open) {
+        return Ok(Json(ApprovalState { approvals: None }));
+    }
+    let key = committee::governor(&site, &view)?;
+    if view.lacks_approval(&open, &key) {
+        site.require_progress().await?;
+        view.require_proposals().await?;
+        check(&site, &view, &open).await?;
+        view.approve(id, &key, Notes::NONE).await?;
+    }
+    let approvals = view.open_proposal(id).map(|open| view.describe_approvals(open));
+    Ok(Json(ApprovalState { approvals }))
+}
+
+async fn check(site: &Site, view: &NetworkView, open: &ProposalInfo) -> Result<Preview, Error> {
+    let next = view.check_approval(open).await?;
+    let pairs = committee::probe(site, &view.nodes_to_check(&next)).await;
+    view.preview(open.decoded(), &next, &pairs).await
+}
+
+/// Only the whole id names the proposal that the owner has seen.
+fn parse_id(text: &str) -> Result<BodyId, Error> {
+    text.parse().map_err(|error| Error::usage(format!("invalid id of a proposal: {error}")))
+}
