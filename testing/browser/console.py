@@ -39,6 +39,7 @@ def check_site(run: Run, program: Path, folder: Path) -> None:
         jobs.sell_stream(tab, site)
         jobs.invite_partner(tab, Site(program, folder / "carrier"))
         jobs.save_report(tab, site)
+        jobs.approve_proposal(tab, site)
         if run.is_full:
             jobs.manage_device(tab, site, relay)
             jobs.save_backup(tab, site)

@@ -170,12 +170,35 @@ def invite_partner(tab: Tab, partner: Site) -> None:
     if tab.run.is_full:
         with partner.start(*flags):
             expect(tab.region("Partners")).to_contain_text("Connected")
+            expect(tab.region("Partners")).to_contain_text("Invited by acme")
             tab.open("device/cold-room")
             tab.click("Share")
             tab.choose("With", "carrier")
             tab.click("Share")
             expect(tab.region("Shared with")).to_contain_text("carrier")
             poll("the share", lambda: partner.call("GET", "shares"))
+
+
+def approve_proposal(tab: Tab, site: Site) -> None:
+    """The owner's account and the node govern together, so a proposal of the node stays open."""
+    owner = site.call("GET", "keys/owner")["account"]
+    node = site.call("GET", "keys/node")["account"]
+    site.weft.run("network", "set", "governors", owner, node, "--required", "2", "--yes").ok()
+    change = ("committee", "weight", "acme", "2", "--key", "site:node", "--yes")
+    proposal = site.weft.value(*change)["proposal"]
+    with tab.job("approve a proposal"):
+        tab.click("Site")
+        expect(tab.region("Validators")).to_contain_text("The network now tolerates no outage")
+        expect(tab.region("Proposals")).to_contain_text("Set weight 2 for validator acme")
+        tab.look("proposal")
+        tab.click("Approve")
+        tab.sees("Your site signs the approval")
+        tab.look("approval")
+        tab.click("Approve change")
+        expect(tab.region("Validators")).to_contain_text("Weight 2")
+        expect(tab.region("Proposals")).to_contain_text("No proposal is open")
+    # As after a lost answer.
+    assert site.call("POST", f"proposals/{proposal}/approvals") == {"approvals": None}
 
 
 def save_report(tab: Tab, site: Site) -> None:

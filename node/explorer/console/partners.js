@@ -3,7 +3,7 @@
 import { currencyName, money } from "../market/currency.js";
 import { el } from "../shared/dom.js";
 import { pill } from "../shared/words.js";
-import { post, remove } from "./api.js";
+import { call, post, remove } from "./api.js";
 import {
   ask, button, confirm, copyable, field, item, list, nameField, note, notices, optionalNumber,
 } from "./forms.js";
@@ -15,19 +15,46 @@ import { plainName, when } from "./wording.js";
  * @property {object | null} card
  * @property {number | null} invited_until
  * @property {boolean} connected
+ * @property {string | null} invited_by
+ * @property {string | null} claimed_name
+ * @property {boolean} blocked
+ * @property {boolean} is_new
+ * @property {string[] | null} dependants the sites that drop out with its link; null without a link
  */
 
 /** @param {Partner[]} partners */
 export const partnerList = (partners) => list(partners.map((partner) => {
-  const { name, card, invited_until: until, connected } = partner;
-  const effect = card ? "Its shares end, and its site loses the connection to yours."
-    : "Its invitation stops working.";
-  const end = () => confirm(`Remove ${name}?`, effect, "Remove partner",
-    async () => notices((await remove(`partners/${encodeURIComponent(name)}`)).notes));
-  const state = connected ? pill("good", "Connected") : pill("warn", "Not connected");
-  return item(name, [until && `The invitation ends ${when(until)}`],
-    card ? state : pill("running", "Invited"), button("Remove", end, "small"));
+  const { name, invited_until: until, invited_by: inviter, claimed_name: claimed } = partner;
+  const hints = [until && `The invitation ends ${when(until)}`, inviter && `Invited by ${inviter}`,
+    claimed && `Calls itself ${claimed}`];
+  return item(name, hints, partner.is_new && pill("running", "New"), stateOf(partner),
+    partner.is_new && button("Got it", () => change(name, {}), "small"), actionOf(partner));
 }), "No partners. A partner runs a site of its own, and reads the devices that you share.");
+
+/** @param {Partner} partner */
+function stateOf({ card, blocked, connected }) {
+  if (!card) return pill("running", "Invited");
+  if (blocked) return pill("warn", "Blocked");
+  return connected ? pill("good", "Connected") : pill("warn", "Not connected");
+}
+
+/** A site ends only its own links and tickets, and can block each member. @param {Partner} it */
+function actionOf({ name, card, blocked, dependants }) {
+  if (blocked) return button("Unblock", () => change(name, { blocked: false }), "small");
+  if (card && !dependants) {
+    return button("Block", () => confirm(`Block ${name}?`,
+      "Its shares end, and your site refuses its connections. It stays a member of the network.",
+      "Block member", async () => notices((await change(name, { blocked: true })).notes)), "small");
+  }
+  const lost = dependants?.length ? `These sites leave the network: ${dependants.join(", ")}.`
+    : "It stays a member through other sites.";
+  const effect = card ? `Your link and its shares end. ${lost}` : "Its invitation stops working.";
+  return button("Remove", () => confirm(`Remove ${name}?`, effect, "Remove partner",
+    async () => notices((await remove(`partners/${encodeURIComponent(name)}`)).notes)), "small");
+}
+
+/** @type {(name: string, body: object) => Promise<{notes: string[]}>} */
+const change = (name, body) => call("PATCH", `members/${encodeURIComponent(name)}`, { body });
 
 export const askToInvite = () => ask("Invite a partner", {
   fields: [
@@ -42,11 +69,12 @@ export const askToInvite = () => ask("Invite a partner", {
   ],
   action: "Invite",
   submit: async (values) => {
-    const { name, code, until, balance, hosts, ports } = await post("tickets", {
+    const { name, code, until, balance, hosts, ports, member } = await post("tickets", {
       name: plainName(values.name),
       host: values.host || undefined,
       balance: optionalNumber(values.balance),
     });
+    if (member) return [el("p", {}, `${name} is a member already, and is now linked with you.`)];
     return [
       el("p", {}, `Send this command to ${name} in private. It works once, until ${when(until)},`
         + ` and pays ${money(balance)} of your balance as a start.`),

@@ -57,7 +57,8 @@ export const shareList = (shares, device) => list(shares.map((share) => {
 export async function askToShare(device, status) {
   /** @type {import("./partners.js").Partner[]} */
   const partners = await get("members");
-  const receivers = partners.filter(({ card }) => card).map(({ name }) => [name, name]);
+  const receivers =
+    partners.filter(({ card, blocked }) => card && !blocked).map(({ name }) => [name, name]);
   const commands = Object.keys(device.commands).map((name) => [name, `Only ${name}`]);
   ask("Share this device", {
     fields: [

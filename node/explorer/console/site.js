@@ -1,4 +1,4 @@
-// Site: warnings, money, disk and backup; partners and logins; all shares, sales and alarms.
+// Site: warnings, money, disk and backup; partners, validators, logins, shares, sales and alarms.
 
 import { currencyName } from "../market/currency.js";
 import { el, figure } from "../shared/dom.js";
@@ -6,6 +6,7 @@ import { storeLogin, storedLogin } from "../shared/token.js";
 import { age, amount, pill } from "../shared/words.js";
 import { ruleList } from "./alarms.js";
 import { get, post, remove } from "./api.js";
+import { committeeSections } from "./committee.js";
 import { saveBackup } from "./downloads.js";
 import { ask, button, confirm, item, linkToPass, list, nameField, note, section } from "./forms.js";
 import { slot } from "./page.js";
@@ -32,7 +33,8 @@ export function showSite({ page, status }) {
     el("div", { class: "columns" },
       !isDemo && [
         section("Partners", button("Invite a partner", askToInvite, "small"),
-          page.list("partners", partnerList)),
+          page.list("members", partnerList)),
+        ...committeeSections(page),
         section("Logins", button("Log in another browser", () => askForLogin(status), "small"),
           page.list("logins", loginList)),
         section("For sale", null,
