@@ -31,6 +31,7 @@ impl Components {
             Input::Part { from, ticket, bytes } => match ticket.into() {
                 id @ RequestId::Report(_) => self.epochs.reports.add_bytes(&from, id, &bytes),
                 id @ RequestId::Keys(_) => self.keys.listings.add_bytes(&from, id, &bytes),
+                id @ RequestId::Inventory(_) => self.join.peers.add_bytes(&from, id, &bytes),
                 id => self.sync.add_bytes(id, &bytes),
             },
             Input::Request { from, ticket, message } => {

@@ -61,7 +61,7 @@ use crate::{
 pub(crate) use self::dag::{IdHasher, IdMap};
 
 #[doc(hidden)]
-pub use self::interface::{LinkWindow, WindowBudget};
+pub use self::interface::{LinkWindow, MemberCheck, StartKind, WindowBudget};
 #[doc(hidden)]
 pub use self::witness::{
     AbandonedHistory, Adoption, HistoryEvidence, SecondHistory, WitnessStatus,
@@ -201,7 +201,17 @@ impl Machine {
     /// without an end if the store `is_copy`. Another validator waits only if the store `is_copy`,
     /// only for peers outside the committee, and at most `patience` for a silent one.
     pub fn check_peers(&mut self, peers: &[NodeId], is_copy: bool, patience: Span) {
-        self.components.begin_peer_check(peers, is_copy, self.now + patience, &self.shared);
+        let start = if is_copy { StartKind::Restore } else { StartKind::Restart };
+        let check = MemberCheck { members: peers, links: peers, start, patience };
+        self.components.begin_peer_check(&check, self.now, &self.shared);
+    }
+
+    /// As [`Self::check_peers`], for the node of a site. A wait without an end applies only to
+    /// absent links, and a commit that no member supplies is given up after the patience. A
+    /// validator that is a quorum alone continues in a new epoch if its store is a copy or old.
+    #[doc(hidden)]
+    pub fn check_members(&mut self, check: &MemberCheck<'_>) {
+        self.components.begin_member_check(check, self.now, &self.shared);
     }
 
     /// Guards the start with an empty store; call it before the first input. A node that
@@ -231,7 +241,9 @@ impl Machine {
         let Components { join, execution, .. } = &self.components;
         SubmissionStatus {
             awaited_peer: join.peers.awaited_peer(),
-            awaited_commit: join.peers.awaited_commit(execution.anchor.index),
+            awaited_commit: join.peers.awaited_commit(execution.chain.last().index),
+            awaits_epoch: self.components.needs_new_epoch(&self.shared),
+            has_members: join.peers.has_members,
             open_bodies: self.components.open_bodies.len(),
             is_joining: self.components.is_joining(),
             lacks_chain: self.components.lacks_chain(),
@@ -262,7 +274,8 @@ impl Machine {
         let Self { shared, components, random, now, .. } = self;
         let epoch = components.epoch_status(shared, *now);
         let lacks_chain = components.lacks_chain();
-        let is_checking_peers = components.is_checking_peers() || components.suspects_split(shared);
+        let is_checking_peers =
+            components.is_comparing_chains(shared) || components.suspects_split(shared);
         // A stopped node still answers queries about its own history.
         let is_at_rest = components.witness.is_stopped() && !components.witness.is_ledger_mixed;
         let Components { network, mempool, dag, consensus, execution, sync, .. } = components;

@@ -9,9 +9,9 @@
 //! ```
 //!
 //! Architecture invariant: only `dispatch`, `restore` and this module know more than one component.
-//! Calls go downwards alone: `dispatch`, this file, then `peers`, `reports`, `recovery`,
-//! `sync_requests`, `sync_start`, `sync_method`, `sync_apply`, `rounds`, `commit`, `compare`,
-//! `far_anchors`, `attach`, `keys`, `epoch_status`, `handover`.
+//! Calls go downwards alone: `dispatch`, this file, then `peers`, `reports`, `inventory`,
+//! `renewal`, `recovery`, `sync_requests`, `sync_start`, `sync_method`, `sync_apply`, `rounds`,
+//! `commit`, `compare`, `far_anchors`, `attach`, `keys`, `epoch_status`, `handover`.
 
 mod attach;
 mod commit;
@@ -19,11 +19,13 @@ mod compare;
 mod epoch_status;
 mod far_anchors;
 mod handover;
+mod inventory;
 mod join;
 mod keys;
 mod node_policy;
 mod peers;
 mod recovery;
+mod renewal;
 mod reports;
 mod rounds;
 mod split;

@@ -42,11 +42,11 @@ use crate::{
     address::Address,
     authenticity::Authentic,
     checkpoint::{Checkpoint, CheckpointRef, Vote},
-    codec::Encode as _,
+    codec::{Decode as _, Encode as _},
     commit::{Certificate, CommitRecord, Leaf, Signer},
     committee::Committee,
     digest::{DIGEST_BYTES, KeyId},
-    epoch::{PROTOCOL_DEVICES, PROTOCOL_ROUND_TIME},
+    epoch::{Handover, PROTOCOL_DEVICES, PROTOCOL_ROUND_TIME},
     machine::{
         consensus::ConsensusState,
         interface::{Context, Event, ShareLimits, StateKey, Table, Tables, Timer},
@@ -153,6 +153,20 @@ impl Execution {
         self.cosigner = cosign::Cosigner::default();
         self.next_vote = self.chain.last().index;
         tables.write_state(StateKey::NextVote, &self.next_vote);
+    }
+
+    /// Removes a certificate that state sync has stored ahead of the last commit, if `handover`
+    /// makes it void. The next epoch has another commit of that index.
+    pub(crate) fn drop_void_certificate(&mut self, handover: &Handover, tables: &mut Tables<'_>) {
+        let ahead = tables.range(Table::Certificate, &self.chain.next().0.to_be_bytes(), 1).pop();
+        if let Some((key, bytes)) = ahead
+            && let Ok(certificate) = Certificate::from_bytes(&bytes)
+            && certificate.epoch() < handover.config.number
+            && certificate.vote.index > handover.last.index
+        {
+            tables.remove(Table::Certificate, &key);
+            self.certifier = Certifier::new(self.chain.vote());
+        }
     }
 
     /// Whether a commit with transactions waits for the vote of this validator.

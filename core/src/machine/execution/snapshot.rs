@@ -185,7 +185,8 @@ pub(crate) struct Offer {
     pub(crate) lowest: CommitIndex,
     /// The commit of the snapshot.
     pub(crate) record: CommitRecord,
-    later: Option<Linked>,
+    /// The certified commit, if it is a later one.
+    pub(crate) later: Option<Linked>,
     pub(crate) certificate: Certificate,
     pub(crate) state: SnapshotState,
     /// Merkle mountain range over all commits before the window.

@@ -9,6 +9,7 @@ mod input;
 mod limits;
 mod link_load;
 mod link_window;
+mod member_check;
 mod outbox;
 mod reads;
 mod records;
@@ -34,6 +35,7 @@ pub use self::{
     limits::{History, Limits, RoundLimits, ShareLimits},
     link_load::LinkLoad,
     link_window::{LinkWindow, WindowBudget},
+    member_check::{MemberCheck, StartKind},
     outbox::{Attached, Batch, DropReason, Event, Outbox, SubmitRefusal, ToNet},
     reads::{LogEntry, Reads},
     records::{Records, Table},

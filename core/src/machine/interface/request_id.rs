@@ -9,6 +9,7 @@ const NEWEST: u64 = 1 << 62;
 const SYNC: u64 = 1 << 61;
 const REPORT: u64 = NEWEST | SYNC;
 const KEYS: u64 = CHECKPOINTS | SYNC;
+const INVENTORY: u64 = CHECKPOINTS | NEWEST;
 
 /// An own request to a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,6 +26,8 @@ pub(crate) enum RequestId {
     Report(u64),
     /// A page of key ids.
     Keys(u64),
+    /// The inventory of a peer.
+    Inventory(u64),
 }
 
 impl From<RequestId> for Ticket {
@@ -36,6 +39,7 @@ impl From<RequestId> for Ticket {
             RequestId::Sync(number) => number | SYNC,
             RequestId::Report(number) => number | REPORT,
             RequestId::Keys(number) => number | KEYS,
+            RequestId::Inventory(number) => number | INVENTORY,
         })
     }
 }
@@ -49,6 +53,7 @@ impl From<Ticket> for RequestId {
             SYNC => Self::Sync(number),
             REPORT => Self::Report(number),
             KEYS => Self::Keys(number),
+            INVENTORY => Self::Inventory(number),
             _ => Self::Items(ticket),
         }
     }
@@ -67,6 +72,7 @@ mod tests {
                 RequestId::Newest(number),
                 RequestId::Sync(number),
                 RequestId::Keys(number),
+                RequestId::Inventory(number),
             ] {
                 assert_eq!(RequestId::from(Ticket::from(id)), id);
             }

@@ -79,6 +79,8 @@ pub(crate) enum StateKey {
     NextVote,
     /// Present while the stored ledger is incomplete, because state sync replaces it.
     Syncing,
+    /// Proof of the last page of commits that state sync has begun to apply.
+    SyncProof,
 }
 
 impl StateKey {
@@ -138,6 +140,7 @@ impl StateKey {
             }
             Self::NextVote => b'v',
             Self::Syncing => b'y',
+            Self::SyncProof => b'Y',
         };
         vec![letter]
     }
@@ -203,6 +206,7 @@ mod tests {
             StateKey::TrieTop,
             StateKey::NextVote,
             StateKey::Syncing,
+            StateKey::SyncProof,
         ];
         let stored: BTreeSet<Vec<u8>> = keys.into_iter().map(StateKey::to_bytes).collect();
         assert_eq!(stored.len(), keys.len());

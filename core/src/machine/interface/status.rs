@@ -177,4 +177,10 @@ pub struct SubmissionStatus {
     pub awaited_peer: Option<NodeId>,
     /// A commit of a configured peer that the validator must reach before it signs.
     pub awaited_commit: Option<CommitIndex>,
+    /// Whether the validator is a quorum alone, and signs again only in a new epoch.
+    #[doc(hidden)]
+    pub awaits_epoch: bool,
+    /// Whether the awaited peers are the members of a network of sites.
+    #[doc(hidden)]
+    pub has_members: bool,
 }

@@ -7,7 +7,7 @@ use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
 
 use super::super::{
     components::Components,
-    interface::{Context, Shared},
+    interface::{Context, Shared, Timer},
 };
 use crate::{
     checkpoint::{VerifiedCheckpoint, Vote},
@@ -116,8 +116,22 @@ impl Components {
         }
         if closing.weight(&cx.shared.committee) >= cx.shared.committee.quorum() {
             let handover = closing.handover.clone();
-            self.epochs.add_handover(handover, cx);
+            self.store_handover(handover, cx);
         }
+    }
+
+    /// Stores the next handover. A recovery follows a loss, which can include the certified commit
+    /// or the checkpoints of an earlier offer. So state sync then looks for another target.
+    pub(super) fn store_handover(&mut self, handover: Handover, cx: &mut Context<'_>) {
+        self.execution.drop_void_certificate(&handover, &mut cx.tables());
+        let is_recovery =
+            handover.signers.iter().all(|signer| signer.core.round.count() == Round::COUNT_MAX);
+        if is_recovery && self.sync.offer().is_some() {
+            self.sync.abandon_target();
+            self.sync.offers_due = cx.now;
+            cx.timers.set(Timer::Sync, cx.now);
+        }
+        self.epochs.add_handover(handover, cx);
     }
 
     /// Adds a late handover vote to the stored handover. With more signers, proofs can skip epochs.

@@ -1,9 +1,15 @@
 //! Joining: a node with an empty or old store learns from its peers how far the chain has come.
 
-use alloc::collections::BTreeSet;
-
-use super::super::{components::Components, interface::Shared};
-use crate::{digest::NodeId, time::Time, units::CommitIndex};
+use super::super::{
+    components::Components,
+    interface::{MemberCheck, Shared, StartKind},
+    sync::{StoreAge, Wait},
+};
+use crate::{
+    digest::NodeId,
+    time::{Span, Time},
+    units::CommitIndex,
+};
 
 impl Components {
     /// Sets the conditions for a node that has neither executed nor signed anything.
@@ -26,23 +32,50 @@ impl Components {
         self.join.needs_chain = needs_chain;
     }
 
-    /// Selects the configured peers whose reports this validator needs before it signs.
+    /// Selects the peers whose answers this validator needs before it signs.
     pub(in crate::machine) fn begin_peer_check(
         &mut self,
-        peers: &[NodeId],
-        is_copy: bool,
-        until: Time,
+        check: &MemberCheck<'_>,
+        now: Time,
         shared: &Shared,
     ) {
         let is_alone = self.is_quorum_alone(shared);
         let is_validator = self.consensus.validator.is_some();
-        let configured: BTreeSet<NodeId> =
-            peers.iter().copied().filter(|peer| *peer != shared.own).collect();
-        let is_awaited = |peer: &NodeId| {
-            is_alone || (is_validator && is_copy && shared.committee.author_of(peer).is_none())
+        let wait = |peer: &NodeId| {
+            let is_required = check.start == StartKind::Restore && check.links.contains(peer);
+            // The resume rule asks the other validators, but these can be restored too.
+            let is_witness = is_validator && shared.committee.author_of(peer).is_none();
+            match (is_alone, is_required) {
+                (true, true) => Wait::Unlimited,
+                (true, false) => Wait::Limited,
+                (false, true) if is_witness => Wait::Limited,
+                (false, _) => Wait::None,
+            }
         };
-        let awaited = configured.iter().copied().filter(is_awaited).collect();
-        self.join.peers.begin(configured, awaited, (!(is_alone && is_copy)).then_some(until));
+        let peers = check.members.iter().chain(check.links).filter(|peer| **peer != shared.own);
+        self.join.peers.begin(peers.map(|peer| (*peer, wait(peer))), check.patience, now);
+    }
+
+    /// Begins the check at a site. Members that are absent can hold any round of a copied store's
+    /// epoch, so that epoch ends.
+    pub(in crate::machine) fn begin_member_check(
+        &mut self,
+        check: &MemberCheck<'_>,
+        now: Time,
+        shared: &Shared,
+    ) {
+        let mut check = *check;
+        self.join.peers.has_members = true;
+        self.join.peers.store = match check.start {
+            StartKind::Restore if !check.members.is_empty() => StoreAge::Unknown,
+            StartKind::Restart | StartKind::Restore => StoreAge::Current,
+            StartKind::AcceptedRollback => {
+                check =
+                    MemberCheck { members: &[], links: &[], patience: Span::default(), ..check };
+                StoreAge::Outdated
+            }
+        };
+        self.begin_peer_check(&check, now, shared);
     }
 
     pub(in crate::machine) fn is_quorum_alone(&self, shared: &Shared) -> bool {
@@ -54,7 +87,7 @@ impl Components {
     pub(in crate::machine) fn is_checking_peers(&self) -> bool {
         let peers = &self.join.peers;
         peers.awaited_peer().is_some()
-            || peers.awaited_commit(self.execution.anchor.index).is_some()
+            || peers.awaited_commit(self.execution.chain.last().index).is_some()
     }
 
     /// Notes the last commit of a peer.

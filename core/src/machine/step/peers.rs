@@ -14,7 +14,7 @@ use super::super::{
     interface::{Context, Fault, Input, RequestId, Ticket, Timer},
     keys::KeyList,
     network::{Item, Mesh, Server},
-    sync::{Objects, Page, PartRequest},
+    sync::{InventoryRequest, Objects, Page, PartRequest},
 };
 use crate::{
     checkpoint::Vote,
@@ -160,6 +160,11 @@ impl Components {
         if self.replaced.is_visiting(&from) {
             return self.answer_visitor(from, ticket, message, cx);
         }
+        if let Message::GetCommits(request) = message
+            && let Some(request) = InventoryRequest::parse(request)
+        {
+            return self.answer_inventory(from, ticket, request, cx);
+        }
         let mut report = self.report(cx.shared);
         let is_stopped = self.witness.is_stopped();
         if is_stopped {
@@ -213,6 +218,38 @@ impl Components {
         cx.out.answer(from, ticket, parts);
     }
 
+    /// Answers with the next checkpoints that the validator lacks, and with the inventory.
+    fn answer_inventory(
+        &mut self,
+        from: NodeId,
+        ticket: Ticket,
+        request: InventoryRequest,
+        cx: &mut Context<'_>,
+    ) {
+        if self.witness.is_stopped() {
+            return cx.out.answer(from, ticket, Vec::from([Message::End(End { next: None })]));
+        }
+        let inventory = self.inventory(request.author, cx);
+        let now = cx.now;
+        let tangle = &self.dag.tangle;
+        let server = Server { tangle, view: cx.view(), limits: &cx.shared.limits };
+        let mut spend = |bytes: u64| self.network.peers.spend_budget(now, &from, bytes);
+        // The inventory is paid first, because an empty answer means that there is none.
+        let value = server.value(Some(inventory), &mut spend);
+        let next = request.next_checkpoints();
+        let mut parts = server.checkpoints(&next, &mut spend);
+        parts.retain(|part| !matches!(part, Message::End(_)));
+        // The validator can have the ancestors that these lack here.
+        for held in self.consensus.engine.pending().chain(self.sync.checkpoints()) {
+            let is_next = request.round < held.round() && held.round() <= next.to;
+            if is_next && spend(held.bytes().len() as u64) {
+                parts.push(Message::Checkpoint(held.bytes().clone()));
+            }
+        }
+        parts.extend(value);
+        cx.out.answer(from, ticket, parts);
+    }
+
     /// Handles the end of an own request. `end` is missing if the connection broke.
     pub(in crate::machine) fn end_request(
         &mut self,
@@ -227,6 +264,7 @@ impl Components {
             RequestId::Keys(_) => self.end_key_listing(from, id, cx),
             RequestId::Sync(_) if self.sync.is_open(id) => self.end_sync_request(id, end, cx),
             RequestId::Report(_) => self.end_report(from, id, end.is_some(), cx),
+            RequestId::Inventory(_) => self.end_inventory(from, id, end.is_some(), cx),
             RequestId::Checkpoints(_) => {
                 let has_advanced = self.consensus.end_request(id, cx);
                 if !has_advanced {
@@ -292,6 +330,7 @@ impl Components {
     pub(in crate::machine) fn remove_peer(&mut self, peer: &NodeId, cx: &mut Context<'_>) {
         self.network.remove_link(peer, cx);
         self.epochs.reports.handle_disconnect(peer);
+        self.join.peers.handle_disconnect(peer);
         self.split.handle_disconnect(peer);
         self.replaced.end_visit(peer);
         self.keys.listings.handle_disconnect(peer);

@@ -7,7 +7,7 @@
 //! operator did not exclude. After the vote, the validator neither signs nor commits in that epoch,
 //! unless a certificate of a later commit shows that the recovery cannot get a quorum.
 
-use alloc::vec::Vec;
+use alloc::{sync::Arc, vec::Vec};
 
 use super::super::{
     components::Components,
@@ -17,8 +17,10 @@ use super::super::{
 use crate::{
     checkpoint::{Checkpoint, Content, Vote},
     commit::Signer,
+    committee::Author,
     digest::NodeId,
     epoch::{Handover, PROTOCOL_EPOCHS},
+    keys::Sign,
     units::Round,
 };
 
@@ -41,14 +43,27 @@ impl Components {
         without: &[NodeId],
         cx: &mut Context<'_>,
     ) -> Result<(), RecoveryRefusal> {
-        let validator = self.consensus.validator.as_ref();
-        let signer = validator.and_then(|one| Some((one.author(), one.recovery_key()?)));
-        let (author, key) = signer.ok_or(RecoveryRefusal::NoValidator)?;
+        self.recovery_signer()?;
         if self.epochs.is_recovering() && commit == self.execution.chain.vote() {
             return Ok(());
         }
         self.check_standstill(cx)?;
         self.check_newest(commit, without, cx)?;
+        self.sign_recovery_vote(cx)
+    }
+
+    fn recovery_signer(&self) -> Result<(Author, Arc<dyn Sign>), RecoveryRefusal> {
+        let validator = self.consensus.validator.as_ref();
+        let signer = validator.and_then(|one| Some((one.author(), one.recovery_key()?)));
+        signer.ok_or(RecoveryRefusal::NoValidator)
+    }
+
+    /// Votes for the end of the epoch after the last commit.
+    pub(super) fn sign_recovery_vote(
+        &mut self,
+        cx: &mut Context<'_>,
+    ) -> Result<(), RecoveryRefusal> {
+        let (author, key) = self.recovery_signer()?;
         // A certificate for the closing phase can exist on a lost disk, so that handover stays.
         let closing = self.epochs.closing.clone().or_else(|| self.new_recovery(cx));
         let mut closing = closing.ok_or(RecoveryRefusal::NoCommit)?;
@@ -142,7 +157,7 @@ impl Components {
         if own.index >= handover.last.index && own != handover.last.vote() {
             return Err(RecoveryRefusal::OtherCommit { node: cx.shared.own, actual: own.index });
         }
-        self.epochs.add_handover(Handover { signers: Vec::new(), ..handover }, cx);
+        self.store_handover(Handover { signers: Vec::new(), ..handover }, cx);
         self.split.clear();
         self.write_reports(cx);
         Ok(())

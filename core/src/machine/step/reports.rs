@@ -35,12 +35,11 @@ impl Components {
         }
         self.stop_if_unsupported(cx);
         self.pursue_handover(cx);
-        if self.join.peers.expire(cx.now) {
-            cx.timers.set(Timer::Pace, cx.now);
-        }
+        self.advance_peer_check(cx);
         let is_changing = self.epochs.closing.is_some() || self.epochs.next.is_some();
         // State sync can last for minutes, and needs the bandwidth.
-        cx.now + if is_changing && !self.sync.is_active() { GRACE } else { POLL_EVERY }
+        let next = cx.now + if is_changing && !self.sync.is_active() { GRACE } else { POLL_EVERY };
+        self.join.peers.deadline(cx.now).map_or(next, |deadline| deadline.min(next))
     }
 
     /// Connects the validators of the current and of the pending committee with each other.
@@ -55,7 +54,7 @@ impl Components {
     }
 
     fn needs_report(&self, peer: &NodeId, cx: &Context<'_>) -> bool {
-        if self.is_joining() || self.join.peers.is_silent(peer) {
+        if self.is_joining() || self.needs_new_epoch(cx.shared) || self.join.peers.is_silent(peer) {
             return true;
         }
         let is_waiting = self.epochs.closing.is_some() || self.is_at_standstill(cx);
@@ -132,7 +131,8 @@ impl Components {
         let Some(bytes) = bytes.filter(|_| is_whole) else { return };
         if bytes.is_empty() {
             // A program of protocol 1 has no report.
-            self.join.peers.note(&peer, CommitIndex::ZERO);
+            self.join.peers.note_claim(&peer, CommitIndex::ZERO);
+            self.join.peers.note_answer(&peer, cx.now);
             self.note_answer(peer, cx);
             cx.timers.set(Timer::Pace, cx.now);
             return self.lower_join_target(CommitIndex::ZERO);
@@ -142,7 +142,7 @@ impl Components {
             return self.network.report_fault(peer, Fault::BadAnswer, cx);
         };
         self.epochs.reports.note(peer, report, cx.now);
-        self.join.peers.note(&peer, report.commit.index);
+        self.join.peers.note_claim(&peer, report.commit.index);
         if !report.is_syncing {
             self.lower_join_target(report.commit.index);
         }
@@ -154,6 +154,7 @@ impl Components {
             }
             Err(fault) => return self.network.report_fault(peer, fault, cx),
         }
+        self.request_inventory(peer, cx);
         if let Some(vote) = recovery {
             self.count_recovery_vote(&vote, cx);
         }
@@ -204,7 +205,7 @@ impl Components {
             if !is_valid {
                 return Err(Fault::BadAnswer);
             }
-            self.epochs.add_handover(handover, cx);
+            self.store_handover(handover, cx);
             has_news = true;
         }
         Ok(has_news)

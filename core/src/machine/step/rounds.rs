@@ -124,7 +124,7 @@ impl Components {
         let is_paused = self.sync.is_active()
             || self.witness.awaited_round(self.consensus.engine.quorum_round()).is_some()
             || self.lacks_chain()
-            || self.is_checking_peers()
+            || self.is_comparing_chains(cx.shared)
             || self.suspects_split(cx.shared);
         self.consensus.signing_key().filter(|_| !is_paused && self.epochs.may_sign())
     }

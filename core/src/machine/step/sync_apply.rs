@@ -27,7 +27,10 @@ impl Components {
                 fetch.from
             };
             let by = fetch.by;
-            let Some(PendingCommit { commit, bodies, .. }) = fetch.ready(next) else { return };
+            let follows_offer = fetch.target.offer.is_some();
+            let Some(PendingCommit { commit, bodies, proof, .. }) = fetch.ready(next) else {
+                return;
+            };
             let own = self.execution.chain.vote();
             if !fetch.has_jumped
                 && let Some(offer) = &fetch.target.offer
@@ -40,6 +43,12 @@ impl Components {
                 self.execution.chain.jump(&commit.record, mountain, &mut cx.tables());
             } else if commit.record.previous != own.id {
                 return self.stop_sync(own, cx);
+            }
+            if let Some(proof) = proof {
+                cx.tables().write_state(StateKey::SyncProof, &proof);
+            }
+            if follows_offer {
+                self.execution.snapshots.clear(&mut cx.tables());
             }
             // A commit is reported once it is on disk.
             cx.out.durable = true;
@@ -130,7 +139,10 @@ impl Components {
     pub(super) fn install_if_complete(&mut self, cx: &mut Context<'_>) -> bool {
         let at = self.execution.chain.last().index;
         let Stage::Fetching(fetch) = &mut self.sync.stage else { return false };
-        if !fetch.is_ledger_here(at) || !fetch.missing_checkpoints().is_empty() {
+        if fetch.target.lacks_consensus
+            || !fetch.is_ledger_here(at)
+            || !fetch.missing_checkpoints().is_empty()
+        {
             return false;
         }
         let mut tables = cx.tables();
@@ -156,6 +168,7 @@ impl Components {
             for checkpoint in fetch.causal_history() {
                 floor.write_checkpoint(&checkpoint, &mut tables);
             }
+            self.execution.snapshots.clear(&mut tables);
             self.execution.snapshots.keep(index, offer.state.clone(), &mut tables);
         }
         cx.out.durable = true;

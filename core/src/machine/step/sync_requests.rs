@@ -6,9 +6,9 @@ use alloc::vec::Vec;
 
 use super::super::{
     components::Components,
-    execution::{Ledger, Subtree},
+    execution::{Ledger, Offer, Subtree},
     interface::{Context, Fault, RequestId, Timer},
-    sync::{Page, PartRequest, Stage, SyncRequest, Target},
+    sync::{CommitProof, Page, PartRequest, Stage, SyncRequest, Target},
 };
 use crate::{
     codec::Decode as _,
@@ -144,7 +144,10 @@ impl Components {
         }
         let dag = &self.dag;
         let reads = cx.reads;
-        fetch.add_page(page, |id| dag.position(id, reads).is_some());
+        // Only a validator that is a quorum alone asks for a proof, and others have long ones.
+        let offer = fetch.target.offer.as_ref().filter(|offer| has_sole_signer(offer, cx));
+        let proof = offer.map(|offer| CommitProof::of_page(offer, &page));
+        fetch.add_page(page, proof, |id| dag.position(id, reads).is_some());
         true
     }
 
@@ -158,6 +161,10 @@ impl Components {
         self.skip_present_parts(cx);
         if self.install_if_complete(cx) {
             return;
+        }
+        if matches!(self.sync.stage, Stage::PartialState) {
+            // No offer so far has led on, so each peer is asked again.
+            self.sync.servers.clear();
         }
         if self.network.peers.connected().any(|peer| !self.sync.servers.contains_key(&peer)) {
             self.request_offers(cx);
@@ -221,6 +228,15 @@ impl Components {
             fetch.parts.pop();
         }
     }
+}
+
+/// Whether a validator is a quorum alone in the committee that certified `offer`.
+fn has_sole_signer(offer: &Offer, cx: &mut Context<'_>) -> bool {
+    let genesis = &cx.shared.genesis;
+    cx.tables().epoch(offer.certificate.epoch(), genesis).is_some_and(|epoch| {
+        let committee = &epoch.config.committee;
+        committee.authors().any(|author| committee.weight(author) >= committee.quorum())
+    })
 }
 
 /// Number of validators in the epoch of `target`.

@@ -80,10 +80,11 @@ impl Components {
     }
 
     fn follow_offer(&mut self, by: By, offer: Offer, is_compared: bool, cx: &mut Context<'_>) {
+        // Until a replay changes the ledger, a restored validator can still need the snapshots.
         if by == By::Snapshot {
             self.note_snapshot(offer.record.index, is_compared, cx);
+            self.execution.snapshots.clear(&mut cx.tables());
         }
-        self.execution.snapshots.clear(&mut cx.tables());
         self.begin_sync(by, offer.into(), cx);
     }
 
@@ -130,7 +131,8 @@ impl Components {
                 cx.shared.epoch.config.round_time().gc_depth(),
                 offer.record.leader.round,
             ),
-            (Stage::PartialState, None) => true,
+            // The store has entries of all commits so far, which an earlier start would not undo.
+            (Stage::PartialState, None) => offer.record.index >= self.execution.chain.last().index,
             (Stage::Fetching(fetch), _) if fetch.target.offer.is_none() => {
                 beats(fetch.target.record.index)
             }
@@ -159,7 +161,10 @@ impl Components {
         let lacks_target = match &self.sync.stage {
             Stage::Live | Stage::PartialState => true,
             // A replay before a crash can have passed the offered snapshot.
-            Stage::Fetching(fetch) => fetch.target.record.index < self.execution.chain.last().index,
+            Stage::Fetching(fetch) => {
+                fetch.target.record.index < self.execution.chain.last().index
+                    || fetch.target.lacks_consensus
+            }
             Stage::Arrived(_) | Stage::Broken => false,
         };
         if lacks_target && let Some(handover) = self.handover_ahead(cx) {
@@ -171,7 +176,7 @@ impl Components {
         }
     }
 
-    fn begin_sync(&mut self, by: By, target: Target, cx: &mut Context<'_>) {
+    pub(super) fn begin_sync(&mut self, by: By, target: Target, cx: &mut Context<'_>) {
         cx.tables().write_state(StateKey::Syncing, &[u8::from(by == By::Snapshot)]);
         // Open requests belong to another target, or are useless during state sync.
         self.sync.abandon_requests();

@@ -12,7 +12,7 @@ use alloc::{
 };
 
 use super::{
-    PartRequest, SyncServer, Target,
+    CommitProof, PartRequest, SyncServer, Target,
     page::{COMMITS_MAX, Commit, Page},
 };
 use crate::{
@@ -90,6 +90,8 @@ pub(crate) struct PendingCommit {
     /// Received bodies with their sources.
     pub(crate) bodies: BTreeMap<TxId, (Arc<Verified>, Source)>,
     pub(crate) missing: usize,
+    /// The proof of the page that begins with this commit, if one is kept.
+    pub(crate) proof: Option<CommitProof>,
 }
 
 impl Fetch {
@@ -223,14 +225,24 @@ impl Fetch {
     }
 
     /// Adds a page of commits. `is_here` tells whether a transaction is attached.
-    pub(crate) fn add_page(&mut self, page: Page, is_here: impl Fn(&TxId) -> bool) {
+    pub(crate) fn add_page(
+        &mut self,
+        page: Page,
+        mut proof: Option<CommitProof>,
+        is_here: impl Fn(&TxId) -> bool,
+    ) {
         for commit in page.commits {
             let index = commit.record.index;
             let missing = commit.leaves.iter().map(|leaf| leaf.tx).filter(|id| !is_here(id));
             let missing: Vec<TxId> = missing.collect();
             self.leaves += commit.leaves.len();
             self.missing_bodies.extend(missing.iter().map(|id| (*id, index)));
-            let waiting = PendingCommit { commit, bodies: BTreeMap::new(), missing: missing.len() };
+            let waiting = PendingCommit {
+                commit,
+                bodies: BTreeMap::new(),
+                missing: missing.len(),
+                proof: proof.take(),
+            };
             self.unrequested.extend(missing);
             self.commits.insert(index, waiting);
         }

@@ -1,8 +1,17 @@
 //! Join: conditions for a node whose store is empty or can be an old copy.
 
-use alloc::collections::BTreeSet;
+use alloc::{collections::BTreeMap, vec::Vec};
 
-use crate::{digest::NodeId, time::Time, units::CommitIndex};
+use crate::{
+    commit::CommitRecord,
+    digest::NodeId,
+    machine::interface::RequestId,
+    time::{Span, Time},
+    units::{CommitIndex, Round},
+};
+
+/// Length limit of an inventory, in bytes. A certificate of 100 validators has at most 600 kB.
+const INVENTORY_BYTES_MAX: usize = 1 << 20;
 
 /// The conditions that a node must meet before it takes submissions.
 #[derive(Debug, Default)]
@@ -15,66 +24,242 @@ pub(crate) struct Join {
     pub(crate) peers: PeerCheck,
 }
 
-/// Comparison of the own chain with those of the configured peers, once per start.
+/// Comparison of the own chain with those of the configured peers or the members, at each start.
 ///
 /// The resume rule asks validators alone. Their answers show no loss if this validator is a quorum
 /// alone, or if the others were restored too.
+///
+/// Invariant: only data that the committee has signed extends the patience without a limit.
 #[derive(Debug, Default)]
 pub(crate) struct PeerCheck {
     /// Whether this validator is a quorum alone in the current epoch.
     pub(crate) is_quorum_alone: bool,
-    /// Configured peers without a report.
-    silent: BTreeSet<NodeId>,
-    /// Silent peers for which the validator waits.
-    awaited: BTreeSet<NodeId>,
-    /// End of that wait.
+    /// Whether the peers are members of a network of sites. No operator has vouched for them, so
+    /// their claims expire.
+    pub(crate) has_members: bool,
+    pub(crate) store: StoreAge,
+    /// The highest own round whose signature a peer has shown.
+    pub(crate) signed: Round,
+    peers: BTreeMap<NodeId, Peer>,
+    patience: Span,
+    /// End of the patience. `None` without a check.
     until: Option<Time>,
-    /// The highest commit that an awaited peer reported.
-    target: CommitIndex,
-    /// The highest commit that any configured peer reported. An old copy can become a quorum alone
-    /// while it catches up.
-    newest: CommitIndex,
+    progress: Progress,
+    /// Whether the claims of members have expired. Later claims then count for nothing.
+    has_expired: bool,
+    request_count: u64,
+}
+
+/// Knowledge about the store of a site's validator that is a quorum alone.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum StoreAge {
+    /// Nothing suggests that the store lacks a signed round.
+    #[default]
+    Current,
+    /// The store is a copy.
+    Unknown,
+    /// The store has lacked a signed round.
+    Outdated,
+}
+
+/// The wait for a peer that has not answered.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Wait {
+    #[default]
+    None,
+    Limited,
+    Unlimited,
+}
+
+/// Values that change only when data arrives that the committee has signed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Progress {
+    /// The highest own round that any peer has shown.
+    pub(crate) signed: Round,
+    pub(crate) accepted: Round,
+    pub(crate) commit: CommitIndex,
+    /// The target of state sync.
+    pub(crate) target: CommitIndex,
+    /// Bodies that the fetched commits lack.
+    pub(crate) missing_bodies: usize,
+}
+
+#[derive(Debug, Default)]
+struct Peer {
+    wait: Wait,
+    has_answered: bool,
+    /// Whether its answer has extended the patience since the last progress.
+    has_extended: bool,
+    /// The last commit by its first report.
+    claim: Option<CommitIndex>,
+    /// Whether the claim also stops a validator that is no quorum alone.
+    is_claim_awaited: bool,
+    /// Whether the peer answers, and has no checkpoints for its newest commits.
+    lacks_checkpoints: bool,
+    /// The commit of its last valid proof.
+    proven: Option<CommitRecord>,
+    /// The open request for its inventory, with the bytes so far.
+    open: Option<(RequestId, Vec<u8>)>,
 }
 
 impl PeerCheck {
     pub(crate) fn begin(
         &mut self,
-        configured: BTreeSet<NodeId>,
-        awaited: BTreeSet<NodeId>,
-        until: Option<Time>,
+        peers: impl Iterator<Item = (NodeId, Wait)>,
+        patience: Span,
+        now: Time,
     ) {
-        self.silent = configured;
-        self.awaited = awaited;
-        self.until = until;
+        self.peers = peers.map(|(id, wait)| (id, Peer { wait, ..Peer::default() })).collect();
+        self.patience = patience;
+        self.until = Some(now + patience);
     }
 
+    /// Whether `peer` is part of the check and has not answered.
     pub(crate) fn is_silent(&self, peer: &NodeId) -> bool {
-        self.silent.contains(peer)
+        self.peers.get(peer).is_some_and(|peer| !peer.has_answered)
     }
 
     /// Notes the last commit of a peer. Only its first report counts.
-    pub(crate) fn note(&mut self, peer: &NodeId, commit: CommitIndex) {
-        if self.silent.remove(peer) {
-            self.newest = self.newest.max(commit);
-        }
-        if self.awaited.remove(peer) {
-            self.target = self.target.max(commit);
+    pub(crate) fn note_claim(&mut self, peer: &NodeId, commit: CommitIndex) {
+        if let Some(peer) = self.peers.get_mut(peer)
+            && peer.claim.is_none()
+            && !self.has_expired
+        {
+            peer.claim = Some(commit);
+            peer.is_claim_awaited = peer.wait != Wait::None;
         }
     }
 
-    /// Ends the wait for silent peers if its time is over. Returns whether it has ended now.
-    pub(crate) fn expire(&mut self, now: Time) -> bool {
+    /// Notes that a peer has told all that it has.
+    pub(crate) fn note_answer(&mut self, peer: &NodeId, now: Time) {
+        let Some(peer) = self.peers.get_mut(peer).filter(|peer| !peer.has_answered) else { return };
+        peer.has_answered = true;
+        // The patience can be over for long, and the peer needs time to supply its commits.
+        if peer.wait == Wait::Unlimited && !peer.has_extended {
+            peer.has_extended = true;
+            self.extend(now);
+        }
+    }
+
+    /// Notes the commit that a peer has proved.
+    pub(crate) fn note_proof(&mut self, peer: &NodeId, record: CommitRecord) {
+        if let Some(peer) = self.peers.get_mut(peer) {
+            peer.lacks_checkpoints |= peer.claim <= Some(record.index);
+            peer.proven = Some(record);
+        }
+    }
+
+    /// Notes that a peer is in state sync, and has shown its inventory.
+    pub(crate) fn note_syncing(&mut self, peer: &NodeId) {
+        if let Some(peer) = self.peers.get_mut(peer) {
+            peer.lacks_checkpoints = true;
+        }
+    }
+
+    /// Extends the patience if `progress` is new.
+    pub(crate) fn note_progress(&mut self, progress: Progress, now: Time) {
+        if core::mem::replace(&mut self.progress, progress) != progress {
+            self.peers.values_mut().for_each(|peer| peer.has_extended = false);
+            self.extend(now);
+        }
+    }
+
+    fn extend(&mut self, now: Time) {
+        self.until = self.until.map(|_| now + self.patience);
+    }
+
+    /// The end of the patience, if it lies ahead.
+    pub(crate) fn deadline(&self, now: Time) -> Option<Time> {
+        self.until.filter(|until| *until > now)
+    }
+
+    pub(crate) fn is_patience_over(&self, now: Time) -> bool {
         self.until.is_some_and(|until| until <= now)
-            && !core::mem::take(&mut self.awaited).is_empty()
+    }
+
+    /// Ends the limited waits for silent peers. A validator that needs others also stops waiting
+    /// for the commits of members.
+    pub(crate) fn end_limited_waits(&mut self) {
+        for peer in self.peers.values_mut() {
+            if peer.wait == Wait::Limited {
+                peer.wait = Wait::None;
+            }
+            peer.is_claim_awaited &= !self.has_members;
+        }
+    }
+
+    /// Whether a configured peer claims a commit above `own` that it may still supply.
+    pub(crate) fn has_lasting_claim(&self, own: CommitIndex) -> bool {
+        let is_lasting = |peer: &Peer| peer.claim > Some(own) && !peer.lacks_checkpoints;
+        !self.has_members && self.peers.values().any(is_lasting)
+    }
+
+    /// Stops waiting for the commits that peers have claimed.
+    pub(crate) fn drop_claims(&mut self) {
+        self.has_expired = self.has_members;
+        for peer in self.peers.values_mut() {
+            peer.claim = peer.claim.map(|_| CommitIndex::ZERO);
+            peer.proven = None;
+        }
+    }
+
+    /// The lowest proved commit above `own`. Each peer with a higher one can supply it too, so a
+    /// peer that withholds its commits hides none of the others.
+    pub(crate) fn next_proven(&self, own: CommitIndex) -> Option<&CommitRecord> {
+        let proven = self.peers.values().filter_map(|peer| peer.proven.as_ref());
+        proven.filter(|record| record.index > own).min_by_key(|record| record.index)
+    }
+
+    /// Lets each absent peer that is ahead of the commit `own` answer again.
+    pub(crate) fn note_absent(&mut self, own: CommitIndex, is_absent: impl Fn(&NodeId) -> bool) {
+        for (id, peer) in &mut self.peers {
+            if peer.claim > Some(own) && is_absent(id) {
+                peer.has_answered = false;
+                peer.lacks_checkpoints = false;
+            }
+        }
+    }
+
+    pub(crate) fn handle_disconnect(&mut self, peer: &NodeId) {
+        if let Some(peer) = self.peers.get_mut(peer) {
+            peer.open = None;
+        }
     }
 
     pub(crate) fn awaited_peer(&self) -> Option<NodeId> {
-        self.awaited.first().copied()
+        let is_awaited = |peer: &Peer| !peer.has_answered && peer.wait != Wait::None;
+        self.peers.iter().find(|(_, peer)| is_awaited(peer)).map(|(id, _)| *id)
     }
 
-    /// The commit that a node at commit `own` must reach before it signs.
+    /// The commit that a node at commit `own` must reach before it signs. An old copy can become a
+    /// quorum alone while it catches up, and then all claims count.
     pub(crate) fn awaited_commit(&self, own: CommitIndex) -> Option<CommitIndex> {
-        Some(if self.is_quorum_alone { self.newest } else { self.target }).filter(|to| *to > own)
+        let peers = self.peers.values().filter(|it| self.is_quorum_alone || it.is_claim_awaited);
+        peers.filter_map(|peer| peer.claim).max().filter(|claim| *claim > own)
+    }
+
+    /// Opens a request for the inventory of a peer of the check, unless one is open.
+    pub(crate) fn open_request(&mut self, peer: &NodeId) -> Option<RequestId> {
+        let peer = self.peers.get_mut(peer).filter(|peer| peer.open.is_none())?;
+        let id = RequestId::Inventory(self.request_count);
+        self.request_count += 1;
+        peer.open = Some((id, Vec::new()));
+        Some(id)
+    }
+
+    /// Adds bytes of an answer. Bytes beyond the limit are dropped, which invalidates the answer.
+    pub(crate) fn add_bytes(&mut self, peer: &NodeId, id: RequestId, bytes: &[u8]) {
+        if let Some(Peer { open: Some((open, answer)), .. }) = self.peers.get_mut(peer)
+            && *open == id
+            && answer.len() < INVENTORY_BYTES_MAX
+        {
+            answer.extend_from_slice(bytes);
+        }
+    }
+
+    /// Closes a request. Returns the received bytes.
+    pub(crate) fn close_request(&mut self, peer: &NodeId, id: RequestId) -> Option<Vec<u8>> {
+        self.peers.get_mut(peer)?.open.take_if(|(open, _)| *open == id).map(|(_, bytes)| bytes)
     }
 }
 
@@ -84,41 +269,81 @@ mod tests {
 
     const PEERS: [NodeId; 2] = [NodeId([1; 32]), NodeId([2; 32])];
 
-    fn check(is_quorum_alone: bool, awaited: &[NodeId], until: Option<Time>) -> PeerCheck {
+    const fn at(ms: u64) -> Time {
+        Time::from_millis(ms)
+    }
+
+    /// A check with a patience of 10 ms.
+    fn check(is_quorum_alone: bool, wait: Wait) -> PeerCheck {
         let mut check = PeerCheck { is_quorum_alone, ..PeerCheck::default() };
-        check.begin(PEERS.into(), awaited.iter().copied().collect(), until);
+        check.begin(PEERS.into_iter().map(|peer| (peer, wait)), Span::from_millis(10), at(0));
         check
+    }
+
+    fn answer(check: &mut PeerCheck, peer: &NodeId, commit: u64) {
+        check.note_claim(peer, CommitIndex(commit));
+        check.note_answer(peer, at(0));
     }
 
     #[test]
     fn each_configured_peer_must_report_and_the_highest_commit_counts() {
-        let mut check = check(true, &PEERS, None);
-        check.note(&NodeId([3; 32]), CommitIndex(99));
-        check.note(&PEERS[0], CommitIndex(9));
-        assert!(!check.expire(Time::from_millis(u64::MAX)));
+        let mut check = check(true, Wait::Unlimited);
+        answer(&mut check, &NodeId([3; 32]), 99);
+        answer(&mut check, &PEERS[0], 9);
+        check.end_limited_waits();
         assert_eq!(check.awaited_peer(), Some(PEERS[1]));
-        check.note(&PEERS[1], CommitIndex(5));
-        check.note(&PEERS[1], CommitIndex(99));
+        answer(&mut check, &PEERS[1], 5);
+        answer(&mut check, &PEERS[1], 99);
         assert_eq!(check.awaited_peer(), None);
         assert_eq!(check.awaited_commit(CommitIndex(8)), Some(CommitIndex(9)));
         assert_eq!(check.awaited_commit(CommitIndex(9)), None);
     }
 
     #[test]
-    fn the_end_of_the_wait_keeps_a_reported_commit() {
-        let mut check = check(true, &PEERS, Some(Time::from_millis(10)));
-        check.note(&PEERS[0], CommitIndex(9));
-        let ended = [9, 10, 11].map(|now| check.expire(Time::from_millis(now)));
-        assert_eq!((ended, check.awaited_peer()), ([false, true, false], None));
-        assert_eq!(check.awaited_commit(CommitIndex(1)), Some(CommitIndex(9)));
+    fn the_end_of_the_wait_keeps_the_commit_of_a_configured_peer_and_not_that_of_a_member() {
+        for has_members in [false, true] {
+            let mut check = PeerCheck { has_members, ..check(false, Wait::Limited) };
+            answer(&mut check, &PEERS[0], 9);
+            assert_eq!([9, 10].map(|now| check.is_patience_over(at(now))), [false, true]);
+            check.end_limited_waits();
+            assert_eq!(check.awaited_peer(), None);
+            assert_eq!(check.awaited_commit(CommitIndex(1)).is_none(), has_members);
+            assert_eq!(check.has_lasting_claim(CommitIndex(1)), !has_members);
+        }
     }
 
     #[test]
     fn a_peer_that_is_not_awaited_stops_only_a_quorum_of_one() {
-        let mut check = check(false, &[], None);
-        check.note(&PEERS[0], CommitIndex(9));
+        let mut check = check(false, Wait::None);
+        answer(&mut check, &PEERS[0], 9);
         assert_eq!(check.awaited_commit(CommitIndex(1)), None);
         check.is_quorum_alone = true;
         assert_eq!(check.awaited_commit(CommitIndex(1)), Some(CommitIndex(9)));
+    }
+
+    #[test]
+    fn only_new_signed_data_and_a_required_answer_extend_the_patience() {
+        let mut limited = check(true, Wait::Limited);
+        limited.note_answer(&PEERS[0], at(5));
+        assert_eq!(limited.deadline(at(5)), Some(at(10)));
+        let progress = Progress { commit: CommitIndex(1), ..Progress::default() };
+        [6, 7].into_iter().for_each(|now| limited.note_progress(progress, at(now)));
+        assert_eq!(limited.deadline(at(7)), Some(at(16)));
+        let mut unlimited = check(true, Wait::Unlimited);
+        unlimited.note_claim(&PEERS[0], CommitIndex(9));
+        for now in [50, 55] {
+            unlimited.note_absent(CommitIndex(1), |_| true);
+            unlimited.note_answer(&PEERS[0], at(now));
+        }
+        assert_eq!(unlimited.deadline(at(55)), Some(at(60)));
+    }
+
+    #[test]
+    fn a_required_peer_that_leaves_with_newer_commits_is_awaited_again() {
+        let mut check = check(true, Wait::Unlimited);
+        answer(&mut check, &PEERS[0], 5);
+        answer(&mut check, &PEERS[1], 9);
+        check.note_absent(CommitIndex(5), |_| true);
+        assert_eq!(check.awaited_peer(), Some(PEERS[1]));
     }
 }

@@ -19,9 +19,11 @@
 //! snapshots fetches the checkpoints (`consensus`) and commits leaders itself.
 
 mod fetch;
+mod inventory;
 mod join;
 mod page;
 mod part;
+mod proof;
 mod target;
 
 use alloc::{
@@ -33,9 +35,11 @@ use alloc::{
 
 pub(crate) use self::{
     fetch::{Fetch, PendingCommit, SyncRequest},
-    join::Join,
+    inventory::{Inventory, InventoryRequest},
+    join::{Join, Progress, StoreAge, Wait},
     page::{Commit, Page},
     part::{Objects, PartRequest},
+    proof::CommitProof,
     target::Target,
 };
 
@@ -44,7 +48,10 @@ use crate::{
     checkpoint::VerifiedCheckpoint,
     committee::VALIDATORS_MAX,
     digest::{NodeId, TxId},
-    machine::interface::{By, RequestId, Source, SyncStatus, WaitsFor},
+    machine::{
+        execution::Offer,
+        interface::{By, RequestId, Source, SyncStatus, WaitsFor},
+    },
     params::GC_DEPTH,
     time::Time,
     units::CommitIndex,
@@ -120,6 +127,29 @@ impl StateSync {
     /// Whether all data is written, so that consensus can continue.
     pub(crate) const fn has_arrived(&self) -> bool {
         matches!(self.stage, Stage::Arrived(_))
+    }
+
+    /// The offer that state sync follows.
+    pub(crate) fn offer(&self) -> Option<&Offer> {
+        let Stage::Fetching(fetch) = &self.stage else { return None };
+        fetch.target.offer.as_ref()
+    }
+
+    /// The checkpoints that wait for the end of state sync, or for their epoch.
+    pub(crate) fn checkpoints(&self) -> impl Iterator<Item = &Arc<VerifiedCheckpoint>> {
+        let fetched = match &self.stage {
+            Stage::Fetching(fetch) => Some(fetch.checkpoints.values()),
+            Stage::Live | Stage::PartialState | Stage::Arrived(_) | Stage::Broken => None,
+        };
+        fetched.into_iter().flatten().chain(self.recent.iter().map(|(_, checkpoint)| checkpoint))
+    }
+
+    /// Gives up the target, and continues as after a restart.
+    pub(crate) fn abandon_target(&mut self) {
+        self.stage = Stage::PartialState;
+        self.servers.clear();
+        self.replayed = None;
+        self.abandon_requests();
     }
 
     /// Whether a request is open.

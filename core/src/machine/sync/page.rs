@@ -25,7 +25,7 @@ const BYTES_MAX: usize = 256 * 1024;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Page {
     /// Path from the last commit to the certified one, unless both are the same.
-    path: Option<Path>,
+    pub(super) path: Option<Path>,
     /// Commits in ascending order, at least one.
     pub(crate) commits: Vec<Commit>,
 }
