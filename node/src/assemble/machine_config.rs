@@ -9,19 +9,23 @@ use weft_core::{
 };
 
 use crate::ops::{
-    chain_marker::ChainMarker, config::Config, health::LACKS_CHAIN, peer_check::PeerCheck,
+    chain_marker::ChainMarker,
+    config::{Config, added::NodeSettings},
+    peer_check::{PeerCheck, describe_missing_chain},
 };
 
 /// Guards a start with an empty or old store. Returns the data directory if its chain marker is
 /// due, and the check of the peers.
-pub(super) fn join(machine: &mut Machine, config: &Config) -> (Option<PathBuf>, PeerCheck) {
+pub(super) fn join(machine: &mut Machine, config: &NodeSettings) -> (Option<PathBuf>, PeerCheck) {
     let may_start_chain = ChainMarker::read(&config.node.data_dir) != Some(ChainMarker::Started);
-    machine.join(!config.p2p.peers.is_empty(), may_start_chain);
-    if machine.submission_status().lacks_chain {
-        tracing::warn!("{LACKS_CHAIN}");
-    }
+    let has_members = config.added.p2p.site.as_ref().is_some_and(|site| !site.members.is_empty());
+    machine.join(has_members || !config.p2p.peers.is_empty(), may_start_chain);
     let is_new_chain = may_start_chain && machine.status().round == Round::ZERO;
     let peer_check = PeerCheck::begin(machine, config, is_new_chain);
+    let status = machine.submission_status();
+    if status.lacks_chain {
+        tracing::warn!("{}", describe_missing_chain(&status));
+    }
     (may_start_chain.then(|| config.node.data_dir.clone()), peer_check)
 }
 

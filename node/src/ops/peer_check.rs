@@ -13,11 +13,14 @@ use std::{
 
 use weft_core::{
     digest::NodeId,
-    machine::{Machine, Status, SubmissionStatus},
+    machine::{Machine, MemberCheck, StartKind, Status, SubmissionStatus},
     time::Span,
 };
 
-use super::config::Config;
+use super::{
+    config::added::{NodeSettings, SitePeers},
+    health::LACKS_CHAIN,
+};
 
 pub(super) const FILE: &str = "store.seen";
 
@@ -33,17 +36,23 @@ pub(crate) struct PeerCheck {
 
 impl PeerCheck {
     /// Begins the check of an open store. The first start of a chain asks nobody.
-    pub(crate) fn begin(machine: &mut Machine, config: &Config, is_new_chain: bool) -> Self {
+    pub(crate) fn begin(machine: &mut Machine, config: &NodeSettings, is_new_chain: bool) -> Self {
         let file = config.node.data_dir.join(FILE);
         let unseen = unseen_identity(&config.node.data_dir);
         let is_copy = unseen.is_some() || identity(&config.node.data_dir).is_none();
         if !is_new_chain {
             let peers = Vec::from_iter(config.p2p.peers.iter().map(|peer| peer.id));
-            machine.check_peers(&peers, is_copy, PATIENCE);
+            match &config.added.p2p.site {
+                Some(site) => check_members(machine, site, &peers, is_copy),
+                None => machine.check_peers(&peers, is_copy, PATIENCE),
+            }
         }
         let status = machine.submission_status();
-        if let Some(wait) = describe_wait(&status) {
-            tracing::warn!(is_copy, "{wait}");
+        match describe_wait(&status) {
+            // A site asks its members at each start, and they usually answer at once.
+            Some(wait) if status.has_members && !is_copy => tracing::info!("{wait}"),
+            Some(wait) => tracing::warn!(is_copy, "{wait}"),
+            None => {}
         }
         let unseen = unseen.map(|identity| (file, identity));
         Self { unseen, awaited: status.awaited_peer }
@@ -56,7 +65,8 @@ impl PeerCheck {
             return false;
         }
         if let Some(peer) = before.filter(|id| status.peers.iter().all(|peer| peer.id != *id)) {
-            tracing::warn!(peer.id = %peer, "the validator continues without this configured peer");
+            let role = if submissions.has_members { "member" } else { "configured peer" };
+            tracing::warn!(peer.id = %peer, "the validator continues without this {role}");
         }
         if let Some((file, identity)) = &self.unseen
             && let Err(error) = weft_durable::replace_file(file, identity.as_bytes())
@@ -67,8 +77,23 @@ impl PeerCheck {
     }
 }
 
+/// Begins the check of a site. Its `configured` peers count as links.
+fn check_members(machine: &mut Machine, site: &SitePeers, configured: &[NodeId], is_copy: bool) {
+    let start = match (site.accepts_rollback, is_copy) {
+        (true, _) => StartKind::AcceptedRollback,
+        (false, true) => StartKind::Restore,
+        (false, false) => StartKind::Restart,
+    };
+    let members = &[&site.members, configured].concat();
+    let links = &[&site.links, configured].concat();
+    machine.check_members(&MemberCheck { members, links, start, patience: PATIENCE });
+}
+
 /// The reason why a validator does not sign yet, and the next step.
 pub(crate) fn describe_wait(status: &SubmissionStatus) -> Option<String> {
+    if status.has_members {
+        return describe_wait_for_members(status);
+    }
     if let Some(commit) = status.awaited_commit {
         return Some(format!(
             "signing paused: a configured peer has commit {commit}, which this store lacks; keep \
@@ -82,6 +107,32 @@ pub(crate) fn describe_wait(status: &SubmissionStatus) -> Option<String> {
              p2p.peers and restart, which loses the commits that only that peer has"
         )
     })
+}
+
+fn describe_wait_for_members(status: &SubmissionStatus) -> Option<String> {
+    if let Some(commit) = status.awaited_commit {
+        return Some(format!(
+            "signing paused: a member reports commit {commit}, which this site lacks; keep the \
+             other sites running; signing resumes 30 s after the last data has arrived"
+        ));
+    }
+    status.awaited_peer.map(|peer| {
+        format!(
+            "signing paused: this site asks its members for their newest commit, and node {peer} \
+             has not answered; start that site; the wait ends after 30 s, but a restored site \
+             waits for each of its direct partners"
+        )
+    })
+}
+
+/// The reason why a validator with an empty store does not sign, and the next step.
+pub(crate) const fn describe_missing_chain(status: &SubmissionStatus) -> &'static str {
+    if status.has_members {
+        "signing paused: the site has lost its ledger, and is the only validator; start a partner \
+         that has the ledger, or run `weft restore BACKUP`"
+    } else {
+        LACKS_CHAIN
+    }
 }
 
 /// The identity of an existing store, unless one of its starts has passed the check.

@@ -2,8 +2,11 @@
 
 use weft_core::machine::Signing;
 
-use super::{Check, HealthSnapshot, LACKS_CHAIN};
-use crate::ops::{peer_check::describe_wait, split};
+use super::{Check, HealthSnapshot};
+use crate::ops::{
+    peer_check::{describe_missing_chain, describe_wait},
+    split,
+};
 
 impl HealthSnapshot<'_> {
     pub(super) fn validator(&self) -> Check {
@@ -17,6 +20,12 @@ impl HealthSnapshot<'_> {
                 "validator",
                 "not a validator: this node's key is not in the committee",
             ),
+            Signing::Asking { .. } | Signing::Observer if self.submissions.awaits_epoch => {
+                let detail = "signing paused: the disk lacked rounds that this validator signed; \
+                              a new epoch starts 30 s after the last data from a peer; keep the \
+                              peers running";
+                Check::failed("validator", detail)
+            }
             Signing::Active => Check::passed("validator", "signs checkpoints"),
             Signing::Asking { .. } if self.split.has_stopped => Check::failed(
                 "validator",
@@ -37,7 +46,7 @@ impl HealthSnapshot<'_> {
                 Check::failed("validator", detail)
             }
             Signing::Observer if self.submissions.lacks_chain => {
-                Check::failed("validator", LACKS_CHAIN)
+                Check::failed("validator", describe_missing_chain(&self.submissions))
             }
             Signing::Observer => {
                 let detail = match self.status.signs_from {
