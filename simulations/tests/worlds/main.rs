@@ -22,6 +22,7 @@ mod market;
 mod meeting;
 mod memory;
 mod repros;
+mod restores;
 mod seeds;
 mod shapes;
 mod strangers;

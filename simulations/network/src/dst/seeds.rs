@@ -2,6 +2,8 @@
 //!
 //! `WEFT_SEED` is the first further seed and `WEFT_SEEDS` their number; the defaults are 0 and 20.
 
+use std::ops::Range;
+
 use super::{CampaignKind, Plan, Report};
 
 /// Results of a campaign.
@@ -20,10 +22,10 @@ pub struct Runs {
 /// # Panics
 /// A variable is not a number.
 pub fn run_all(campaign: CampaignKind, kept: Vec<Plan>) -> Runs {
-    let first = number("WEFT_SEED", 0);
-    let others = number("WEFT_SEEDS", 20);
+    let seeds = further_seeds();
+    let others = seeds.end - seeds.start;
     let mut runs = Runs { reports: Vec::new(), broken: Vec::new(), others };
-    let drawn = (first..first + others).map(|seed| Plan::draw(campaign, seed));
+    let drawn = seeds.map(|seed| Plan::draw(campaign, seed));
     for plan in kept.into_iter().chain(drawn) {
         match plan.end() {
             Ok(report) => runs.reports.push(report),
@@ -34,6 +36,15 @@ pub fn run_all(campaign: CampaignKind, kept: Vec<Plan>) -> Runs {
         }
     }
     runs
+}
+
+/// The seeds that `WEFT_SEED` and `WEFT_SEEDS` select.
+///
+/// # Panics
+/// A variable is not a number.
+pub fn further_seeds() -> Range<u64> {
+    let first = number("WEFT_SEED", 0);
+    first..first + number("WEFT_SEEDS", 20)
 }
 
 fn number(name: &str, default: u64) -> u64 {

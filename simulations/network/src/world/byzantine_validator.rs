@@ -18,7 +18,7 @@ use weft_core::{
     units::Round,
 };
 
-use self::epochs::{ambush, forge_configs, invent_recovery};
+use self::epochs::{ambush, boast, forge_configs, invent_recovery};
 use super::{epochs::KnownEpochs, outgoing::parts};
 
 /// Behaviour of a Byzantine validator.
@@ -43,6 +43,9 @@ pub enum Behaviour {
     /// Changes the configs in the handovers that it serves, and invents a recovery file in each
     /// report.
     Forging,
+    /// Claims a far commit in each report, and shows its inventory. Leaves all other requests
+    /// without an answer.
+    Boasting,
 }
 
 impl Behaviour {
@@ -94,6 +97,11 @@ pub(crate) fn distort(
                 parts.iter_mut().for_each(|part| forge_configs(epochs, part));
                 invent_recovery(validator, &mut parts);
                 left.push((Span::default(), ToNet::Answer { to, ticket, parts }));
+            }
+            (Behaviour::Boasting, ToNet::Answer { to, ticket, parts }, _) => {
+                let answer =
+                    boast(validator, parts).map(|parts| ToNet::Answer { to, ticket, parts });
+                left.extend(answer.map(|answer| (Span::default(), answer)));
             }
             (Behaviour::Late(by), said, Some(_)) => left.push((by, said)),
             (_, said, _) => left.push((Span::default(), said)),

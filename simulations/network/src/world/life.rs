@@ -101,6 +101,9 @@ impl Node {
             self.events.failed_reads += 1;
             return;
         };
+        if let Some(check) = &self.start_check {
+            check.begin(&mut machine);
+        }
         let rules = Rules::new(&self.genesis);
         let committee = self.genesis.committee.clone();
         let secret = self.seed.bytes("filter", self.life());
@@ -300,6 +303,9 @@ impl Node {
         let shares_sync = live.writer.is_writing();
         self.queueing.set(now, status.queued_count > 0);
         live.status = status;
+        if let Some(check) = &mut self.start_check {
+            check.advance(&live.machine);
+        }
         // Messages may name transactions that this batch drops.
         let stored = |_| outgoing::stored(&out.messages, self.disk.store(), &self.shared);
         let dropped = out.writes.drop_below.map(stored);

@@ -33,6 +33,7 @@ pub mod reading;
 pub mod settings;
 mod shared;
 pub mod signer;
+pub mod start_check;
 mod steps;
 mod topology;
 pub mod toy;

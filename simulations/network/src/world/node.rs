@@ -33,6 +33,7 @@ use crate::{
         outgoing::SignedCheckpoints,
         shared::SharedValues,
         signer::{Key, Scheme, Verifier},
+        start_check::StartCheck,
         transition::Transition,
         usage::Stopwatch,
         writer::Writer,
@@ -79,6 +80,8 @@ pub struct Node {
     pub(crate) forgot: bool,
     /// The history that the operator has given up.
     pub(crate) abandoned: weft_core::machine::AbandonedHistory,
+    /// The peers that the node asks at a start.
+    pub(super) start_check: Option<StartCheck>,
     /// Point within a step at which the node loses power, if it reaches it by this time.
     pub(super) trap: Option<(Boundary, Time)>,
     /// Transitions at which the node loses power, once for each entry.
@@ -158,6 +161,7 @@ impl Node {
             behaviour: None,
             forgot: false,
             abandoned: Default::default(),
+            start_check: None,
             trap: None,
             transition_traps: Vec::new(),
             ambush: None,

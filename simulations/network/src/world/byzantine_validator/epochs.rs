@@ -6,6 +6,7 @@
 use weft_core::{
     checkpoint::{Checkpoint, Content, Vote},
     codec::{Decode as _, Encode as _, Reader},
+    commit::{CommitRecord, Signer},
     committee::Committee,
     epoch::{Handover, NetworkConfig},
     keys::Sign,
@@ -89,18 +90,40 @@ pub(super) fn forge_configs(epochs: &KnownEpochs, message: &mut Message) {
 /// Appends a handover without signatures to an answer that is a report.
 pub(super) fn invent_recovery(validator: &ByzantineValidator<'_>, parts: &mut Vec<Message>) {
     let invent = |report: &[u8]| {
-        // Only a report begins with an epoch and the id of a stored commit.
-        let mut reader = Reader::new(report);
-        let _epoch = reader.u32().ok()?;
-        let commit = Vote::decode(&mut reader).ok()?;
-        let last = Archive::new(validator.store).record(commit.index)?;
+        let last = reported_commit(validator, report)?;
         let newest = &validator.epochs.all().last()?.config;
         let config = newest.successor(newest.number + 1);
-        (last.vote() == commit).then(|| Handover { config, last, signers: Vec::new() })
+        Some(Handover { config, last, signers: Vec::new() })
     };
     if let [Message::Part(report), ..] = parts.as_slice()
         && let Some(handover) = invent(report)
     {
         parts.insert(parts.len() - 1, Message::Part(handover.to_bytes().into()));
     }
+}
+
+/// The answer of a boasting node: a report with a far commit, an inventory without checkpoints, or
+/// none.
+pub(super) fn boast(
+    validator: &ByzantineValidator<'_>,
+    mut parts: Vec<Message>,
+) -> Option<Vec<Message>> {
+    parts.retain(|part| !matches!(part, Message::Checkpoint(_)));
+    let Some(Message::Part(value)) = parts.first_mut() else { return None };
+    if reported_commit(validator, value).is_some() {
+        let mut report = value.to_vec();
+        report.splice(4..12, u64::from(u32::MAX).to_le_bytes());
+        *value = report.into();
+        return Some(parts);
+    }
+    // Only an inventory begins with a signature.
+    Reader::new(value).option::<Signer>("signature").ok().flatten().map(|_| parts)
+}
+
+/// The last commit in a report. Only a report begins with an epoch and the id of a stored commit.
+fn reported_commit(validator: &ByzantineValidator<'_>, report: &[u8]) -> Option<CommitRecord> {
+    let mut reader = Reader::new(report);
+    let _epoch = reader.u32().ok()?;
+    let commit = Vote::decode(&mut reader).ok()?;
+    Archive::new(validator.store).record(commit.index).filter(|last| last.vote() == commit)
 }
