@@ -6,7 +6,7 @@
 //! | certificate | as soon as this node has executed its commit (`certify`) |
 //! | offer | on arrival; before a snapshot, also the commit after the last own one |
 //! | replayed commit | before its execution |
-//! | handover | when it is due |
+//! | handover | on arrival, and when it is due |
 //!
 //! Invariant: a node that has stopped at a second history executes, signs and offers no commit,
 //! so it neither mixes the histories nor leads another node onto its own. Signatures of a replaced
@@ -26,6 +26,7 @@ use crate::{
     checkpoint::{Checkpoint, VerifiedCheckpoint, Vote},
     commit::{CommitRecord, Mountain, Signer},
     committee::Author,
+    epoch::Handover,
     units::{CommitIndex, Round},
 };
 
@@ -49,6 +50,9 @@ impl Components {
         if contradicted.is_none() && is_sole_signer && self.is_overtaken(checkpoint, cx) {
             contradicted = Some(self.execution.chain.vote());
         }
+        if contradicted.is_none() && votes_beyond_handover(checkpoint, cx) {
+            contradicted = Some(self.execution.chain.vote());
+        }
         let Some(commit) = contradicted else { return true };
         if !has_current_committee(verified.round().epoch(), cx) {
             return true;
@@ -64,6 +68,18 @@ impl Components {
         // A false vote of a single validator leaves its checkpoint valid.
         let Some(signers) = quorum else { return true };
         self.meet_history(commit, signers, cx);
+        false
+    }
+
+    /// Returns whether the signed `handover` can end the current epoch of this node.
+    pub(super) fn compare_handover(&mut self, handover: &Handover, cx: &mut Context<'_>) -> bool {
+        let own = self.execution.chain.vote();
+        let is_passed = self.is_quorum_alone(cx.shared) && own.index > handover.last.index;
+        let contradicted = self.contradicted_by_record(&handover.last, cx);
+        let Some(commit) = contradicted.or(is_passed.then_some(own)) else { return true };
+        if !self.witness.is_abandoned(&handover.signers) {
+            self.meet_history(commit, handover.signers.clone(), cx);
+        }
         false
     }
 
@@ -169,7 +185,11 @@ impl Components {
     /// Handles a second history that has changed nothing at this node so far. A validator goes on
     /// if the committee has left that history: the network would otherwise have none that grows.
     fn meet_history(&mut self, commit: Vote, other: Vec<Signer>, cx: &mut Context<'_>) {
-        let is_left = other.iter().all(|signer| signer.core.time < self.execution.chain.time());
+        // A faulty validator can add a vote of today to the old ones of the others.
+        let committee = &cx.shared.committee;
+        let recent = other.iter().filter(|signer| signer.core.time >= self.execution.chain.time());
+        let is_left =
+            committee.weigh(recent.map(|signer| signer.core.author)) <= committee.faulty();
         let goes_on =
             self.is_quorum_alone(cx.shared) || (self.consensus.validator.is_some() && is_left);
         if !goes_on {
@@ -259,6 +279,18 @@ impl Components {
 fn discovery(commit: Vote, cx: &Context<'_>) -> SecondHistory {
     let seen_at = cx.shared.wall_time.unwrap_or(cx.now);
     SecondHistory { commit, seen_at, epoch: cx.shared.epoch.number(), is_stopped: false }
+}
+
+/// Whether `checkpoint` votes for a commit after the last one of its epoch, which has ended here.
+/// Only a recovery can leave such commits behind.
+fn votes_beyond_handover(checkpoint: &Checkpoint, cx: &mut Context<'_>) -> bool {
+    let epoch = checkpoint.core.round.epoch();
+    if epoch >= cx.shared.epoch.number() {
+        return false;
+    }
+    let Some(end) = cx.tables().handover_after(epoch) else { return false };
+    end.signers.iter().any(|signer| signer.core.round.count() != Round::COUNT_MAX)
+        && checkpoint.votes.iter().any(|vote| !vote.is_signal() && vote.index > end.last.index)
 }
 
 /// Whether the committee of `epoch` is the one in force, and no recovery file has ended its chain.

@@ -178,7 +178,9 @@ impl Components {
         let server = Server { tangle: &dag.tangle, view: cx.view(), limits: &cx.shared.limits };
         let mut spend = |bytes: u64| network.peers.spend_budget(now, &from, bytes);
         let parts = match message {
-            Message::GetCheckpoints(_) | Message::GetSnapshot if is_stopped => {
+            Message::GetCheckpoints(_) | Message::GetSnapshot | Message::GetCommits(_)
+                if is_stopped =>
+            {
                 Vec::from([Message::End(End { next: None })])
             }
             Message::GetCone(request) => server.ancestors(request, &mut spend),
@@ -191,6 +193,8 @@ impl Components {
             }
             Message::GetObjects(request) if let Some(epoch) = Reports::requested_epoch(request) => {
                 let recovery = epochs.closing.as_ref().and_then(|closing| closing.recovery.clone());
+                // The handovers of a stopped node would lead others onto its history.
+                let epoch = if is_stopped { u32::MAX } else { epoch };
                 server.value(Some(ReportAnswer::new(report, recovery, epoch, reads)), &mut spend)
             }
             Message::GetObjects(GetObjects { snapshot, part }) => {

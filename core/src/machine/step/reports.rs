@@ -205,6 +205,10 @@ impl Components {
             if !is_valid {
                 return Err(Fault::BadAnswer);
             }
+            if before.number() == cx.shared.epoch.number() && !self.compare_handover(&handover, cx)
+            {
+                break;
+            }
             self.store_handover(handover, cx);
             has_news = true;
         }
