@@ -50,6 +50,8 @@ pub struct Host {
     pub is_node_behind: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
     /// The present addresses of other gateways, which precede those of trace sources.
     pub find_endpoint: Option<Arc<EndpointLookup>>,
+    /// Whether a place in the ledger that was stored at this time is still valid.
+    pub rewind_since: Option<Arc<RewindTest>>,
     /// Whether the points of a device without that setting merge.
     pub merges_points: bool,
     /// Wraps the HTTP routes of the gateway.
@@ -58,6 +60,20 @@ pub struct Host {
 
 /// Returns `HOST:PORT` of the reader endpoint with an id.
 pub type EndpointLookup = dyn Fn(NodeId) -> Option<String> + Send + Sync;
+
+/// The effect of a change to another history on a stored place in the ledger.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Rewind {
+    /// The place is valid.
+    None,
+    /// The node still fetches the other history.
+    Unknown,
+    /// The commits from this one on are others now.
+    To(u64),
+}
+
+/// Returns the [`Rewind`] for a place that was stored at the given time.
+pub type RewindTest = dyn Fn(weft_core::time::Time) -> Rewind + Send + Sync;
 
 /// Returns the routes that the HTTP ports serve, given those of the gateway.
 pub type Front = dyn Fn(Router) -> Router + Send + Sync;

@@ -200,6 +200,8 @@ impl Site {
             host.counter = Some(self.counter.clone());
             host.merges_points = true;
             let site = self.clone();
+            host.rewind_since = Some(Arc::new(move |time| site.history.rewind_since(time)));
+            let site = self.clone();
             let is_behind = move || site.access.get().is_behind || site.history.is_rejoining();
             host.is_node_behind = Some(Arc::new(is_behind));
             let site = self.clone();

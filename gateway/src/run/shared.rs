@@ -109,7 +109,7 @@ impl Shared {
         let current = CurrentStore::open(config.gateway.data_dir.clone());
         let current = Arc::new(current.map_err(|error| not_opened(config, &error))?);
         let connections = Connections::new(current.clone(), metrics.clone(), clock.clone());
-        let connections = Arc::new(connections);
+        let connections = Arc::new(connections.with_rewinds(host.rewind_since.clone()));
         let own = OwnDevices::new(key.signs_for(), devices.clone());
         let live = LiveReadings::new(LiveContext {
             account: key.signs_for(),

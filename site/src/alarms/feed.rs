@@ -81,6 +81,18 @@ pub(super) async fn follow_public(site: &Site) -> Result<Infallible, Error> {
     Err(error)
 }
 
+/// Lets the rules continue at `commit`, if their place belongs to an abandoned history.
+pub(crate) async fn rewind(site: &Site, commit: u64) -> Result<(), Error> {
+    if !site.alarms.has_rules() {
+        return Ok(());
+    }
+    {
+        let public = &mut site.alarms.state().positions.public;
+        *public = LedgerPosition { commit, number: 0 }.min(*public);
+    }
+    site.alarms.save().await
+}
+
 /// The devices that are not removed, and whose streams the rule can match.
 pub(super) async fn devices(site: &Site, rule: &Definition) -> Result<Vec<DeviceRecord>, Error> {
     let registry = site.plan.registry.clone();

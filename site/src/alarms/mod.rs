@@ -35,6 +35,7 @@ pub use self::{
     receiver::Receiver,
 };
 pub(crate) use self::{
+    feed::rewind,
     store::AlarmStore,
     tasks::{run, stop},
 };

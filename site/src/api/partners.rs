@@ -253,6 +253,7 @@ pub(super) async fn change(
         site.members.set_name(owner, &name)?;
     }
     if let Some(is_blocked) = change.blocked {
+        site.history.require_rejoined()?;
         site.members.set_blocked(site.members.roster().find(owner)?, is_blocked)?;
         site.network.admit();
     }

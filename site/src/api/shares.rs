@@ -130,6 +130,7 @@ pub(super) async fn end(
     params: Result<Query<EndParams>, QueryRejection>,
 ) -> Answer<Changed<EndedShares>> {
     let Query(EndParams { device, with, link }) = params.map_err(Error::usage)?;
+    site.history.require_rejoined()?;
     let (record, address) = find_device(&site, &device)?;
     let mut shares = given(&site).await?;
     if let Some(name) = with {
@@ -218,7 +219,7 @@ pub(super) async fn end_all(
     Ok(Changed { value: EndedShares { ended }, notes })
 }
 
-pub(super) fn end_grants(site: &Site, grants: &[String]) -> Result<(), Error> {
+pub(crate) fn end_grants(site: &Site, grants: &[String]) -> Result<(), Error> {
     site.access.update(|access| {
         access.ending.extend(grants.iter().cloned());
         Ok(())
@@ -230,6 +231,7 @@ pub(super) async fn end_partner(
     site: &Site,
     partner: &Member,
 ) -> Result<Changed<EndedShares>, Error> {
+    site.history.require_rejoined()?;
     let shares = given_to(site, &partner.name, &partner.card.owner).await?;
     let owner = parse_address(&site.owner).map_err(Error::failed)?;
     let grants = grants_to(site, &partner.card.owner).await?;

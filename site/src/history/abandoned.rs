@@ -70,6 +70,11 @@ impl AbandonedLedger {
         Ok(store.map(|store| Self { store: Arc::new(store), owner, gateway }))
     }
 
+    /// The first commit that the store has.
+    pub(super) async fn lowest(&self) -> Result<u64, Error> {
+        self.read(|reads| Archive::new(reads).lowest().0).await
+    }
+
     /// The first commit that the chain of `node` can lack. The id of a commit covers all commits
     /// before it, so a bisection finds it.
     pub(super) async fn first_differing(&self, node: &NodeClient) -> Result<u64, Error> {

@@ -24,7 +24,11 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 use tokio::{sync::watch, time::sleep};
-use weft_core::machine::{Archive, SecondHistory, SubmissionStatus};
+use weft_core::{
+    machine::{Archive, SecondHistory, SubmissionStatus},
+    time::Time,
+};
+use weft_gateway::hosted::Rewind;
 use weft_node::history::{HistoryEvidenceView, StoppedStore};
 use weft_sdk::{
     Error, ErrorKind,
@@ -74,6 +78,9 @@ struct List {
     /// The first abandoned commit that the other history can lack.
     first_commit: u64,
     complete: bool,
+    /// In ms since the Unix epoch; 0 until the list is complete.
+    #[serde(default)]
+    completed_at: u64,
     /// Number of bodies with readings that the other history has refused.
     refused_readings: u64,
     /// In the order of the abandoned ledger.
@@ -157,6 +164,11 @@ impl History {
                 .with_code("second_history")
                 .next("nothing was changed; `weft doctor` names the way back"));
         }
+        self.require_rejoined()
+    }
+
+    /// Fails while the ledger can lack shares that the rejoin brings back.
+    pub(crate) fn require_rejoined(&self) -> Result<(), Error> {
         if self.is_rejoining() {
             let cause = "the site rejoins its network after a second history";
             return Err(Error::new(ErrorKind::Refused, cause)
@@ -164,6 +176,17 @@ impl History {
                 .next("nothing was changed; retry when `weft status` shows that it has rejoined"));
         }
         Ok(())
+    }
+
+    /// Tells whether a place in the ledger that was stored at `time` is still valid.
+    pub(crate) fn rewind_since(&self, time: Time) -> Rewind {
+        if self.is_rejoining() {
+            return Rewind::Unknown;
+        }
+        let rejoins = self.rejoins.borrow();
+        let lists = rejoins.iter().filter_map(|rejoin| rejoin.list.as_ref());
+        let later = lists.filter(|list| list.completed_at >= time.as_millis());
+        later.map(|list| list.first_commit).min().map_or(Rewind::None, Rewind::To)
     }
 
     pub(crate) fn warning(&self) -> Option<String> {

@@ -16,8 +16,12 @@ use weft_client::host::{
 };
 use weft_core::{
     address::{Address, NetworkKind},
+    codec::Decode as _,
     digest::BodyId,
-    tx::{Body, ChannelClaim, ChannelClose, DeviceOperation, GrantIssuance, GrantUpdate, Payload},
+    tx::{
+        Body, ChannelClaim, ChannelClose, DeviceOperation, GrantIssuance, GrantUpdate, Payload,
+        Transaction,
+    },
 };
 use weft_registry::parse_address;
 use weft_sdk::{
@@ -30,7 +34,7 @@ use super::{
     LIST_FORMAT, List, Rejoin,
     abandoned::{AbandonedBody, AbandonedLedger, BodyRole},
 };
-use crate::site::Site;
+use crate::{alarms, api::shares::end_grants, site::Site};
 
 /// The way in which the effect of a change returns.
 enum Plan {
@@ -67,6 +71,9 @@ async fn list(site: &Site, ledger: &AbandonedLedger, owner: Address) -> Result<L
     let node = site.node_client();
     let first_commit = ledger.first_differing(node).await?;
     let mut transactions = Vec::new();
+    if first_commit > 1 && first_commit == ledger.lowest().await? {
+        transactions.push(pruned_before(first_commit));
+    }
     let mut next = Some(first_commit);
     while let Some(first) = next {
         let page = ledger.page(first).await?;
@@ -82,7 +89,14 @@ async fn list(site: &Site, ledger: &AbandonedLedger, owner: Address) -> Result<L
         next = page.next;
     }
     let format = LIST_FORMAT;
-    Ok(List { format, first_commit, complete: false, refused_readings: 0, transactions })
+    Ok(List {
+        format,
+        first_commit,
+        complete: false,
+        completed_at: 0,
+        refused_readings: 0,
+        transactions,
+    })
 }
 
 /// Keeps the order of the abandoned ledger, so that a count begins before its readings.
@@ -108,13 +122,19 @@ async fn repeat(site: &Site, ledger: &AbandonedLedger, mut list: List) -> Result
         reposts.settle().await?;
         next = page.next;
     }
-    Ok(List { complete: true, refused_readings: reposts.refused, ..list })
+    alarms::rewind(site, list.first_commit).await?;
+    let completed_at = machine_time().as_millis();
+    Ok(List { complete: true, completed_at, refused_readings: reposts.refused, ..list })
 }
 
 async fn repeat_change(site: &Site, found: &AbandonedBody) -> Result<AbandonedState, Error> {
     let node = site.node_client();
     let body = &found.sealed.body;
     let plan = plan(site, found).await?;
+    // The upkeep revokes them in the end, also if the ledger refuses this repeat.
+    if let Plan::Repeat(Payload::GrantUpdate(GrantUpdate::Revoke(grants))) = &plan {
+        end_grants(site, &Vec::from_iter(grants.iter().map(BodyId::to_string)))?;
+    }
     if !is_used(node, body, site.plan.kind).await? {
         let payload = if let Plan::Repeat(payload) = &plan { Some(payload.clone()) } else { None };
         let is_repeat = payload.is_some();
@@ -128,15 +148,24 @@ async fn repeat_change(site: &Site, found: &AbandonedBody) -> Result<AbandonedSt
         }
     }
     let is_restored = match plan {
-        Plan::Leave => false,
+        // The original can have arrived from a peer since the list was made.
+        Plan::Leave => refill::has_applied(node, body, site.plan.kind).await? == Some(true),
         Plan::Obsolete => true,
-        Plan::Repeat(_) => {
-            let page = node.history(&site.owner, Cursor(body.sequence.0), 1).await?;
-            let used = page.items.iter().find(|entry| entry.sequence == body.sequence.0);
-            used.and_then(|entry| entry.fate.outcome.as_ref()).is_some_and(TxOutcome::is_applied)
-        }
+        Plan::Repeat(payload) => has_applied_as(site, body, &payload).await?,
     };
     Ok(if is_restored { AbandonedState::Repeated } else { AbandonedState::Lost })
+}
+
+/// Whether `payload` took effect under the sequence of `original`. A copy of the site can have used
+/// that sequence for another change.
+async fn has_applied_as(site: &Site, original: &Body, payload: &Payload) -> Result<bool, Error> {
+    let node = site.node_client();
+    let page = node.history(&site.owner, Cursor(original.sequence.0), 1).await?;
+    let used = page.items.iter().find(|entry| entry.sequence == original.sequence.0);
+    let applied = used.filter(|it| it.fate.outcome.as_ref().is_some_and(TxOutcome::is_applied));
+    let Some(applied) = applied else { return Ok(false) };
+    let bytes = node.transaction_bytes(applied.id).await?;
+    Ok(Transaction::from_bytes(&bytes).is_ok_and(|tx| tx.body.payload == *payload))
 }
 
 fn is_refused_unsigned(error: &Error) -> bool {
@@ -251,6 +280,23 @@ impl Reposts {
             self.refused += u64::from(!is_applied);
         }
         Ok(())
+    }
+}
+
+/// The entry for the commits that the abandoned store no longer has.
+fn pruned_before(commit: u64) -> AbandonedTransaction {
+    AbandonedTransaction {
+        kind: AbandonedKind::Other,
+        body: String::new(),
+        sequence: 0,
+        time: machine_time().as_millis(),
+        amount: None,
+        account: None,
+        summary: format!(
+            "all changes before commit {commit}, which the site had pruned; check your payments, \
+             devices and shares"
+        ),
+        state: AbandonedState::Unknown,
     }
 }
 

@@ -51,8 +51,8 @@ use weft_tls::{Accepted, Client, ConnectionHandler};
 pub(crate) use self::readers::{OwnDevices, Readers, RetainPolicy};
 use self::{login_log::LoginLog, wills::Wills};
 use crate::{
-    clock::Clock, control::Control, device::DeviceName, ingest::Ingest, lock::lock,
-    metrics::Metrics, queue::CurrentStore, receipt::Downlink, upload::delivery_key,
+    clock::Clock, control::Control, device::DeviceName, hosted::RewindTest, ingest::Ingest,
+    lock::lock, metrics::Metrics, queue::CurrentStore, receipt::Downlink, upload::delivery_key,
 };
 
 /// Maximum unanswered messages per connection. Above it, the connection is not read.
@@ -95,6 +95,7 @@ pub(crate) struct Connections {
     metrics: Arc<Metrics>,
     clock: Clock,
     started: Time,
+    rewind_since: Option<Arc<RewindTest>>,
     list: Mutex<BTreeMap<ConnectionKey, Connection>>,
     numbers: AtomicU64,
 }
@@ -134,7 +135,19 @@ impl Connections {
     pub(crate) fn new(current: Arc<CurrentStore>, metrics: Arc<Metrics>, clock: Clock) -> Self {
         let started = clock.now();
         let numbers = AtomicU64::new(0);
-        Self { current, metrics, clock, started, list: Mutex::default(), numbers }
+        Self {
+            current,
+            metrics,
+            clock,
+            started,
+            rewind_since: None,
+            list: Mutex::default(),
+            numbers,
+        }
+    }
+
+    pub(crate) fn with_rewinds(self, rewind_since: Option<Arc<RewindTest>>) -> Self {
+        Self { rewind_since, ..self }
     }
 
     fn list(&self) -> MutexGuard<'_, BTreeMap<ConnectionKey, Connection>> {

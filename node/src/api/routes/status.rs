@@ -98,9 +98,8 @@ struct StatusAnswer {
     /// Present once the committee has signed a history that contradicts the chain of this node.
     #[serde(skip_serializing_if = "Option::is_none")]
     second_history: Option<SecondHistoryView>,
-    /// Present if the node has taken commits from a snapshot, without executing them.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    adopted: Option<AdoptedCommits>,
+    /// The commits that the node has taken from a snapshot, without executing them.
+    adopted: AdoptedCommits,
     /// Same as `throughput`; kept for older clients.
     pace: ThroughputView,
     /// Throughput and commit latency of the last minute.
@@ -252,7 +251,7 @@ async fn status(State(api): State<SharedApi>) -> Json<StatusAnswer> {
             signs_from: status.signs_from.map(Round::count),
         },
         second_history: witness.second_history.map(SecondHistoryView::from),
-        adopted: (adopted.last > 0).then_some(adopted),
+        adopted,
         pace: throughput.clone(),
         throughput,
         retention: api.retention(),

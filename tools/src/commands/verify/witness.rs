@@ -208,7 +208,10 @@ async fn compare_commit(
         let cause = format!("its commit {index} is {id}, but that of this site is {}", own.id);
         return Ok(Some(Witness::Contradicts(cause)));
     }
-    let adopted = field("adopted", "last").and_then(serde_json::Value::as_u64).unwrap_or(0);
+    let Some(adopted) = field("adopted", "last").and_then(serde_json::Value::as_u64) else {
+        let cause = "its version does not record which commits came from a snapshot".to_owned();
+        return Ok(Some(Witness::Unknown(Reason::Adopted, cause)));
+    };
     Ok((index <= adopted).then(|| {
         let cause = format!("it has commit {index} from a snapshot, and has not executed it");
         Witness::Unknown(Reason::Adopted, cause)

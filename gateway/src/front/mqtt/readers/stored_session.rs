@@ -32,6 +32,7 @@ use crate::{
         packets::{Connect, Subscription},
         state::blocking,
     },
+    hosted::Rewind,
     queue::{ReaderKey, ReaderProgress, ReaderRecord, SubscriptionRecord},
     upload::Refusal,
 };
@@ -80,7 +81,7 @@ impl<'a> StoredSession<'a> {
     ) -> Result<Option<(Self, Follower)>, Refusal> {
         let connections = &*mqtt.connections;
         let expiry_s = connect.expiry_s.min(EXPIRY_MAX_S);
-        let earlier = match load(connections, key, connect.is_clean).await {
+        let mut earlier = match load(connections, key, connect.is_clean).await {
             // Such a reader needs no disk.
             Err(_) if connect.is_clean && expiry_s == 0 => None,
             loaded => loaded?,
@@ -88,6 +89,7 @@ impl<'a> StoredSession<'a> {
         if earlier.is_none() && expiry_s == 0 {
             return Ok(None);
         }
+        earlier.iter_mut().try_for_each(|record| rewind(connections, record))?;
         let Ok(slot) = mqtt.readers.follower_slots.try_acquire() else {
             tracing::warn!(
                 client = connect.client,
@@ -212,6 +214,20 @@ impl Start {
             Err(error) => Err(refusal(&error)),
         }
     }
+}
+
+/// Moves a cursor of an abandoned history back to where the histories part, so that it skips no
+/// reading of the present one.
+fn rewind(connections: &Connections, record: &mut ReaderRecord) -> Result<(), Refusal> {
+    match connections.rewind_since.as_ref().map_or(Rewind::None, |since| since(record.used)) {
+        Rewind::Unknown => return Err(UNAVAILABLE),
+        Rewind::To(commit) if commit <= record.progress.cursor.commit => {
+            record.progress.cursor = LedgerCursor::after_commit(commit.saturating_sub(1));
+            record.progress.sent = 0;
+        }
+        Rewind::To(_) | Rewind::None => {}
+    }
+    Ok(())
 }
 
 /// Returns the session to resume. Removes one that has expired, or that a clean start ends.
