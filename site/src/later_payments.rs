@@ -29,7 +29,7 @@ use weft_sdk::{Error, account::address_of};
 use weft_storage::{FjallStore, Store as _};
 use weft_text::format::date;
 
-use crate::{access::AccessStore, folder::Folder, settings::SiteSettings};
+use crate::{folder::Folder, members::Roster, settings::SiteSettings};
 
 /// Payments that the notes show. The file has all.
 const SHOWN_MAX: usize = 10;
@@ -68,13 +68,19 @@ struct PaymentFile {
 }
 
 /// The notes on the changes of the ledger after `time`, the time of the backup in `restored`.
-pub(crate) fn notes(restored: &Folder, replaced: Option<&Path>, time: u64) -> Vec<String> {
+pub(crate) fn notes(
+    restored: &Folder,
+    roster: &Roster,
+    replaced: Option<&Path>,
+    time: u64,
+) -> Vec<String> {
     let since = date(time);
-    let mut notes = vec![if has_other_nodes(restored) {
+    let mut notes = vec![if roster.others().next().is_some() || has_listed_peers(restored) {
         format!(
             "note: payments and other changes of the ledger after {since} return from the other \
              sites. The restore undoes them only if no site supplies them, as after `weft up \
-             --accept-rollback`"
+             --accept-rollback`. Even then, a member can bring back a payment that has not \
+             expired, so wait 10 minutes before you repeat one"
         )
     } else {
         format!(
@@ -85,7 +91,7 @@ pub(crate) fn notes(restored: &Folder, replaced: Option<&Path>, time: u64) -> Ve
     }];
     let Some(replaced) = replaced else { return notes };
     // A damaged record can cause a panic.
-    let listed = thread::scope(|scope| scope.spawn(|| list(restored, replaced)).join());
+    let listed = thread::scope(|scope| scope.spawn(|| list(restored, roster, replaced)).join());
     match listed.unwrap_or_else(|_| Err(Error::failed("a record is damaged"))) {
         Ok(listed) => notes.extend(listed),
         Err(error) => notes.push(format!(
@@ -99,15 +105,14 @@ pub(crate) fn notes(restored: &Folder, replaced: Option<&Path>, time: u64) -> Ve
     notes
 }
 
-fn has_other_nodes(folder: &Folder) -> bool {
+fn has_listed_peers(folder: &Folder) -> bool {
     let settings = SiteSettings::load(folder).ok().flatten();
     let node = settings.and_then(|settings| settings.node(folder).ok());
     node.is_some_and(|node| !node.p2p.peers.is_empty())
-        || AccessStore::open(folder).is_ok_and(|access| !access.get().partners.is_empty())
 }
 
 /// Writes the later payments to a file beside `replaced`, and returns the notes on them.
-fn list(restored: &Folder, replaced: &Path) -> Result<Vec<String>, Error> {
+fn list(restored: &Folder, roster: &Roster, replaced: &Path) -> Result<Vec<String>, Error> {
     let old = Folder::at(replaced)?;
     // The empty folder of a system service has only its lock.
     if !old.settings().exists() && !old.node().exists() {
@@ -121,7 +126,7 @@ fn list(restored: &Folder, replaced: &Path) -> Result<Vec<String>, Error> {
     let newer = StoreCopy::of(&old)?;
     let lacking = first_lacking(&backup.store, &newer.store);
     let logged = Archive::new(&newer.store).logged_from(last_commit(&newer.store));
-    let names = AccountNames::of(restored, genesis.kind);
+    let names = AccountNames::of(restored, roster, genesis.kind);
 
     let mut table = PaymentFile::beside(replaced)?;
     let mut shown = Vec::new();
@@ -249,16 +254,12 @@ impl Payment {
 }
 
 impl AccountNames {
-    fn of(folder: &Folder, kind: NetworkKind) -> Self {
+    fn of(folder: &Folder, roster: &Roster, kind: NetworkKind) -> Self {
         let mut known = Vec::new();
         if let Ok(owner) = address_of(Some(&folder.owner_key())) {
             known.push((owner.text(kind), "this site".to_owned()));
         }
-        if let Ok(access) = AccessStore::open(folder) {
-            for (name, partner) in &access.get().partners {
-                known.push((partner.card.owner.clone(), name.clone()));
-            }
-        }
+        known.extend(roster.others().map(|it| (it.card.owner.clone(), it.name.clone())));
         Self { kind, known }
     }
 

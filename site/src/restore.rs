@@ -6,7 +6,7 @@
 //!
 //! Invariant: the folder gets its name only after those secrets have ended.
 
-use std::{fs, io, path::Path, time::Duration};
+use std::{fs, io, path::Path, sync::Arc, time::Duration};
 
 use tokio::time::{sleep, timeout};
 use weft_client::host::machine_time;
@@ -26,7 +26,7 @@ use crate::{
     first_start::open_members,
     folder::{Folder, cannot_use, read_optional},
     later_payments,
-    members::replaced,
+    members::{Roster, replaced},
     sales::Sales,
     settings::SiteSettings,
     site::Site,
@@ -76,10 +76,11 @@ pub fn restore(
     let later_members =
         folder.as_owner(|| Ok(read_optional(&folder.members()).unwrap_or_default()))?;
     let mut notes = Vec::new();
+    let mut roster = Arc::default();
     install(backup, std::slice::from_ref(&place), |draft| {
         let draft = Folder::at(draft)?;
         notes = end_access(&draft, time)?;
-        notes.extend(restore_members(&draft, later_members.as_deref())?);
+        roster = restore_members(&draft, later_members.as_deref(), &mut notes)?;
         if AlarmStore::open(&draft).is_ok_and(|alarms| alarms.has_rules()) {
             notes.push(
                 "note: the alarm rules of the backup apply at once, also those that you have \
@@ -90,7 +91,7 @@ pub fn restore(
         owner.iter().try_for_each(|owner| draft.give_to(owner))
     })?;
     let restored = Folder::at(&place.path)?;
-    notes.extend(later_payments::notes(&restored, place.moved_to.as_deref(), time));
+    notes.extend(later_payments::notes(&restored, &roster, place.moved_to.as_deref(), time));
     Ok(RestoredSite { place, notes })
 }
 
@@ -148,14 +149,17 @@ fn notes(access: &Access, settings: &SiteSettings, time: u64) -> Vec<String> {
     notes
 }
 
-/// Takes over the `later` directory of the replaced folder. Returns the notes for the owner.
-fn restore_members(folder: &Folder, later: Option<&str>) -> Result<Vec<String>, Error> {
+/// Takes over the `later` directory of the replaced folder. Adds notes for the owner.
+fn restore_members(
+    folder: &Folder,
+    later: Option<&str>,
+    notes: &mut Vec<String>,
+) -> Result<Arc<Roster>, Error> {
     let is_current = later.map_or(Ok(false), |text| replaced::take_over(folder, text))?;
     let settings = SiteSettings::load(folder)?;
     let settings = settings.ok_or_else(|| Error::usage("the backup has no site"))?;
     let roster = open_members(folder, &settings, &AccessStore::open(folder)?.into())?.roster();
     let links = roster.link_names().join(", ");
-    let mut notes = Vec::new();
     if roster.others().next().is_none() {
         notes.push(
             "warning: the backup has no partner, so the ledger continues from the backup at once; \
@@ -176,7 +180,7 @@ fn restore_members(folder: &Folder, later: Option<&str>) -> Result<Vec<String>, 
             settings.name
         ));
     }
-    Ok(notes)
+    Ok(roster)
 }
 
 fn remove(path: &Path) -> Result<(), Error> {
