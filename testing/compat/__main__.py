@@ -22,6 +22,7 @@ import sample
 import sessions
 import site_check
 import site_sample
+import site_upgrade
 import traces
 import upgrade
 from expect import breaks, stable
@@ -187,6 +188,7 @@ def main() -> int:
     rolling = verbs.add_parser("upgrade", help="upgrade a running network of a released version")
     rolling.add_argument("--released", type=Path, required=True, help="the released `weft`")
     rolling.add_argument("--program", type=Path, required=True, help="the program `weft`")
+    rolling.add_argument("--sites", action="store_true", help="upgrade only a network of sites")
     args = parser.parse_args()
     start = time.monotonic()
     try:
@@ -195,8 +197,9 @@ def main() -> int:
             recorder(args.program, args.commit)
             return 0
         if args.verb == "upgrade":
-            with tempfile.TemporaryDirectory(prefix="weft-compat-") as folder:
-                upgrade.check(Weft(args.released, Path(folder)), Weft(args.program, Path(folder)))
+            for part in [site_upgrade] if args.sites else [upgrade, site_upgrade]:
+                with tempfile.TemporaryDirectory(prefix="weft-compat-") as folder:
+                    part.check(Weft(args.released, Path(folder)), Weft(args.program, Path(folder)))
             return 0
         built = clients.Built(args.library.resolve(), args.rust.resolve(), args.root.resolve())
         return min(check(args.program, built), 1)
