@@ -43,13 +43,15 @@ def check_lists(story: Story, company: Company) -> None:
             listed = {it["name"] for it in story.get(company, f"/site/v1/{path}")}
             valid = {it for it in company.folder.valid if company.credentials[it].kind == kind}
             yield from compare(path, listed, valid)
-        listed = {it["name"] for it in story.get(company, "/site/v1/partners")}
-        yield from compare("partners", listed, {it.name for it in world.partners(company)})
         if company in world.live():
+            listed = {it["name"] for it in story.get(company, "/site/v1/partners")}
+            partners = company.folder.tickets & {it.name for it in world.partners(company)}
+            yield from compare("partners", listed, {story.name_at(company, it) for it in partners})
             shares = story.get(company, "/site/v1/shares")
             given = [it for it in shares if not it["received"] and not it["link"]]
             listed = {f"{it['device']}:{it['partner']}" for it in given}
-            shared = {it.name for it in world.ledger.shares if it.owner == company.name}
+            own = [it for it in world.ledger.shares if it.owner == company.name]
+            shared = {f"{it.right.device}:{story.name_at(company, it.reader)}" for it in own}
             yield from compare("shares", listed, shared)
             links = [it for it in shares if it["link"] and not it["suspended"]]
             if company.was_rolled_back:

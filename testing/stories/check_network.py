@@ -1,10 +1,12 @@
-"""Checks of the network: one history, progress with a quorum, and a doctor that knows of both."""
+"""Checks of the network: its members, one history, progress with a quorum, and the doctor."""
 
 from __future__ import annotations
 
-from functools import partial
+import json
+import re
 from typing import TYPE_CHECKING
 
+from model import VISITOR
 from rules import Rule, Violation
 
 if TYPE_CHECKING:
@@ -13,8 +15,6 @@ if TYPE_CHECKING:
     from model import Company
     from story import Story
 
-# A partner dials again within 15 s, and then needs a moment to compare the histories.
-REDIAL_S = 20
 # A restored validator waits for 65 rounds of the others, which take that long on the fast clock.
 RESUME_S = 150
 
@@ -70,21 +70,74 @@ def compare_histories(story: Story, indexes: dict[Company, int]) -> Iterator[Vio
     ids = {it.name: story.get(it, f"/v1/commits/{common}")["id"][:8] for it in indexes}
     if len(set(ids.values())) > 1:
         yield Violation(Rule.ONE_HISTORY, f"commit {common} differs: {ids}")
-    for company in indexes:
+    for company in [] if story.world.has_forked else indexes:
         if story.get(company, "/v1/evidence"):
             yield Violation(Rule.ONE_HISTORY, f"{company.name} has evidence of a double signature")
 
 
+def check_members(story: Story) -> None:
+    """Each live site lists all other members, each under its name there."""
+
+    def probe() -> Iterator[Violation]:
+        for viewer in story.world.live():
+            for text in _compare_members(story, viewer):
+                yield Violation(Rule.MEMBERS, f"{viewer.name} {text}")
+
+    story.check(probe)
+
+
+def _compare_members(story: Story, viewer: Company) -> Iterator[str]:
+    world = story.world
+    owners = {address: name for name, address in story.accounts.items()}
+    listed = {owners[it["card"]["owner"]]: it for it in story.get(viewer, "/site/v1/members")}
+    others = world.admitted() - {viewer.name}
+    if listed.keys() != others:
+        yield f"lists {sorted(listed)}, not {sorted(others)}"
+        return
+    for member, entry in listed.items():
+        name = world.name_at(viewer, member)
+        claim = world.companies[member].claim
+        suffix = r"-\w+" if world.is_ambiguous(viewer, member) else r"(-\w+)?"
+        if not re.fullmatch(name or claim + suffix, entry["name"]):
+            yield f"calls {member} {entry['name']}, not {name or claim + suffix}"
+        is_blocked = member in viewer.folder.blocked
+        expected = {"linked": (viewer.name, member) in world.links, "blocked": is_blocked}
+        if is_blocked:
+            expected["connected"] = False
+        for key, value in expected.items():
+            if entry[key] != value:
+                yield f"lists {member} with {key}: {entry[key]}"
+
+
+def check_witness(story: Story, company: Company) -> None:
+    """A site that reaches the validators of another history says so, and changes nothing."""
+    host = story.host(company)
+
+    def probe() -> Iterator[Violation]:
+        doctor = host.weft("doctor")
+        if doctor.code != 1 or b"second history" not in doctor.out:
+            yield Violation(Rule.WITNESS, f"the doctor of {company.name} names no second history")
+        if host.ask_own_site("GET", "/readyz").status != 503:
+            yield Violation(Rule.WITNESS, f"{company.name} is ready")
+
+    story.check(probe)
+    paid = host.weft("send", story.accounts[VISITOR], "10000", "--timeout", "1", "--json")
+    if paid.code != 4 or json.loads(paid.err.splitlines()[-1])["error"]["code"] != "second_history":
+        text = f"a payment at {company.name} ends with {paid.code}: {paid.err}"
+        story.report(Violation(Rule.WITNESS, text))
+
+
 def check_committee(story: Story) -> None:
-    """Each live member states the model's number of validators, and their tolerance."""
-    count = len(story.world.ledger.validators)
+    """Each live member states the model's validators, and their tolerance."""
+    validators = story.world.ledger.validators
+    names = {node: name for name, node in story.nodes.items()}
 
     def probe() -> Iterator[Violation]:
         for company in story.world.live():
             config = story.get(company, "/v1/network")["config"]
-            stated = len(config["committee"])
-            if stated != count or config["faulty"] != (count - 1) // 3:
-                text = f"{company.name} has {stated} of {count} validators"
+            stated = {names[it["node"]] for it in config["committee"]}
+            if stated != validators or config["faulty"] != (len(validators) - 1) // 3:
+                text = f"{company.name} has the validators {sorted(stated)}"
                 yield Violation(Rule.COMMITTEE, f"{text}, and tolerates {config['faulty']}")
 
     story.check(probe)
@@ -95,11 +148,10 @@ def check_doctor(story: Story, company: Company) -> None:
     world = story.world
     has_quorum = world.is_quorum(world.reachable(company))
 
-    def require_failure(rule: Rule) -> Iterator[Violation]:
+    def require_failure() -> Iterator[Violation]:
         ended = story.host(company).weft("doctor")
-        warns = rule == Rule.DOCTOR and b"the ledger stands still" in ended.out
-        if ended.code == 0 and not warns:
-            yield Violation(rule, f"the doctor of {company.name} finds no problem")
+        if ended.code == 0 and b"the ledger stands still" not in ended.out:
+            yield Violation(Rule.DOCTOR, f"the doctor of {company.name} finds no problem")
 
     def require_success() -> Iterator[Violation]:
         ended = story.host(company).weft("doctor")
@@ -107,11 +159,9 @@ def check_doctor(story: Story, company: Company) -> None:
             failed = [line for line in ended.out.decode().splitlines() if line.startswith("FAIL")]
             yield Violation(Rule.WORKS, f"the doctor of {company.name} says {failed}")
 
-    if company.has_other_history and has_quorum:
-        for _ in range(2):
-            story.lab.idle(REDIAL_S)
-            story.check(partial(require_failure, Rule.WITNESS))
+    if company in world.witnesses():
+        check_witness(story, company)
     elif company not in world.members() or not has_quorum:
-        story.check(partial(require_failure, Rule.DOCTOR))
+        story.check(require_failure)
     elif world.is_whole():
         story.check(require_success)

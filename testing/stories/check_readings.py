@@ -259,8 +259,9 @@ def check_partner(story: Story, owner: Company, reader: Company, stream: str) ->
         readings = [it.optional() for it in readings]
     expected = Expectation(f"{owner.name}/{stream} at {reader.name}", readings, world.sent)
     expected.is_entitled = bool(rights)
-    is_linked = world.are_linked(owner.name, reader.name)
-    name = f"{owner.name if is_linked else story.accounts[owner.name]}/{stream}"
+    # The address also works where a member's name is not known yet, or not unique.
+    known = world.name_at(reader, owner.name) if reader in world.live() else None
+    name = f"{known or story.accounts[owner.name]}/{stream}"
 
     def probe() -> Iterator[Violation]:
         # Without a share, the company would read the copies that it has bought.

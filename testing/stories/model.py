@@ -9,6 +9,7 @@ from __future__ import annotations
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
 from enum import Enum
+from itertools import product
 from typing import TYPE_CHECKING
 
 from rules import Case, when
@@ -148,6 +149,18 @@ class Folder:
     ids: set[str] = field(default_factory=set)
     # Whether shares and sales wait for the owner's confirmation after a restore.
     is_suspended: bool = False
+    # The names that the owner has given to other companies, or has used for them.
+    names: dict[str, str] = field(default_factory=dict)
+    # The company that the site has seen first with each claim, or None if it has met several.
+    first_claims: dict[str, str | None] = field(default_factory=dict)
+    blocked: set[str] = field(default_factory=set)
+    # The companies with which a ticket has linked the site.
+    tickets: set[str] = field(default_factory=set)
+
+    def reserve(self, company: str, name: str) -> None:
+        """Lets a name select one company, whatever names the others claim."""
+        self.names = {other: it for other, it in self.names.items() if it != name}
+        self.names[company] = name
 
     def streams(self) -> list[str]:
         """Returns the streams that have readings, or had some."""
@@ -229,6 +242,8 @@ class Ledger:
     # The generation of each claimed device, by owner and name.
     devices: dict[tuple[str, str], int] = field(default_factory=dict)
     shares: list[Share] = field(default_factory=list)
+    # The owner and the name of each link that a guest was given.
+    guests: set[tuple[str, str]] = field(default_factory=set)
     # The values of the public readings that are known to be final.
     published: set[float] = field(default_factory=set)
 
@@ -236,6 +251,10 @@ class Ledger:
         """Moves money."""
         self.balances[payer] -= amount
         self.balances[receiver] = self.balances.get(receiver, 0) + amount
+
+    def end_shares(self, owner: str, readers: Collection[str]) -> None:
+        """Ends all shares of an owner with some companies."""
+        self.shares = [it for it in self.shares if it.owner != owner or it.reader not in readers]
 
     def pay(self, invoice: Invoice) -> None:
         """Pays an invoice, unless it is paid."""
@@ -250,6 +269,8 @@ class Copy:
 
     folder: Folder
     ledger: Ledger
+    members: set[str]
+    layout: int
 
 
 @dataclass(eq=False)
@@ -257,6 +278,8 @@ class Company:
     """A company with its site."""
 
     name: str
+    # The name that the site gives itself, which another site can claim too.
+    claim: str
     folder: Folder = field(default_factory=Folder)
     # The ledger as this site last saw it.
     ledger: Ledger = field(default_factory=Ledger)
@@ -303,9 +326,13 @@ class World:
     """All companies of a story, and their network."""
 
     companies: dict[str, Company] = field(default_factory=dict)
-    # The inviter and the invited company of each link that has not ended.
-    links: list[tuple[str, str]] = field(default_factory=list)
+    # Each site that vouches for another one, with that one. A ticket links in both directions.
+    links: set[tuple[str, str]] = field(default_factory=set)
+    # Grows with each change of the members, their links, the validators or an address.
+    layout: int = 0
     ledger: Ledger = field(default_factory=Ledger)
+    # Whether an owner has let the only validator sign rounds again that members have seen.
+    has_forked: bool = False
     # Each reading that a site ever took, by its value.
     sent: dict[float, Reading] = field(default_factory=dict)
     # The machines whose present home folder has tried each invoice.
@@ -317,33 +344,63 @@ class World:
     bought: dict[str, Counter[float]] = field(default_factory=dict)
 
     def are_linked(self, one: str, other: str) -> bool:
-        """Whether one of two companies has invited the other."""
+        """Whether one of two companies vouches for the other."""
         return (one, other) in self.links or (other, one) in self.links
 
     def partners(self, company: Company) -> list[Company]:
-        """Returns the companies that are linked to this one."""
-        return [it for it in self.companies.values() if self.are_linked(it.name, company.name)]
+        """Returns the companies for which this one vouches."""
+        return [it for it in self.companies.values() if (company.name, it.name) in self.links]
 
-    def connected(self, start: Collection[str], among: Collection[str]) -> set[str]:
-        """Returns the companies that links within `among` connect to `start`."""
-        found = set(start)
-        for _ in among:
-            found |= {name for name in among if any(self.are_linked(name, it) for it in found)}
-        return found
+    def admitted(self) -> set[str]:
+        """Returns the companies that links connect to a validator."""
+        return _closure(self.ledger.validators, self.links)
+
+    def dependants(self, one: str, other: str) -> set[str]:
+        """Returns the companies that drop out when the link between two of them ends."""
+        links = self.links - {(one, other), (other, one)}
+        return self.admitted() - _closure(self.ledger.validators, links)
 
     def members(self) -> list[Company]:
-        """Returns the companies that links connect to a validator, and that share its history."""
-        names = self.connected(self.ledger.validators, self.companies)
+        """Returns the admitted companies that share the history of the validators."""
+        names = self.admitted()
         companies = self.companies.values()
         return [it for it in companies if it.name in names and not it.has_other_history]
+
+    def name_at(self, viewer: Company, member: str) -> str | None:
+        """Returns the name of a member at a site, or None if it can have a suffix there."""
+        names = viewer.folder.names
+        claim = self.companies[member].claim
+        taken = [*names.values(), *(it.claim for it in self.companies.values())]
+        return names.get(member, claim if taken.count(claim) == 1 else None)
+
+    def is_ambiguous(self, viewer: Company, member: str) -> bool:
+        """Whether the claim of a member must not select that member at a site."""
+        names = viewer.folder.names
+        claim = self.companies[member].claim
+        unnamed = self.admitted() - names.keys() - {member} | {viewer.name}
+        is_taken = claim in [*names.values(), *(self.companies[it].claim for it in unnamed)]
+        was_taken = viewer.folder.first_claims.get(claim) not in (None, member)
+        return member not in names and (is_taken or was_taken)
 
     def running(self) -> list[Company]:
         """Returns the members whose site runs."""
         return [member for member in self.members() if member.is_running]
 
+    def are_peers(self, one: Company, other: Company) -> bool:
+        """Whether two running members must be connected."""
+        is_dialled = self.are_linked(one.name, other.name) or not self.ledger.validators.isdisjoint(
+            [one.name, other.name]
+        )
+        is_blocked = one.name in other.folder.blocked or other.name in one.folder.blocked
+        return is_dialled and not is_blocked and one.is_on_island == other.is_on_island
+
     def reachable(self, company: Company) -> list[Company]:
-        """Returns the running members that the machine of a company can reach, with itself."""
-        return [it for it in self.running() if it.is_on_island == company.is_on_island]
+        """Returns the running members that a site reaches through its peers, with itself."""
+        running = self.running()
+        pairs = product([company, *running], running)
+        peers = [(one.name, other.name) for one, other in pairs if self.are_peers(one, other)]
+        names = _closure([company.name], peers)
+        return [it for it in running if it.name in names]
 
     def is_quorum(self, companies: Collection[Company]) -> bool:
         """Whether the companies include more than two thirds of the validators."""
@@ -355,51 +412,109 @@ class World:
         ready = [it for it in self.running() if not it.is_recovering]
         return [it for it in ready if self.is_quorum(set(self.reachable(it)) & set(ready))]
 
+    def witnesses(self) -> list[Company]:
+        """Returns the running sites with a history of their own that must see the other one."""
+        names = self.admitted()
+        apart = [it for it in self.companies.values() if it.has_other_history and it.name in names]
+        live = set(self.live())
+        return [it for it in apart if it.is_running and live & set(self.reachable(it))]
+
     def is_whole(self) -> bool:
         """Whether the ledger must go on for all members."""
         return self.live() == self.members()
+
+    def awaited(self, company: Company) -> list[Company]:
+        """Returns the members for which a restored site may wait."""
+        linked = [it for it in self.partners(company) if it.name not in company.folder.blocked]
+        return [it for it in linked if it in self.members()]
 
     def end_recoveries(self) -> None:
         """Notes the restored sites that reach their partners and a quorum."""
         for company in self.running():
             reachable = self.reachable(company)
-            awaited = set(self.partners(company)) & set(self.members())
-            if awaited <= set(reachable) and self.is_quorum(reachable):
+            if set(self.awaited(company)) <= set(reachable) and self.is_quorum(reachable):
                 company.is_recovering = False
 
     def spread_ledger(self) -> None:
-        """Notes that each live member has the present ledger."""
+        """Notes that each live member has the present ledger, and knows the claims of all."""
         self.ledger.version += bool(self.live())
+        claimants: dict[str, str | None] = {}
+        for name in self.admitted():
+            claim = self.companies[name].claim
+            claimants[claim] = None if claim in claimants else name
         for company in self.live():
             company.ledger = deepcopy(self.ledger)
+            company.folder.first_claims = claimants | company.folder.first_claims
 
     def copy(self, company: Company) -> Copy:
         """Returns the state of a live member."""
-        return Copy(deepcopy(company.folder), deepcopy(self.ledger))
+        return Copy(deepcopy(company.folder), deepcopy(self.ledger), self.admitted(), self.layout)
 
-    def forget_copies(self) -> None:
-        """The guide asks for a new backup after a change of the network."""
-        for company in self.companies.values():
-            company.backup = None
-            company.snapshot = None
+    def over_folder(self, company: Company, backup: Copy) -> Copy:
+        """Returns the result of a restore that keeps the members of the replaced folder."""
+        kept = company.folder
+        folder = replace(
+            backup.folder, names=kept.names, first_claims=kept.first_claims, blocked=kept.blocked
+        )
+        return replace(backup, folder=folder, members=self.admitted())
 
-    def go_back(self, company: Company, copy: Copy, witnesses: Collection[Company]) -> None:
-        """Replaces the folder of a site. The newest ledger among it and `witnesses` continues."""
-        ledgers = [copy.ledger, *(witness.ledger for witness in witnesses)]
+    def can_catch_up(self, company: Company, copy: Copy) -> bool:
+        """Whether a site with this copy must learn all that the others know."""
+        others = [it for it in self.members() if it is not company]
+        if copy.layout != self.layout:
+            # A copy that knows none of today's members has nobody to ask.
+            known = copy.members - copy.folder.blocked
+            blocks_validator = copy.folder.blocked & self.ledger.validators
+            return (
+                self.is_whole() and not blocks_validator and any(it.name in known for it in others)
+            )
+        # The only validator waits for its own links, so one of those needs the newest ledger.
+        newest = max((it.ledger.version for it in others), default=0)
+        versions = [copy.ledger.version, *(it.ledger.version for it in self.awaited(company))]
+        return not self.is_quorum([company]) or max(versions) >= newest
+
+    def go_back(self, company: Company, copy: Copy, sources: Collection[Company]) -> None:
+        """Replaces the folder of a site. The newest ledger among it and `sources` continues."""
+        ledgers = [copy.ledger, *(source.ledger for source in sources)]
         self.ledger = deepcopy(max(ledgers, key=lambda ledger: ledger.version))
         company.ledger = copy.ledger
         for member in self.members():
             member.has_other_history = member.ledger.version > self.ledger.version
+            self.has_forked |= member.has_other_history
         lost = company.folder
         company.folder = deepcopy(copy.folder)
         kept = {reading.value for reading in copy.folder.readings}
         company.folder.damaged |= lost.damaged
         company.folder.damaged |= {it.stream for it in lost.readings if it.value not in kept}
-        company.folder.has_lost_sales = bool(witnesses and (lost.sales or lost.has_lost_sales))
+        company.folder.has_lost_sales = bool(sources and (lost.sales or lost.has_lost_sales))
         company.folder.unsealed |= kept
         company.folder.readings += [
             reading if reading.value in self.ledger.published else reading.optional()
             for reading in lost.readings
-            if reading.is_public and reading.value not in kept and witnesses
+            if reading.is_public and reading.value not in kept and sources
         ]
         company.is_recovering = True
+
+    def rejoin(self, company: Company) -> set[Invoice]:
+        """Brings a site back from a history of its own. Returns its payments that are lost."""
+        name = company.name
+        old = company.ledger
+        self.ledger.devices |= {key: it for key, it in old.devices.items() if key[0] == name}
+        self.ledger.end_shares(name, self.companies)
+        self.ledger.shares += [it for it in old.shares if it.owner == name]
+        for owner, guest in old.guests - self.ledger.guests:
+            if owner == name:
+                company.end(guest)
+        lost = {it for it in old.paid - self.ledger.paid if it.payer == name}
+        self.ever_paid -= lost
+        company.ledger = Ledger()
+        company.has_other_history = False
+        return lost
+
+
+def _closure(start: Collection[str], edges: Collection[tuple[str, str]]) -> set[str]:
+    """Returns `start`, and each name to which the edges lead from there."""
+    found = set(start)
+    while further := {to for origin, to in edges if origin in found} - found:
+        found |= further
+    return found

@@ -22,7 +22,7 @@ import steps_outages
 import steps_reading
 from check_access import check_credentials, check_routes, principals
 from check_lists import check_balances, check_lists, check_offers
-from check_network import check_doctor, settle
+from check_network import check_doctor, check_members, settle
 from check_readings import prove
 from known import KNOWN, Fault
 from lab import FOLDER, FUNCTIONS, UNSHARE, Lab
@@ -198,6 +198,7 @@ def _review(story: Story) -> None:
     if world.open_payments:
         steps_money.repeat_open_payments(story)
         settle(story)
+    check_members(story)
     for company in world.running():
         if story.choices.get("site", company.name) != company.name:
             continue
@@ -214,10 +215,8 @@ def _conclude(story: Story) -> None:
     world = story.world
     story.choices = {}
     steps_outages.heal(story)
-    for company in world.companies.values():
-        if company.has_other_history:
-            check_doctor(story, company)
     _review(story)
+    _unite(story)
     for company in world.live():
         prove(story, company)
     if any(company.folder.sales for company in world.live()):
@@ -232,6 +231,21 @@ def _conclude(story: Story) -> None:
         check_doctor(story, company)
     _call_routes(story)
     _review(story)
+
+
+def _unite(story: Story) -> None:
+    """Ends each block, and brings each witness back."""
+    world = story.world
+    while True:
+        admitted = world.admitted()
+        blocks = [(it, member) for it in world.live() for member in it.folder.blocked & admitted]
+        if blocks:
+            steps_companies.unblock_member(story, *min(blocks, key=lambda block: block[1]))
+        elif world.witnesses():
+            steps_outages.rejoin_site(story, world.witnesses()[0])
+        else:
+            return
+        _review(story)
 
 
 def _call_routes(story: Story) -> None:

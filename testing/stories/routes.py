@@ -133,6 +133,7 @@ def body_of(route: str, stream: str) -> Any:
         "POST /site/v1/readings/search": {"stream": stream, "since": 0},
         "POST /site/v1/reports": {"stream": stream},
         "POST /site/v1/links": {"device": device},
+        "PATCH /site/v1/members/{name}": {"blocked": True},
         "POST /site/v1/sales": {"stream": stream, "price": 1},
         "POST /site/v1/tokens": {"name": "intruder", "all": True},
         "POST /site/v1/guest/commands": {"device": device, "name": "power"},

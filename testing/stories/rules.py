@@ -23,6 +23,9 @@ class Rule(Enum):
     ONE_HISTORY = "network: all members have one history, and no round is signed twice"
     WITNESS = "network: a site that sees a second history says so for good"
     PROGRESS = "network: the ledger goes on for each member that reaches a quorum"
+    MEMBERS = "network: each site lists the sites that links connect to a validator, by their names"
+    REFUSAL = "network: an ambiguous name selects nobody, and a validator keeps its links"
+    REJOIN = "network: a site that rejoins lists each of its payments that is lost"
     COMMITTEE = "network: an approved change of the validators takes effect"
     FIGURES = "reports: verdict and figures follow from the readings"
     LISTS = "honesty: the lists of a site show the effect of each successful request"
@@ -32,7 +35,7 @@ class Rule(Enum):
 
 # No later answer makes up for a violation of these rules. The others may take a while to hold.
 IMMEDIATE = {Rule.SECRECY, Rule.CLOSED, Rule.ENDED, Rule.NO_STRANGERS, Rule.ONCE, Rule.TIME}
-IMMEDIATE |= {Rule.ONE_HISTORY, Rule.WITNESS}
+IMMEDIATE |= {Rule.ONE_HISTORY, Rule.REFUSAL}
 
 
 class Case(Enum):
@@ -48,12 +51,6 @@ class Case(Enum):
     ID_UNDONE = "a restore has undone the payment with this id"
     FIRST_CHANGE_UNDONE = "a restore has undone the first transaction of the owner's account"
     ID_BESIDE_CHANGE = "the payment has met another change of its account"
-    UNLINKED_VALIDATORS = "two validators have not invited each other"
-    UNLINKED_NAME = "a site names a member that is neither its inviter nor invited by it"
-    INVITER_AWAY = "only an absent site links two members"
-    MOVED_UNANNOUNCED = "a site has moved, and its partners were not given the address"
-    ROLLED_BACK = "the folder of a validator with partners was rolled back"
-    SECOND_HISTORY = "a validator has continued an old ledger without its partners"
     OLD_REPEAT = "a point was repeated after more than 131,072 others"
     SWITCHED_IN_HALT = "the owner reads a device that was private, while the ledger stands still"
     FUTURE = "a private reading states a time that is hours ahead"

@@ -56,11 +56,12 @@ def share(story: Story) -> None:
     right, flags = _pick_right(story, owner)
     given = [it for it in world.ledger.shares if it.owner == owner.name]
     readers = [owner.name, *(it.reader for it in given if it.right.device == right.device)]
+    readers += owner.folder.blocked
     reader = story.pick("with", [it.name for it in world.members() if it.name not in readers])
-    ended = story.host(owner).weft("share", right.device, "--with", reader, *flags)
-    if story.knows_name(owner, reader, ended):
-        ended.ok()
-        world.ledger.shares.append(Share(owner.name, reader, right))
+    name = story.name_at(owner, reader)
+    story.host(owner).weft("share", right.device, "--with", name, *flags).ok()
+    owner.folder.reserve(reader, name)
+    world.ledger.shares.append(Share(owner.name, reader, right))
 
 
 @step("shares", 1.5)
@@ -70,7 +71,8 @@ def end_share(story: Story) -> None:
     shares = story.world.ledger.shares
     ended = story.pick("share", [it for it in shares if it.owner == owner.name])
     user = story.pick("by", story.users(owner))
-    user.weft("share", ended.right.device, "--with", ended.reader, "--end").ok()
+    reader = story.name_at(owner, ended.reader)
+    user.weft("share", ended.right.device, "--with", reader, "--end").ok()
     shares.remove(ended)
 
 
@@ -86,6 +88,7 @@ def link(story: Story) -> None:
     secret = ended.ok().lines()[0]["url"].partition("#")[2]
     story.lab.transcript.bind("link", secret, "jq -r .url | cut -d '#' -f 2")
     company.issue(Credential(name, Kind.LINK, secret, user.name, right, until))
+    story.world.ledger.guests.add((company.name, name))
 
 
 @step("credentials", 1)

@@ -1,27 +1,22 @@
-"""Steps that change who belongs to the network, and who validates."""
+"""Steps that change who belongs to the network, under which name, and who validates."""
 
 from __future__ import annotations
-
-from itertools import combinations
-from typing import TYPE_CHECKING
 
 from check_lists import funds
 from check_network import check_committee, check_doctor, settle
 from model import VISITOR, Company
-from rules import Case, when
-from story import Story, step
-
-if TYPE_CHECKING:
-    from collections.abc import Collection
+from rules import Rule, Violation
+from story import NotApplicableError, Story, step
 
 FOUNDER = "acme"
 INVITED = ("bolt", "cargo", "dairy", "eshop")
 BALANCE_MAX = 900_000_000
+LOCAL_NAMES = ("north", "south")
 
 
 def found(story: Story) -> None:
     """Begins a story, with the founder's site and a visitor who has a key."""
-    founder = _start_site(story, FOUNDER, "--name", FOUNDER)
+    founder = _start_site(story, Company(FOUNDER, FOUNDER), "--name", FOUNDER)
     ledger = story.world.ledger
     ledger.validators.add(FOUNDER)
     with story.lab.transcript.aside():
@@ -32,101 +27,220 @@ def found(story: Story) -> None:
     story.accounts[VISITOR] = visitor.keep(address, "address")
 
 
-def _start_site(story: Story, name: str, *flags: str) -> Company:
-    host = story.lab.add_machine(name)
+def _start_site(story: Story, company: Company, *flags: str) -> Company:
+    host = story.lab.add_machine(company.name)
     host.up(*flags)
-    story.accounts[name] = host.keep(host.weft("address", "--json").ok(), "address")
-    story.world.companies[name] = Company(name)
-    return story.world.companies[name]
+    story.accounts[company.name] = host.keep(host.weft("address", "--json").ok(), "address")
+    with story.lab.transcript.aside():
+        story.nodes[company.name] = story.get(company, "/v1/status")["node"]
+    story.world.companies[company.name] = company
+    return company
+
+
+def _pick_invitation(story: Story) -> tuple[Company, str]:
+    world = story.world
+    inviter = story.pick_site(it for it in world.live() if not it.is_on_island)
+    return inviter, story.pick("company", [it for it in INVITED if it not in world.companies])
+
+
+def _join(story: Story, inviter: Company, company: Company) -> None:
+    world = story.world
+    host = story.host(inviter)
+    # Each site must afford its counts, for which it keeps 1,000,000 in reserve.
+    balance = min(world.ledger.balances[inviter.name] // 3, BALANCE_MAX)
+    ticket = host.weft("invite", company.name, "--balance", str(balance), "--json").ok()
+    flags = [] if company.claim == company.name else ["--name", company.claim]
+    _start_site(story, company, "--join", host.keep(ticket, "code"), *flags)
+    world.links |= {(inviter.name, company.name), (company.name, inviter.name)}
+    inviter.folder.tickets.add(company.name)
+    company.folder.tickets.add(inviter.name)
+    inviter.folder.reserve(company.name, company.name)
+    company.folder.reserve(inviter.name, inviter.claim)
+    world.ledger.transfer(inviter.name, company.name, balance)
+    world.layout += 1
+
+
+def _others(story: Story, company: Company) -> list[str]:
+    return [it.name for it in story.world.members() if it is not company]
+
+
+def _require_refusal(story: Story, company: Company, *command: str) -> None:
+    ended = story.host(company).weft(*command)
+    if ended.code == 0:
+        story.report(Violation(Rule.REFUSAL, f"{ended.command} works at {company.name}"))
 
 
 @step("companies", 1.5)
 def invite(story: Story) -> None:
     """A member invites a new company, which joins."""
-    world = story.world
-    inviter = story.pick_site(it for it in world.live() if not it.is_on_island)
-    name = story.pick("company", [it for it in INVITED if it not in world.companies])
-    host = story.host(inviter)
-    # Each site must afford its counts, for which it keeps 1,000,000 in reserve.
-    balance = min(world.ledger.balances[inviter.name] // 3, BALANCE_MAX)
-    ticket = host.weft("invite", name, "--balance", str(balance), "--json").ok()
-    _start_site(story, name, "--join", host.keep(ticket, "code"))
-    world.links.append((inviter.name, name))
-    world.ledger.transfer(inviter.name, name, balance)
-    world.forget_copies()
+    inviter, name = _pick_invitation(story)
+    _join(story, inviter, Company(name, name))
 
 
 @step("companies", 0.7)
-def remove_company(story: Story) -> None:
-    """An inviter ends a link. The removed site keeps running, as do those that it has invited."""
+def invite_namesake(story: Story) -> None:
+    """A member invites a new company, whose site claims the name of a third member."""
+    inviter, name = _pick_invitation(story)
+    claims = {it.claim for it in story.world.members()} - {inviter.claim}
+    _join(story, inviter, Company(name, story.pick("claims", sorted(claims))))
+
+
+@step("companies", 2)
+def pay_namesake(story: Story) -> None:
+    """The owner tries to pay a name that two members claim, and that selects neither."""
     world = story.world
-    inviter = story.pick_site(world.live() if not world.open_payments else [])
-    others = world.companies.keys() - {inviter.name}
-    invited = [name for by, name in world.links if by == inviter.name]
-    removable = [
-        it for it in invited if not world.connected([it], others) & world.ledger.validators
+    payer = story.pick_site(world.live())
+    unclear = [it for it in _others(story, payer) if world.is_ambiguous(payer, it)]
+    claims = {world.companies[it].claim for it in unclear}
+    plain = [
+        it for it in _others(story, payer) if it not in unclear and it not in payer.folder.names
     ]
-    name = story.pick("company", removable)
-    story.host(inviter).weft("invite", name, "--end").ok()
-    world.links.remove((inviter.name, name))
-    shares = world.ledger.shares
-    shares[:] = [it for it in shares if (it.owner, it.reader) != (inviter.name, name)]
-    world.forget_copies()
-    if world.companies[name].is_running:
-        check_doctor(story, world.companies[name])
+    claims -= {
+        payer.claim,
+        *payer.folder.names.values(),
+        *(world.companies[it].claim for it in plain),
+    }
+    _require_refusal(story, payer, "send", story.pick("to", sorted(claims)), "10000")
+
+
+@step("companies", 0.8)
+def rename(story: Story) -> None:
+    """The owner gives a member another name, or the one that the member claims."""
+    world = story.world
+    company = story.pick_site(world.live())
+    member = story.pick("company", _others(story, company))
+    taken = [it for other, it in company.folder.names.items() if other in world.admitted()]
+    names = [*LOCAL_NAMES, world.companies[member].claim]
+    name = story.pick("name", [it for it in names if it not in (*taken, company.claim)])
+    user = story.pick("by", story.users(company))
+    user.weft("invite", story.name_at(company, member), "--rename", name).ok()
+    company.folder.reserve(member, name)
+
+
+@step("companies", 1)
+def link_member(story: Story) -> None:
+    """The owner vouches for a member, which does nothing and gets no money."""
+    world = story.world
+    company = story.pick_site(world.live())
+    unlinked = [it for it in _others(story, company) if (company.name, it) not in world.links]
+    member = story.pick("company", unlinked)
+    name = story.name_at(company, member)
+    story.host(company).weft("invite", name).ok()
+    world.links.add((company.name, member))
+    company.folder.reserve(member, name)
+    world.layout += 1
+
+
+@step("companies", 1)
+def unlink(story: Story) -> None:
+    """Either side ends a link, unless a validator is needed. Sites that drop out keep running."""
+    world = story.world
+    company = story.pick_site(world.live() if not world.open_payments else [])
+    linked = [it for it in _others(story, company) if world.are_linked(company.name, it)]
+    member = story.pick("company", linked)
+    command = ("invite", story.name_at(company, member), "--end")
+    dependants = world.dependants(company.name, member)
+    if member in world.ledger.validators and (member in company.folder.tickets or dependants):
+        _require_refusal(story, company, *command)
+        return
+    names = [story.name_at(company, it) for it in dependants - {company.name, member}]
+    warning = story.host(company).weft(*command).ok().err
+    for name in names:
+        if name not in warning:
+            story.report(Violation(Rule.MEMBERS, f"{company.name} drops {name} without a warning"))
+    world.links -= {(company.name, member), (member, company.name)}
+    company.folder.tickets.discard(member)
+    world.companies[member].folder.tickets.discard(company.name)
+    world.ledger.end_shares(company.name, {member, *dependants})
+    world.layout += 1
+    for name in sorted(dependants):
+        if world.companies[name].is_running:
+            check_doctor(story, world.companies[name])
+
+
+@step("companies", 0.6)
+def block(story: Story) -> None:
+    """The owner refuses the connections of a follower, which ends the shares with it."""
+    world = story.world
+    company = story.pick_site(world.live() if not world.open_payments else [])
+    spared = world.ledger.validators | company.folder.blocked
+    member = story.pick("company", [it for it in _others(story, company) if it not in spared])
+    story.host(company).weft("invite", story.name_at(company, member), "--block").ok()
+    company.folder.blocked.add(member)
+    world.ledger.end_shares(company.name, [member])
+    world.layout += 1
+
+
+@step("companies", 2)
+def unblock(story: Story) -> None:
+    """The owner admits a blocked member again."""
+    company = story.pick_site(story.world.live())
+    blocked = company.folder.blocked & story.world.admitted()
+    unblock_member(story, company, story.pick("company", sorted(blocked)))
+
+
+def unblock_member(story: Story, company: Company, member: str) -> None:
+    """Ends the block of one member at a live site."""
+    story.host(company).weft("invite", story.name_at(company, member), "--unblock").ok()
+    company.folder.blocked.remove(member)
+    story.world.layout += 1
+
+
+def _pick_proposer(story: Story) -> Company:
+    world = story.world
+    return story.pick_site(it for it in world.live() if it.name in world.ledger.validators)
+
+
+def _pick_candidate(story: Story, label: str) -> str:
+    world = story.world
+    return story.pick(
+        label, [it.name for it in world.live() if it.name not in world.ledger.validators]
+    )
 
 
 @step("companies", 2)
 def add_validator(story: Story) -> None:
     """The validators give a vote to a member."""
-    validators = story.world.ledger.validators
-    _change_committee(story, "add", {it.name for it in story.world.members()} - validators)
+    _change_committee(story, _pick_proposer(story), "add", _pick_candidate(story, "company"))
 
 
 @step("companies", 0.7)
 def remove_validator(story: Story) -> None:
-    """The validators take the vote from one of them."""
-    _change_committee(story, "remove", story.world.ledger.validators)
+    """The validators take the vote from one of them, which may be off."""
+    proposer = _pick_proposer(story)
+    member = story.pick("company", sorted(story.world.ledger.validators))
+    _change_committee(story, proposer, "remove", member)
 
 
-def _link_members(story: Story, inviter: str, invited: str) -> None:
-    """A member uses the ticket of another one, and gets the balance that the ticket states."""
-    machines = story.lab.machines
-    ticket = machines[inviter].weft("invite", invited, "--balance", "1000", "--json").ok()
-    code = machines[inviter].keep(ticket, "code")
-    machines[invited].down("TERM")
-    machines[invited].up("--join", code)
-    story.world.links.append((inviter, invited))
-    story.world.ledger.transfer(inviter, invited, int(ticket.lines()[0]["balance"]))
-    settle(story)
+@step("companies", 0.7)
+def replace_validator(story: Story) -> None:
+    """The vote of a validator, which may be off, passes to another member."""
+    proposer = _pick_proposer(story)
+    member = story.pick("company", sorted(story.world.ledger.validators))
+    _change_committee(story, proposer, "replace", member, _pick_candidate(story, "with"))
 
 
-def _change_committee(story: Story, verb: str, candidates: Collection[str]) -> None:
+def _change_committee(story: Story, proposer: Company, verb: str, *changed: str) -> None:
     world = story.world
-    voters = [it for it in world.live() if it.name in world.ledger.validators]
-    proposer = story.pick_site(voters if world.is_whole() else [])
-    name = story.pick("company", sorted(it for it in candidates if it != proposer.name))
-    validators = world.ledger.validators ^ {name}
-    strangers = [
-        pair for pair in combinations(sorted(validators), 2) if not world.are_linked(*pair)
-    ]
-    if strangers and story.pick("tickets", ["one", "pairwise"]) == "pairwise":
-        for inviter, invited in strangers:
-            _link_members(story, inviter, invited)
-    else:
-        story.enter(when(strangers, Case.UNLINKED_VALIDATORS))
+    validators = world.ledger.validators ^ set(changed)
+    live = world.live()
+    has_block = any(it.folder.blocked for it in world.members())
+    if not validators or has_block or not validators <= {it.name for it in live}:
+        raise NotApplicableError
 
     host = story.host(proposer)
-    proposed = host.weft("committee", verb, name, "--yes", "--no-wait", "--json")
-    if not story.knows_name(proposer, name, proposed):
-        return
+    names = [
+        proposer.claim if it == proposer.name else story.name_at(proposer, it) for it in changed
+    ]
+    proposed = host.weft("committee", verb, *names, "--yes", "--no-wait", "--json")
     proposal = host.keep(proposed.ok(), "proposal")
     approvers = [proposer]
-    for voter in voters:
-        if voter is not proposer and not world.is_quorum(approvers):
+    for voter in live:
+        may_vote = voter.name in world.ledger.validators and voter is not proposer
+        if may_vote and not world.is_quorum(approvers):
             settle(story)
             story.host(voter).weft("committee", "approve", proposal, "--yes", "--no-wait").ok()
             approvers.append(voter)
     world.ledger.validators = validators
-    world.forget_copies()
+    world.layout += 1
     check_committee(story)

@@ -27,6 +27,8 @@ PRICE = 2
 BUDGET = 10_000
 # The seller sends this to a visitor who wants to buy.
 CREDIT = 50_000
+# The exit codes for invalid input and for an unknown object.
+UNKNOWN_NAME_CODES = (2, 5)
 
 
 def _pick_new_invoice(story: Story, payer: Company, label: str) -> Invoice:
@@ -100,10 +102,15 @@ def pay(story: Story) -> None:
     invoice = _pick_new_invoice(story, payer, "id")
     is_live = payer in world.live()
     user = story.pick("by", story.users(payer) if is_live else [story.host(payer)])
-    name = invoice.receiver if is_live and invoice.receiver != VISITOR else ""
+    name = ""
+    if is_live and invoice.receiver != VISITOR:
+        name = story.name_at(payer, invoice.receiver)
+        payer.folder.reserve(invoice.receiver, name)
     ended = user.run(*_send(story, invoice, name))
-    if story.knows_name(payer, invoice.receiver, ended):
-        _book(story, invoice, user, ended)
+    if name and ended.code in UNKNOWN_NAME_CODES and name in ended.err:
+        # The repeat would use the address.
+        ended.ok()
+    _book(story, invoice, user, ended)
 
 
 @step("payments", 3)

@@ -3,18 +3,17 @@
 from __future__ import annotations
 
 import re
-from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from check_network import settle
+from check_network import check_witness, settle
 from clock import HOUR
 from lab import SITE
 from model import Company, Copy, Kind
-from rules import Case, when
+from rules import Case, Rule, Violation, when
 from story import Story, step
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterator
 
 SIGNALS = ("TERM", "KILL")
 # Seconds. Partners dial less often after a while.
@@ -22,19 +21,11 @@ DOWNTIMES = (0, 20)
 RSYNC = ("rsync", "--archive", "--sparse", "--delete")
 
 
-def _announce(story: Story, changed: Iterable[Company]) -> None:
-    """Enters the case of members that would reach a quorum, but not along their links."""
-    world = replace(story.world, companies=story.world.companies | {it.name: it for it in changed})
-    served = [it.name for it in world.running() if world.is_quorum(world.reachable(it))]
-    story.enter(when(world.connected(served[:1], served) != set(served), Case.INVITER_AWAY))
-
-
 @step("outages", 1.5)
 def stop(story: Story) -> None:
     """A site is stopped or killed, and stays off."""
     company = story.pick("site", story.world.running())
     signal = story.pick("signal", SIGNALS)
-    _announce(story, [replace(company, is_running=False)])
     story.host(company).down(signal)
     company.is_running = False
 
@@ -43,7 +34,6 @@ def stop(story: Story) -> None:
 def start(story: Story) -> None:
     """A site that was off returns."""
     company = story.pick("site", [it for it in story.world.companies.values() if not it.is_running])
-    _announce(story, [replace(company, is_running=True)])
     story.host(company).up()
     company.is_running = True
 
@@ -60,7 +50,6 @@ def restart(story: Story) -> None:
 def cut_off(story: Story) -> None:
     """A site loses its line to all but the other sites that are cut off."""
     company = story.pick("site", [it for it in story.world.running() if not it.is_on_island])
-    _announce(story, [replace(company, is_on_island=True)])
     story.lab.shell("network", company.name, "island")
     company.is_on_island = True
 
@@ -69,7 +58,6 @@ def cut_off(story: Story) -> None:
 def reconnect(story: Story) -> None:
     """The line of a site returns."""
     company = story.pick("site", [it for it in story.world.companies.values() if it.is_on_island])
-    _announce(story, [replace(company, is_on_island=False)])
     story.lab.shell("network", company.name, "switch")
     company.is_on_island = False
 
@@ -87,25 +75,19 @@ def heal(story: Story) -> None:
 
 @step("outages", 0.5)
 def move(story: Story) -> None:
-    """A site gets a new address, which its partners enter or must learn by themselves."""
+    """A site gets a new address, which the members learn by themselves."""
     world = story.world
     company = story.pick_site(world.live() if world.is_whole() else [])
-    partners = [it for it in world.partners(company) if it in world.live()]
-    is_announced = story.pick("partners", ["told", "untold"]) == "told"
-    story.enter(when(partners and not is_announced, Case.MOVED_UNANNOUNCED))
     host = story.host(company)
     host.down("TERM")
     story.lab.move(host)
     host.up()
-    for partner in partners if is_announced else []:
-        story.host(partner).down("TERM")
-        story.host(partner).up("--set", f"partners.{company.name}={host.address}")
     # Logins and their codes have the old address.
     company.laptops.clear()
     for credential in company.credentials.values():
         if credential.kind == Kind.LOGIN_CODE:
             credential.until = 0
-    world.forget_copies()
+    world.layout += 1
 
 
 @step("history", 0.6)
@@ -145,6 +127,19 @@ def _is_alone(story: Story, company: Company) -> bool:
     return has_members and world.is_quorum([company]) and set(world.reachable(company)) <= {company}
 
 
+def _can_abandon(story: Story, company: Company, copy: Copy) -> bool:
+    """Whether the owner can continue the ledger of a copy, with the members of today."""
+    return _is_alone(story, company) and copy.layout == story.world.layout
+
+
+def _return(story: Story, company: Company, *, abandons: bool) -> None:
+    """Starts a site with its old folder. An owner waits for hours before giving up its partners."""
+    if abandons:
+        # Until a transaction has expired, a witness can bring it into the other history.
+        story.lab.shell("skip", str(2 * HOUR))
+    story.host(company).up(*(["--accept-rollback"] if abandons else []))
+
+
 def _cases_of_copy(story: Story, copy: Copy) -> frozenset[Case]:
     """A founder whose copy has no device, payment or invitation had signed nothing by then."""
     has_signed = copy.ledger.devices or copy.ledger.paid or len(story.world.companies) > 1
@@ -162,9 +157,11 @@ def restore(story: Story) -> None:
     company = story.pick_site(it for it in _settled(story, world.running()) if it.backup)
     assert company.backup
     is_new = story.pick("machine", ["same", "new"]) == "new"
-    choices = ["awaited", "abandoned"] if _is_alone(story, company) else ["awaited"]
+    copy = company.backup if is_new else world.over_folder(company, company.backup)
+    choices = ["awaited"] if world.can_catch_up(company, copy) else []
+    choices += ["abandoned"] if _can_abandon(story, company, copy) else []
     waits = story.pick("partners", choices) == "awaited"
-    story.enter(when(not waits, Case.SECOND_HISTORY) | _cases_of_copy(story, company.backup))
+    story.enter(_cases_of_copy(story, copy))
     host = story.host(company)
     host.down("KILL")
     if is_new:
@@ -172,9 +169,9 @@ def restore(story: Story) -> None:
         for users in world.invoices.values():
             users.discard(company.name)
     host.weft("restore", f"../{company.name}.backup", "--replace").ok()
-    host.up(*([] if waits else ["--accept-rollback"]))
+    _return(story, company, abandons=not waits)
 
-    world.go_back(company, company.backup, _others(story, company) if waits else [])
+    world.go_back(company, copy, _others(story, company) if waits else [])
     folder = company.folder
     folder.valid = {it for it in folder.valid if company.credentials[it].kind == Kind.DEVICE}
     folder.is_suspended = True
@@ -215,24 +212,27 @@ def roll_back(story: Story) -> None:
     """The folder of a site is put back, while all other members are there or all are away."""
     world = story.world
     copied = [it for it in _settled(story, world.live()) if it.snapshot]
-    company = story.pick_site(it for it in copied if world.is_whole() or _is_alone(story, it))
+    company = story.pick_site(copied)
     assert company.snapshot
+    choices = (
+        ["there"] if world.is_whole() and world.can_catch_up(company, company.snapshot) else []
+    )
+    choices += ["abandoned"] if _can_abandon(story, company, company.snapshot) else []
+    is_alone = story.pick("partners", choices) == "abandoned"
     downtime = story.pick("downtime", DOWNTIMES)
-    is_alone = _is_alone(story, company)
-    witnesses = [] if is_alone else _others(story, company)
-    story.enter(when(is_alone, Case.SECOND_HISTORY) | _cases_of_copy(story, company.snapshot))
-    story.enter(when(witnesses and company.name in world.ledger.validators, Case.ROLLED_BACK))
+    sources = [] if is_alone else _others(story, company)
+    story.enter(_cases_of_copy(story, company.snapshot))
     story.host(company).down("TERM")
     story.lab.shell(*RSYNC, f"{company.name}.copy/", f"{company.name}/{SITE}")
     story.lab.idle(downtime)
-    story.host(company).up(*(["--accept-rollback"] if is_alone else []))
+    _return(story, company, abandons=is_alone)
     ended = {
         it.name for it in company.credentials.values() if it.kind == Kind.LINK and not it.cases
     }
     ended -= company.folder.valid
-    world.go_back(company, company.snapshot, witnesses)
+    world.go_back(company, company.snapshot, sources)
     company.was_rolled_back = True
-    if witnesses:
+    if sources:
         # The end of a link is on the ledger.
         company.folder.valid -= ended
     # A site stores no query token, so one from after the copy may work or not.
@@ -240,3 +240,33 @@ def roll_back(story: Story) -> None:
         if credential.kind == Kind.QUERY and name not in company.folder.valid:
             del company.credentials[name]
     company.backup = None
+
+
+@step("backups", 4)
+def rejoin(story: Story) -> None:
+    """The owner of a site that has seen a second history gives up the first one."""
+    rejoin_site(story, story.pick("site", story.world.witnesses()))
+
+
+def rejoin_site(story: Story, company: Company) -> None:
+    """The report of a witness outlasts a kill. After its return, it lists its lost payments."""
+    host = story.host(company)
+    check_witness(story, company)
+    host.down("KILL")
+    host.up()
+    check_witness(story, company)
+    host.down("TERM")
+    host.up("--rejoin")
+    lost = story.world.rejoin(company)
+
+    def probe() -> Iterator[Violation]:
+        rejoined = host.weft("status", "--json").ok().lines()[0]["site"]["rejoined"]
+        if not rejoined or not rejoined["complete"]:
+            yield Violation(Rule.REJOIN, f"{company.name} has not rejoined: {rejoined}")
+            return
+        listed = [int(it["amount"]) for it in rejoined["lost"] if it["kind"] == "sent"]
+        for invoice in lost:
+            if invoice.amount not in listed:
+                yield Violation(Rule.REJOIN, f"{company.name} lacks {invoice.name} in {rejoined}")
+
+    story.check(probe)

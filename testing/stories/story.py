@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from model import VISITOR, Company, World
+from model import Company, World
 from program import Ended, StepError
-from rules import IMMEDIATE, Case, Rule, Violation, when
+from rules import IMMEDIATE, Case, Rule, Violation
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable
@@ -26,8 +26,6 @@ FAST_UNTIL_S = 15
 KNOWN_PATIENCE_S = 4
 # A printed story waits at most that long for an answer that has stayed wrong.
 PRINTED_WAIT_S = 10
-# The exit codes for invalid input and for an unknown object.
-UNKNOWN_NAME_CODES = (2, 5)
 
 
 class NotApplicableError(Exception):
@@ -75,6 +73,8 @@ class Story:
     world: World = field(default_factory=World)
     # The addresses of the accounts, by the name of their owner.
     accounts: dict[str, str] = field(default_factory=dict)
+    # The ids of the nodes, by the name of their company.
+    nodes: dict[str, str] = field(default_factory=dict)
     # The choices that a replay has set for the present step, and those that the step has made.
     given: dict[str, str] = field(default_factory=dict)
     choices: dict[str, str] = field(default_factory=dict)
@@ -134,12 +134,22 @@ class Story:
             self.report(Violation(Rule.WORKS, text, cases))
         return ended.code == 0
 
-    def knows_name(self, company: Company, member: str, ended: Ended) -> bool:
-        """Requires that a command has understood the name of a member."""
-        is_unlinked = member != VISITOR and not self.world.are_linked(company.name, member)
-        if ended.code not in UNKNOWN_NAME_CODES or member not in ended.err:
-            return True
-        return self.succeeds(ended, when(is_unlinked, Case.UNLINKED_NAME))
+    def name_at(self, viewer: Company, member: str) -> str:
+        """Returns the word by which the owner of a live site selects another company."""
+        world = self.world
+        if member not in world.admitted():
+            return viewer.folder.names.get(member, self.accounts[member])
+        if name := world.name_at(viewer, member):
+            return name
+        # The owner looks up the suffix that tells two claims apart.
+        with self.lab.transcript.aside():
+            listed = self.get(viewer, "/site/v1/members")
+        [name] = [it["name"] for it in listed if it["card"]["owner"] == self.accounts[member]]
+        transcript = self.lab.transcript
+        transcript.add("at", viewer.name, "weft", "invite", "--json")
+        select = f"--arg owner {transcript.quote(self.accounts[member])}"
+        transcript.bind("name", name, f"jq -r {select} 'select(.card.owner == $owner).name'")
+        return str(name)
 
     def check(self, probe: Callable[[], Iterable[Violation]]) -> None:
         """Repeats a probe until it finds nothing, and reports the violations that last."""

@@ -23,7 +23,7 @@ class Transcript:
 
     def add(self, *words: str) -> None:
         """Adds a command."""
-        self.lines.append(" ".join(map(self._quote, words)))
+        self.lines.append(" ".join(map(self.quote, words)))
 
     def bind(self, name: str, value: str, pipe: str) -> None:
         """Assigns the output of the last command to a variable; `pipe` extracts `value` from it."""
@@ -41,7 +41,8 @@ class Transcript:
         finally:
             self.lines = outer
 
-    def _quote(self, word: str) -> str:
+    def quote(self, word: str) -> str:
+        """Returns a word for bash, with the variables in place of their values."""
         escaped = re.sub(r'["$`\\]', r"\\\g<0>", word)
         text = escaped
         for value, variable in self._variables.items():

@@ -17,4 +17,4 @@ pay site=acme id=invoice-2 to=bolt by=acme
 read site=acme stream=truck/air
 confirm site=acme
 read site=acme stream=truck/air
-remove_company site=acme company=bolt
+unlink site=acme company=bolt
