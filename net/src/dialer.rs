@@ -102,7 +102,7 @@ impl PendingDials {
 
 /// Dials once, on request of the machine.
 pub(crate) fn dial_once(shared: &Arc<Shared>, target: PeerAddress) {
-    let is_admitted = shared.admitted().as_ref().is_none_or(|it| it.nodes.contains(&target.id));
+    let is_admitted = shared.admits(&target.id);
     if target.id == shared.own || !is_admitted || shared.pending_dials.count() >= DIALS_MAX {
         return shared.emit(FromNet::DialFailed { peer: target.id });
     }

@@ -128,6 +128,12 @@ impl Net {
         self.admit_with_fixed(nodes, BTreeSet::new());
     }
 
+    /// Whether `node` may become a peer.
+    #[doc(hidden)]
+    pub fn admits(&self, node: &NodeId) -> bool {
+        self.shared.admits(node)
+    }
+
     /// The number of nodes that the operator or the site expects as peers.
     #[doc(hidden)]
     pub fn expected_peers(&self) -> usize {

@@ -81,6 +81,10 @@ impl Shared {
         self.admitted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    pub(crate) fn admits(&self, node: &NodeId) -> bool {
+        self.admitted().as_ref().is_none_or(|admitted| admitted.nodes.contains(node))
+    }
+
     pub(crate) fn send(&self, to: &NodeId, message: &Message) {
         let kind = match message {
             Message::Hello(_) => return self.log_invalid(message),

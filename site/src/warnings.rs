@@ -54,7 +54,7 @@ pub(crate) fn of_restore(site: &Site) -> Vec<String> {
         warnings.push(format!(
             "the restored site signs nothing until it has the ledger of {invited}; start each \
              partner, behind NAT with `weft up --set partners.{}=HOST`; if one is gone \
-             for good, run `weft invite NAME --end` and restart; `weft up --accept-rollback` \
+             for good, run `weft invite NAME --end`; `weft up --accept-rollback` \
              continues without them, and cuts off each partner that is ahead",
             site.name()
         ));

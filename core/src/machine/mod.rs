@@ -214,6 +214,18 @@ impl Machine {
         self.components.begin_member_check(check, self.now, &self.shared);
     }
 
+    /// Stops waiting for each member for which `is_admitted` fails. A restored site can learn that
+    /// a link of its backup has ended since.
+    #[doc(hidden)]
+    pub fn await_only(&mut self, is_admitted: impl Fn(&NodeId) -> bool) {
+        let check = &mut self.components.join.peers;
+        while let Some(peer) = check.awaited_peer().filter(|peer| !is_admitted(peer)) {
+            check.remove(&peer);
+            self.timers.set(Timer::Epoch, self.now);
+            self.timers.set(Timer::Pace, self.now);
+        }
+    }
+
     /// Guards the start with an empty store; call it before the first input. A node that
     /// `has_peers` refuses submissions until it has reached the commit of one peer. A validator
     /// that is a quorum alone cannot tell a new network from a lost disk. Without

@@ -192,6 +192,7 @@ impl Driver<'_, '_> {
         let unsent_groups = self.writer.unfinished();
         self.machine.observe_links_behind(&self.net.machine_loads(), unsent_groups);
         self.link.split.apply_dismissals(&mut self.machine);
+        self.machine.await_only(|peer| self.net.admits(peer));
         let began = Instant::now();
         let inputs = group.len();
         if group.is_empty() {

@@ -54,7 +54,8 @@ impl Components {
             contradicted = Some(self.execution.chain.vote());
         }
         let Some(commit) = contradicted else { return true };
-        if !has_current_committee(verified.round().epoch(), cx) {
+        let epoch = verified.round().epoch();
+        if !has_current_committee(epoch, cx) || is_after_recovery(epoch, commit.index, cx) {
             return true;
         }
         let signer = Signer::from(checkpoint);
@@ -289,8 +290,19 @@ fn votes_beyond_handover(checkpoint: &Checkpoint, cx: &mut Context<'_>) -> bool 
         return false;
     }
     let Some(end) = cx.tables().handover_after(epoch) else { return false };
-    end.signers.iter().any(|signer| signer.core.round.count() != Round::COUNT_MAX)
+    !is_recovery(&end)
         && checkpoint.votes.iter().any(|vote| !vote.is_signal() && vote.index > end.last.index)
+}
+
+/// Whether a recovery has ended `epoch` before the commit `index`. The votes that it has left
+/// behind are no second history, and any peer can still have some.
+fn is_after_recovery(epoch: u32, index: CommitIndex, cx: &mut Context<'_>) -> bool {
+    let end = cx.tables().handover_after(epoch);
+    end.is_some_and(|end| is_recovery(&end) && index > end.last.index)
+}
+
+fn is_recovery(handover: &Handover) -> bool {
+    handover.signers.iter().all(|signer| signer.core.round.count() == Round::COUNT_MAX)
 }
 
 /// Whether the committee of `epoch` is the one in force, and no recovery file has ended its chain.

@@ -62,8 +62,9 @@ impl Components {
     ) {
         let bytes = self.join.peers.close_request(&peer, id);
         let Some(bytes) = bytes.filter(|_| is_whole) else { return };
-        // Earlier programs have no inventory.
+        // Earlier programs have no inventory. A member that comes too late has another history.
         if !bytes.is_empty()
+            && !self.join.peers.has_expired
             && let Err(fault) = self.add_inventory(&peer, &bytes, cx)
         {
             self.network.report_fault(peer, fault, cx);
@@ -99,6 +100,8 @@ impl Components {
         }
         if let Some(proof) = proof
             && proof.certificate.signers.iter().all(is_current)
+            // An epoch can end only after the last commit of a leader.
+            && proof.record().last
             && proof.record().index > self.execution.chain.last().index
         {
             if !proof.is_valid(&shared.committee, shared.network, &*shared.verify) {

@@ -81,9 +81,15 @@ impl Components {
         if self.epochs.next.is_some() || self.awaits_other_source(cx) {
             return;
         }
-        let is_stalled = self.replayed_proof().is_some() && !self.has_replayed_proof();
+        if self.replayed_proof().is_some() && !self.has_replayed_proof() {
+            self.join.peers.drop_prover();
+        }
         let proven = self.join.peers.next_proven(self.execution.chain.last().index);
-        if let Some(record) = proven.filter(|_| !is_stalled).cloned() {
+        if let Some((peer, record)) = proven {
+            if let Some(offer) = self.sync.offer() {
+                self.join.peers.withheld_offer = offer.record.index;
+            }
+            self.join.peers.follow_prover(peer, cx.now);
             let target = Target::without_consensus(record, self.consensus.engine.state());
             self.begin_sync(By::Commits, target, cx);
             self.sync.servers.clear();

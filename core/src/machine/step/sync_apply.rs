@@ -42,6 +42,10 @@ impl Components {
                 let mountain = offer.mountain.clone();
                 self.execution.chain.jump(&commit.record, mountain, &mut cx.tables());
             } else if commit.record.previous != own.id {
+                // The validator has left the history of that proof. The stall ends the replay.
+                if fetch.target.lacks_consensus {
+                    return;
+                }
                 return self.stop_sync(own, cx);
             }
             if let Some(proof) = proof {

@@ -176,7 +176,10 @@ impl Components {
 
     fn send_sync_requests(&mut self, cx: &mut Context<'_>) {
         let at = self.execution.chain.last().index;
-        let peers: Vec<NodeId> = self.network.peers.connected().collect();
+        let mut peers: Vec<NodeId> = self.network.peers.connected().collect();
+        if matches!(&self.sync.stage, Stage::Fetching(fetch) if fetch.target.lacks_consensus) {
+            peers.retain(|peer| self.join.peers.prover == Some(*peer));
+        }
         for turn in 0..PER_PEER_MAX {
             for peer in &peers {
                 if self.sync.open_count() >= REQUESTS_MAX {

@@ -101,7 +101,11 @@ impl Components {
                 return None;
             };
             let end = cx.tables().handover_after(offer.record.leader.round.epoch());
+            // A recovery makes the certificates of later commits void.
+            let certified = &offer.certificate;
+            let certified_end = cx.tables().handover_after(certified.epoch());
             if end.is_some_and(|end| offer.record.index > end.last.index)
+                || certified_end.is_some_and(|end| certified.vote.index > end.last.index)
                 || epoch.config.protocol > shared.limits.protocol_max
             {
                 return None;
@@ -133,6 +137,10 @@ impl Components {
             ),
             // The store has entries of all commits so far, which an earlier start would not undo.
             (Stage::PartialState, None) => offer.record.index >= self.execution.chain.last().index,
+            (Stage::Fetching(fetch), None) if fetch.target.lacks_consensus => {
+                offer.record.index > self.join.peers.withheld_offer
+                    && beats(fetch.target.record.index)
+            }
             (Stage::Fetching(fetch), _) if fetch.target.offer.is_none() => {
                 beats(fetch.target.record.index)
             }

@@ -40,13 +40,18 @@ pub(crate) struct PeerCheck {
     pub(crate) store: StoreAge,
     /// The highest own round whose signature a peer has shown.
     pub(crate) signed: Round,
+    /// The snapshot that peers have offered and not supplied.
+    pub(crate) withheld_offer: CommitIndex,
+    /// The peer whose proof state sync follows. No other peer is asked, because one that holds a
+    /// request open would use up the patience.
+    pub(crate) prover: Option<NodeId>,
     peers: BTreeMap<NodeId, Peer>,
     patience: Span,
     /// End of the patience. `None` without a check.
     until: Option<Time>,
     progress: Progress,
     /// Whether the claims of members have expired. Later claims then count for nothing.
-    has_expired: bool,
+    pub(crate) has_expired: bool,
     request_count: u64,
 }
 
@@ -98,6 +103,8 @@ struct Peer {
     lacks_checkpoints: bool,
     /// The commit of its last valid proof.
     proven: Option<CommitRecord>,
+    /// Whether the peer has proved a commit and not supplied it.
+    has_withheld: bool,
     /// The open request for its inventory, with the bytes so far.
     open: Option<(RequestId, Vec<u8>)>,
 }
@@ -203,11 +210,30 @@ impl PeerCheck {
         }
     }
 
-    /// The lowest proved commit above `own`. Each peer with a higher one can supply it too, so a
-    /// peer that withholds its commits hides none of the others.
-    pub(crate) fn next_proven(&self, own: CommitIndex) -> Option<&CommitRecord> {
-        let proven = self.peers.values().filter_map(|peer| peer.proven.as_ref());
-        proven.filter(|record| record.index > own).min_by_key(|record| record.index)
+    /// The lowest proved commit above `own`, and its peer.
+    pub(crate) fn next_proven(&self, own: CommitIndex) -> Option<(NodeId, CommitRecord)> {
+        let supplying = self.peers.iter().filter(|(_, peer)| !peer.has_withheld);
+        let proven = supplying.filter_map(|(id, peer)| Some((*id, peer.proven.as_ref()?)));
+        let ahead = proven.filter(|(_, record)| record.index > own);
+        ahead.min_by_key(|(_, record)| record.index).map(|(id, record)| (id, record.clone()))
+    }
+
+    /// Gives `peer` the whole patience to supply the commits that it has proved.
+    pub(crate) fn follow_prover(&mut self, peer: NodeId, now: Time) {
+        self.prover = Some(peer);
+        self.extend(now);
+    }
+
+    /// Ignores the proofs of the present prover from now on. Those of other peers still count.
+    pub(crate) fn drop_prover(&mut self) {
+        if let Some(peer) = self.prover.take().and_then(|prover| self.peers.get_mut(&prover)) {
+            peer.has_withheld = true;
+        }
+    }
+
+    /// Stops waiting for a peer that the site no longer admits.
+    pub(crate) fn remove(&mut self, peer: &NodeId) {
+        self.peers.remove(peer);
     }
 
     /// Lets each absent peer that is ahead of the commit `own` answer again.
