@@ -164,7 +164,7 @@ fn list(restored: &Folder, roster: &Roster, replaced: &Path) -> Result<Vec<Strin
     let payments = if count == 1 { "1 payment".to_owned() } else { format!("{count} payments") };
     notes.push(format!(
         "warning: the replaced folder has {payments} that the backup lacks:\n  {}\n  {} lists all. \
-         After the start, compare them with `weft statement` before anybody pays again",
+         After the start, each payer compares its own with `weft statement` before it pays again",
         shown.join("\n  "),
         table.finish()?.display()
     ));

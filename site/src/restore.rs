@@ -173,7 +173,12 @@ fn restore_members(
                 .to_owned(),
         );
     }
-    if roster.validates() && !links.is_empty() {
+    if roster.validates() && !roster.validates_alone() {
+        notes.push(
+            "note: the validator of this site signs again about a minute after it has caught up"
+                .to_owned(),
+        );
+    } else if roster.validates() && !links.is_empty() {
         notes.push(format!(
             "note: the site signs again once it has the ledger of {links}. If it has a new \
              address, each partner behind NAT runs `weft up --set partners.{}=HOST`",

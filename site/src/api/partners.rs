@@ -6,8 +6,9 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use axum::{
     Json,
-    extract::{Path, State},
+    extract::{Path, Query, State, rejection::QueryRejection},
 };
+use serde::Deserialize;
 use weft_client::host::machine_time;
 use weft_registry::{DeviceFiles, TokenHash, parse_address};
 use weft_sdk::{
@@ -35,6 +36,13 @@ const TICKET_MS: u64 = 7 * 86_400_000;
 /// Default starting balance: the bonds of several thousand sensors. A poorer site gives a tenth of
 /// its balance.
 const STARTING_BALANCE: u64 = 100_000_000;
+
+#[derive(Deserialize)]
+pub(super) struct RemoveParams {
+    /// Whether this site leaves, so that the link can end although the other site validates.
+    #[serde(default)]
+    leave: bool,
+}
 
 /// A further ticket for the same name replaces the open one. A member is linked at once. Its ticket
 /// is for programs that expect one, and only that member can use it.
@@ -275,7 +283,9 @@ pub(super) async fn change(
 pub(super) async fn remove(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
+    params: Result<Query<RemoveParams>, QueryRejection>,
 ) -> Answer<Changed<EndedShares>> {
+    let Query(RemoveParams { leave }) = params.map_err(Error::usage)?;
     let ticket = site.access.update(|access| Ok(access.tickets.remove(&name)))?;
     if ticket.is_some_and(|ticket| ticket.member.is_none()) {
         return Ok(Json(Changed::default()));
@@ -292,11 +302,17 @@ pub(super) async fn remove(
     let mut configs = network.pending.iter().map(|it| &it.config).chain([&network.config]);
     let validates = configs.any(|it| it.decoded().committee.author_of(&member.node()).is_some());
     // A further link to a validator can be a mistake, and its end disconnects nobody.
-    if validates && (member.is_by_ticket || !dependants.is_empty()) {
+    let is_harmless = !member.is_by_ticket && dependants.is_empty();
+    if validates && !is_harmless && (!leave || roster.validates()) {
         let cause = format!("{name} runs a validator, without which the ledger could stop here");
-        return Err(Error::new(ErrorKind::Refused, cause)
-            .next("first remove it with `weft committee remove`; `weft share --end` ends shares")
-            .into());
+        let next = match roster.validates() {
+            true => "first remove it with `weft committee remove`; `weft share --end` ends shares",
+            false => {
+                "to leave the network, add --leave; to remove that site, first use `weft committee \
+                 remove`; `weft share --end` ends shares"
+            }
+        };
+        return Err(Error::new(ErrorKind::Refused, cause).next(next).into());
     }
     let mut ended = shares::end_partner(&site, member).await?;
     for other in
@@ -309,8 +325,10 @@ pub(super) async fn remove(
     site.members.end_link(member)?;
     site.network.admit();
     ended.notes.push(match site.members.roster().find(&member.card.owner) {
-        Ok(_) => format!(
-            "warning: {name} stays a member, by its vote or another link; see `weft invite`"
+        Ok(_) if validates => format!("note: {name} stays a member, because it validates"),
+        Ok(member) => format!(
+            "warning: {name} stays a member, through its links with {}",
+            member.vouchers.join(", ")
         ),
         Err(_) => format!("note: {name} keeps its money, and all that it has already received"),
     });

@@ -40,6 +40,8 @@ pub(crate) struct Member {
     /// The name in its card, if this site has another one for it.
     pub(crate) claimed_name: Option<String>,
     pub(crate) invited_by: Option<String>,
+    /// The names of the members that vouch for it.
+    pub(crate) vouchers: Vec<String>,
     /// Whether this site vouches for the member.
     pub(crate) is_linked: bool,
     /// Whether a ticket has made that link.
@@ -96,7 +98,12 @@ impl Roster {
             let ends = [id, own.owner.as_str()];
             let is_this_link = |from: &str, to: &str| ends.contains(&from) && ends.contains(&to);
             let inviter = sources.inviter(id, &card, &in_network, &cards);
+            let vouches = |other: &&&str| {
+                cards.get(**other).is_some_and(|card| card.vouches_for(id, signed.map(|it| &**it)))
+            };
+            let vouchers = in_network.iter().filter(vouches).filter_map(|other| names.get(other));
             members.push(Member {
+                vouchers: vouchers.cloned().collect(),
                 name: name.clone(),
                 claimed_name: signed.map(|it| it.name.clone()).filter(|claimed| claimed != name),
                 invited_by: inviter.and_then(|inviter| names.get(inviter).cloned()),
@@ -197,6 +204,10 @@ impl Roster {
         self.own.as_ref().is_some_and(|(own, _)| self.is_validator(own))
     }
 
+    pub(crate) fn validates_alone(&self) -> bool {
+        self.validates() && self.validators.len() == 1
+    }
+
     /// The names of the members that this site is linked to and admits.
     pub(crate) fn link_names(&self) -> Vec<&str> {
         self.admitted().filter(|it| it.is_linked).map(|it| it.name.as_str()).collect()
@@ -291,7 +302,8 @@ impl<'a> Sources<'a> {
         Some(card)
     }
 
-    /// Any member can claim to have invited any site, so a link that both sides list comes first.
+    /// Any member can claim to have invited any site, so a ticket that both sides list comes first.
+    /// Without one, the inviter of a follower is a member that keeps it in the network.
     fn inviter(
         &self,
         id: &str,
@@ -303,13 +315,16 @@ impl<'a> Sources<'a> {
             return None;
         }
         let theirs = self.directory.card_of(id);
-        let vouching = cards
-            .iter()
-            .filter(|(other, card)| members.contains(*other) && card.vouches_for(id, theirs));
-        let rank = |(other, card): &(&&str, &&SignedCard)| {
-            let is_inviter = card.links.get(id).is_some_and(|link| link.is_inviter);
-            (is_inviter, theirs.is_some_and(|theirs| theirs.links.contains_key(**other)))
+        let own_link = |other: &str| theirs.and_then(|theirs| theirs.links.get(other));
+        let is_candidate = |card: &&SignedCard| {
+            members.contains(card.owner.as_str())
+                && card.vouches_for(id, theirs)
+                && own_link(&card.owner).is_none_or(|link| !link.is_inviter)
         };
-        vouching.max_by_key(rank).map(|(other, _)| *other)
+        let mut candidates = cards.values().copied().filter(is_candidate);
+        let by_ticket = candidates.clone().find(|card| own_link(&card.owner).is_some());
+        let is_validator = self.directory.validators.nodes.contains(&facts.node.id);
+        let inviter = if is_validator { by_ticket } else { by_ticket.or(candidates.next()) };
+        inviter.map(|card| card.owner.as_str())
     }
 }

@@ -388,8 +388,15 @@ fn a_name_selects_one_account_or_none() {
 fn the_roster_names_inviters_and_the_sites_that_depend_on_a_link() {
     let mut inviter = draft(1, [0, 2]);
     inviter.links.insert(id(2), Link { is_inviter: true, ..Link::default() });
+    let mut invitee = draft(2, [1]);
+    invitee.links.insert(id(3), Link { is_inviter: true, ..Link::default() });
     let mut founder = Site::new(0, [1, 4]);
-    founder.receive([sign_with(&inviter, 1, 1), card(2, [1, 3]), card(3, [2]), card(4, [0])]);
+    founder.receive([
+        sign_with(&inviter, 1, 1),
+        sign_with(&invitee, 2, 2),
+        card(3, [2]),
+        card(4, [0]),
+    ]);
     let roster = founder.roster();
     let mut dependants = roster.find("site1").unwrap().dependants.clone().unwrap();
     dependants.sort();
@@ -399,6 +406,17 @@ fn the_roster_names_inviters_and_the_sites_that_depend_on_a_link() {
     assert_eq!(second.invited_by.as_deref(), Some("site1"));
     let followers = BTreeSet::from_iter(roster.sole_inviters.iter().map(|(name, _)| &**name));
     assert_eq!(followers, ["site1", "site2"].into());
+}
+
+#[test]
+fn an_invitee_never_appears_as_the_inviter() {
+    let mut validator = draft(1, []);
+    validator.links.insert(id(0), Link { is_ended: true, ..Link::default() });
+    validator.links.insert(id(2), Link { is_inviter: true, ..Link::default() });
+    let mut site = Site::new(2, [1]);
+    site.directory.validators.nodes = [node(1)].into();
+    site.receive([sign_with(&validator, 1, 1)]);
+    assert_eq!(site.roster().find("site1").unwrap().invited_by, None);
 }
 
 #[test]

@@ -31,8 +31,8 @@ fn refusals(site: &Site, roster: &Roster) -> Option<String> {
     let names = Vec::from_iter(refusing.map(|member| member.name.as_str())).join(", ");
     (!names.is_empty()).then(|| {
         format!(
-            "this site is not admitted by {names}, which has ended a link or blocked this site; \
-             ask its owner, or join again with a new ticket"
+            "this site is not admitted by {names}, after the end of a link or a block; ask there, \
+             or join again with a new ticket"
         )
     })
 }
@@ -71,8 +71,9 @@ fn of_roster(roster: &Roster) -> Vec<String> {
     for (follower, dependants) in &roster.sole_inviters {
         warnings.push(format!(
             "the membership of {} depends on {follower}, which does not validate; a validator adds \
-             a link with `weft invite NAME`",
-            dependants.join(", ")
+             a link with `weft invite {}`",
+            dependants.join(", "),
+            dependants.first().map_or("NAME", String::as_str)
         ));
     }
     if roster.others().count() + 1 >= MEMBERS_MAX {

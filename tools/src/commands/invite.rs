@@ -30,6 +30,15 @@ pub(crate) struct Args {
     host: Option<String>,
     #[command(flatten)]
     change: Change,
+    #[command(flatten)]
+    ending: Ending,
+}
+
+#[derive(Debug, clap::Args)]
+struct Ending {
+    /// With --end: also end a link to a validator, because this site leaves the network
+    #[arg(long, requires = "end")]
+    leave: bool,
     /// With --end: do not ask if further sites drop out
     #[arg(long, requires = "end")]
     yes: bool,
@@ -57,7 +66,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let Some(name) = args.name else { return list(&client, output).await };
     let Change { end, rename, block, unblock } = args.change;
     if end {
-        return remove(&client, &name, args.yes, output).await;
+        return remove(&client, &name, args.ending, output).await;
     }
     if rename.is_some() || block || unblock {
         let change = MemberChange { name: rename, blocked: (block || unblock).then_some(block) };
@@ -97,16 +106,24 @@ fn parse_balance(text: &str) -> Result<u64, String> {
 }
 
 /// Asks only at a terminal, because scripts of earlier versions have no --yes.
-async fn remove(client: &Client, name: &str, is_yes: bool, output: Output) -> Result<(), Failure> {
+async fn remove(
+    client: &Client,
+    name: &str,
+    ending: Ending,
+    output: Output,
+) -> Result<(), Failure> {
     let members = client.internal().partners().await?;
     let member = members.into_iter().find(|member| member.name == name);
     let dependants = member.and_then(|member| member.dependants).unwrap_or_default();
     if dependants.iter().any(|other| other != name) {
         let preview =
             format!("warning: these sites drop out of the network: {}", dependants.join(", "));
-        output.require_consent(is_yes || !stdin().is_terminal(), &preview, "End the link?")?;
+        output.require_consent(ending.yes || !stdin().is_terminal(), &preview, "End the link?")?;
     }
-    let shares = client.internal().remove_partner(name).await?;
+    let shares = match ending.leave {
+        true => client.internal().leave_partner(name).await?,
+        false => client.internal().remove_partner(name).await?,
+    };
     output.show(&shares, || format!("removed {name}; ended shares: {}", shares.ended.len()))
 }
 

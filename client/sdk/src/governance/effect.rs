@@ -82,7 +82,7 @@ fn shared_outage(old: &Committee, new: &Committee) -> Option<String> {
     Some(format!(
         "with {count} validators, each outage of one stops the network for all, and only a \
          recovery removes a validator that stays away. A follower has all data and stops nobody: \
-         keep the node as a follower until there are four validators"
+         keep the node as a follower until four are ready, and then add them in a row"
     ))
 }
 

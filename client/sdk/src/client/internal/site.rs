@@ -177,8 +177,21 @@ impl Internal<'_> {
 
     /// Ends a partner's ticket, connection and shares.
     pub async fn remove_partner(&self, name: &str) -> Result<EndedShares, Error> {
+        self.end_link(name, &[]).await
+    }
+
+    /// As [`Self::remove_partner`], also if the partner validates.
+    pub async fn leave_partner(&self, name: &str) -> Result<EndedShares, Error> {
+        self.end_link(name, &[("leave", true.to_string())]).await
+    }
+
+    async fn end_link(
+        &self,
+        name: &str,
+        query: &[(&'static str, String)],
+    ) -> Result<EndedShares, Error> {
         let site = self.require_site()?;
-        Ok(self.noted(site.delete(&["partners", &parse_name(name)?], &[]).await?))
+        Ok(self.noted(site.delete(&["partners", &parse_name(name)?], query).await?))
     }
 
     /// Shares the device of `grant` with the partner `grant.to`. Uses only these two, the span, and

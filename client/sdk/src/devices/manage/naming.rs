@@ -294,7 +294,8 @@ impl Naming<'_> {
         let Some(other) = names.iter().find(is_other) else { return Ok(()) };
         let other = other.device.address.text(ledger.kind);
         Err(Error::usage(format!("{name} is the name of your device {other}")).next(format!(
-            "select another name, or link that device here: weft device name {name}"
+            "select another name, or link that device here: weft device name {name}; then repeat \
+             this command"
         )))
     }
 
