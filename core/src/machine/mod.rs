@@ -62,10 +62,6 @@ pub(crate) use self::dag::{IdHasher, IdMap};
 
 #[doc(hidden)]
 pub use self::interface::{LinkWindow, MemberCheck, StartKind, WindowBudget};
-#[doc(hidden)]
-pub use self::witness::{
-    AbandonedHistory, Adoption, HistoryEvidence, SecondHistory, WitnessStatus,
-};
 pub use self::{
     execution::{Archive, NoProof, NoRange, Place, RangeRequest, Verdict, recount},
     interface::{
@@ -76,6 +72,11 @@ pub use self::{
         WaitsFor,
     },
     restore::Setup,
+};
+#[doc(hidden)]
+pub use self::{
+    interface::{Adoption, SecondHistory, WitnessStatus},
+    witness::{AbandonedHistory, HistoryEvidence},
 };
 
 /// Earlier name of [`RoundLimits`].

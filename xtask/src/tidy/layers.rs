@@ -12,7 +12,7 @@ const LAYERS: &[&[&str]] = &[
     &["dag"],
     &["mempool", "network", "consensus", "epochs"],
     &["execution"],
-    &["sync", "open_bodies", "keys"],
+    &["sync", "open_bodies", "keys", "witness"],
     &["components"],
     &["step"],
     &["restore"],

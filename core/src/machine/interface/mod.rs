@@ -19,7 +19,9 @@ mod split;
 mod state_key;
 mod status;
 mod timers;
+mod witness_status;
 
+pub use self::witness_status::{Adoption, SecondHistory, WitnessStatus};
 pub(crate) use self::{
     context::{Context, Shared, TIMER_MIN},
     reads::View,

@@ -172,7 +172,7 @@ pub struct SubmissionStatus {
     pub missing_keys: u64,
     /// The findings about the history of the network.
     #[doc(hidden)]
-    pub witness: crate::machine::WitnessStatus,
+    pub witness: super::WitnessStatus,
     /// A configured peer whose report the validator needs before it signs.
     pub awaited_peer: Option<NodeId>,
     /// A commit of a configured peer that the validator must reach before it signs.

@@ -18,9 +18,9 @@ use core::cmp::Ordering;
 use super::super::{
     components::Components,
     execution::{Archive, Divergence, Offer},
-    interface::{Context, Shared, StateKey},
+    interface::{Context, SecondHistory, Shared, StateKey, WitnessStatus},
     sync::Stage,
-    witness::{HistoryEvidence, SecondHistory, WitnessStatus},
+    witness::HistoryEvidence,
 };
 use crate::{
     checkpoint::{Checkpoint, VerifiedCheckpoint, Vote},
