@@ -68,7 +68,7 @@ pub(crate) struct Shared {
 #[derive(Debug)]
 pub(crate) struct Admitted {
     pub(crate) nodes: BTreeSet<NodeId>,
-    /// Those that count as fixed peers, which no limit and no ban keeps out.
+    /// The nodes that count as fixed peers, which no limit and no ban keeps out.
     pub(crate) fixed: BTreeSet<NodeId>,
 }
 

@@ -8,7 +8,8 @@ use std::{
 
 use axum::Router;
 use weft_core::{digest::NodeId, message::PeerAddress};
-use weft_net::{Connection, Net};
+use weft_net::Net;
+pub use weft_net::{AlpnConnection, AlpnListener, Connection};
 
 /// Access to a running node that does not keep its store or its socket open.
 #[derive(Clone, Debug)]

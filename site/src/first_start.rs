@@ -143,8 +143,8 @@ pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared,
         && !access.partners.is_empty()
     {
         notes.push(format!(
-            "warning: this site was named {old}; its partners, and the members that have paid it or \
-             shared with it, keep the name that they had for it"
+            "warning: this site was named {old}; its partners, and the members that have paid it \
+             or shared with it, keep the name that they had for it"
         ));
     }
     tls::renew(folder, &Vec::from_iter(access.hosts.iter().chain(&settings.host).cloned()))?;

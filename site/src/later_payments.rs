@@ -18,15 +18,15 @@ use weft_core::{
     address::{Address, NetworkKind},
     codec::Decode as _,
     digest::{BodyId, KeyId},
-    machine::{Archive, Reads as _, Table},
+    machine::{Archive, Reads, Table},
     statement::{Cause, Entry, EntryKind},
     time::Time,
     tx::{Payload, SealedBody},
     units::CommitIndex,
 };
 use weft_keys::genesis_file;
+use weft_node::history::StoppedStore;
 use weft_sdk::{Error, account::address_of};
-use weft_storage::{FjallStore, Store as _};
 use weft_text::format::date;
 
 use crate::{folder::Folder, members::Roster, settings::SiteSettings};
@@ -48,9 +48,7 @@ struct Payment {
 
 /// The copy of the store of a site. The drop removes it.
 struct StoreCopy {
-    store: FjallStore,
-    /// Whether the disk has lost the end of the store.
-    is_cut: bool,
+    store: StoppedStore,
     _folder: TempDir,
 }
 
@@ -124,21 +122,21 @@ fn list(restored: &Folder, roster: &Roster, replaced: &Path) -> Result<Vec<Strin
     }
     let backup = StoreCopy::of(restored)?;
     let newer = StoreCopy::of(&old)?;
-    let lacking = first_lacking(&backup.store, &newer.store);
-    let logged = Archive::new(&newer.store).logged_from(last_commit(&newer.store));
+    let lacking = first_lacking(backup.store.reads(), newer.store.reads());
+    let logged = Archive::new(newer.store.reads()).logged_from(last_commit(newer.store.reads()));
     let names = AccountNames::of(restored, roster, genesis.kind);
 
     let mut table = PaymentFile::beside(replaced)?;
     let mut shown = Vec::new();
     let mut count = 0;
-    for payment in payments(&newer.store, lacking) {
+    for payment in payments(newer.store.reads(), lacking) {
         table.add(&payment, genesis.kind)?;
         count += 1;
         if count <= SHOWN_MAX {
             shown.push(payment.describe(&names));
         }
     }
-    backup.store.health().and(newer.store.health()).map_err(Error::failed)?;
+    backup.store.check().and(newer.store.check()).map_err(Error::failed)?;
 
     let mut notes = Vec::new();
     if logged > lacking {
@@ -147,7 +145,7 @@ fn list(restored: &Folder, roster: &Roster, replaced: &Path) -> Result<Vec<Strin
             logged.0 - 1
         ));
     }
-    if newer.is_cut {
+    if newer.store.is_cut() {
         notes.push(
             "warning: the replaced folder has lost its newest transactions, so it can lack further \
              payments; ask your buyers and partners for theirs"
@@ -173,7 +171,7 @@ fn list(restored: &Folder, roster: &Roster, replaced: &Path) -> Result<Vec<Strin
 
 /// The first commit of `newer` that `backup` lacks. After an earlier restore, both can have
 /// different commits with one index.
-fn first_lacking(backup: &FjallStore, newer: &FjallStore) -> CommitIndex {
+fn first_lacking(backup: &dyn Reads, newer: &dyn Reads) -> CommitIndex {
     let end = last_commit(backup).min(last_commit(newer)).0 + 1;
     first_index(end, |index| {
         let records = Archive::new(backup).record(index).zip(Archive::new(newer).record(index));
@@ -181,7 +179,7 @@ fn first_lacking(backup: &FjallStore, newer: &FjallStore) -> CommitIndex {
     })
 }
 
-fn last_commit(store: &FjallStore) -> CommitIndex {
+fn last_commit(store: &dyn Reads) -> CommitIndex {
     let is_beyond =
         |index: CommitIndex| store.records(Table::Commit, &index.0.to_be_bytes(), 1).is_empty();
     CommitIndex(first_index(u64::MAX, is_beyond).0.saturating_sub(1))
@@ -202,7 +200,7 @@ fn first_index(mut end: u64, holds: impl Fn(CommitIndex) -> bool) -> CommitIndex
 }
 
 /// The credits of all accounts from the commit `first` on, oldest commit first.
-fn payments(store: &FjallStore, first: CommitIndex) -> impl Iterator<Item = Payment> {
+fn payments(store: &dyn Reads, first: CommitIndex) -> impl Iterator<Item = Payment> {
     let accounts_from = move |from: u64| {
         let start = [ENTRY_ACCOUNTS, &from.to_be_bytes()].concat();
         let (key, accounts) = store.records(Table::State, &start, 1).pop()?;
@@ -217,7 +215,7 @@ fn payments(store: &FjallStore, first: CommitIndex) -> impl Iterator<Item = Paym
     })
 }
 
-fn credits(store: &FjallStore, to: Address, index: CommitIndex) -> Vec<Payment> {
+fn credits(store: &dyn Reads, to: Address, index: CommitIndex) -> Vec<Payment> {
     let Some((_, commit)) = Archive::new(store).entries(&to, index, 1).pop() else {
         return Vec::new();
     };
@@ -230,7 +228,7 @@ fn credits(store: &FjallStore, to: Address, index: CommitIndex) -> Vec<Payment> 
     credits.map(payment).collect()
 }
 
-fn reference(store: &FjallStore, entry: &Entry) -> Option<String> {
+fn reference(store: &dyn Reads, entry: &Entry) -> Option<String> {
     if entry.cause != Cause::Transfer {
         return None;
     }
@@ -311,13 +309,15 @@ impl StoreCopy {
         builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
         let folder = builder.tempdir_in(parent(site.path())).map_err(Error::failed)?;
         let failed = |error: io::Error| Error::failed(error).during(source.display());
-        fs::copy(source.join("format"), folder.path().join("format")).map_err(failed)?;
-        copy_database(&source.join("data"), &folder.path().join("data")).map_err(failed)?;
+        let copy = folder.path().join("store");
+        fs::create_dir(&copy).map_err(failed)?;
+        fs::copy(source.join("format"), copy.join("format")).map_err(failed)?;
+        copy_database(&source.join("data"), &copy.join("data")).map_err(failed)?;
         // Without its witness, a store cannot notice a loss, but it still opens.
-        let _ = fs::copy(source.join("witness"), folder.path().join("witness"));
-        let opened = FjallStore::open(folder.path(), weft_storage::Config::default());
-        let opened = opened.map_err(Error::failed)?;
-        Ok(Self { store: opened.store, is_cut: opened.lost.is_some(), _folder: folder })
+        let _ = fs::copy(source.join("witness"), copy.join("witness"));
+        let store = StoppedStore::open(folder.path()).map_err(Error::failed)?;
+        let store = store.ok_or_else(|| Error::failed("the copy of the store is gone"))?;
+        Ok(Self { store, _folder: folder })
     }
 }
 

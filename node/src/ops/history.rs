@@ -62,6 +62,7 @@ pub struct HistoryEvidenceView {
 pub struct StoppedStore {
     store: FjallStore,
     dir: PathBuf,
+    is_cut: bool,
 }
 
 impl From<SecondHistory> for SecondHistoryView {
@@ -93,7 +94,7 @@ impl StoppedStore {
         }
         let config = weft_storage::Config { cache_bytes: CACHE_BYTES };
         let opened = FjallStore::open(&dir.join(STORE), config).map_err(io::Error::other)?;
-        Ok(Some(Self { store: opened.store, dir: dir.to_owned() }))
+        Ok(Some(Self { store: opened.store, dir: dir.to_owned(), is_cut: opened.lost.is_some() }))
     }
 
     /// Whether the folder `dir` has a store.
@@ -101,18 +102,32 @@ impl StoppedStore {
         dir.join(STORE).try_exists()
     }
 
+    /// Whether the disk has lost the end of the store.
+    pub const fn is_cut(&self) -> bool {
+        self.is_cut
+    }
+
+    /// The records, in which a failed read looks like a missing one until [`Self::check`].
+    pub fn reads(&self) -> &dyn Reads {
+        &self.store
+    }
+
+    /// Fails if a read has failed.
+    pub fn check(&self) -> io::Result<()> {
+        self.store.health().map_err(io::Error::other)
+    }
+
     /// Runs `read`, to which a failed read looks like a missing record. Blocks.
     pub fn read<T>(&self, read: impl FnOnce(&dyn Reads) -> T) -> io::Result<T> {
         let found = read(&self.store);
-        self.store.health().map_err(io::Error::other)?;
-        Ok(found)
+        self.check().map(|()| found)
     }
 
     /// Moves the store from its data directory into the folder `to`. The node then starts empty,
     /// fetches the chain of its peers, and signs no round again.
     pub fn abandon(self, to: &Path) -> io::Result<()> {
         let signed = self.read(|store| Archive::new(store).last_signed_round())?;
-        let Self { store, dir } = self;
+        let Self { store, dir, .. } = self;
         drop(store);
         write(&dir, signed.unwrap_or_default())?;
         ChainMarker::Started.write(&dir)?;

@@ -270,7 +270,7 @@ pub(super) async fn change(
         notes.push("note: its shares have ended; it still gets the ledger from others".to_owned());
         if before.is_validator(&member.node()) {
             notes.push(format!(
-                "warning: {} validates, so the ledger can stop here or for all; see `weft committee`",
+                "warning: {} validates, so the ledger can stop; see `weft committee`",
                 member.name
             ));
         }

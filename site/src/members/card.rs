@@ -99,7 +99,7 @@ struct Endorsement {
 struct Envelope {
     /// The JSON text of the [`Card`].
     text: String,
-    /// Those of owner, gateway and node.
+    /// The keys of owner, gateway and node.
     keys: [String; 3],
     signatures: [String; 3],
 }

@@ -17,7 +17,7 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 use weft_core::{digest::NodeId, message::PeerAddress, time::Backoff};
-use weft_net::Connection;
+use weft_node::Connection;
 
 use super::{
     Network, Version,
@@ -30,8 +30,8 @@ use super::{
 /// Pause between two looks at the connections of the node.
 const TICK: Duration = Duration::from_millis(500);
 
-/// Pauses after failed calls. Two nodes that should be connected try most often, unless one refuses:
-/// all strangers share one rate there.
+/// Pauses after failed calls. Two nodes that should be connected try most often, unless one
+/// refuses: all strangers share one rate there.
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
 const REDIAL_PAUSE_MAX: Duration = Duration::from_secs(8);
 const REFUSED_PAUSE_MAX: Duration = Duration::from_secs(60);

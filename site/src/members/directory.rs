@@ -87,8 +87,8 @@ impl Directory {
         self.own.as_ref().is_some_and(|own| own.vouches_for(other, self.card_of(other)))
     }
 
-    /// Whether `card` can replace the stored one, if its key is in force. The digest decides between
-    /// equal numbers, so that all sites keep the same card.
+    /// Whether `card` can replace the stored one, if its key is in force. The digest decides
+    /// between equal numbers, so that all sites keep the same card.
     pub(super) fn is_news(&self, card: &SignedCard) -> bool {
         self.cards.get(&card.owner).is_none_or(|stored| {
             stored.owner_key() != card.owner_key()

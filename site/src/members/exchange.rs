@@ -18,7 +18,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 use weft_core::digest::NodeId;
-use weft_net::{AlpnConnection, AlpnListener, Connection};
+use weft_node::{AlpnConnection, AlpnListener, Connection};
 
 use super::{
     Network,

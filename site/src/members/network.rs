@@ -5,8 +5,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use tokio::{sync::Mutex, task::JoinSet, time::sleep};
 use weft_client::host::{NodeClient, machine_time};
 use weft_core::digest::{KeyId, NodeId};
-use weft_net::AlpnListener;
-use weft_node::NodeHandle;
+use weft_node::{AlpnListener, NodeHandle};
 use weft_registry::parse_address;
 use weft_sdk::Error;
 

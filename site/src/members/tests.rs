@@ -219,7 +219,8 @@ proptest! {
             world.play(step);
             let members = world.members();
             for &site in &members {
-                prop_assert_eq!(&world.sites[site].members(), &members, "at {} after {:?}", site, step);
+                let found = world.sites[site].members();
+                prop_assert_eq!(&found, &members, "at {} after {:?}", site, step);
             }
         }
     }
