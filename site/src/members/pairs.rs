@@ -40,7 +40,7 @@ pub(crate) struct Pair {
 pub(crate) enum PairState {
     Connected,
     Reachable,
-    /// Both sites have answered, and neither has the other one.
+    /// Both sites run, and neither has the other one.
     Unreachable,
     /// One of the sites is off, or has a program that cannot answer.
     Unknown,
@@ -58,7 +58,22 @@ pub(crate) async fn check_pairs(site: &Site, nodes: &[NodeId]) -> Vec<Pair> {
         let answer = timeout(2 * TRY_TIME, ask(network, node, tries.clone())).await;
         Some((*node, answer.ok()??))
     };
-    pairs_of(nodes, &join_all(nodes.iter().map(ask)).await.into_iter().flatten().collect())
+    let answers = BTreeMap::from_iter(join_all(nodes.iter().map(ask)).await.into_iter().flatten());
+    let roster = network.members.roster();
+    // A site that runs dials each validator, so it would be connected if it could reach this one.
+    let is_cut_off = |validator: &NodeId, silent: &NodeId| {
+        roster.is_validator(validator)
+            && *validator == network.own
+            && roster.of_node(silent).is_some_and(|member| member.has_card)
+            && answers.values().any(|answer| answer.connected.contains(silent))
+    };
+    let mut pairs = pairs_of(nodes, &answers);
+    for Pair { one, other, state } in &mut pairs {
+        if *state == PairState::Unknown && (is_cut_off(one, other) || is_cut_off(other, one)) {
+            *state = PairState::Unreachable;
+        }
+    }
+    pairs
 }
 
 /// The state of each pair of `nodes`, by the connections that exist. Asks only the own peers.
