@@ -33,6 +33,7 @@ mod later_payments;
 mod members;
 pub mod memory;
 mod pages;
+pub mod rejoined;
 pub mod restore;
 mod sales;
 mod settings;

@@ -3,10 +3,7 @@
 use std::io::{IsTerminal as _, stdin};
 
 use weft_core::time::Time;
-use weft_sdk::{
-    Client, Settings,
-    site::api::{ListedPartner, MemberChange},
-};
+use weft_sdk::{Client, Settings};
 use weft_text::{
     format::date,
     parse::{parse_amount, parse_expiry},
@@ -69,9 +66,10 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         return remove(&client, &name, args.ending, output).await;
     }
     if rename.is_some() || block || unblock {
-        let change = MemberChange { name: rename, blocked: (block || unblock).then_some(block) };
-        let member = client.internal().change_member(&name, &change).await?;
-        return show(&[member], output);
+        let blocked = (block || unblock).then_some(block);
+        let member = client.internal().change_member(&name, rename, blocked).await?;
+        let state = if member.blocked { "blocked" } else { "admitted" };
+        return output.show(&member, || format!("{} is {state}", member.name));
     }
     let ticket =
         client.internal().invite(name.clone(), args.host, args.until, args.balance).await?;
@@ -79,7 +77,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         if let Some(account) = &ticket.member {
             return format!(
                 "linked to {name} ({account}), which is a member already and has nothing to do.\n\
-                 For another company, run `weft invite {name} --end`, and invite it under another name."
+                 For another company, run `weft invite {name} --end`, and select another name."
             );
         }
         format!(
@@ -132,18 +130,8 @@ async fn list(client: &Client, output: Output) -> Result<(), Failure> {
     if members.is_empty() {
         output.note("note: no partners; add one with `weft invite NAME`");
     }
-    show(&members, output)?;
-    // A program that reads the list does not tell the owner.
-    let seen = members.iter().filter(|member| member.is_new && !output.is_json());
-    for card in seen.filter_map(|member| member.card.as_ref()) {
-        client.internal().change_member(&card.owner, &MemberChange::default()).await?;
-    }
-    Ok(())
-}
-
-fn show(members: &[ListedPartner], output: Output) -> Result<(), Failure> {
     let mut list = List::new(["PARTNER", "STATE", "ACCOUNT", "MEMBERSHIP"], output);
-    for member in members {
+    for member in &members {
         let state = match member.invited_until {
             Some(until) => format!("invited until {}", date(until)),
             None if member.blocked => "blocked".to_owned(),
@@ -157,5 +145,11 @@ fn show(members: &[ListedPartner], output: Output) -> Result<(), Failure> {
         facts.extend(member.claimed_name.iter().map(|name| format!("calls itself {name}")));
         list.add(member, || [member.name.clone(), state, account, facts.join(", ")])?;
     }
-    list.finish()
+    list.finish()?;
+    // A program that reads the list does not tell the owner.
+    let seen = members.iter().filter(|member| member.is_new && !output.is_json());
+    for card in seen.filter_map(|member| member.card.as_ref()) {
+        client.internal().change_member(&card.owner, None, None).await?;
+    }
+    Ok(())
 }

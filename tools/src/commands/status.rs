@@ -4,10 +4,7 @@ use serde_json::{Value, json};
 use weft_client::host::{Peer, ReadinessCheck, Status};
 
 use crate::{
-    failure::Failure,
-    output::Output,
-    print::{rejoined, retention::RetentionStatus},
-    target::Target,
+    failure::Failure, output::Output, print::retention::RetentionStatus, target::Target,
     time::now_ms,
 };
 
@@ -37,7 +34,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         head =
             format!("site       {}; {} readings wait for their proof\n", site.name, site.waiting);
         head.extend(site.warnings.iter().map(|warning| format!("warning    {warning}\n")));
-        head.extend(site.rejoined.as_ref().map(rejoined::lines));
+        head.extend(site.rejoined.as_ref().map(weft_site::rejoined::lines));
         if let Some(fields) = value.as_object_mut() {
             fields.insert("site".to_owned(), json!(site));
         }

@@ -11,11 +11,10 @@ mod session;
 use std::{path::PathBuf, time::Duration};
 
 use weft_client::host::{
-    NodeClient, machine_time,
+    machine_time,
     time_text::{self, TimeTextError, TimeZone},
 };
-use weft_core::{epoch::ConfigChange, time::Time};
-use weft_sdk::governance::NetworkView;
+use weft_core::time::Time;
 
 use crate::{failure::Failure, output::Output};
 
@@ -64,20 +63,6 @@ pub(crate) struct DialogArgs {
 
 fn parse_deadline(text: &str) -> Result<Time, TimeTextError> {
     time_text::parse_future(text, machine_time(), &TimeZone::UTC)
-}
-
-impl ProposalArgs {
-    /// Proposes the result of `change`, and prints the state of the proposal.
-    pub(crate) async fn run(
-        self,
-        node: NodeClient,
-        output: Output,
-        change: impl AsyncFnOnce(&NetworkView) -> Result<ConfigChange, Failure>,
-    ) -> Result<(), Failure> {
-        let session = GovernorSession::open(node, self.governor, output).await?;
-        let change = change(&session.view).await?;
-        session.propose(change, self.deadline).await?.show(output)
-    }
 }
 
 impl DialogArgs {

@@ -9,10 +9,9 @@ use weft_core::{
     digest::{BodyId, NodeId},
     epoch::NetworkConfig,
 };
-use weft_sdk::governance::{NetworkView, effect::rows};
 
 use super::{
-    DialogArgs,
+    DialogArgs, GovernorSession,
     overview::{describe_epoch, wait_for_epoch},
 };
 use crate::{
@@ -76,7 +75,7 @@ impl ProposalResult {
     /// Waits until the config is in force, unless `dialog` says otherwise.
     pub(super) async fn of_approved(
         Approved { id, config, before, is_repeated }: Approved<'_>,
-        view: &NetworkView,
+        GovernorSession { view, .. }: &GovernorSession,
         dialog: DialogArgs,
     ) -> Result<Self, Failure> {
         let number = config.number;
@@ -124,6 +123,7 @@ impl ProposalResult {
 
     pub(crate) fn show(&self, output: Output) -> Result<(), Failure> {
         let proposal = Some(&self.proposal).filter(|id| !id.is_empty());
-        output.show(self, || rows("proposal", proposal) + &self.text)
+        let head = proposal.map(|id| format!("proposal   {id}\n")).unwrap_or_default();
+        output.show(self, || head + &self.text)
     }
 }

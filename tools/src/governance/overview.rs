@@ -25,6 +25,29 @@ use crate::{
 /// Time in which a node that stays connected sees a certified commit of a new epoch.
 const COMMIT_TIME: Duration = Duration::from_secs(3);
 
+/// The names of the sites, for the checks of `weft doctor`.
+pub(crate) struct NodeNames(Sites);
+
+impl NodeNames {
+    pub(crate) async fn load(node: &NodeClient) -> Self {
+        Self(Sites::load(node).await)
+    }
+
+    /// `text` with the names of sites in place of node ids.
+    pub(crate) fn insert(&self, text: &str) -> String {
+        self.0.with_names(text)
+    }
+
+    /// The tolerance of the committee, and a change in progress.
+    pub(crate) fn describe_committee(&self, info: &NetworkInfo) -> String {
+        let committee = tolerance(&info.config.decoded().committee);
+        match obstacles::phase(info, &self.0) {
+            Some(phase) => format!("{committee}; change in progress: {phase}"),
+            None => committee,
+        }
+    }
+}
+
 /// The JSON form of `weft committee`.
 #[derive(Serialize)]
 struct CommitteeValue<'a> {

@@ -25,7 +25,7 @@ use weft_text::{
 };
 
 use super::{
-    DialogArgs, GovernorArgs,
+    DialogArgs, GovernorArgs, ProposalArgs,
     outcome::{Approved, ProposalResult},
 };
 use crate::{
@@ -42,6 +42,20 @@ pub(crate) struct GovernorSession {
     key_files: Vec<PathBuf>,
     dialog: DialogArgs,
     output: Output,
+}
+
+impl ProposalArgs {
+    /// Proposes the result of `change`, and prints the state of the proposal.
+    pub(crate) async fn run(
+        self,
+        node: NodeClient,
+        output: Output,
+        change: impl AsyncFnOnce(&NetworkView) -> Result<ConfigChange, Failure>,
+    ) -> Result<(), Failure> {
+        let session = GovernorSession::open(node, self.governor, output).await?;
+        let change = change(&session.view).await?;
+        session.propose(change, self.deadline).await?.show(output)
+    }
 }
 
 impl GovernorSession {
@@ -128,7 +142,7 @@ impl GovernorSession {
             }
         }
         let approved = Approved { id, config, before, is_repeated };
-        ProposalResult::of_approved(approved, &self.view, self.dialog).await
+        ProposalResult::of_approved(approved, self, self.dialog).await
     }
 
     fn check_limit(&self, proposer: &GovernorKey) -> Result<(), Failure> {
@@ -187,6 +201,6 @@ impl GovernorSession {
         let config = self.view.base();
         let before = before.committee.nodes().to_vec();
         let approved = Approved { id: Some(id), config, before, is_repeated: false };
-        ProposalResult::of_approved(approved, &self.view, self.dialog).await
+        ProposalResult::of_approved(approved, self, self.dialog).await
     }
 }

@@ -4,7 +4,6 @@ mod applied;
 pub(crate) mod describe;
 pub(crate) mod intervals;
 pub(crate) mod list;
-pub(crate) mod rejoined;
 pub(crate) mod report;
 pub(crate) mod retention;
 pub(crate) mod statement;

@@ -3,11 +3,10 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use weft_client::host::{Finality, NodeClient};
-use weft_sdk::governance::{Sites, effect::tolerance, obstacles};
 use weft_text::{format::span, ids::short};
 
 use super::{Finding, expiry, links};
-use crate::{failure::Failure, print::retention::RetentionStatus};
+use crate::{failure::Failure, governance::overview::NodeNames, print::retention::RetentionStatus};
 
 /// Tolerated difference between two clocks, in ms.
 const CLOCK_APART_MS: u64 = 2_000;
@@ -23,7 +22,7 @@ pub(super) async fn look(node: &NodeClient) -> Vec<Finding> {
     let seconds = status.uptime_ms / 1_000;
     let detail = format!("{id} at {}, version {version}, {label:?}, up {seconds} s", node.url());
     let mut findings = vec![Finding::fine("node", detail), version_of(version)];
-    let sites = Sites::load(node).await;
+    let sites = NodeNames::load(node).await;
     findings.extend(readiness(node, &sites).await);
     findings.extend(links::look(node).await);
     findings.extend(missing_keys(&status.more));
@@ -53,13 +52,13 @@ fn version_of(theirs: &str) -> Finding {
 }
 
 /// Lists the readiness checks of the node.
-async fn readiness(node: &NodeClient, sites: &Sites) -> Vec<Finding> {
+async fn readiness(node: &NodeClient, sites: &NodeNames) -> Vec<Finding> {
     let readiness = match node.readiness().await {
         Ok(readiness) => readiness,
         Err(error) => return vec![Finding::failure("ready", &Failure::from(error))],
     };
     let findings = readiness.checks.into_iter().map(|check| {
-        let detail = sites.with_names(&check.detail.unwrap_or_default());
+        let detail = sites.insert(&check.detail.unwrap_or_default());
         let name = match check.name.as_str() {
             "store" => "store",
             "machine" => "machine",
@@ -93,7 +92,7 @@ async fn readiness(node: &NodeClient, sites: &Sites) -> Vec<Finding> {
 }
 
 /// Reports the epoch and a change in progress. `None` for a node of protocol 1.
-async fn epoch(node: &NodeClient, sites: &Sites) -> Option<Finding> {
+async fn epoch(node: &NodeClient, sites: &NodeNames) -> Option<Finding> {
     let info = node.network().await.ok()?;
     let config = info.config.decoded();
     let supported = info.newest_protocol;
@@ -103,11 +102,8 @@ async fn epoch(node: &NodeClient, sites: &Sites) -> Option<Finding> {
         let next = "install a newer weft or raise machine.protocol_max, and restart the node";
         return Some(Finding::wrong("epoch", detail, next));
     }
-    let change =
-        obstacles::phase(&info, sites).map(|phase| format!("; change in progress: {phase}"));
-    let committee = tolerance(&config.committee);
-    let change = change.unwrap_or_default();
-    let detail = format!("{}, protocol {}, {committee}{change}", info.epoch, config.protocol);
+    let committee = sites.describe_committee(&info);
+    let detail = format!("{}, protocol {}, {committee}", info.epoch, config.protocol);
     Some(Finding::fine("epoch", detail))
 }
 

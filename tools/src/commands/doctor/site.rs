@@ -1,9 +1,9 @@
 //! Checks of a site for `weft doctor`: its own warnings, then those of its node and its gateway.
 
-use weft_site::{Folder, SiteClient, SiteStatus, finder, warnings};
+use weft_site::{Folder, SiteClient, SiteStatus, finder, rejoined::summary, warnings};
 
 use super::{Finding, expiry, gateway, running};
-use crate::{failure::Failure, print::rejoined::summary, target::Target};
+use crate::{failure::Failure, target::Target};
 
 /// Name of a finding that needs the owner, but is no failure.
 pub(super) const WARNING: &str = "warning";

@@ -2,11 +2,9 @@
 //!
 //! Each change returns after its transaction is final.
 
-use clap::value_parser;
 use serde_json::json;
 use weft_client::host::{ChannelState, LedgerChannel};
 use weft_core::{time::Span, units::Amount};
-use weft_sdk::market::sell_options::DAYS_MAX;
 use weft_text::{format::date, ids::ShortId, labels::labelled};
 
 use crate::{account::AccountArgs, args::market::ContextArgs, failure::Failure, output::Output};
@@ -89,7 +87,7 @@ pub(crate) struct TopUpArgs {
         long,
         value_name = "HOURS",
         default_value_t = 24,
-        value_parser = value_parser!(u32).range(..=i64::from(DAYS_MAX) * 24),
+        value_parser = super::sell::hours_of_a_sale(),
     )]
     hours: u32,
     #[command(flatten)]

@@ -744,6 +744,11 @@ fn show_summary(sales: &[SaleSummary], output: Output) -> Result<(), Failure> {
     })
 }
 
+/// Parses a number of hours, up to the longest life of a sale.
+pub(super) fn hours_of_a_sale() -> clap::builder::RangedI64ValueParser<u32> {
+    value_parser!(u32).range(..=i64::from(DAYS_MAX) * 24)
+}
+
 #[cfg(test)]
 mod tests {
     use clap::{Parser, error::ErrorKind};

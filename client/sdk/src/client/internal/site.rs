@@ -138,13 +138,15 @@ impl Internal<'_> {
         }
     }
 
-    /// Renames or blocks a member. Each change also marks it as seen.
+    /// Gives a member the `name`, or blocks it. Each call also marks the member as seen.
     pub async fn change_member(
         &self,
         member: &str,
-        change: &MemberChange,
+        name: Option<String>,
+        blocked: Option<bool>,
     ) -> Result<ListedPartner, Error> {
-        Ok(self.noted(self.require_site()?.change_member(member, change).await?))
+        let change = MemberChange { name, blocked };
+        Ok(self.noted(self.require_site()?.change_member(member, &change).await?))
     }
 
     /// The member that `name` selects as a receiver, if the owner has neither given nor used that
@@ -171,8 +173,7 @@ impl Internal<'_> {
     /// Reserves the name of `member` for its account, so that no later card redirects a payment.
     pub async fn confirm_receiver(&self, member: &ListedPartner) -> Result<(), Error> {
         let account = member.card.as_ref().map_or(&member.name, |card| &card.owner);
-        let change = MemberChange { name: Some(member.name.clone()), blocked: None };
-        self.change_member(account, &change).await.map(drop)
+        self.change_member(account, Some(member.name.clone()), None).await.map(drop)
     }
 
     /// Ends a partner's ticket, connection and shares.

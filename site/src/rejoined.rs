@@ -3,7 +3,7 @@
 use weft_sdk::site::api::{AbandonedState, Rejoined};
 use weft_text::{format::date, labels::labelled};
 
-pub(crate) fn summary(rejoined: &Rejoined) -> String {
+pub fn summary(rejoined: &Rejoined) -> String {
     let Rejoined { seen_at, folder, lost_count, refused_readings, .. } = rejoined;
     let state = if rejoined.complete {
         format!("and rejoined, without {lost_count} of its transactions")
@@ -18,7 +18,7 @@ pub(crate) fn summary(rejoined: &Rejoined) -> String {
 }
 
 /// The summary, and a line for each of the newest transactions that the other history lacks.
-pub(crate) fn lines(rejoined: &Rejoined) -> String {
+pub fn lines(rejoined: &Rejoined) -> String {
     let mut text = format!("history    {}\n", summary(rejoined));
     for lost in &rejoined.lost {
         let summary = match &lost.account {
