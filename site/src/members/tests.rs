@@ -255,7 +255,7 @@ fn endless_invitations_displace_no_other_branch() {
 fn a_validator_with_endless_accounts_displaces_no_other_branch() {
     let mut founder = Site::new(0, 2..20);
     founder.directory.validators.nodes.insert(node(1));
-    let keys = |site| CardKeys { owner: &KEYS[site], gateway: &KEYS[site], node: &KEYS[1] };
+    let keys = |site: usize| CardKeys { owner: &KEYS[site], gateway: &KEYS[site], node: &KEYS[1] };
     founder.receive((20..KEYS.len()).map(|site| draft(site, []).sign(&keys(site)).unwrap()));
     founder.receive((2..20).map(|site| card(site, [0])));
     assert!(founder.members().is_superset(&(2..20).collect()));
