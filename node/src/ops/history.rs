@@ -177,11 +177,11 @@ pub(crate) fn describe(history: &SecondHistory) -> String {
              `weft up --rejoin`, and another node with an empty data directory"
         );
     }
-    format!(
+    String::from(
         "the committee has signed a second history: a peer has commits that the validators have \
          replaced, as from older copies of their stores, and that peer is cut off; tell the other \
          operators; to keep the present history, restart a site with `weft up --accept-rollback`, \
-         or begin an epoch with `weft committee`"
+         or begin an epoch with `weft committee`",
     )
 }
 

@@ -201,6 +201,6 @@ impl GovernorSession {
         let config = self.view.base();
         let before = before.committee.nodes().to_vec();
         let approved = Approved { id: Some(id), config, before, is_repeated: false };
-        ProposalResult::of_approved(approved, self, self.dialog).await
+        ProposalResult::of_approved(approved, &self, self.dialog).await
     }
 }
