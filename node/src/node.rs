@@ -93,6 +93,14 @@ pub enum StartError {
     },
 }
 
+impl StartError {
+    /// Whether the socket for peers cannot be opened.
+    #[doc(hidden)]
+    pub const fn is_peer_port(&self) -> bool {
+        matches!(self, Self::Net(NetError::Socket { .. }))
+    }
+}
+
 /// A running node. Dropping it starts a shutdown without waiting for the end.
 #[derive(Debug)]
 pub struct Node {

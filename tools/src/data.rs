@@ -50,7 +50,11 @@ pub(crate) fn run_with(
     options: Options,
     output: Output,
 ) -> Result<(), Failure> {
-    let line = encode(task, selector, options, output.is_json())?;
+    replace_process(&job_of(task, selector, output.is_json()).with_options(options))
+}
+
+fn replace_process(job: &SeriesJob) -> Result<(), Failure> {
+    let line = encode(job)?;
     if line.len() > JOB_BYTES_MAX {
         let cause = format!("the arguments are too long: {} bytes", line.len());
         return Err(Failure::usage(cause).next(format!("use at most {JOB_BYTES_MAX} bytes")));
@@ -78,7 +82,7 @@ impl DataProcess {
         let mut command = Command::new(program::find(PROGRAM));
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut process = Self(command.spawn().map_err(not_started)?);
-        let line = encode(task, Selector::default(), Options::default(), true)?;
+        let line = encode(&job_of(task, Selector::default(), true))?;
         process.0.stdin.iter_mut().try_for_each(|it| it.write_all(&line)).map_err(not_started)?;
         Ok(process)
     }
@@ -117,14 +121,12 @@ impl Drop for DataProcess {
     }
 }
 
-fn encode(
-    task: Task,
-    selector: Selector,
-    options: Options,
-    json: bool,
-) -> Result<Vec<u8>, Failure> {
-    let job = SeriesJob::new(Job { version: VERSION.to_owned(), json, task }, selector);
-    let mut line = serde_json::to_vec(&job.with_options(options)).map_err(Failure::usage)?;
+fn job_of(task: Task, selector: Selector, json: bool) -> SeriesJob {
+    SeriesJob::new(Job { version: VERSION.to_owned(), json, task }, selector)
+}
+
+fn encode(job: &SeriesJob) -> Result<Vec<u8>, Failure> {
+    let mut line = serde_json::to_vec(job).map_err(Failure::usage)?;
     line.push(b'\n');
     Ok(line)
 }
@@ -213,6 +215,23 @@ impl SourceArgs {
         Ok(Source { node: target.job()?, sealed, accept_gap: self.accept_gap, once: self.once })
     }
 
+    /// As [`run_with`], for a task with the result of [`Self::source`].
+    pub(crate) fn run(
+        &self,
+        task: Task,
+        selector: Selector,
+        options: Options,
+        output: Output,
+    ) -> Result<(), Failure> {
+        let key = self.gateway.as_ref().map(|_| self.reader_key()).transpose()?;
+        let job = job_of(task, selector, output.is_json());
+        replace_process(&job.with_options(options).with_reader_key(key))
+    }
+
+    fn reader_key(&self) -> Result<PathBuf, Failure> {
+        Ok(self.key.clone().map_or_else(default_key_file, Ok)?)
+    }
+
     /// Whether one of the arguments is given.
     pub(crate) const fn is_used(&self) -> bool {
         self.once || self.accept_gap || self.gateway.is_some()
@@ -227,8 +246,7 @@ impl SourceArgs {
             }
             None => FLEET_DEVICE,
         };
-        let file = self.key.clone().map_or_else(default_key_file, Ok)?;
-        let account = address_of(Some(&file))?;
+        let account = address_of(Some(&self.reader_key()?))?;
         let endpoint = resolve_endpoint(gateway).await?;
         Ok(SealedStream {
             endpoint: endpoint.id.0,
@@ -237,7 +255,7 @@ impl SourceArgs {
             device: device.first_key().0,
             grant: grant.map(|grant| grant.0),
             account: account.first_key().0,
-            scheme: format!("{}{}", SealedStream::KEY_PREFIX, file.display()),
+            scheme: String::new(),
             seed: [0; 32],
         })
     }

@@ -29,6 +29,9 @@ Exit codes:
 /// Code of the failure to write to a standard output that its reader has closed.
 const CLOSED: &str = "closed_output";
 
+/// Code of the failure of a node or a gateway to open one of its ports.
+pub(crate) const CANNOT_LISTEN: &str = "cannot_listen";
+
 /// An error that ends a command: one of the library, of a node or of a gateway.
 #[derive(Clone, Debug)]
 pub struct Failure(pub(crate) Error);

@@ -142,8 +142,8 @@ impl CommandGateway {
                 refusal(&problem.code, &problem.detail)
             }
             other => {
+                let is_tls = other.is_tls();
                 let error = remote::failure(url, other);
-                let is_tls = error.cause().contains("certificate");
                 if is_tls { error } else { error.next("check that the gateway runs, and its URL") }
             }
         }

@@ -120,13 +120,6 @@ impl Error {
             .next(format!("check with `weft get {body}` before you repeat the command"))
     }
 
-    /// The body that the cause of [`Self::open`] or of [`ClientError::Late`] names. The released
-    /// errors of the market have room for a text only.
-    pub(crate) fn open_body(cause: &str) -> Option<BodyId> {
-        let (body, rest) = cause.strip_prefix("transaction ")?.split_once(' ')?;
-        body.parse().ok().filter(|_| rest.starts_with("is "))
-    }
-
     pub(crate) fn with_result(self, body: BodyId, result: ChangeResult) -> Self {
         Self { change: Some((body, result)), ..self }
     }

@@ -1,8 +1,11 @@
-//! The calls of a client can run in tasks of their own.
+//! The calls of a client can run in tasks of their own, and their errors have typed results.
 
+use weft_client::host::market::MarketError;
+use weft_core::digest::BodyId;
+use weft_market::drive::{FailedBody, LedgerError, OpenError};
 use weft_sdk::{
-    AcceptOptions, BuyOptions, Client, ErrorKind, FollowOptions, NewGrant, Proposal, ReadOptions,
-    SellOptions, Settings, Settlement, SubscribeOptions, Terms, Transfer,
+    AcceptOptions, BuyOptions, ChangeResult, Client, Error, ErrorKind, FollowOptions, NewGrant,
+    Proposal, ReadOptions, SellOptions, Settings, Settlement, SubscribeOptions, Terms, Transfer,
 };
 
 #[tokio::test]
@@ -83,5 +86,26 @@ async fn each_device_call_can_be_spawned_and_edits_the_files_of_a_stopped_gatewa
     });
     for error in task.await.unwrap() {
         assert_eq!(error.unwrap().kind(), ErrorKind::Unreachable);
+    }
+}
+
+#[test]
+fn the_result_of_a_market_call_does_not_depend_on_its_words() {
+    let convert = |error: LedgerError| {
+        let error = Error::from(MarketError::Open(OpenError::Ledger(error)));
+        error.body().zip(error.result())
+    };
+    let refusal = |cause: &str| LedgerError::Refused { code: "late".into(), cause: cause.into() };
+    let [first, second, other] = [1, 2, 3].map(|byte| BodyId([byte; 32]));
+    let misleading = [
+        format!("transaction {other} is open: x"),
+        format!("transaction {other} had no effect: x"),
+    ];
+    for cause in misleading.iter().map(String::as_str).chain(["any words"]) {
+        assert_eq!(convert(refusal(cause)), None, "{cause}");
+        let open = refusal(cause).about(FailedBody::Open(first));
+        let refused = refusal(&cause.to_uppercase()).about(FailedBody::Refused(second));
+        assert_eq!(convert(open), Some((first, ChangeResult::Open)), "{cause}");
+        assert_eq!(convert(refused), Some((second, ChangeResult::Refused)), "{cause}");
     }
 }

@@ -93,6 +93,12 @@ impl ClientError {
         self.is_transient()
     }
 
+    /// Whether a TLS handshake has failed. [`Self::next_step`] then fits each kind of server.
+    #[doc(hidden)]
+    pub fn is_tls(&self) -> bool {
+        matches!(self, Self::Unreachable { reason, .. } if certificate::next_step(reason).is_some())
+    }
+
     /// Refusal of the node, if this error is one.
     pub const fn problem(&self) -> Option<&Problem> {
         match self {

@@ -42,7 +42,7 @@ impl BilledSale {
         let Sale { ledger, listing, seller, buyer, service, .. } = &self.sale;
         service.stop_within(Duration::ZERO).await.unwrap();
         ledger.state().advance(3 * DAY);
-        settle_channels(&**ledger, seller, Some(listing.id)).await.unwrap();
+        settle_channels(&**ledger, seller, Some(listing.id), None).await.unwrap();
         ChannelSurvey::take(&**ledger, &BuyerRecords::new(buyer.clone()), listing).await.unwrap();
     }
 }

@@ -6,7 +6,7 @@ use tokio::time::sleep;
 use weft_client::host::market::Budget;
 use weft_core::{codec::Reader, market::terms::Unit, time::Time};
 use weft_market::{
-    drive::{SellerServiceEvent, settle_channels},
+    drive::{LapseReceiver, SellerServiceEvent, settle_channels},
     store::{ListingState, Table, WriteBatch},
 };
 
@@ -35,7 +35,7 @@ async fn only_the_channels_of_an_ended_offer_are_closed() {
     let sale = stopped_sale(1).await;
     for (listing, closes) in [(Some(sale.listing.clone()), 0), (None, 1)] {
         sale.ledger.state().listing = listing;
-        let warnings = settle_channels(&*sale.ledger, &sale.seller, None).await.unwrap();
+        let warnings = settle_channels(&*sale.ledger, &sale.seller, None, None).await.unwrap();
         assert_eq!((warnings, sale.ledger.state().closes), (Vec::new(), closes));
         assert_eq!(sale.seller.opened().unwrap().len(), 1 - closes);
     }
@@ -50,12 +50,22 @@ async fn a_start_reports_exactly_the_lapsed_payments_once() {
         if is_pruned {
             sale.ledger.state().prune();
         }
-        let settle = || settle_channels(&*sale.ledger, &sale.seller, Some(sale.listing.id));
+        let settle = || settle_channels(&*sale.ledger, &sale.seller, Some(sale.listing.id), None);
         let warnings = settle().await.unwrap();
         assert_eq!(warnings.len(), usize::from(claimed < 3), "{warnings:?}");
         assert!(warnings.iter().all(|text| text.contains("2 paid units, worth 2,")));
         assert!(settle().await.unwrap().is_empty());
     }
+}
+
+#[tokio::test]
+async fn a_receiver_gets_a_lapse_in_place_of_the_warning() {
+    let sale = stopped_sale(1).await;
+    sale.ledger.state().advance(3 * DAY);
+    let (sender, lapses) = std::sync::mpsc::sync_channel(2);
+    let receiver: LapseReceiver = std::sync::Arc::new(move |lapse| sender.send(lapse).unwrap());
+    let warnings = settle_channels(&*sale.ledger, &sale.seller, None, Some(&receiver)).await;
+    assert_eq!((warnings.unwrap(), lapses.try_iter().count()), (Vec::new(), 1));
 }
 
 #[tokio::test]
@@ -90,7 +100,7 @@ async fn the_sample_of_claims_and_listing_state_is_read() {
     sale.seller.store().write(&batch).unwrap();
     sale.ledger.state().advance(3 * DAY);
     sale.ledger.state().prune();
-    let warnings = settle_channels(&*sale.ledger, &sale.seller, None).await.unwrap();
+    let warnings = settle_channels(&*sale.ledger, &sale.seller, None, None).await.unwrap();
     assert!(warnings[0].contains("1 paid units, worth 500,"), "{warnings:?}");
     let state = sale.seller.listing_state().unwrap();
     let expiry = Time::from_millis(1_800_000_000_000);

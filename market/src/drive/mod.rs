@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!  ledger, dial     interfaces to the ledger and to the network      (traits)
+//!  failed_body      the result of the body that a ledger error is about
 //!  group_commit     writes to the store, many with one sync
 //!  link             frames over a QUIC stream
 //!  chunk_sealer     readings -> sealed chunks, stored and published
@@ -34,6 +35,7 @@ mod chunk_eraser;
 mod chunk_sealer;
 pub(crate) mod clock;
 mod dial;
+mod failed_body;
 mod group_commit;
 mod inquirer;
 mod jitter;
@@ -46,6 +48,13 @@ mod seller_service;
 mod settlement;
 mod shared_store;
 mod terms_request;
+
+#[doc(hidden)]
+pub use self::{
+    batch_bundler::STREAM_BATCHES_MAX,
+    failed_body::FailedBody,
+    settlement::{Lapse, LapseReceiver, settle_channels},
+};
 
 pub use self::{
     buyer_session::{BuyerSession, BuyerSessionError, BuyerSessionEvent},
@@ -62,7 +71,6 @@ pub use self::{
         SellerPort, SellerRouter, SellerService, SellerServiceError, SellerServiceEvent,
         SellerServiceSettings, SellerSession, ServiceOptions,
     },
-    settlement::{LAPSE_WARNING, settle_channels},
     shared_store::SharedStore,
     terms_request::{
         SampleChunk, SellerTerms, TermsRequestError, request_period, request_quote, request_terms,

@@ -3,7 +3,7 @@
 //! Invariant: only a channel in the store is closed. Another directory may have the payments of
 //! any other channel, and a close would refund them.
 
-use std::time::Duration;
+use std::{fmt, sync::Arc, time::Duration};
 
 use futures_util::{StreamExt as _, stream};
 use tokio::{task::spawn_blocking, time::timeout};
@@ -23,15 +23,65 @@ use crate::{
     store::{SellerRecords, StoreError, WriteBatch, write_items},
 };
 
-/// Start of the warning of lapsed payments.
-#[doc(hidden)]
-pub const LAPSE_WARNING: &str = "earnings have lapsed";
-
 /// Maximum number of channels whose requests are in flight.
 const CHANNELS_MAX: usize = 32;
 
 /// Time for all channels of one store. The others stay stored for the next attempt.
 const SETTLE_TIME: Duration = Duration::from_secs(30);
+
+/// Takes each lapse, which then causes no warning. Must not block for long.
+pub type LapseReceiver = Arc<dyn Fn(Lapse) + Send + Sync>;
+
+/// Payments that returned to their buyer, because the channel ended before their claim.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Lapse {
+    channel: BodyId,
+    ticks: u32,
+    worth: Option<u64>,
+    /// False if the node has pruned the channel, so that a claim can be unknown.
+    is_certain: bool,
+}
+
+impl Lapse {
+    /// The lapse of a channel that has ended with `paid` ticks, unless all of them were claimed.
+    /// `settled` are the claimed ticks by the node's record of the channel, if it has that record.
+    pub(super) fn find(
+        channel: BodyId,
+        paid: u32,
+        collected: Option<Collected>,
+        settled: Option<u32>,
+    ) -> Option<Self> {
+        let claimed = settled.or(collected.map(|collected| collected.index))?;
+        let ticks = paid.checked_sub(claimed).filter(|ticks| *ticks > 0)?;
+        let worth = collected.map(|collected| collected.price.0.saturating_mul(ticks.into()));
+        Some(Self { channel, ticks, worth, is_certain: settled.is_some() })
+    }
+
+    /// Passes the lapse to `receiver`. Without one, returns a warning for the operator.
+    pub(super) fn report(self, receiver: Option<&LapseReceiver>) -> Option<String> {
+        if let Some(receiver) = receiver {
+            receiver(self);
+            return None;
+        }
+        Some(format!(
+            "{self}; after an outage, start the seller or run `weft market claim` before its \
+             channels expire"
+        ))
+    }
+}
+
+impl fmt::Display for Lapse {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { channel, ticks, worth, is_certain } = *self;
+        let worth = worth.map(|worth| format!(", worth {worth},")).unwrap_or_default();
+        let doubt = if is_certain { "" } else { ", unless another command has claimed them" };
+        write!(
+            f,
+            "earnings have lapsed: {ticks} paid units{worth} returned to the buyer at the end of \
+             channel {channel}{doubt}"
+        )
+    }
+}
 
 /// The payments of a channel, as its seller knows them.
 struct Earnings {
@@ -42,10 +92,10 @@ struct Earnings {
 
 enum ChannelStatus {
     Open,
-    /// With the claimed ticks if they are known, and the warning of a lapse.
+    /// With the claimed ticks if they are known.
     Ended {
         claimed: Option<u32>,
-        lapse: Option<String>,
+        lapse: Option<Lapse>,
     },
 }
 
@@ -53,11 +103,11 @@ enum ChannelStatus {
 /// payments, and deletes the records of ended channels. Returns warnings for the operator.
 ///
 /// `listed` is an offer that is known to be listed. No service may use `records` meanwhile.
-#[doc(hidden)]
 pub async fn settle_channels(
     ledger: &dyn Ledger,
     records: &SellerRecords,
     listed: Option<BodyId>,
+    lapses: Option<&LapseReceiver>,
 ) -> Result<Vec<String>, SellerServiceError> {
     let stored = blocking(records, read_earnings).await?;
     let mut unsettled = stored.len();
@@ -77,7 +127,7 @@ pub async fn settle_channels(
                 Ok(ChannelStatus::Ended { claimed, lapse }) => {
                     ended.extend(write_items(&[Write::Forget(channel)]));
                     ended.bill(channel, Entry::Ended(claimed));
-                    warnings.extend(lapse);
+                    warnings.extend(lapse.and_then(|lapse| lapse.report(lapses)));
                 }
                 Err(error) => cause = error.to_string(),
             }
@@ -97,26 +147,6 @@ pub async fn settle_channels(
     Ok(warnings)
 }
 
-/// The warning for a channel that has ended with `paid` ticks, unless all of them were claimed.
-/// `settled` are the claimed ticks by the node's record of the channel, which it may have pruned.
-pub(super) fn describe_lapse(
-    channel: BodyId,
-    paid: u32,
-    collected: Option<Collected>,
-    settled: Option<u32>,
-) -> Option<String> {
-    let claimed = settled.or(collected.map(|collected| collected.index))?;
-    let ticks = paid.checked_sub(claimed).filter(|ticks| *ticks > 0)?;
-    let worth = collected.map(|collected| collected.price.0.saturating_mul(ticks.into()));
-    let worth = worth.map(|worth| format!(", worth {worth},")).unwrap_or_default();
-    let doubt = if settled.is_none() { ", unless another command has claimed them" } else { "" };
-    Some(format!(
-        "{LAPSE_WARNING}: {ticks} paid units{worth} returned to the buyer at the end of \
-         channel {channel}{doubt}; after an outage, start the seller or run `weft market claim` \
-         before its channels expire"
-    ))
-}
-
 async fn settle(
     ledger: &dyn Ledger,
     earnings: Earnings,
@@ -127,7 +157,7 @@ async fn settle(
     let paid = claim.as_ref().map_or(0, |claim| claim.index);
     let Some(found) = ledger.channel(channel).await? else {
         let settled = ledger.settled_ticks(channel).await?;
-        let lapse = describe_lapse(channel, paid, earnings.collected, settled);
+        let lapse = Lapse::find(channel, paid, earnings.collected, settled);
         return Ok(ChannelStatus::Ended { claimed: settled, lapse });
     };
     let offer = found.channel.terms.offer;

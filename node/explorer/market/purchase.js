@@ -8,6 +8,7 @@ import { library, sentence } from "./buyer.js";
 import { currencyName, money } from "./currency.js";
 import { el, panel, replace, table } from "../shared/dom.js";
 import { saveFile } from "../shared/download.js";
+import { json } from "../shared/node.js";
 import { ALL, PeriodChoice } from "./period.js";
 import { sparkline } from "../charts/sparkline.js";
 import { unlistedNotice } from "./successor.js";
@@ -79,7 +80,7 @@ class Purchase {
       this.period.preset(stock);
       await this.showPrice();
     } catch (error) {
-      replace(this.message, this.explain(error));
+      replace(this.message, await this.explain(error));
     }
     this.buyButton.disabled = false;
   }
@@ -97,7 +98,8 @@ class Purchase {
         isPart && " They are sold in chunks, which can reach beyond the period.");
       if (!this.hasOwnLimit) this.limit.value = String(suggestLimit(quote));
     } catch (error) {
-      if (isWanted()) replace(this.message, this.explain(error));
+      const explanation = await this.explain(error);
+      if (isWanted()) replace(this.message, explanation);
     }
   }
 
@@ -118,7 +120,8 @@ class Purchase {
       const readings = this.client.purchase(this.offer, {
         ...period, firstChunk: "next", signal,
         maxSpend: this.spent + BigInt(this.limit.valueAsNumber),
-        onNote: (note) => this.note(note),
+        onNote: (note) => replace(this.message, sentence(note)),
+        onGap: (note) => this.addGap(note),
         onLocked: () => replace(this.message, "The deposit is locked. Waiting for readings …"),
         onPaid: (spent) => this.update({ spent }),
       });
@@ -170,14 +173,15 @@ class Purchase {
   }
 
   /** @param {unknown} error */
-  explain(error) {
-    const text = sentence(error);
-    return text.includes(`${this.offer} is not listed`) ? unlistedNotice(this.offer) : text;
+  async explain(error) {
+    const isMissing = error instanceof Error && "code" in error && error.code === "not_found";
+    const isUnlisted = isMissing && await json(`/v1/market/offers/${this.offer}`)
+      .then(() => false, (refusal) => refusal.status === 404);
+    return isUnlisted ? unlistedNotice(this.offer) : sentence(error);
   }
 
   /** @param {string} note */
-  note(note) {
-    if (!/missing|lacks chunks/.test(note)) return void replace(this.message, sentence(note));
+  addGap(note) {
     this.gaps.append(el("p", { class: "note" }, sentence(note)));
     if (this.gaps.childElementCount > LISTED) this.gaps.firstElementChild?.remove();
   }

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use weft_client::host::machine_time;
-use weft_sdk::{Notes, market::LAPSE_WARNING};
+use weft_core::tx::StreamName;
+use weft_sdk::{Notes, market};
 
 use super::{Sales, stored::Lapse};
 
@@ -31,6 +32,17 @@ pub(super) fn about<F: Future>(
     SUBJECT.scope(Subject { sales: sales.clone(), stream: stream.map(str::to_owned) }, work)
 }
 
+/// Stores a lapse, because the seller reports it only once.
+pub(super) fn keep_lapse(sales: &Sales, stream: &StreamName, lapse: market::Lapse) {
+    let text = format!("{stream}: {lapse}; keep outages below a day");
+    tracing::warn!(warning = text, "warning of the seller");
+    // The log has the warning, and the status shows a full disk.
+    let _ = sales.update(|stored| {
+        stored.add_lapse(Lapse { time: machine_time().as_millis(), text });
+        Ok(())
+    });
+}
+
 fn handle_note(text: &str) {
     match text.strip_prefix("warning: ") {
         Some(warning) => tracing::warn!(warning, "warning of the seller"),
@@ -50,15 +62,7 @@ impl Subject {
                 .progress
                 .send_modify(|it| it.warning = warning.or(it.warning.take()));
         };
-        if let Some((_, rest)) = text.split_once(LAPSE_WARNING) {
-            let (cause, _) = rest.split_once("; ").unwrap_or((rest, ""));
-            let text = format!("{stream}: {LAPSE_WARNING}{cause}; keep outages below a day");
-            // The log has the warning, and the status shows a full disk.
-            let _ = self.sales.update(|stored| {
-                stored.add_lapse(Lapse { time, text });
-                Ok(())
-            });
-        } else if warning.is_some() || text.starts_with("note: ") {
+        if warning.is_some() || text.starts_with("note: ") {
             self.sales.report(stream, |progress| {
                 if progress.offer.is_none() {
                     progress.notes.push(text.to_owned());

@@ -125,6 +125,8 @@ async fn serve(site: &Site) -> Result<(), Error> {
              `weft up --set ports.buyers=PORT`"
         ))
     })?;
+    let keeper = sales.clone();
+    seller.report_lapses(move |stream, lapse| notes::keep_lapse(&keeper, stream, lapse));
     sales.progress.send_modify(|progress| progress.failure = None);
     let all = "#".parse().expect("a valid pattern");
     let tasks = StreamTasks {

@@ -24,7 +24,7 @@ mod rows;
 mod source;
 mod store;
 
-use std::{env, io, process::ExitCode};
+use std::{env, io, path::Path, process::ExitCode};
 
 use serde::de::IgnoredAny;
 use weft_formats::series::Selector;
@@ -38,9 +38,13 @@ fn main() -> ExitCode {
         let is_version = env::args_os().nth(1).is_some_and(|flag| flag == "--version");
         return ExitCode::from(if is_version { 0 } else { 2 });
     }
-    let (output, result) = match read_job().map(|job| (job.options(), job.into_parts())) {
-        Ok((options, (job, selector))) => {
-            (Output::new(job.json), run(job.task, &selector, options, Output::new(job.json)))
+    let (output, result) = match read_job() {
+        Ok(job) => {
+            let options = job.options();
+            let key = job.reader_key().map(Path::to_owned);
+            let (job, selector) = job.into_parts();
+            let output = Output::new(job.json);
+            (output, run(job.task, &selector, options, key.as_deref(), output))
         }
         Err(failure) => (Output::new(false), Err(failure)),
     };
@@ -58,17 +62,23 @@ fn read_job() -> Result<SeriesJob, Failure> {
     serde_json::from_str(&line).ok().filter(|_| job.version == VERSION).ok_or(other(&job.version))
 }
 
-fn run(task: Task, selector: &Selector, options: Options, output: Output) -> Result<(), Failure> {
+fn run(
+    task: Task,
+    selector: &Selector,
+    options: Options,
+    key: Option<&Path>,
+    output: Output,
+) -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let runtime =
         runtime.map_err(|error| Failure::failed(format!("cannot start threads: {error}")))?;
     runtime.block_on(async {
         match task {
             Task::Export(job) if options.check => {
-                export::check::run(&job, options.repair, output).await
+                export::check::run(&job, key, options.repair, output).await
             }
-            Task::Export(job) => export::run(&job, output).await,
-            Task::Forward(job) => forward::run(&job, selector, options, output).await,
+            Task::Export(job) => export::run(&job, key, output).await,
+            Task::Forward(job) => forward::run(&job, key, selector, options, output).await,
             Task::Sql(job) => query::sql::run(&job, output).await,
             Task::Proof(job) => query::proof::run(&job, options, output).await,
             Task::Readings(job) => query::readings::run(&job, output).await,

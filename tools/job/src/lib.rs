@@ -12,7 +12,10 @@ mod cursor;
 mod exit;
 mod mark;
 
-use std::{net::SocketAddr, path::PathBuf};
+use std::{
+    net::SocketAddr,
+    path::{Path, PathBuf},
+};
 
 use serde::{Deserialize, Serialize};
 use weft_formats::{
@@ -52,6 +55,8 @@ pub struct SeriesJob {
     fields: Vec<String>,
     #[serde(default)]
     options: Options,
+    #[serde(default)]
+    reader_key: Option<PathBuf>,
 }
 
 /// Further options of a task.
@@ -72,7 +77,11 @@ pub struct Options {
 impl SeriesJob {
     /// Only [`Task::Forward`] applies the selector.
     pub fn new(job: Job, selector: Selector) -> Self {
-        Self { job, tags: selector.tags, fields: selector.fields, options: Options::default() }
+        let reader_key = job.task.sealed().and_then(|sealed| {
+            sealed.scheme.strip_prefix(SealedStream::KEY_PREFIX).map(PathBuf::from)
+        });
+        let options = Options::default();
+        Self { job, tags: selector.tags, fields: selector.fields, options, reader_key }
     }
 
     /// Replaces the options.
@@ -84,6 +93,17 @@ impl SeriesJob {
     /// The options.
     pub const fn options(&self) -> Options {
         self.options
+    }
+
+    /// Sets the path or URI of the key that reads a [`SealedStream`], in place of its seed.
+    #[must_use]
+    pub fn with_reader_key(self, reader_key: Option<PathBuf>) -> Self {
+        Self { reader_key, ..self }
+    }
+
+    /// The key of [`Self::with_reader_key`].
+    pub fn reader_key(&self) -> Option<&Path> {
+        self.reader_key.as_deref()
     }
 
     /// The job and its selector.
@@ -107,6 +127,17 @@ pub enum Task {
     Readings(ReadingQuery),
     /// `weft export --out FILE.parquet`: reads one [`ExportedReading`] per line, and prints a file.
     Parquet,
+}
+
+impl Task {
+    const fn sealed(&self) -> Option<&SealedStream> {
+        match self {
+            Self::Export(Export { source, .. }) | Self::Forward(Forward { source, .. }) => {
+                source.sealed.as_ref()
+            }
+            Self::Sql(_) | Self::Proof(_) | Self::Readings(_) | Self::Parquet => None,
+        }
+    }
 }
 
 /// Address and credentials of a node.
@@ -161,14 +192,15 @@ pub struct SealedStream {
     pub grant: Option<[u8; 32]>,
     /// Address of the reader.
     pub account: [u8; 32],
-    /// Scheme of the reader's key, or [`Self::KEY_PREFIX`] and the path or URI of the key.
+    /// Scheme of the reader's key. Ignored if the job has a [`SeriesJob::reader_key`].
     pub scheme: String,
-    /// Secret seed of that key. Ignored with a path or URI.
+    /// Secret seed of that key. Ignored like the scheme.
     pub seed: [u8; 32],
 }
 
 impl SealedStream {
-    /// Marks a key that `weft-data` opens by itself. The released type has no field for it.
+    /// The earlier way to name a key: this text and a path or URI, as the scheme.
+    /// [`SeriesJob::new`] converts it to [`SeriesJob::reader_key`].
     pub const KEY_PREFIX: &str = "open ";
 }
 

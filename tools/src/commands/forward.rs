@@ -7,7 +7,7 @@ use weft_job::{Forward, Options, Task};
 
 use crate::{
     args::series::SeriesArgs,
-    data::{self, RemoteArgs, SourceArgs},
+    data::{RemoteArgs, SourceArgs},
     failure::Failure,
     output::Output,
     target::Target,
@@ -72,5 +72,5 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     });
     let mut options = Options::default();
     options.adopt_cursor = args.adopt_cursor;
-    data::run_with(task, selector, options, output)
+    args.source.run(task, selector, options, output)
 }

@@ -23,7 +23,7 @@ use weft_text::format::quote;
 use self::banner::Banner;
 use crate::{
     args::parse_setting,
-    failure::Failure,
+    failure::{CANNOT_LISTEN, Failure},
     output::Output,
     service::{
         gateway, logs,
@@ -188,7 +188,7 @@ fn console_links(site: &Site, output: Output) -> Vec<String> {
 
 /// Replaces the next step of a part, which names flags that `weft up` lacks.
 fn with_site_advice(failure: Failure) -> Failure {
-    let is_port = ["cannot listen", "in use"].iter().any(|text| failure.cause().contains(text));
+    let is_port = failure.code() == Some(CANNOT_LISTEN);
     failure.next(match is_port {
         true => {
             "stop the program with that port, or move the port with --set ports.NAME=PORT; the \

@@ -34,7 +34,7 @@ use weft_sdk::{
 
 use crate::{
     args::{environment, parse_setting},
-    failure::Failure,
+    failure::{CANNOT_LISTEN, Failure},
     files::platform::canonical_path,
     output::Output,
 };
@@ -241,7 +241,7 @@ fn follow_device_commands(config: &mut Config, output: Output) {
 fn not_started(error: &StartError) -> Failure {
     match error {
         StartError::Registry(_) | StartError::Node(_) | StartError::Tls(_) => Failure::usage(error),
-        StartError::Listen { .. } => Failure::failed(error).next(
+        StartError::Listen { .. } => Failure::failed(error).with_code(CANNOT_LISTEN).next(
             "stop the program that uses this address, or set another one, such as \
                   --set mqtt.listen=ADDRESS:PORT",
         ),

@@ -4,7 +4,7 @@ use weft_core::epoch::PROTOCOL_NEWEST;
 use weft_keys::BackendError;
 use weft_node::{StartError, StopCause};
 
-use crate::failure::Failure;
+use crate::failure::{CANNOT_LISTEN, Failure};
 
 /// Maps a start error to an exit code: invalid settings, or a failure of this machine.
 pub(crate) fn not_started(error: &StartError) -> Failure {
@@ -22,7 +22,11 @@ pub(crate) fn not_started(error: &StartError) -> Failure {
             "find the problem with `weft doctor --config FILE`; `weft init` creates a network",
         ),
         StartError::Api { .. } => Failure::failed(error)
+            .with_code(CANNOT_LISTEN)
             .next("stop the program that uses it, or select another address with --api"),
+        StartError::Net(_) if error.is_peer_port() => Failure::failed(error)
+            .with_code(CANNOT_LISTEN)
+            .next("find the problem with `weft doctor --config FILE`"),
         StartError::Store(_)
         | StartError::Net(_)
         | StartError::System { .. }

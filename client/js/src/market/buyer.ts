@@ -25,6 +25,7 @@ export interface BuyerOptions {
   terms?: OfferTerms;
   beforePayment?(): Promise<void>;
   onNote(note: string): void;
+  onGap?(note: string): void;
   onLocked?(): void;
   onPaid?(spent: bigint): void;
   signal?: AbortSignal;
@@ -121,7 +122,7 @@ export class Buyer {
     const { end } = await (await this.listing()).seller.period({}, this.options.signal);
     const cause = "a newer copy of this directory has bought some of them";
     const note = `chunks ${position} to ${end - 1} are missing: ${cause}`;
-    if (position < end) this.options.onNote(note);
+    if (position < end) this.reportGap(note);
     await this.keeper.save({ isOutdated: undefined, position: Math.max(position, end) });
   }
 
@@ -142,11 +143,16 @@ export class Buyer {
     return !keeper.record.channel;
   }
 
+  /** Tells the user of readings that the purchase will not deliver. */
+  reportGap(note: string): void {
+    (this.options.onGap ?? this.options.onNote)(note);
+  }
+
   /** Tells the user of the chunks that are given up, and forgets them. */
   async reportGaps(): Promise<void> {
     const { gaps = [] } = this.keeper.record;
     for (const [first, end] of gaps) {
-      this.options.onNote(`chunks ${first} to ${end - 1} are missing: no key or no proof arrived`);
+      this.reportGap(`chunks ${first} to ${end - 1} are missing: no key or no proof arrived`);
     }
     if (gaps.length > 0) await this.keeper.save({ gaps: undefined });
   }
@@ -282,7 +288,7 @@ export class Buyer {
       else if (event.kind === "resent") await keeper.saveResent(event.above);
       else if (event.kind === "chunk") yield await keeper.keep(event.chunk).then(() => event.chunk);
       else {
-        onNote(`the seller lacks chunks ${event.chunks[0]} to ${event.chunks[1] - 1}`);
+        this.reportGap(`the seller lacks chunks ${event.chunks[0]} to ${event.chunks[1] - 1}`);
         await keeper.exclude([event.chunks]);
       }
     }

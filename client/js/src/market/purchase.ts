@@ -40,6 +40,8 @@ export interface PurchaseOptions extends StoreOptions, TrustOptions, PeriodOptio
   onPaid?: (spent: bigint) => void;
   /** Reports that the seller is offline, or that chunks are missing. Default: `console.warn`. */
   onNote?: (note: string) => void;
+  /** Takes the notes about missing chunks, in place of `onNote`. */
+  onGap?: (note: string) => void;
 }
 
 /** The price of a period. Its first and last chunk can have readings outside of the period. */
@@ -96,7 +98,7 @@ export async function* purchase(
     const kept = await StreamStores.find(buyer, stores, id);
     const wanted = period ?? await findStart(buyer, kept, options);
     const held = await kept.hold({ first: typeof wanted === "number" ? wanted : ENDLESS });
-    for (const note of held.notes) onNote(note);
+    for (const note of held.notes) buyer.reportGap(note);
     if (kept.others.length > 0) await keeper.save({});
     if (typeof wanted === "number") {
       for await (const chunk of buyLive(buyer, wanted, limit)) {
@@ -110,10 +112,11 @@ export async function* purchase(
     await handleEnding(buyer, ending);
     if (!await endChannel(buyer)) onNote("the rest of the deposit returns within 25 hours");
     for (const [first, end] of await requireDelivered(keeper, cost, held.guard, kept.chunks())) {
-      onNote(`chunks ${first} to ${end - 1} of the period are missing`);
+      buyer.reportGap(`chunks ${first} to ${end - 1} of the period are missing`);
     }
     if (cost.bordersGap) {
-      onNote("readings can be missing at an edge of the period, where the seller lacks chunks");
+      buyer.reportGap(
+        "readings can be missing at an edge of the period, where the seller lacks chunks");
     }
     const selection = seller.selectsByMessage ? { sent: wanted } : { measured: wanted };
     yield* await sortedReadings(stream, kept.chunks(), selection);
@@ -217,7 +220,7 @@ async function findStart(
   const earlier = Math.max(...others.map(({ record }) => liveEnd(record) ?? -1));
   if (earlier >= 0 && earlier < stock.end) {
     const cause = `another purchase has stopped there; firstChunk: ${earlier} buys them`;
-    onNote(`chunks ${earlier} to ${stock.end - 1} are missing: ${cause}`);
+    buyer.reportGap(`chunks ${earlier} to ${stock.end - 1} are missing: ${cause}`);
   }
   return stock.end;
 }

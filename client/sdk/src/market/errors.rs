@@ -6,7 +6,10 @@ use weft_client::host::{
 };
 use weft_market::{
     buyer::EndReason,
-    drive::{BuyerSessionError, LedgerError, OpenError, SellerServiceError, TermsRequestError},
+    drive::{
+        BuyerSessionError, FailedBody, LedgerError, OpenError, SellerServiceError,
+        TermsRequestError,
+    },
     purchase::Repeat,
     store::StoreError,
 };
@@ -17,10 +20,7 @@ use crate::{
     argument::{
         DIRECTORY, EXPOSURE, FIRST_CHUNK, KEY, LISTEN, MAX_SPEND, NODES, SINCE, SOLD_UNTIL,
     },
-    session::{
-        change::refused_body,
-        shared_key::{INVALID_CALL, LOCAL_FAILURE},
-    },
+    session::shared_key::{INVALID_CALL, LOCAL_FAILURE},
 };
 
 impl From<MarketError> for Error {
@@ -57,8 +57,18 @@ impl From<MarketError> for Error {
     }
 }
 
+/// Gives `converted` the result of `error`, which returns in the error of the market call.
+pub(crate) fn keep_result(error: &Error, converted: LedgerError) -> LedgerError {
+    match error.body().zip(error.result()) {
+        Some((body, ChangeResult::Open)) => converted.about(FailedBody::Open(body)),
+        Some((body, ChangeResult::Refused)) => converted.about(FailedBody::Refused(body)),
+        Some((_, ChangeResult::Applied)) | None => converted,
+    }
+}
+
 fn from_ledger(error: &LedgerError) -> Error {
-    if let Some(body) = Error::open_body(&error.to_string()) {
+    let failed = error.failed_body();
+    if let Some(FailedBody::Open(body)) = failed {
         let open = Error::failed(error).left_open(body);
         return match error {
             LedgerError::Refused { code, .. } => open.with_code(code),
@@ -86,7 +96,7 @@ fn from_ledger(error: &LedgerError) -> Error {
             .next(format!("the chunk was not paid; use another node of the network: {NODES:#}"));
     }
     let mut failure = Error::new(ErrorKind::Refused, error).with_code(code);
-    if let Some(body) = refused_body(failure.cause()) {
+    if let Some(FailedBody::Refused(body)) = failed {
         failure = failure.with_result(body, ChangeResult::Refused);
     }
     match code.as_str() {

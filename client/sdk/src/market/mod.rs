@@ -7,7 +7,7 @@ pub(crate) mod bought_query;
 pub mod context;
 mod directory_mark;
 mod ended_offer;
-mod errors;
+pub(crate) mod errors;
 mod held_chunks;
 pub(crate) mod offers;
 pub mod pattern_sale;
@@ -34,7 +34,7 @@ use std::{
 
 use serde_json::{Value, json};
 use tokio::time::sleep;
-pub use weft_market::drive::LAPSE_WARNING;
+pub use weft_market::drive::Lapse;
 use weft_market::purchase::SeenReadings;
 
 use crate::{Error, Notes};

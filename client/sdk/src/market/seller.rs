@@ -172,6 +172,15 @@ impl Seller {
         }
     }
 
+    /// Passes the lapsed payments of all later sales to `receiver`, in place of their notes.
+    #[doc(hidden)]
+    pub fn report_lapses(
+        &self,
+        receiver: impl Fn(&StreamName, super::Lapse) + Send + Sync + 'static,
+    ) {
+        self.site.report_lapses(receiver);
+    }
+
     /// Ends the offer of a stream whose sale does not run, and closes its channels.
     #[doc(hidden)]
     pub async fn end_offers(&self, name: &StreamName) -> Result<(), Error> {

@@ -31,8 +31,8 @@ pub(crate) async fn fetch(
 /// Converts the error of a request for a proof. A malformed or foreign proof is an invalid one.
 pub(crate) fn refused_proof(error: ClientError) -> Error {
     match error {
-        ClientError::NotANode { url, reason } if reason.starts_with("invalid proof") => {
-            let cause = format!("the node at {url} has sent an {reason}");
+        ClientError::NotANode { url, reason } => {
+            let cause = format!("the node at {url} has sent an unusable answer: {reason}");
             Error::new(ErrorKind::NotProven, cause).next("ask another node")
         }
         other => other.into(),

@@ -69,11 +69,6 @@ pub fn signed_before(
         .next(format!("pass another id to {ONCE}")))
 }
 
-/// The body that the cause of a refusal names; the counterpart of [`Error::open_body`].
-pub(crate) fn refused_body(cause: &str) -> Option<BodyId> {
-    cause.strip_prefix("transaction ")?.split_once(" had no effect: ")?.0.parse().ok()
-}
-
 /// Posts a body of `poster`, and waits until it took effect.
 pub async fn apply(
     account: &mut Account,

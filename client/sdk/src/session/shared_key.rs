@@ -25,6 +25,7 @@ use super::{
 use crate::{
     Error, ErrorKind, Notes,
     account::{Account, lock::LOCK_PAUSE},
+    market::errors::keep_result,
 };
 
 /// Tries after which a note explains the wait.
@@ -128,10 +129,10 @@ impl SharedKey {
         let code = error.code().unwrap_or("client");
         let cause = error.cause().to_owned();
         if code == "late" && self.poster.node().outcome_timeout().is_none() {
-            return LedgerError::Passing { cause, retry_after: None };
+            return keep_result(error, LedgerError::Passing { cause, retry_after: None });
         }
         self.changes().retain(|(id, _)| *id != body);
-        LedgerError::Refused { code: code.to_owned(), cause }
+        keep_result(error, LedgerError::Refused { code: code.to_owned(), cause })
     }
 }
 

@@ -29,7 +29,7 @@ use weft_core::{
     units::{Amount, Sequence},
 };
 use weft_market::{
-    drive::{Ledger, LedgerError, LedgerFuture, Resumption},
+    drive::{FailedBody, Ledger, LedgerError, LedgerFuture, Resumption},
     ledger::OpenChannel,
 };
 
@@ -432,9 +432,13 @@ pub(super) fn ledger_error(error: ClientError) -> LedgerError {
     let retry_after = problem.and_then(|problem| problem.retry_after);
     let code = problem.map_or("client", |problem| problem.code.as_str()).to_owned();
     let cause = error.to_string();
-    match error.is_transient() {
+    let converted = match error.is_transient() {
         true => LedgerError::Passing { cause, retry_after },
         false => LedgerError::Refused { code, cause },
+    };
+    match error {
+        ClientError::Late { body, .. } => converted.about(FailedBody::Open(body)),
+        _ => converted,
     }
 }
 

@@ -103,6 +103,7 @@ pub(super) async fn post_anew(
         Ok(outcome) if outcome.is_applied() => Ok(()),
         Ok(outcome) if outcome.is_settled() => Err(refused(&outcome.code, &outcome.detail)),
         Ok(outcome) => Err(again(outcome.detail)),
+        Err(error @ ClientError::Late { .. }) => Err(ledger_error(error)),
         Err(error) => Err(again(error.to_string())),
     }
 }

@@ -104,7 +104,9 @@ impl StreamSale {
         ledger.require_key().await?;
         let (records, mut secret, before) =
             open_records(store, wanted.offer.stream.clone()).await?;
+        let lapses = site.lapses_of(&wanted.offer.stream);
         let mut options = ServiceOptions::default();
+        options.lapses = lapses.as_ref();
         options.shared = if let SaleStore::Shared(shared) = store { Some(shared) } else { None };
         let listed = ledger.own_listings(&sale.stream).await?;
         let is_shared = options.shared.is_some();
@@ -119,10 +121,12 @@ impl StreamSale {
         let Some((listing, is_net)) =
             wanted.list(&ledger, &records, before, sale.cut, is_renewable).await?
         else {
-            return Err(describe_ended(settle_channels(&*ledger, &records, None).await?));
+            let warnings = settle_channels(&*ledger, &records, None, options.lapses).await?;
+            return Err(describe_ended(warnings));
         };
         put_listing_state(&records, ListingState::Until(listing.offer.expiry)).await?;
-        start.warnings.extend(settle_channels(&*ledger, &records, Some(listing.id)).await?);
+        let settled = settle_channels(&*ledger, &records, Some(listing.id), options.lapses);
+        start.warnings.extend(settled.await?);
         let observations = match wanted.details.describes_readings {
             true => Some(Arc::new(Observations::open(&wanted, &records, secret.clone()).await?)),
             false => None,
@@ -294,7 +298,9 @@ impl StreamSale {
         }
         let mut warnings = Vec::new();
         if *self.has_ended.get_mut() || self.offer_state.borrow().ended.is_some() {
-            warnings = settle_channels(&*self.ledger, &self.records, None).await?;
+            let stream = &self.listing.offer.stream;
+            let lapses = self.site.as_ref().and_then(|site| site.lapses_of(stream));
+            warnings = settle_channels(&*self.ledger, &self.records, None, lapses.as_ref()).await?;
         }
         // A connection that is closing would keep the port from the next sale.
         let site = self.site.take().inspect(|site| site.offers.remove(&self.listing.id));
@@ -328,7 +334,8 @@ impl SellerSite {
             }
         }
         put_listing_state(&records, ListingState::Unlisted).await?;
-        Ok(settle_channels(&*self.ledger, &records, None).await?)
+        let lapses = self.lapses_of(stream);
+        Ok(settle_channels(&*self.ledger, &records, None, lapses.as_ref()).await?)
     }
 
     /// An offer of the account for `stream` at which another seller answers.

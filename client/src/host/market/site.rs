@@ -4,7 +4,7 @@ use std::{
     collections::HashMap,
     net::SocketAddr,
     path::Path,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, OnceLock},
 };
 
 use tokio::{net::TcpListener, sync::watch, task::JoinHandle};
@@ -12,9 +12,9 @@ use weft_core::{
     address::NetworkKind,
     digest::{BodyId, NodeId},
     market::{details::OfferDetails, objects::Listing},
-    tx::NetworkId,
+    tx::{NetworkId, StreamName},
 };
-use weft_market::drive::{Ledger as _, SellerPort, SellerRouter};
+use weft_market::drive::{Lapse, LapseReceiver, Ledger as _, SellerPort, SellerRouter};
 use weft_net::{AlpnEndpoint, AlpnListener};
 use weft_tls::ServedCertificate;
 
@@ -31,7 +31,10 @@ pub struct SellerSite {
     door: Option<AlpnEndpoint>,
     /// The HTTP server, which stops with the sender.
     web: Option<(watch::Sender<bool>, JoinHandle<()>)>,
+    lapses: OnceLock<StreamLapseReceiver>,
 }
+
+type StreamLapseReceiver = Arc<dyn Fn(&StreamName, Lapse) + Send + Sync>;
 
 /// The offers of a site, for its transports.
 pub(super) struct Offers {
@@ -60,7 +63,28 @@ impl SellerSite {
         let offers = Arc::new(Offers { router, network, endpoint, listed: Mutex::default() });
         let guests = Mutex::new(Some(guests));
         let acceptor = Mutex::default();
-        Self { ledger, offers, addresses, guests, acceptor, door, web: None }
+        Self {
+            ledger,
+            offers,
+            addresses,
+            guests,
+            acceptor,
+            door,
+            web: None,
+            lapses: OnceLock::new(),
+        }
+    }
+
+    /// Passes the lapses of all later sales to `receiver`, in place of their warnings.
+    #[doc(hidden)]
+    pub fn report_lapses(&self, receiver: impl Fn(&StreamName, Lapse) + Send + Sync + 'static) {
+        self.lapses.get_or_init(|| Arc::new(receiver));
+    }
+
+    pub(super) fn lapses_of(&self, stream: &StreamName) -> Option<LapseReceiver> {
+        let receiver = self.lapses.get()?.clone();
+        let stream = stream.clone();
+        Some(Arc::new(move |lapse| receiver(&stream, lapse)))
     }
 
     /// The address of the QUIC socket; `None` if that belongs to a node.

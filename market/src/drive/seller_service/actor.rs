@@ -21,8 +21,10 @@ use super::{
 use crate::{
     bill::Entry,
     drive::{
-        chunk_sealer::SealerEvent, clock, group_commit::GroupCommitWriter,
-        settlement::describe_lapse,
+        chunk_sealer::SealerEvent,
+        clock,
+        group_commit::GroupCommitWriter,
+        settlement::{Lapse, LapseReceiver},
     },
     seller::{
         Collected, Connection, Input, LedgerRequest, Out, OutboundFrame, Revenue, Seller, Ticket,
@@ -57,6 +59,7 @@ pub(super) struct SellerActor {
     /// Sender for the tasks that the actor starts.
     pub(super) task_events: mpsc::Sender<TaskEvent>,
     pub(super) events: broadcast::Sender<SellerServiceEvent>,
+    pub(super) lapses: Option<LapseReceiver>,
     /// The reported cause for which batches wait, until one is final.
     pub(super) waiting_for: Option<String>,
     /// During shutdown: the caller to notify after the last claim, and the deadline.
@@ -226,9 +229,10 @@ impl SellerActor {
             }
             TaskEvent::Settled { id, claimed } => {
                 if let Some((paid, collected)) = self.seller.earnings(&id)
-                    && let Some(lapse) = describe_lapse(id, paid, collected, claimed)
+                    && let Some(lapse) = Lapse::find(id, paid, collected, claimed)
+                    && let Some(warning) = lapse.report(self.lapses.as_ref())
                 {
-                    self.emit(SellerServiceEvent::Trouble(lapse));
+                    self.emit(SellerServiceEvent::Trouble(warning));
                 }
                 if let Some(claimed) = claimed
                     && self.seller.knows(&id)

@@ -64,6 +64,9 @@ pub struct ServiceOptions<'a> {
     /// The erased spans of the stream. Their chunks are deleted before the first buyer is served.
     #[doc(hidden)]
     pub erased: &'a [Range<Time>],
+    /// Without a receiver, a lapse is a [`Trouble`](super::SellerServiceEvent::Trouble).
+    #[doc(hidden)]
+    pub lapses: Option<&'a crate::drive::LapseReceiver>,
 }
 
 impl SellerService {
@@ -73,7 +76,7 @@ impl SellerService {
     /// Outside a tokio runtime.
     pub async fn open_with(
         settings: SellerServiceSettings,
-        ServiceOptions { is_net, shared, erased }: ServiceOptions<'_>,
+        ServiceOptions { is_net, shared, erased, lapses }: ServiceOptions<'_>,
         secret: StreamSecret,
         records: SellerRecords,
         ledger: Arc<dyn Ledger>,
@@ -151,6 +154,7 @@ impl SellerService {
             published,
             task_events: task_sender,
             events: events.clone(),
+            lapses: lapses.cloned(),
             waiting_for: None,
             stopping: None,
         };

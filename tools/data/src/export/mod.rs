@@ -11,7 +11,7 @@ mod tables;
 #[cfg(test)]
 mod tests;
 
-use std::{slice, time::Duration};
+use std::{path::Path, slice, time::Duration};
 
 use serde_json::json;
 use weft_job::Export;
@@ -34,9 +34,9 @@ use crate::{
 /// Pause between requests for the newest commits. Each such page adds one certificate.
 const PAUSE: Duration = Duration::from_secs(2);
 
-pub(crate) async fn run(job: &Export, output: Output) -> Result<(), Failure> {
+pub(crate) async fn run(job: &Export, key: Option<&Path>, output: Output) -> Result<(), Failure> {
     let mut store = HistoryStore::open(&job.history)?;
-    let mut source = Source::open(&job.source, job.proofs, PAUSE, output).await?;
+    let mut source = Source::open(&job.source, key, job.proofs, PAUSE, output).await?;
     if let Some(log) = DeltaLog::load(&store, Table::Readings).await? {
         log.check_network(&source.genesis.id().to_string())?;
     }

@@ -15,7 +15,7 @@ mod prometheus;
 mod target;
 mod webhook;
 
-use std::time::Duration;
+use std::{path::Path, time::Duration};
 
 use serde_json::json;
 use weft_client::host::{StreamFilter, machine_time};
@@ -51,6 +51,7 @@ const CAUGHT_UP: Span = Span::from_secs(60);
 
 pub(crate) async fn run(
     job: &Forward,
+    key: Option<&Path>,
     selector: &Selector,
     options: Options,
     output: Output,
@@ -58,7 +59,7 @@ pub(crate) async fn run(
     let patterns = job.streams.iter().map(|text| text.parse()).collect::<Result<_, _>>();
     let patterns = patterns.map_err(Failure::usage)?;
     let address = target::address(&job.target)?;
-    let mut source = Source::open(&job.source, false, PAUSE, output).await?;
+    let mut source = Source::open(&job.source, key, false, PAUSE, output).await?;
     let mut cursor = Cursor::open(job, selector, &source, &address, options.adopt_cursor)?;
     let endpoint = Endpoint {
         remote: &job.target,

@@ -10,7 +10,7 @@ mod ledger;
 pub(crate) mod samples;
 mod sealed;
 
-use std::{sync::Arc, time::Duration};
+use std::{path::Path, sync::Arc, time::Duration};
 
 use weft_client::host::{ClientError, NodeClient};
 use weft_core::{
@@ -194,6 +194,7 @@ impl Source {
     /// Connects to the origin. `pause` is the time between requests for the newest commits.
     pub(crate) async fn open(
         job: &weft_job::Source,
+        key: Option<&Path>,
         proofs: bool,
         pause: Duration,
         output: Output,
@@ -208,7 +209,7 @@ impl Source {
         let (feed, reader) = match &job.sealed {
             Some(sealed) => {
                 let reader =
-                    SealedReader::open(&node, genesis.kind, sealed, job.once, output).await?;
+                    SealedReader::open(&node, genesis.kind, sealed, key, job.once, output).await?;
                 (reader.feed(), Reader::Sealed(Box::new(reader)))
             }
             None => {

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a record names a commit only if the account of the gateway posted its batch there.
 
-use std::{sync::Arc, time::Duration};
+use std::{path::Path, sync::Arc, time::Duration};
 
 use data_encoding::HEXLOWER;
 use tokio::time::timeout;
@@ -82,6 +82,7 @@ impl SealedReader {
         node: &NodeClient,
         kind: NetworkKind,
         job: &SealedStream,
+        key: Option<&Path>,
         once: bool,
         output: Output,
     ) -> Result<Self, Failure> {
@@ -89,7 +90,7 @@ impl SealedReader {
         let dialer = Dialer {
             socket: BuyerEndpoint::open().await.map_err(Failure::failed)?,
             endpoint: PeerAddress { id: NodeId(job.endpoint), address: job.address },
-            key: open_key(job)?,
+            key: open_key(job, key)?,
             account: Address::of(KeyId(job.account)),
             device: Address::of(KeyId(job.device)),
             query: ChunkQuery { grant: job.grant.map(BodyId), stream, next: 0, follow: !once },
@@ -286,9 +287,9 @@ fn trusted_committee() -> Result<Option<Trust>, Failure> {
     file.map(|file| committee_file::load(file.as_ref())).transpose().map_err(Failure::usage)
 }
 
-fn open_key(job: &SealedStream) -> Result<Key, Failure> {
-    if let Some(uri) = job.scheme.strip_prefix(SealedStream::KEY_PREFIX) {
-        return weft_keys::open(uri.as_ref()).map_err(Failure::usage);
+fn open_key(job: &SealedStream, uri: Option<&Path>) -> Result<Key, Failure> {
+    if let Some(uri) = uri {
+        return weft_keys::open(uri).map_err(Failure::usage);
     }
     let scheme = job.scheme.parse().map_err(Failure::usage)?;
     Key::from_seed(&Seed { scheme, bytes: job.seed }).map_err(Failure::usage)

@@ -12,7 +12,10 @@ mod summaries;
 use std::{io::Write, path::PathBuf};
 
 use serde_json::json;
-use weft_client::host::content::table::{self, CellStyle};
+use weft_client::host::{
+    content::table::{self, CellStyle},
+    series::Selector,
+};
 use weft_job::ExportedReading;
 use weft_sdk::query::{MergedQuery, Query, is_sealed};
 
@@ -149,7 +152,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     match (&args.stream, &args.to) {
         (_, Some(url)) => {
             let history = args.remote.remote(url, target)?;
-            args.tables.run(args.source.source(target).await?, history, output)
+            let (task, options) = args.tables.task(args.source.source(target).await?, history);
+            args.source.run(task, Selector::default(), options, output)
         }
         (Some(stream), None) if !args.source.is_used() => write_file(stream, &args, output).await,
         _ => Err(Failure::usage("--once, --accept-gap and --gateway need --to")

@@ -14,7 +14,7 @@ use csv::{ByteRecord, Reader, Writer};
 use weft_client::host::{
     FinalReading,
     content::table::CellStyle,
-    series::{RunningSeries, Selector, SeriesPage},
+    series::{RunningSeries, SeriesPage},
     time_text::parse_span,
 };
 use weft_core::time::Time;
@@ -24,7 +24,7 @@ use weft_text::parse::wildcard_filter;
 
 use super::{Args, Summary};
 use crate::{
-    data::{self, DataProcess},
+    data::DataProcess,
     failure::{Exit, Failure},
     output::Output,
     print::table::{
@@ -289,13 +289,8 @@ pub(super) struct TableArgs {
 }
 
 impl TableArgs {
-    /// Replaces this process by the exporter.
-    pub(super) fn run(
-        &self,
-        source: Source,
-        history: Remote,
-        output: Output,
-    ) -> Result<(), Failure> {
+    /// The task of the exporter.
+    pub(super) fn task(&self, source: Source, history: Remote) -> (Task, Options) {
         let Self { span: span_ms, file_rows, no_proofs, single_writer, check, repair } = *self;
         let source = Source { once: source.once || check, ..source };
         let proofs = !no_proofs;
@@ -303,7 +298,7 @@ impl TableArgs {
         let mut options = Options::default();
         options.check = check;
         options.repair = repair;
-        data::run_with(Task::Export(job), Selector::default(), options, output)
+        (Task::Export(job), options)
     }
 }
 

@@ -225,14 +225,13 @@ pub(crate) fn failure(url: &str, error: ClientError) -> Error {
         Error::new(ErrorKind::Unreachable, format!("cannot reach the gateway at {url}: {reason}"))
     };
     let step = error.next_step().unwrap_or_default();
+    let is_tls = error.is_tls();
     match error {
         ClientError::Url { reason, .. } => {
             Error::usage(format!("invalid gateway URL {url:?}: {reason}")).next(step)
         }
         // Each error of TLS has a next step of its own, and the general one names a node.
-        ClientError::Unreachable { reason, .. } if reason.contains("certificate") => {
-            unreachable(&reason).next(step)
-        }
+        ClientError::Unreachable { reason, .. } if is_tls => unreachable(&reason).next(step),
         ClientError::Unreachable { reason, .. } | ClientError::NotANode { reason, .. } => {
             unreachable(&reason).next(select)
         }

@@ -42,7 +42,7 @@ async fn fetch(
     output: Output,
 ) -> Result<Option<Vec<Vec<RecordBatch>>>, Failure> {
     let proofs = logs.iter().any(|log| log.table.is_for_proofs());
-    let mut source = Source::open(job, proofs, Duration::ZERO, output).await?;
+    let mut source = Source::open(job, None, proofs, Duration::ZERO, output).await?;
     let mut tables = Vec::new();
     for log in logs {
         log.check_network(&source.genesis.id().to_string())?;
