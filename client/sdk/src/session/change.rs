@@ -182,7 +182,10 @@ impl Change {
         let id = settled.and_then(|settled| settled.id.as_ref()?.parse().ok()).or(self.id);
         let body = self.body();
         if let Some(refusal) = settled.and_then(Settled::refusal) {
-            let cause = format!("transaction {body} had no effect: {}", refusal.detail);
+            let cause = format!(
+                "the ledger refused transaction {body}, so it had no effect: {}",
+                refusal.detail
+            );
             let again = self.record.once.as_ref().map(|_| format!("; try again with a new {ONCE}"));
             return Err(Error::new(ErrorKind::Refused, cause)
                 .with_code(&refusal.code)
