@@ -10,13 +10,9 @@ use std::{
     time::Duration,
 };
 
-use tokio::{
-    sync::{Mutex, OnceCell},
-    task::spawn_blocking,
-    time::timeout,
-};
+use tokio::{sync::Mutex, task::spawn_blocking, time::timeout};
 use weft_client::host::NodeClient;
-use weft_core::address::{Address, NetworkKind};
+use weft_core::address::Address;
 use weft_registry::{ChangeError, OperatorToken, RegistryError, Retentions, RunFile, URL_FILE};
 
 use crate::{agreements::ReportedStreams, device::DeviceDirectory, private::ChunkStore};
@@ -32,7 +28,6 @@ pub(crate) struct Management {
     devices: Arc<DeviceDirectory>,
     reported: Arc<ReportedStreams>,
     node: NodeClient,
-    kind: OnceCell<NetworkKind>,
     /// Held during a request, because each one parses whole files.
     busy: Arc<Mutex<()>>,
 }
@@ -47,16 +42,7 @@ impl Management {
         chunks: Arc<ChunkStore>,
     ) -> Self {
         let registry = registry.to_owned();
-        Self {
-            registry,
-            account,
-            chunks,
-            devices,
-            reported,
-            node,
-            kind: OnceCell::new(),
-            busy: Arc::default(),
-        }
+        Self { registry, account, chunks, devices, reported, node, busy: Arc::default() }
     }
 
     /// Creates the operator token, and tells the commands of this machine the HTTP address. In a
@@ -79,9 +65,7 @@ impl Management {
 
     /// Returns the address of the account; `None` until a node has answered.
     pub(crate) async fn address(&self) -> Option<String> {
-        let kind =
-            self.kind.get_or_try_init(|| async { self.node.tips().await.map(|tips| tips.kind) });
-        Some(self.account.text(*timeout(NODE_TIME, kind).await.ok()?.ok()?))
+        Some(self.account.text(timeout(NODE_TIME, self.node.kind()).await.ok()?.ok()?))
     }
 
     /// Runs `task` with the path of the registry. The task also completes if the caller leaves.

@@ -70,7 +70,8 @@ pub(crate) fn node(config: &GatewayConfig) -> Result<NodeClient, StartError> {
         false => Authorities::load(&config.ca_file)
             .map_err(|error| StartError::Tls(error.to_string()))?,
     };
-    let node = NodeClient::with_authorities(&config.node, authorities)?;
+    // The queue binds a gateway to its network.
+    let node = NodeClient::with_authorities(&config.node, authorities)?.with_fixed_network();
     let trusted = config.devices_file.with_file_name(weft_registry::TRUSTED_FILE);
     let node = node.with_trusted_recovery(weft_keys::committee_file::watch_recovery(trusted));
     Ok(node.with_warnings(|warning| tracing::warn!("{warning}")))

@@ -141,7 +141,11 @@ impl Components {
         let net = Arc::new(net);
         Ok(Self {
             market: MarketServices::new(&config),
-            handle: NodeHandle { router: Arc::default(), net: Arc::downgrade(&net) },
+            handle: NodeHandle {
+                router: Arc::default(),
+                api: Arc::default(),
+                net: Arc::downgrade(&net),
+            },
             private_series: Arc::default(),
             site_owner: Arc::default(),
             id,
@@ -221,6 +225,7 @@ impl Components {
         let [machine_ended, ingest_ended] = start_threads(runner, ingest, &self.store, &queue)?;
         let router = Arc::new(api::router(api.clone()));
         self.handle.router.get_or_init(|| Arc::downgrade(&router));
+        self.handle.api.get_or_init(|| Arc::downgrade(&api));
         let server = self.api.serve(router, connections, stopping.clone());
         let watched = Supervisor {
             stopping,

@@ -7,15 +7,22 @@ use std::{
 };
 
 use axum::Router;
-use weft_core::{digest::NodeId, message::PeerAddress};
+use weft_core::{
+    digest::NodeId,
+    message::PeerAddress,
+    time::{Span, Time},
+};
 use weft_net::Net;
 pub use weft_net::{AlpnConnection, AlpnListener, Connection};
+
+use crate::api::context::Api;
 
 /// Access to a running node that does not keep its store or its socket open.
 #[derive(Clone, Debug)]
 pub struct NodeHandle {
     /// Set when the API starts. The server owns the router.
     pub(crate) router: Arc<OnceLock<Weak<Router>>>,
+    pub(crate) api: Arc<OnceLock<Weak<Api>>>,
     pub(crate) net: Weak<Net>,
 }
 
@@ -24,6 +31,14 @@ impl NodeHandle {
     /// node has stopped.
     pub fn router(&self) -> Option<Router> {
         self.router.get()?.upgrade().map(|router| Router::clone(&router))
+    }
+
+    /// The ledger time of the newest commit, and the time since this node has made that commit.
+    /// `None` after the node has stopped.
+    pub fn last_commit(&self) -> Option<(Time, Span)> {
+        let api = self.api.get()?.upgrade()?;
+        let time = api.status.borrow().committed.1;
+        Some((time, api.clock.now().since(api.activity.committed_at())))
     }
 
     /// Admits only `nodes` as peers, and disconnects all others. No limit and no ban keeps the

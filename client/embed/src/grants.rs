@@ -14,7 +14,7 @@ pub(crate) async fn give(client: &Client, grant: &NewGrant) -> Result<Value, Err
 }
 
 pub(crate) async fn list(client: &Client) -> Result<Value, Error> {
-    let kind = client.node().tips().await?.kind;
+    let kind = client.node().kind().await?;
     let grants = client.grants().await?;
     let views = grants.iter().map(|info| {
         let mut view = GrantView::brief(info.decoded(), kind, info.void);

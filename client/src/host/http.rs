@@ -7,6 +7,7 @@
 
 mod accounts;
 mod agreements;
+mod constants;
 mod devices;
 mod epcis;
 mod event_source;
@@ -35,6 +36,7 @@ use super::{
 };
 
 pub use accounts::{AccountState, Obstacle};
+pub use constants::NetworkConstants;
 pub use epcis::{CaptureJob, EpcisClient, EpcisCompany, EventPreview, EventState};
 pub use failover::DEFAULT_NODES;
 pub use gateway::{GatewayClient, GatewayLogin, LoginError, SiteAnswer, SiteRequest};
@@ -66,6 +68,7 @@ pub struct NodeClient {
     committee_file: Option<Arc<Path>>,
     warnings: Option<network::Warnings>,
     recovery: Option<network::TrustedRecovery>,
+    constants: Option<constants::KeptConstants>,
 }
 
 impl NodeClient {
@@ -89,6 +92,7 @@ impl NodeClient {
             committee_file: None,
             warnings: None,
             recovery: None,
+            constants: None,
         })
     }
 

@@ -105,7 +105,7 @@ pub use http::{
     Readers, SeriesFilter, SeriesRequest,
 };
 #[doc(hidden)]
-pub use http::{SiteAnswer, SiteRequest};
+pub use http::{NetworkConstants, SiteAnswer, SiteRequest};
 pub use market_answers::{
     ChannelEnd, ChannelState, ChannelTerms, DetailedOffer, LedgerChannel, ListedOffer, MarketPage,
     OfferActivity, OfferTerms,

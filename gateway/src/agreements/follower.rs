@@ -106,7 +106,7 @@ impl LedgerFollower<StepEvent> for StepFollower<'_> {
             return Ok(None);
         }
         self.cursor.get_or_insert(newest);
-        self.kind = self.node.tips().await?.kind;
+        self.kind = self.node.kind().await?;
         self.read_agreements(Time::from_millis(network.last_commit.time)).await?;
         self.read_commit = newest.commit;
         self.reported.followed.send_replace(Some(newest.commit));

@@ -18,13 +18,13 @@ use std::{
 
 use futures_util::FutureExt as _;
 use tokio::{
-    sync::{Notify, OnceCell, Semaphore, watch},
+    sync::{Notify, Semaphore, watch},
     task::spawn_blocking,
     time::{Instant, sleep_until, timeout},
 };
 use weft_client::host::{ClientError, NodeClient, devices::DeviceEvent};
 use weft_core::{
-    address::{Address, NetworkKind},
+    address::Address,
     codec::{Decode as _, Encode as _},
     digest::KeyId,
     time::{Span, Time},
@@ -77,7 +77,6 @@ pub(super) struct State {
 
 pub(super) struct Follower {
     node: NodeClient,
-    kind: OnceCell<NetworkKind>,
     devices: Arc<DeviceDirectory>,
     current: Arc<CurrentStore>,
     clock: Clock,
@@ -130,7 +129,6 @@ impl Follower {
         let state = Arc::new(State { rights, committed, ..State::default() });
         Ok(Self {
             node,
-            kind: OnceCell::new(),
             devices,
             current,
             clock,

@@ -5,11 +5,7 @@
 
 use std::{convert::Infallible, net::SocketAddr, sync::Arc, time::Duration};
 
-use tokio::{
-    sync::{OnceCell, watch},
-    task::JoinSet,
-    time::sleep,
-};
+use tokio::{sync::watch, task::JoinSet, time::sleep};
 use weft_client::host::{
     ClientError, NodeClient,
     market::{MarketError, SellerEndpoint, ledger_view},
@@ -58,7 +54,6 @@ pub(crate) struct NodeHost {
     chunks: Arc<ChunkStore>,
     clock: Clock,
     ended: EndedGrants,
-    kind: OnceCell<NetworkKind>,
 }
 
 impl PrivateService {
@@ -185,7 +180,7 @@ impl NodeHost {
         clock: Clock,
         ended: EndedGrants,
     ) -> Self {
-        Self { node, chunks, clock, ended, kind: OnceCell::new() }
+        Self { node, chunks, clock, ended }
     }
 
     /// The time before which data is older than `age`. [`Time::ZERO`] until the clock was compared
@@ -195,7 +190,7 @@ impl NodeHost {
     }
 
     pub(super) async fn kind(&self) -> Result<NetworkKind, ClientError> {
-        self.kind.get_or_try_init(async || Ok(self.node.tips().await?.kind)).await.copied()
+        self.node.kind().await
     }
 }
 

@@ -9,15 +9,10 @@ use std::{
 };
 
 use quick_cache::sync::Cache;
-use tokio::{
-    sync::{OnceCell, Semaphore},
-    task::JoinHandle,
-    time::timeout,
-};
+use tokio::{sync::Semaphore, task::JoinHandle, time::timeout};
 use weft_client::host::{AccountState, ClientError, LedgerAccount, NodeClient, codes};
 use weft_core::{
     account::Account,
-    address::NetworkKind,
     codec::{Decode as _, Encode as _, encode_list},
     digest::KeyId,
     keys::{HostVerifier, PublicKey, Verify as _},
@@ -45,7 +40,6 @@ const KEYS_MAX: usize = 16_384;
 /// Source of [`Finding`]s.
 pub(crate) struct Lookup {
     node: NodeClient,
-    kind: OnceCell<NetworkKind>,
     keys: Cache<KeyId, PublicKey>,
     requests: Semaphore,
     timed_out: Mutex<Option<Instant>>,
@@ -55,7 +49,6 @@ impl Lookup {
     pub(crate) fn new(node: NodeClient) -> Self {
         Self {
             node,
-            kind: OnceCell::new(),
             keys: Cache::new(KEYS_MAX),
             requests: Semaphore::new(REQUESTS_MAX),
             timed_out: Mutex::new(None),
@@ -105,8 +98,7 @@ impl Lookup {
     /// the key. `None` if the state is malformed.
     async fn ask(&self, body: &Body) -> Result<Option<(LedgerView, Verdict)>, ClientError> {
         let asked = Instant::now();
-        let kind = self.kind.get_or_try_init(async || self.node.tips().await.map(|it| it.kind));
-        let issuer = body.issuer.text(*kind.await?);
+        let issuer = body.issuer.text(self.node.kind().await?);
         // A second node may lack the body that has used the sequence at the first.
         let node = self.node.pin();
         let expired_at = expired_at(&node, body).await?;

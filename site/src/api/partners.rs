@@ -57,7 +57,7 @@ pub(super) async fn invite(
         None => starting_balance(&site, request.balance).await?,
     });
     request.until.get_or_insert(machine_time().as_millis() + TICKET_MS);
-    let genesis = site.node_client().tips().await?.genesis;
+    let genesis = site.node_client().constants().await?.genesis;
     let network = InvitingNetwork { genesis, node: site.node_id, kind: site.plan.kind };
     let (mut issued, mut code) = new_code(&site, &request, Some(network))?;
     code.member = member.map(|member| member.card.owner.clone());

@@ -127,7 +127,7 @@ async fn choose_account(
 ) -> Result<(), Failure> {
     let key = key_source::open(&config.gateway.key_file)?.public_key().id();
     let node = settings.node_client()?;
-    let kind = node.tips().await?.kind;
+    let kind = node.kind().await?;
     let account = addresses::parse(&labels::resolve(text)?, kind, Error::usage)?;
     let address = account.text(kind);
     let dir = config.gateway.data_dir.display();

@@ -115,7 +115,7 @@ impl OtherPayload {
     ) -> Option<(Self, Body)> {
         let BodyView::Other = content else { return None };
         let tx = Transaction::from_bytes(&node.transaction_bytes(id).await.ok()?).ok()?;
-        Some((Self::of(&tx.body.payload, node.tips().await.ok()?.kind), tx.body))
+        Some((Self::of(&tx.body.payload, node.kind().await.ok()?), tx.body))
     }
 
     pub(crate) fn text(&self) -> Option<String> {

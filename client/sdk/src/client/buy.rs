@@ -125,7 +125,7 @@ impl Client {
 
     /// Buys a stream from its seller. `offer` is the id of the offer, or its first digits.
     pub async fn buy(&self, offer: &str, options: &BuyOptions) -> Result<BoughtStream, Error> {
-        let kind = self.node.tips().await?.kind;
+        let kind = self.node.kind().await?;
         let period = options.period()?;
         let turn = self.posts.lock().await;
         let buyer = self.open_buyer(offer, options).await?;

@@ -171,7 +171,7 @@ impl Resolver {
 
     /// A resolver with the default registry.
     pub async fn connect(node: &NodeClient, key: Option<&Path>) -> Result<Self, Error> {
-        Ok(Self::new(node, node.tips().await?.kind, None, key))
+        Ok(Self::new(node, node.kind().await?, None, key))
     }
 
     /// The key of the user; `None` for the default key file.

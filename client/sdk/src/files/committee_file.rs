@@ -129,7 +129,7 @@ pub async fn select(node: &NodeClient, named: Option<&Path>) -> Result<Option<Tr
     }
     let Some(file) = node.committee_file() else { return Ok(None) };
     let trust = load(file)?;
-    let actual = node.tips().await?.genesis;
+    let actual = node.constants().await?.genesis;
     if trust.genesis == actual {
         return Ok(Some(trust));
     }

@@ -42,7 +42,7 @@ pub(crate) async fn read_bill(
     if stores.is_empty() {
         return Ok(None);
     }
-    let tips = node.tips().await?;
+    let constants = node.constants().await?;
     let mut bill = Bill::default();
     bill.warnings.extend(describe_older_stores(&stores, month));
     bill.warnings.extend(restores::describe_for_bill(directory, month));
@@ -57,7 +57,7 @@ pub(crate) async fn read_bill(
     }
     lines.extend(stream::iter(lookups).buffer_unordered(LOOKUPS_MAX).try_concat().await?);
 
-    if lines.extract_if(.., |line| line.trade.network != tips.network).count() > 0 {
+    if lines.extract_if(.., |line| line.trade.network != constants.network).count() > 0 {
         let warning = "trades in another network are left out; a node of that network shows them";
         bill.warnings.push(warning.to_owned());
     }
@@ -68,7 +68,7 @@ pub(crate) async fn read_bill(
         }
         lines.retain(|line| line.month == month);
     }
-    bill.rows = sum_lines(lines).into_iter().map(|line| to_row(line, tips.kind)).collect();
+    bill.rows = sum_lines(lines).into_iter().map(|line| to_row(line, constants.kind)).collect();
     Ok(Some(bill))
 }
 

@@ -80,7 +80,7 @@ impl BoughtReadings {
         batches: &HashSet<BodyId>,
     ) -> Result<(), Error> {
         let prover = BatchProver::new(committee_file::select_or_genesis(node, None).await?);
-        let kind = node.tips().await?.kind;
+        let kind = node.kind().await?;
         let mut seen = HashSet::new();
         for file in &self.files {
             let mut blindings = HashMap::new();

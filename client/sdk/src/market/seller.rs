@@ -86,7 +86,7 @@ impl Seller {
         host: Option<&str>,
         notes: Notes,
     ) -> Result<Advertiser, Error> {
-        Advertiser::new(host, &market.node, market.node.tips().await?.kind, notes)
+        Advertiser::new(host, &market.node, market.node.kind().await?, notes)
     }
 
     /// Opens key and port, for the stream `only`, or else for many streams.

@@ -56,7 +56,7 @@ pub(super) async fn select_source(
     if let Some(access) = search.find(source).await? {
         return PrivateSource::open(access, &dir).map(Some);
     }
-    let resolver = Resolver::new(node, node.tips().await?.kind, Some(registry), key);
+    let resolver = Resolver::new(node, node.kind().await?, Some(registry), key);
     let is_of_device = resolver.source(source.as_str()).await.is_ok_and(|one| one.sensor.is_some());
     if !(is_requested || is_resumed || is_of_device) {
         return Ok(None);

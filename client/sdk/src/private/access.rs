@@ -116,7 +116,7 @@ impl AccessSearch<'_> {
         };
         let mut grant = None;
         if reader != device.owner {
-            let kind = self.node.tips().await?.kind;
+            let kind = self.node.kind().await?;
             grant = self.find_grant(reader, kind, &device, stream, &share).await?;
             if grant.is_none() {
                 let cause = format!("no grant in force lets {} read {stream}", reader.text(kind));
@@ -179,7 +179,7 @@ impl AccessSearch<'_> {
     }
 
     async fn resolve(&self, share: &Share, name: &DeviceName) -> Result<SavedShare, Error> {
-        let kind = self.node.tips().await?.kind;
+        let kind = self.node.kind().await?;
         let id: Option<BodyId> =
             IdKind::Grant.resolve_some(share.grant.as_ref(), self.node).await?;
         let mut resolver = Resolver::new(self.node, kind, Some(self.registry), self.key);

@@ -155,7 +155,7 @@ impl BatchOpener {
         };
         let found = search.find_signed_by(&stream, self.signer.as_deref()).await?;
         let Some(access) = found else { return Ok(None) };
-        Ok(Some(OpenStream { access, kind: self.node.tips().await?.kind, session: None }))
+        Ok(Some(OpenStream { access, kind: self.node.kind().await?, session: None }))
     }
 }
 

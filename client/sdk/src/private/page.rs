@@ -163,7 +163,7 @@ impl PrivateAccess {
         let Some(access) = self.find_for(node, stream, query, notes).await? else {
             return Ok(None);
         };
-        let kind = node.tips().await?.kind;
+        let kind = node.kind().await?;
         let first = first_chunk(node, kind, &access, query.since.unwrap_or_default()).await;
         let mut reader = self.open(&access, first.unwrap_or(0), query, kind).await?;
         if let Some(reader) = &mut reader {
@@ -213,7 +213,7 @@ impl PrivateAccess {
         let Some(access) = self.find_for(node, stream, query, notes).await? else {
             return self.bought_page(node, stream, query, filter, notes).await;
         };
-        let kind = node.tips().await?.kind;
+        let kind = node.kind().await?;
         let since = query.since.unwrap_or_default();
         let end = query.at.or(query.until).unwrap_or_else(machine_time);
         let recent =

@@ -290,7 +290,7 @@ impl Selector {
         }
         let network = match kind.get() {
             Some(known) => *known,
-            None => self.node.tips().await?.kind,
+            None => self.node.kind().await?,
         };
         kind.get_or_init(|| network);
         let claimed = stream.split_once('/').and_then(|(name, _)| claims.address(name));

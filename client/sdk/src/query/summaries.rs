@@ -144,7 +144,7 @@ impl Summaries {
                 running.add(&decoded).map_err(Error::usage)?;
             }
         }
-        let issuer = chunks.issuer().text(selector.node.tips().await?.kind);
+        let issuer = chunks.issuer().text(selector.node.kind().await?);
         let add = |reading: FinalReading| running.add(&reading.decoded).map_err(Error::usage);
         Box::pin(query.visit_public_part(&issuer, self.notes, add)).await?;
         self.add_page(running.finish()).map(|()| true)

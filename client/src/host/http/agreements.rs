@@ -91,7 +91,7 @@ impl NodeClient {
             agreements: Vec<ObjectAnswer<Agreement>>,
             next: String,
         }
-        let address = account.text(self.tips().await?.kind);
+        let address = account.text(self.kind().await?);
         let path = ["v1", "accounts", &address, "agreements"];
         let mut all = Vec::new();
         let mut after = None::<String>;
@@ -271,7 +271,7 @@ impl NodeClient {
         let text = id.to_string();
         let state = until_proven(|| self.state_proof("agreement", &text, &[])).await?;
         // The committee of the node only opens the proof. Callers verify it with one they trust.
-        let network = self.tips().await?.network;
+        let network = self.constants().await?.network;
         let config = self.network().await?.config;
         let proven = state.verify(&config.decoded().committee, network, &HostVerifier);
         let proven = proven.map_err(|error| self.invalid(format!("proof: {error}")))?;

@@ -331,7 +331,7 @@ impl NodeClient {
                 names => names?,
             };
             if let Some(found) = names.iter().find(|one| one.name == name) {
-                return Ok(Some(found.signer.text(self.tips().await?.kind)));
+                return Ok(Some(found.signer.text(self.kind().await?)));
             }
         }
         if let Some(owner) = &scope.owner {

@@ -24,7 +24,9 @@ use crate::host::{
 impl NodeClient {
     /// Returns tips, and the requirements of the network for new transactions.
     pub async fn tips(&self) -> Result<Tips, ClientError> {
-        self.json(&["v1", "tips"], &[]).await
+        let tips = self.json(&["v1", "tips"], &[]).await?;
+        self.keep_constants(&tips);
+        Ok(tips)
     }
 
     /// Submits a transaction that the caller attached.

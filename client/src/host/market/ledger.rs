@@ -97,7 +97,7 @@ pub trait SealGuard: Send + Sync {
 impl HttpLedger {
     /// Reads from `node` and posts through `poster`.
     pub async fn open(node: NodeClient, poster: Arc<Poster>) -> Result<Self, ClientError> {
-        let kind = node.tips().await?.kind;
+        let kind = node.kind().await?;
         let (newest_commit, polled) = Default::default();
         Ok(Self {
             node,

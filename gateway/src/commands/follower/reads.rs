@@ -173,8 +173,7 @@ impl Follower {
     }
 
     async fn text(&self, address: Address) -> Result<String, FollowError> {
-        let kind = self.kind.get_or_try_init(|| async { self.node.tips().await.map(|it| it.kind) });
-        Ok(address.text(*kind.await?))
+        Ok(address.text(self.node.kind().await?))
     }
 }
 

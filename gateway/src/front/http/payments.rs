@@ -134,7 +134,7 @@ pub(super) async fn next(
 
 /// Returns the proof of the next transfer; `None` until it is certified.
 async fn fetch(node: &NodeClient, query: Query) -> Result<Option<Found>, ClientError> {
-    let account = query.account.text(node.tips().await?.kind);
+    let account = query.account.text(node.kind().await?);
     let page = node.received(&account, Cursor(query.after), 1).await?;
     let Some(transfer) = page.items.first() else { return Ok(None) };
     match node.epoch_proof(transfer.done.id, query.trust).await {

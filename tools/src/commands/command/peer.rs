@@ -51,7 +51,7 @@ pub(super) async fn send(
     let stored = stored.then(|| CredentialsFile::load(path, &address)).transpose()?;
     let kind = match &stored {
         Some(file) => file.trust.kind,
-        None => node.tips().await?.kind,
+        None => node.kind().await?,
     };
     let (peer, endpoints) = uri::parse(&command.device, kind)?;
     let sockets = match endpoints {

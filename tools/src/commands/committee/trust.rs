@@ -199,7 +199,7 @@ async fn named(
     }
     trust.replaced.sort_by_key(|one| one.recovery_epoch);
     // The command also works without a node.
-    if node.tips().await.is_ok_and(|tips| tips.genesis != genesis) {
+    if node.constants().await.is_ok_and(|shown| shown.genesis != genesis) {
         output.note(&format!("warning: the node at {} is of another network", node.url()));
     }
     Ok(trust)

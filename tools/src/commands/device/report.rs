@@ -92,7 +92,7 @@ pub(super) async fn run(
     let Some(id) = args.id.clone() else { return stop(registry, &args, output).await };
     let node = args.target.client()?;
     let id: BodyId = IdKind::Agreement.resolve(&id, &node).await?;
-    let kind = node.tips().await?.kind;
+    let kind = node.kind().await?;
     let agreement = node.agreement(&id).await?;
     let now = Time::from_millis(fetch(&node).await?.last_commit.time);
     let agreement = agreement.filter(|agreement| agreement.is_open(now)).ok_or_else(|| {
@@ -200,7 +200,7 @@ async fn stops_of_accepted(
         None => None,
     };
     let mut active = node.agreements_of(gateway).await?;
-    let kind = node.tips().await?.kind;
+    let kind = node.kind().await?;
     active.retain(|agreement| {
         let mut parties = agreement.spec.parties.iter().filter(|party| party.must_accept);
         agreement.status == Status::Active

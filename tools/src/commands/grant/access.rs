@@ -439,7 +439,7 @@ pub(super) async fn list(
 ) -> Result<(), Failure> {
     let client = signer.client_for(Some(registry), output)?;
     let grants = client.grants().await?;
-    let kind = client.node().tips().await?.kind;
+    let kind = client.node().kind().await?;
     let names = DeviceNames::load(registry)?;
     if grants.is_empty() {
         output.note(&format!("no grants or requests from or to {}", signer.address()?.text(kind)));

@@ -131,7 +131,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         return quote(&buyer, times, output).await;
     }
     if let Some(times) = times {
-        let kind = client.node().tips().await?.kind;
+        let kind = client.node().kind().await?;
         return buy_period(&buyer, times, budget, args.csv, zone, kind, output).await;
     }
     let file = if args.from.is_none() { buyer.quote_file().await? } else { None };

@@ -212,7 +212,7 @@ pub(super) async fn follow(
     find_company(registry, &args.company).await?;
     let node = target.client()?;
     let grant = IdKind::Grant.resolve(&args.grant, &node).await?;
-    let kind = node.tips().await?.kind;
+    let kind = node.kind().await?;
     let rights = node.grant(grant).await?.decoded().rights.clone();
     let stream = StreamName::parse(rights.scope.as_str()).ok();
     let (device, stream) = rights.device.zip(stream).ok_or_else(|| {

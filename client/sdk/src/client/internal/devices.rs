@@ -298,7 +298,7 @@ impl Internal<'_> {
     /// The issuer and the stream of `DEVICE/STREAM`, as `weft:ADDRESS/STREAM`.
     pub async fn source_uri(&self, name: &str) -> Result<String, Error> {
         let Client { node, settings, .. } = self.client;
-        let kind = node.tips().await?.kind;
+        let kind = node.kind().await?;
         let resolver = Resolver::new(node, kind, settings.devices.as_deref(), self.client.key());
         let source = resolver.source(name).await?;
         Ok(format!("weft:{}/{}", source.issuer.text(kind), source.stream))

@@ -48,9 +48,10 @@ impl Client {
     }
 
     /// A client with exactly these settings, which takes nothing from variables or a context.
+    /// Its node runs in this process, so it asks only once for the constants of the network.
     #[doc(hidden)]
     pub fn without_context(settings: Settings) -> Result<Self, Error> {
-        let node = settings.node_client()?;
+        let node = settings.node_client()?.with_fixed_network();
         Ok(Self::with_node(settings, node))
     }
 

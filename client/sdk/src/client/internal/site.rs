@@ -82,7 +82,7 @@ impl Internal<'_> {
         let ca = folder.join(format!("{id}.pem"));
         replace_file(&ca, &reached.authority)?;
         let url = reached.site.url().to_owned();
-        let network = reached.client.site_node().tips().await.ok().map(|tips| tips.kind);
+        let network = reached.client.site_node().kind().await.ok();
         let context =
             Context { ca: Some(ca.clone()), network, ..Context::of_site(&url, &login.token) };
         let site = parse_name(&login.site)?;

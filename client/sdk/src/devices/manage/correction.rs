@@ -95,7 +95,7 @@ impl Manager {
         if !is_reported {
             self.check_private(name).await?;
         }
-        let advertiser = advertiser.on_network(self.node.tips().await?.kind);
+        let advertiser = advertiser.on_network(self.node.kind().await?);
         let listen = self.registry.advertised_listen(&advertiser).await?;
         let token = Token::generate().ok_or_else(no_randomness)?;
         let change = PrivacyChange::to_private(token.clone(), listen);

@@ -105,7 +105,7 @@ impl Manager {
                 _ => error,
             })?;
             self.claim_name(name, device.signed_by.as_deref()).await?;
-            advertiser = advertiser.on_network(self.node.tips().await?.kind);
+            advertiser = advertiser.on_network(self.node.kind().await?);
         } else if device.signed_by.is_some() {
             return Err(Error::usage("only a claimed device has a signer").next("also claim it"));
         }

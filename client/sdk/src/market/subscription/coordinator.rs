@@ -255,7 +255,7 @@ async fn find_catalogue(
 ) -> Result<Catalogue, Error> {
     let pattern = parse_positional("pattern", pattern, str::parse::<StreamFilter>)?;
     let node = market.node.clone();
-    let kind = node.tips().await?.kind;
+    let kind = node.kind().await?;
     let seller = resolver::account(&node, seller, market.key.as_deref()).await?;
     let seller = addresses::parse(&seller, kind, |error| Error::usage(error).during(SELLER))?;
     Ok(Catalogue { node, seller: seller.text(kind), pattern })

@@ -5,15 +5,12 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tokio::{sync::OnceCell, time::sleep};
+use tokio::time::sleep;
 use weft_client::host::{
     ClientError, FinalReading, NameScope, NodeClient, SignerCache, StreamSummary, TimePage,
     TimeQuery, codes,
 };
-use weft_core::{
-    address::{Address, NetworkKind},
-    time::Time,
-};
+use weft_core::{address::Address, time::Time};
 
 use crate::device::DeviceDirectory;
 
@@ -33,17 +30,16 @@ pub(super) struct Origin<'a> {
 pub(crate) struct OwnDevices {
     account: Address,
     devices: Arc<DeviceDirectory>,
-    kind: OnceCell<NetworkKind>,
 }
 
 impl OwnDevices {
     pub(crate) fn new(account: Address, devices: Arc<DeviceDirectory>) -> Self {
-        Self { account, devices, kind: OnceCell::new() }
+        Self { account, devices }
     }
 
     /// The address of the gateway's account.
     pub(super) async fn issuer(&self, node: &NodeClient) -> Result<String, ClientError> {
-        Ok(self.account.text(self.kind(node).await?))
+        Ok(self.account.text(node.kind().await?))
     }
 
     /// The claimed device of `stream`, if it has one, and then the account of the gateway.
@@ -52,7 +48,7 @@ impl OwnDevices {
         node: &NodeClient,
         stream: Option<&str>,
     ) -> Result<NameScope, ClientError> {
-        let kind = self.kind(node).await?;
+        let kind = node.kind().await?;
         let name = stream.and_then(|stream| stream.split_once('/')?.0.parse().ok());
         let device = name.and_then(|name| self.devices.address_of(&name));
         let accounts = device.into_iter().chain([self.account]);
@@ -68,7 +64,7 @@ impl OwnDevices {
     ) -> Result<Option<FinalReading>, ClientError> {
         let first = stream.name.split_once('/').map(|(first, _)| first);
         let is_own = first.is_some_and(|name| self.devices.is_registered(name));
-        if !is_own || stream.issuer == self.account.text(self.kind(node).await?) {
+        if !is_own || stream.issuer == self.account.text(node.kind().await?) {
             return Ok(stream.last);
         }
         let newest = TimeQuery { last: Some(1), ..TimeQuery::default() };
@@ -96,7 +92,7 @@ impl OwnDevices {
         cache: &mut SignerCache,
         Origin { stream, issuer, committed_ms }: Origin<'_>,
     ) -> Result<bool, ClientError> {
-        if issuer == self.account.text(self.kind(node).await?) {
+        if issuer == self.account.text(node.kind().await?) {
             // The name may have meant another sensor until now.
             cache.remove(stream);
             return Ok(true);
@@ -122,11 +118,6 @@ impl OwnDevices {
         query: &TimeQuery,
     ) -> Result<TimePage, ClientError> {
         node.readings_in(&self.scope(node, Some(stream)).await?, stream, query).await
-    }
-
-    async fn kind(&self, node: &NodeClient) -> Result<NetworkKind, ClientError> {
-        let ask = || async { node.tips().await.map(|tips| tips.kind) };
-        self.kind.get_or_try_init(ask).await.copied()
     }
 }
 

@@ -150,7 +150,7 @@ impl Purchases {
             Err(error) => error.to_string(),
             Ok(key) => {
                 let node = self.node().ok()?;
-                let address = key.signs_for().text(node.tips().await.ok()?.kind);
+                let address = key.signs_for().text(node.kind().await.ok()?);
                 let obstacle = node.obstacle(&address, key.public_key().id()).await.ok()?;
                 obstacle.filter(Obstacle::is_key)?.to_string()
             }
