@@ -48,7 +48,7 @@ pub(crate) struct State {
     /// The bodies whose proofs the seller has fetched.
     pub(crate) proved: BTreeMap<BodyId, Body>,
     settled: BTreeMap<BodyId, u32>,
-    bodies: BTreeMap<BodyId, Body>,
+    pub(crate) bodies: BTreeMap<BodyId, Body>,
     sequence: u64,
 }
 

@@ -6,11 +6,12 @@ use weft_core::{
     keys::HostVerifier,
     market::{batch::Reading, objects::Listing, terms::Unit},
     time::Time,
-    tx::ContentType,
+    tx::{Body, ContentType},
 };
 use weft_market::{
     drive::{
-        SellerService, SellerServiceEvent, SellerServiceSettings, ServiceOptions, SharedStore,
+        STREAM_BATCHES_MAX, SellerService, SellerServiceEvent, SellerServiceSettings,
+        ServiceOptions, SharedStore,
     },
     frame::{Ask, PeriodRequest, ToSeller},
     seal::ChunkLimits,
@@ -128,6 +129,25 @@ async fn a_period_of_stored_readings_costs_about_its_readings_at_each_rate() {
             );
         }
     }
+}
+
+#[tokio::test]
+async fn a_history_is_posted_in_bundles_and_in_order() {
+    let seller = NetSeller::new(true, 0).await;
+    let service = seller.start(&[]).await;
+    let readings = Vec::from_iter((0..1_600).map(|at| reading(at * HOUR, "1")));
+    publish(&service, &readings, usize::MAX, &[]).await;
+
+    let mut bodies = Vec::from_iter(seller.ledger.state().bodies.values().cloned());
+    bodies.sort_by_key(|body| body.sequence);
+    let chunks_of = |body: &Body| {
+        Vec::from_iter(body.readings().filter_map(|it| Some(it.data.sealed_batch()?.chunk)))
+    };
+    let posted = Vec::from_iter(bodies.iter().map(chunks_of));
+    assert_eq!(posted.concat(), Vec::from_iter(0..200));
+    assert!(posted.iter().all(|chunks| chunks.len() as u64 <= STREAM_BATCHES_MAX));
+    assert!(posted.iter().any(|chunks| chunks.len() > 1), "{posted:?}");
+    assert_eq!(seller.quote(&service, 0..1_600 * HOUR).await, 1_600);
 }
 
 /// The erasure finds its readings in the queue, in a begun chunk, in flight, or on disk.

@@ -1,10 +1,10 @@
-//! Batch bundler: stores and publishes the batches of many streams, many in one transaction.
+//! Batch bundler: stores and publishes the batches of a shared store, many in one transaction.
 //!
 //! Invariants: a body has at most one batch of each stream, so a lost sequence of the account still
 //! stands for at most one chunk. The chunks of a stream become final in their order.
 
 use std::{
-    collections::{BTreeSet, VecDeque},
+    collections::{BTreeMap, VecDeque},
     time::Duration,
 };
 
@@ -34,7 +34,11 @@ const IN_FLIGHT_MAX: usize = 32;
 /// Maximum number of batches that wait for a body. Their sealers wait while the queue is full.
 pub(super) const QUEUE_MAX: usize = 1_024;
 
-/// Time for which a batch waits for those of other streams.
+/// Maximum number of batches of one stream in a body. A restarted seller skips so many chunks for
+/// each sequence that it cannot explain, so a higher value would let earlier versions reuse keys.
+pub const STREAM_BATCHES_MAX: u64 = 64;
+
+/// Time for which a batch waits for further ones.
 const GATHER_TIME: Duration = Duration::from_millis(200);
 
 /// A sealed chunk that waits for its body.
@@ -186,20 +190,23 @@ impl BatchBundler {
     }
 }
 
-/// Takes the oldest request, and those of other streams that fit into its body.
+/// Takes the oldest request, and the later ones that fit into its body. Keeps the order of each
+/// stream.
 fn take_members(waiting: &mut VecDeque<BatchRequest>) -> Vec<BatchRequest> {
     let mut members = Vec::<BatchRequest>::new();
-    let mut streams = BTreeSet::new();
+    let mut room = BTreeMap::new();
     let mut bytes = 0;
     for request in std::mem::take(waiting) {
         let size = BundleMember { time: clock::now(), data: request.data.clone() }.encoded_bytes();
-        let is_oldest_of_stream = streams.insert(request.data.stream.id());
+        let room = room.entry(request.data.stream.id()).or_insert(STREAM_BATCHES_MAX);
         let fits = members.first().is_none_or(|first| first.may_share && request.may_share)
             && bytes + size <= Bundle::MEMBERS_BYTES_MAX;
-        if is_oldest_of_stream && fits {
+        if *room > 0 && fits {
+            *room -= 1;
             bytes += size;
             members.push(request);
         } else {
+            *room = 0;
             waiting.push_back(request);
         }
     }

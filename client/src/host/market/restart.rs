@@ -1,7 +1,8 @@
 //! Restart of a seller: finds the next chunk, also after a restore from an older copy.
 //!
 //! A batch uses one sequence of the seller's account, and pruning keeps the count of these
-//! sequences. Each sequence that neither store nor node can explain therefore counts as one chunk.
+//! sequences. Each sequence that neither store nor node can explain therefore counts as one chunk,
+//! or as all that a bundle can have of one stream.
 //!
 //! Invariant: the next chunk is above each chunk that any copy of the store has sold. A key follows
 //! from the number of its chunk, so no sold key is used again.
@@ -17,7 +18,7 @@ use weft_core::{
     units::Sequence,
 };
 use weft_market::{
-    drive::Ledger as _,
+    drive::{Ledger as _, STREAM_BATCHES_MAX},
     store::{SellerRecords, StoreError, StoredChunk},
 };
 
@@ -119,7 +120,10 @@ pub(super) async fn find_start(
     }
     let above = newest.iter().map(|batch| batch.chunk.saturating_add(1)).max();
     let above = above.unwrap_or(stored_next);
-    let next = above.saturating_add(unknown).max(after_rollback(stored_next, details));
+    // Only a shared store posts bundles, but a new store can replace one of either kind.
+    let chunks_per_body = if is_shared || known.is_none() { STREAM_BATCHES_MAX } else { 1 };
+    let skipped = unknown.saturating_mul(chunks_per_body);
+    let next = above.saturating_add(skipped).max(after_rollback(stored_next, details));
     let known_until = found.end.max(known.unwrap_or(0));
     let void: Vec<u64> = waiting.iter().map(|chunk| chunk.batch.chunk).collect();
     let gaps = void.iter().map(|chunk| *chunk..chunk.saturating_add(1));
