@@ -33,7 +33,7 @@ const BOND_IN_DUST: u64 = 10;
 /// Pause while the node or the ledger cannot start a count.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
-/// Tries after refusals. A command of the owner can take the sequence of a start.
+/// Tries after refusals. A command of 0.3.0 can take the sequence of a start.
 const TRIES: u32 = 3;
 
 const LOW_BALANCE: &str = "insufficient";

@@ -226,6 +226,14 @@ impl Folder {
         self.0.join("members.toml")
     }
 
+    pub(crate) fn scanned(&self) -> PathBuf {
+        self.0.join("scanned.toml")
+    }
+
+    pub(crate) fn later_payments(&self) -> PathBuf {
+        self.0.join("later-payments.toml")
+    }
+
     pub(crate) fn sales(&self) -> PathBuf {
         self.0.join("sales.toml")
     }

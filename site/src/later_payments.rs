@@ -78,7 +78,7 @@ pub(crate) fn notes(
             "note: payments and other changes of the ledger after {since} return from the other \
              sites. The restore undoes them only if no site supplies them, as after `weft up \
              --accept-rollback`. Even then, a member can bring back a payment that has not \
-             expired, so wait 10 minutes before you repeat one"
+             expired, so let the ledger run for 10 minutes before you repeat one"
         )
     } else {
         format!(

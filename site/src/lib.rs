@@ -32,6 +32,7 @@ mod join;
 mod later_payments;
 mod members;
 pub mod memory;
+mod owner;
 mod pages;
 pub mod rejoined;
 pub mod restore;

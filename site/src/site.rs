@@ -19,6 +19,7 @@ use weft_registry::{RetainMode, RunFile, Token, TokenHash};
 use weft_sdk::{
     Client, Error, ErrorKind, Notes, Settings,
     account::address_of,
+    session::owner::{OwnerSigner, host},
     site::{
         LOGIN_PREFIX,
         api::{SitePorts, SiteStatus},
@@ -35,6 +36,7 @@ use crate::{
     history::{self, History},
     hosts::lan_addresses,
     members::{self, Members, Network},
+    owner::{self, Signer},
     restore,
     sales::{self, Sales},
     settings::SiteSettings,
@@ -78,6 +80,7 @@ pub struct Site {
     /// The client of the owner's account, with full access to the node.
     pub(crate) client: Client,
     pub(crate) owner: String,
+    pub(crate) signer: Signer,
     pub(crate) gateway: String,
     pub(crate) node: NodeHandle,
     pub(crate) node_id: NodeId,
@@ -148,6 +151,7 @@ impl Site {
         let site = Self {
             network: Network::new(members.clone(), node, client.node().clone(), listed_peers),
             members,
+            signer: Signer::open(&plan.folder, access.get().is_behind)?,
             access,
             alarms: AlarmStore::open(&plan.folder)?,
             counter: Arc::new(Counter::new(client.clone(), gateway.clone(), &plan.gateway_key)),
@@ -167,7 +171,12 @@ impl Site {
             parts: OnceLock::new(),
             plan,
         };
-        Ok(Arc::new(site))
+        let site = Arc::new(site);
+        if let Role::Lasting(_) = site.plan.role {
+            let signer: Arc<dyn OwnerSigner> = site.clone();
+            host(&site.plan.owner_key, Arc::downgrade(&signer));
+        }
+        Ok(site)
     }
 
     /// Keeps the site in touch with the members, until the result is dropped. Called before the
@@ -287,9 +296,15 @@ impl Site {
 
     /// Pays starting balances and revokes ended shares, until the future is dropped.
     pub async fn maintain(&self) -> std::convert::Infallible {
-        restore::await_ledger(self).await;
-        history::complete(self).await;
-        upkeep::run(self).await
+        let upkeep = Box::pin(async {
+            restore::await_ledger(self).await;
+            history::complete(self).await;
+            upkeep::run(self).await
+        });
+        tokio::select! {
+            never = upkeep => never,
+            never = Box::pin(owner::run(self)), if self.settings().is_ok() => never,
+        }
     }
 
     /// Serves the stored sales. Returns after [`Self::stop_selling`], with all payments claimed.

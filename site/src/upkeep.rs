@@ -3,7 +3,9 @@
 use std::{convert::Infallible, time::Duration};
 
 use tokio::time::timeout;
-use weft_sdk::{ChangeResult, Error, ErrorKind, Transfer};
+use weft_sdk::{
+    ChangeResult, Error, ErrorKind, Transfer, confirm_unpaid, session::owner::UNCONFIRMED,
+};
 
 use crate::{
     access::{Access, Partner},
@@ -60,9 +62,16 @@ async fn pay(site: &Site, name: &str, partner: &Partner) -> Result<(), Error> {
         let transfer = Transfer::new(&partner.card.owner, partner.balance);
         for attempt in 0..=PAYMENT_RETRIES {
             let id = format!("ticket-{:.32}-{attempt}", String::from(ticket));
-            match weft_sdk::once(&id, site.client.send(&transfer)).await {
+            let call = weft_sdk::once(&id, site.client.send(&transfer));
+            // An account that does not exist has got no payment.
+            let exists = site.node_client().account(&transfer.to).await?.ledger.exists;
+            match if exists { call.await } else { confirm_unpaid(call).await } {
                 Ok(_) => break,
-                // An id stays refused for good, such as after a command has taken its sequence.
+                Err(error) if error.code() == Some(UNCONFIRMED) => {
+                    tracing::warn!(%error, "if {name} lacks its starting balance, send it");
+                    break;
+                }
+                // An id stays refused for good, such as after a balance that was too low.
                 Err(error)
                     if error.result() == Some(ChangeResult::Refused)
                         && attempt < PAYMENT_RETRIES => {}

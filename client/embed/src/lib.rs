@@ -46,6 +46,9 @@ struct Request {
     call: Call,
     /// The id under which a repeat of the call moves no money again.
     once: Option<String>,
+    /// Whether the caller confirms to a restored site that this id is not paid yet.
+    #[serde(default)]
+    confirm_unpaid: bool,
 }
 
 #[derive(Deserialize)]
@@ -102,9 +105,11 @@ pub fn serve(socket: UnixStream) -> io::Result<()> {
     thread.spawn(|| runtime.block_on(caller::answer(socket, run))).map(drop)
 }
 
-async fn run(Request { settings, call, once }: Request, caller: &Caller) -> Result<(), Error> {
+async fn run(request: Request, caller: &Caller) -> Result<(), Error> {
+    let Request { settings, call, once, confirm_unpaid } = request;
     let call = dispatch(settings, call, caller);
     match once {
+        Some(id) if confirm_unpaid => weft_sdk::confirm_unpaid(weft_sdk::once(&id, call)).await,
         Some(id) => weft_sdk::once(&id, call).await,
         None => call.await,
     }

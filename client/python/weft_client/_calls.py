@@ -31,7 +31,9 @@ def request(settings: Mapping[str, object], name: str, /, **arguments: object) -
     """Encodes a call. The argument `once` applies to each call that moves money."""
     try:
         once = arguments.pop("once", None)
+        confirm_unpaid = arguments.pop("confirm_unpaid", False)
         line = {"settings": settings, "call": {name: arguments}, "once": once}
+        line["confirm_unpaid"] = confirm_unpaid
         return json.dumps(line, default=plain, allow_nan=False).encode() + b"\n"
     except (TypeError, ValueError) as error:
         raise UsageError(f"invalid argument of {name}: {error}") from None

@@ -161,11 +161,18 @@ class AsyncClient(
         return int(item)
 
     async def send(
-        self, to: str, amount: int, *, reference: str = "", once: str | None = None
+        self,
+        to: str,
+        amount: int,
+        *,
+        reference: str = "",
+        once: str | None = None,
+        confirm_unpaid: bool = False,
     ) -> Posted:
         """Pays base units to an address or a label. Returns once the payment took effect."""
+        payment = {"to": to, "amount": str(amount), "reference": reference}
         [item] = await self._collect(
-            self._request("send", to=to, amount=str(amount), reference=reference, once=once)
+            self._request("send", **payment, once=once, confirm_unpaid=confirm_unpaid)
         )
         return _items.posted(item)
 

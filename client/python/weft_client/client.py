@@ -171,14 +171,23 @@ class Client(
         [item] = run(self._request("balance", account=account))
         return int(item)
 
-    def send(self, to: str, amount: int, *, reference: str = "", once: str | None = None) -> Posted:
+    def send(
+        self,
+        to: str,
+        amount: int,
+        *,
+        reference: str = "",
+        once: str | None = None,
+        confirm_unpaid: bool = False,
+    ) -> Posted:
         """Pays base units to an address or a label. Returns once the payment took effect.
 
-        An interrupted payment can still take effect within 10 minutes. `once` is your own id for
-        the payment: a repeat with that id and key file pays nothing, and gives the first result.
+        An interrupted payment can still take effect. `once` is your own id for the payment: a
+        repeat with that id and key or site pays nothing, and gives the first result.
+        `confirm_unpaid` answers the error `unconfirmed` of a restored site.
         """
-        line = self._request("send", to=to, amount=str(amount), reference=reference, once=once)
-        [item] = run(line)
+        payment = {"to": to, "amount": str(amount), "reference": reference}
+        [item] = run(self._request("send", **payment, once=once, confirm_unpaid=confirm_unpaid))
         return _items.posted(item)
 
     def proof(self, subject: str | Posted | Reading) -> bytes:

@@ -24,6 +24,7 @@ pub const ALL_ISSUERS: Argument = Argument::new("issuer=\"all\"", "--all-issuers
 pub const AT: Argument = Argument::new("at", "--at TIME");
 pub const BUDGET: Argument = Argument::new("budget", "--budget AMOUNT");
 pub const COMMITTEE: Argument = Argument::new("committee", "--committee FILE");
+pub const CONFIRM_UNPAID: Argument = Argument::new("confirm_unpaid", "--confirm-unpaid");
 pub const CONTENT_TYPE: Argument = Argument::new("content_type", "--content-type raw");
 pub const CUT_OFF: Argument = Argument::new("cut_off", "--cut-off TIME");
 pub const DECIDE_BY: Argument = Argument::new("decide_by", "--decide-by TIME");

@@ -108,7 +108,8 @@ impl Error {
     }
 
     /// The error of a signed body without a known outcome.
-    pub(crate) fn open(body: BodyId, why: &str) -> Self {
+    #[doc(hidden)]
+    pub fn open(body: BodyId, why: &str) -> Self {
         Self::new(ErrorKind::Refused, format!("the result of transaction {body} is open: {why}"))
             .left_open(body)
     }

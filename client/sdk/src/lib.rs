@@ -174,6 +174,9 @@ pub use self::{
     notes::{Note, Notes},
     private::share::Share,
     query::{ALL_ISSUERS, ReadOptions},
-    session::{Applied, once::once},
+    session::{
+        Applied,
+        once::{confirm_unpaid, once},
+    },
     statement::StatementOptions,
 };

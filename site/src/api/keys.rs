@@ -8,7 +8,7 @@ use axum::{
 };
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use weft_core::{codec::Encode as _, keys::Sign as _};
-use weft_keys::Key;
+use weft_keys::{Key, genesis_file};
 use weft_sdk::{
     Error, ErrorKind,
     site::api::{HexBytes, SiteKey, SiteProblem},
@@ -24,7 +24,12 @@ pub(super) async fn show(
     let key = open(&site, &name)?;
     let account = key.signs_for().text(site.plan.kind);
     let refusal = require_signing(&site, &name).err().as_ref().map(SiteProblem::from);
-    Ok(Json(SiteKey { key: HEXLOWER.encode(&key.public_key().to_bytes()), account, refusal }))
+    let mut genesis = None;
+    if name == "owner" && site.settings().is_ok() {
+        genesis = Some(genesis_file::load(&site.plan.folder.genesis())?.id().to_string());
+    }
+    let key = HEXLOWER.encode(&key.public_key().to_bytes());
+    Ok(Json(SiteKey { key, account, refusal, genesis }))
 }
 
 pub(super) async fn sign(
@@ -36,6 +41,9 @@ pub(super) async fn sign(
     let message = message.map_err(|error| Error::usage(format!("invalid bytes: {error}")))?;
     require_signing(&site, &name)?;
     let signature = open(&site, &name)?.sign(&message).map_err(Error::failed)?;
+    if name == "owner" {
+        site.signer.note_message(&message);
+    }
     Ok(Json(HexBytes { bytes: HEXLOWER.encode(signature.as_bytes()) }))
 }
 

@@ -6,6 +6,7 @@ mod accesses;
 mod alarms;
 mod backups;
 mod bill;
+mod changes;
 mod committee;
 mod devices;
 pub(crate) mod export;
@@ -88,6 +89,12 @@ fn table() -> Vec<Route> {
         Route::new(Method::GET, "/status", Owner, status::show),
         Route::new(Method::GET, "/keys/{name}", Owner, keys::show),
         Route::new(Method::POST, "/keys/{name}/signatures", Owner, keys::sign),
+        Route::new(Method::POST, "/payments", Owner, changes::pay),
+        Route::new(Method::POST, "/changes", Owner, changes::sign),
+        Route::new(Method::POST, "/deliveries", Owner, changes::deliver),
+        Route::new(Method::POST, "/sequences", Owner, changes::reserve),
+        Route::new(Method::GET, "/call-ids", Owner, changes::find),
+        Route::new(Method::DELETE, "/call-ids", Owner, changes::forget),
         Route::new(Method::GET, "/devices", Owner, devices::list),
         Route::new(Method::POST, "/devices", Owner, devices::add),
         Route::new(Method::GET, "/overview", Owner, overview::list),

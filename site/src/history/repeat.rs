@@ -138,8 +138,7 @@ async fn repeat_change(site: &Site, found: &AbandonedBody) -> Result<AbandonedSt
     if !is_used(node, body, site.plan.kind).await? {
         let payload = if let Plan::Repeat(payload) = &plan { Some(payload.clone()) } else { None };
         let is_repeat = payload.is_some();
-        let key = &site.plan.owner_key;
-        match refill::replace(node, key, &found.sealed, payload).await {
+        match crate::owner::replace(site, &found.sealed, payload).await {
             Ok(()) => {}
             Err(error) if error.result() == Some(ChangeResult::Refused) => {}
             // An account without money can pay no abandoned payment either.

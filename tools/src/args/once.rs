@@ -1,6 +1,6 @@
 //! Argument `--once` of the commands that move money.
 
-use weft_sdk::session::once::track;
+use weft_sdk::{confirm_unpaid, session::once::track};
 
 use crate::failure::Failure;
 
@@ -10,9 +10,13 @@ pub(crate) struct Once<A: clap::Args> {
     #[command(flatten)]
     pub(crate) args: A,
     /// Your own id for this operation, such as an invoice number, of at most 64 bytes. A repeat
-    /// with the same id and key file moves no money again, and reports the first result
+    /// with the same id and key or site moves no money again, and reports the first result
     #[arg(long, global = true, value_name = "ID")]
     once: Option<String>,
+    /// Confirm that the id of --once is not paid yet. A restored site asks for this if a payment
+    /// after its backup has the same receiver and amount
+    #[arg(long, global = true)]
+    confirm_unpaid: bool,
 }
 
 impl<A: clap::Args> Once<A> {
@@ -21,7 +25,8 @@ impl<A: clap::Args> Once<A> {
         self,
         command: impl AsyncFnOnce(A) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
-        run_as(self.once.as_deref(), command(self.args)).await
+        let call = Box::pin(run_as(self.once.as_deref(), command(self.args)));
+        if self.confirm_unpaid { confirm_unpaid(call).await } else { call.await }
     }
 }
 

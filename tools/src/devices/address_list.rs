@@ -47,15 +47,15 @@ impl AddressList<'_> {
         })?;
         let rights = Rights::new(list.receiver(), actions, scope.clone());
         let payload = Payload::GrantIssuance(Box::new(GrantIssuance::New { rights, expiry }));
-        let sealed = session.seal(|_| Ok(payload.clone())).await?;
-        let grant = sealed.body.id();
+        let signed = session.sign(payload, None).await?;
+        let grant = signed.sealed.body.id();
         let line = |(address, proof): (Address, BatchProof)| {
             format!("{},{}\n", address.text(kind), hex(&proof.to_bytes()))
         };
         let lines = String::from_iter(list.proofs(grant).map(line));
         create_file(out, &format!("address,proof\n{lines}"))?;
         let out = out.display().to_string();
-        let applied = session.send(&sealed).await;
+        let applied = session.send(&signed).await;
         let applied = applied
             .map_err(|failure| failure.during(format!("{name} with the proofs in {out}")))?;
         let text = format!("{grant}, a {name} of {count} {scope}, proofs in {out}");

@@ -4,6 +4,9 @@
 //! that number too, but may not have received yet what was posted through another node. The same
 //! file is locked while a command posts, so commands with the same key run one after the other.
 //!
+//! The account of a site's owner passes each change to the [signer](crate::session::owner) of that
+//! site, which then is the only user of these files.
+//!
 //! `weft_keys::account_file` finds the account of a key, and the place of these files.
 //!
 //! Invariant: commands on this machine never use a sequence number of an account twice. A number
@@ -24,6 +27,7 @@ use tokio::time::sleep;
 use weft_client::host::{Attach, NodeClient, Poster};
 use weft_core::{
     address::{Address, NetworkKind},
+    digest::GenesisId,
     keys::{Scheme, Sign as _},
     units::Sequence,
 };
@@ -31,13 +35,18 @@ use weft_keys::{
     Key, Seed,
     account_file::{self, AccountLink},
 };
+use weft_text::files::beside;
 
 use self::lock::{LOCK_PAUSE, note_wait, open_counts, overwrite, try_lock, wait_for_lock};
 use crate::{
     Error, Notes,
-    argument::{KEY, ONCE},
+    argument::{CONFIRM_UNPAID, KEY, ONCE},
     key_source,
-    session::journal::Journal,
+    session::{
+        journal::Journal,
+        once,
+        owner::{self, Order, OwnerSigner, Signed, UNCONFIRMED},
+    },
     site::{OWNER_KEY, finder::SETTINGS_FILE},
 };
 
@@ -79,11 +88,23 @@ pub struct Account {
     stem: PathBuf,
     /// `KEYFILE.next`, locked until `unlock` or the drop. `None` if the folder is not writable.
     counts: Option<File>,
-    /// Whether this is the owner of a site. The site and all its logins sign without a common lock.
-    is_of_site: bool,
-    /// Whether the key stays at the site, which signs on request.
-    is_at_site: bool,
+    place: Place,
+    /// The site that signs the changes. A site of 0.3.0 only signs messages.
+    site: Option<Arc<dyn OwnerSigner>>,
     notes: Notes,
+}
+
+/// The place of a key, relative to the site that the account owns.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Place {
+    /// The account owns no site.
+    Elsewhere,
+    /// This process opens the key in the folder of a site.
+    Folder,
+    /// The key stays at a site, for which this process has a login.
+    Login,
+    /// This process is the site.
+    Site,
 }
 
 /// The key file for commands without `--key`.
@@ -147,26 +168,62 @@ impl Account {
         key: Arc<Key>,
         notes: Notes,
     ) -> Result<Self, Error> {
-        let account = Self::without_lock(path, key, notes)?;
+        Self::without_lock(path, key, notes)?.await_lock().await
+    }
+
+    /// As [`Self::lock`], for the signer of a site, which shares the lock with other processes.
+    pub async fn lock_for_signer(path: &Path) -> Result<Self, Error> {
+        Self::new(path, key_source::open(path)?, None, Notes::NONE)?.await_lock().await
+    }
+
+    /// As [`Self::lock`]. Inside of a site, a payment waits for no other call.
+    pub async fn lock_for_payment(named: Option<&Path>, notes: Notes) -> Result<Self, Error> {
+        let path = named_or_default_key(named, notes)?;
+        let mut account = Self::without_lock(&path, key_source::open(&path)?, notes)?;
+        if account.place == Place::Site {
+            account.counts = None;
+        }
+        account.await_lock().await
+    }
+
+    async fn await_lock(self) -> Result<Self, Error> {
         let mut has_waited = false;
-        while let Some(file) = &account.counts
-            && !try_lock(file, &account.stem)?
+        while let Some(file) = &self.counts
+            && !try_lock(file, &self.stem)?
         {
             if !mem::replace(&mut has_waited, true) {
-                note_wait(notes);
+                note_wait(self.notes);
             }
             sleep(LOCK_PAUSE).await;
         }
-        Ok(account)
+        Ok(self)
     }
 
     fn without_lock(path: &Path, key: Arc<Key>, notes: Notes) -> Result<Self, Error> {
+        Self::new(path, key, owner::hosted(path), notes)
+    }
+
+    fn new(
+        path: &Path,
+        key: Arc<Key>,
+        site: Option<Arc<dyn OwnerSigner>>,
+        notes: Notes,
+    ) -> Result<Self, Error> {
         let address = address_for(path, &key)?;
         let stem = key_source::stem(path, &key)?;
-        let is_at_site = path == Path::new(OWNER_KEY);
-        let is_of_site = is_at_site || path.with_file_name(SETTINGS_FILE).exists();
-        let counts = open_counts(&stem, notes);
-        Ok(Self { key, address, counts, is_of_site, is_at_site, stem, notes })
+        let place = if site.is_some() {
+            Place::Site
+        } else if path == Path::new(OWNER_KEY) {
+            Place::Login
+        } else if path.with_file_name(SETTINGS_FILE).exists() {
+            Place::Folder
+        } else {
+            Place::Elsewhere
+        };
+        // The calls of a site take turns too, but the lock of the key is that of its signer.
+        let locked = if place == Place::Site { beside(&stem, ".calls") } else { stem.clone() };
+        let counts = open_counts(&locked, notes);
+        Ok(Self { key, address, counts, place, site, stem, notes })
     }
 
     /// The same account with the key in the file `path`, to which the account is to rotate.
@@ -195,7 +252,7 @@ impl Account {
             ));
         }
         let stem = key_source::stem(path, &key)?;
-        Ok(Self { stem, key, address, counts: None, is_of_site: false, is_at_site: false, notes })
+        Ok(Self { stem, key, address, counts: None, place: Place::Elsewhere, site: None, notes })
     }
 
     /// Writes `KEYFILE.account` for the key file `path`, which must hold the key of this account.
@@ -239,18 +296,17 @@ impl Account {
     /// Reports the bodies left open, and lets `poster` continue after the stored sequence number.
     pub(crate) async fn prepare(&mut self, poster: &Poster) -> Result<(), Error> {
         let node = poster.node();
-        let journal = Journal::of(&self.stem, poster);
-        if self.is_at_site {
-            crate::site::key::require_signing().await?;
+        if self.place == Place::Login {
+            self.site = crate::site::key::signer(poster.genesis()).await?;
         }
-        journal.report(node, self.notes, true).await;
-        if self.is_of_site {
-            journal.forget_abandoned(node).await?;
+        if let Some(journal) = self.journal(poster) {
+            journal.report(node, self.notes, true).await;
+            if self.is_of_site() && self.site.is_none() {
+                journal.forget_abandoned(node).await?;
+            }
         }
-        journal.recall()?;
-        let counted = self.read_counts().remove(&poster.genesis().to_string());
-        // Older nodes reported such a sequence after a foreign body.
-        let counted = counted.filter(|next| *next < Sequence::LIMIT);
+        self.recall(poster).await?;
+        let counted = self.stored_next(poster.genesis());
         // A node that has the key and expects sequence 0 has seen the refusal of the registration.
         let is_refused = counted.is_some()
             && poster.next_sequence().await.registers()
@@ -263,13 +319,74 @@ impl Account {
         Ok(())
     }
 
-    pub(crate) const fn is_of_site(&self) -> bool {
-        self.is_of_site
+    pub(crate) fn is_of_site(&self) -> bool {
+        self.place != Place::Elsewhere
     }
 
-    /// Whether the folder of the key is writable, so that a call can have an id.
+    /// The site that signs the changes of this account. A login knows it after [`Self::poster`].
+    pub(crate) const fn site(&self) -> Option<&Arc<dyn OwnerSigner>> {
+        self.site.as_ref()
+    }
+
+    /// The journal that this process writes. `None` inside of a site.
+    pub(crate) fn journal(&self, poster: &Poster) -> Option<Journal> {
+        (self.place != Place::Site).then(|| Journal::of(&self.stem, poster))
+    }
+
+    /// Lets the site sign `order` under the id of the running call. `None` without such a site.
+    pub(crate) async fn order(
+        &self,
+        poster: &Poster,
+        mut order: Order,
+    ) -> Result<Option<Signed>, Error> {
+        let Some(site) = &self.site else { return Ok(None) };
+        order.once = once::id().filter(|_| once::summary(&order.payload, poster.kind()).is_some());
+        order.confirm_unpaid = once::is_confirmed_unpaid();
+        if let (Some(id), Some(journal)) = (&order.once, self.journal(poster)) {
+            order.earlier = journal.find_id_of_any_key(id)?;
+        }
+        let has_id = order.once.is_some();
+        let error = match site.sign(order).await {
+            Ok(signed) => return Ok(Some(signed)),
+            Err(error) => error,
+        };
+        // Only the site can tell the state of a recalled body.
+        if has_id {
+            once::record(None);
+        }
+        Err(match error.code() {
+            Some(UNCONFIRMED) => error.next(format!(
+                "check `weft statement`; if this id is not paid yet, repeat with {CONFIRM_UNPAID}"
+            )),
+            _ => error,
+        })
+    }
+
+    /// Tells the running call the state of an earlier body with its id.
+    pub(crate) async fn recall(&self, poster: &Poster) -> Result<(), Error> {
+        self.journal(poster).iter().try_for_each(|journal| journal.recall().map(drop))?;
+        if let (Some(site), Some(id)) = (&self.site, once::id())
+            && let Some(record) = site.find(&id).await?
+        {
+            record.announce();
+            once::mark_recalled();
+        }
+        Ok(())
+    }
+
+    /// Frees the id of a claim. After a failure, the next call only finds the same body again.
+    pub(crate) async fn forget_claim(&self, poster: &Poster, id: &str) {
+        if let Some(journal) = self.journal(poster) {
+            let _ = journal.forget(id);
+        }
+        if let Some(site) = &self.site {
+            let _ = site.forget(id).await;
+        }
+    }
+
+    /// Whether a call can have an id, which needs a site or a writable folder.
     pub(crate) const fn keeps_records(&self) -> bool {
-        self.counts.is_some()
+        self.counts.is_some() || self.site.is_some()
     }
 
     /// Runs `write`, which stores a signed body. Unless the body `has_id`, a failure is a warning.
@@ -298,12 +415,25 @@ impl Account {
     /// Stores the next sequence number of `poster`, durably. A registration keeps its number free
     /// until a node accepts it.
     pub async fn remember(&mut self, poster: &Poster) -> Result<(), Error> {
-        let next = poster.next_sequence().await.0;
+        if self.place == Place::Site {
+            return Ok(());
+        }
+        self.store_next(poster.genesis(), poster.next_sequence().await.0)
+    }
+
+    /// The stored next sequence number in the network `genesis`.
+    pub fn stored_next(&mut self, genesis: GenesisId) -> Option<u64> {
+        // Older nodes reported a sequence beyond the limit after a foreign body.
+        self.read_counts().remove(&genesis.to_string()).filter(|next| *next < Sequence::LIMIT)
+    }
+
+    /// Stores the next sequence number in the network `genesis`, durably.
+    pub fn store_next(&mut self, genesis: GenesisId, next: u64) -> Result<(), Error> {
         let mut counts = self.read_counts();
         if counts.len() >= NETWORKS_MAX {
             counts.clear();
         }
-        let is_new = counts.insert(poster.genesis().to_string(), next) != Some(next);
+        let is_new = counts.insert(genesis.to_string(), next) != Some(next);
         let Some(file) = self.counts.as_mut().filter(|_| is_new) else { return Ok(()) };
         let text = serde_json::to_string_pretty(&counts).map_err(Error::failed)?;
         overwrite(file, text).map_err(|error| {

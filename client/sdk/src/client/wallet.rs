@@ -102,7 +102,7 @@ impl Client {
         let to = &self.internal().account(&transfer.to).await?;
         let payment = Payment { to, amount: transfer.amount, reference: &transfer.reference };
         let _turn = self.posts.lock().await;
-        let mut account = Account::lock(self.key(), self.notes).await?;
+        let mut account = Account::lock_for_payment(self.key(), self.notes).await?;
         payment.pay(&mut account, self.node.clone(), waits).await
     }
 }

@@ -12,8 +12,8 @@ use weft_core::{
     epoch::PROTOCOL_DEVICES,
     keys::KeyError,
     time::Time,
-    tx::{Payload, SealedBody, Transfer},
-    units::{Amount, Sequence},
+    tx::{Payload, SealedBody},
+    units::Sequence,
 };
 
 use super::{
@@ -26,7 +26,13 @@ use crate::{
     addresses,
     advertise::Advertiser,
     network::{UPGRADE_STEP, fetch_started},
-    session::{Applied, LIFETIME, change, funds::Funds, once},
+    session::{
+        Applied, LIFETIME, change,
+        funds::Funds,
+        once,
+        owner::{Order, Signed},
+        refill,
+    },
 };
 
 /// A feature of the ledger that a command needs.
@@ -166,10 +172,9 @@ impl Session {
         if !self.poster.next_sequence().await.registers() {
             return Ok(());
         }
-        let output = weft_core::tx::Output { to: self.account.address(), amount: Amount(1) };
-        let transfer = Transfer::new(vec![output], Default::default()).map_err(Error::failed)?;
+        let payment = refill::filler(self.account.address());
         // The id of the call is not that of this payment.
-        once::track(None, self.apply(Payload::Transfer(transfer))).await.map(drop)
+        once::track(None, self.apply(payment)).await.map(drop)
     }
 
     /// States and checks the costs of a command with several payloads, or with a question.
@@ -179,7 +184,14 @@ impl Session {
 
     /// Posts a payload and waits until it took effect.
     pub async fn apply(&mut self, payload: Payload) -> Result<Applied, Error> {
-        Ok(self.apply_with(|_| Ok(payload.clone())).await?.1)
+        let mut collisions = change::Collisions::default();
+        loop {
+            let signed = self.sign(payload.clone(), None).await?;
+            match self.send(&signed).await {
+                Ok(applied) => return Ok(applied),
+                Err(error) => collisions.pass(error, &self.account, &self.poster).await?,
+            }
+        }
     }
 
     /// As [`Self::apply`], for a payload that depends on its sequence. Also returns the body.
@@ -189,36 +201,58 @@ impl Session {
     ) -> Result<(SealedBody, Applied), Error> {
         let mut collisions = change::Collisions::default();
         loop {
-            let sealed = self.seal(&payload).await?;
-            match self.send(&sealed).await {
-                Ok(applied) => return Ok((sealed, applied)),
+            let signed = self.seal(&payload).await?;
+            match self.send(&signed).await {
+                Ok(applied) => return Ok((signed.sealed, applied)),
                 Err(error) => collisions.pass(error, &self.account, &self.poster).await?,
             }
         }
     }
 
-    /// Signs the payload that `payload` creates for the next sequence, after a check of its costs.
-    /// A repeated call gets the body of the first one.
+    /// The sequence for the next body of this session, which no other change gets.
+    pub async fn reserve(&self) -> Result<Sequence, Error> {
+        match self.account.site() {
+            Some(site) => Ok(Sequence(site.reserve(1).await?.first)),
+            None => Ok(self.poster.next_sequence().await),
+        }
+    }
+
+    /// As [`Self::sign`], for the payload that `payload` creates for a reserved sequence.
     pub async fn seal(
         &self,
         payload: impl Fn(Sequence) -> Result<Payload, KeyError>,
-    ) -> Result<SealedBody, Error> {
-        let planned = payload(self.poster.next_sequence().await).map_err(Error::failed)?;
-        if let Some(sealed) = change::signed_before(&self.account, &self.poster, &planned)? {
-            return Ok(sealed);
+    ) -> Result<Signed, Error> {
+        let sequence = self.reserve().await?;
+        self.sign(payload(sequence).map_err(Error::failed)?, Some(sequence)).await
+    }
+
+    /// Signs a payload, after a check of its costs. A repeated call gets the body of the first one.
+    pub async fn sign(
+        &self,
+        payload: Payload,
+        reserved: Option<Sequence>,
+    ) -> Result<Signed, Error> {
+        if self.account.site().is_none()
+            && let Some(sealed) = change::signed_before(&self.account, &self.poster, &payload)?
+        {
+            return Ok(sealed.into());
         }
-        self.funds.check(&planned).await?;
+        self.funds.check(&payload).await?;
+        let order = Order { sequence: reserved.map(|it| it.0), ..Order::new(payload.clone()) };
+        if let Some(signed) = self.account.order(&self.poster, order).await? {
+            return Ok(signed);
+        }
         let now = machine_time();
         let expires = now.max(self.ledger.time) + LIFETIME;
         let sealed = self.poster.seal_draft(|builder, sequence| {
-            Ok(builder.payload(sequence, payload(sequence)?)?.time(now).expires(expires))
+            Ok(builder.payload(sequence, payload.clone())?.time(now).expires(expires))
         });
-        Ok(sealed.await?)
+        Ok(sealed.await?.into())
     }
 
-    /// Posts a body of [`Self::seal`] and waits until it took effect.
-    pub async fn send(&mut self, sealed: &SealedBody) -> Result<Applied, Error> {
-        let applied = change::apply(&mut self.account, &self.poster, sealed.clone()).await?;
+    /// Posts a body of [`Self::sign`] and waits until it took effect.
+    pub async fn send(&mut self, signed: &Signed) -> Result<Applied, Error> {
+        let applied = change::apply(&mut self.account, &self.poster, signed.clone()).await?;
         if applied.sequence.registers() {
             // The poster would attach the registration again before its next body, which is no
             // reason to fail after the change took effect.

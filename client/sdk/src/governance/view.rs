@@ -32,7 +32,7 @@ use crate::{
     account::{Account, address_of},
     key_source,
     network::watch,
-    session::change,
+    session::{change, owner::Order},
     site::{NODE_KEY, OWNER_KEY},
 };
 
@@ -318,10 +318,17 @@ impl GovernorKey {
     ) -> Result<(BodyId, u64), Error> {
         let mut account = Account::lock(Some(&self.file), notes).await?;
         let poster = account.poster(node.clone(), Attach::Here).await?;
-        let sealed = poster.seal_draft(|builder, sequence| {
-            Ok(builder.payload(sequence, payload.clone())?.time(machine_time()))
-        });
-        let applied = change::apply(&mut account, &poster, sealed.await?).await;
+        let order = Order { lasting: true, ..Order::new(payload.clone()) };
+        let signed = match account.order(&poster, order).await? {
+            Some(signed) => signed,
+            None => {
+                let sealed = poster.seal_draft(|builder, sequence| {
+                    Ok(builder.payload(sequence, payload.clone())?.time(machine_time()))
+                });
+                sealed.await?.into()
+            }
+        };
+        let applied = change::apply(&mut account, &poster, signed).await;
         let next = "check `weft committee`, and repeat this; if finality has stopped for good, see \
                     `weft committee recover --help`";
         let applied = applied.map_err(|error| error.next(next))?;

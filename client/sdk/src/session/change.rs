@@ -2,7 +2,7 @@
 //!
 //! Invariant: each try sends the same body, so a change takes effect at most once.
 
-use std::time::Duration;
+use std::{fmt::Display, sync::Arc, time::Duration};
 
 use serde_json::json;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -15,17 +15,20 @@ use weft_core::{
     units::Sequence,
 };
 use weft_delivery::{Origin, Verdict};
-use weft_text::format::date;
 
 use super::{
     Applied,
     journal::{Journal, Record, Settled},
     once,
+    owner::{Delivered, Delivery, OwnerSigner, Signed},
 };
 use crate::{ChangeResult, Error, ErrorKind, account::Account, argument::ONCE};
 
 /// Default time to wait for an outcome, from the acknowledgement on.
 pub const FINAL_TIME: Duration = Duration::from_secs(60);
+
+/// Default time in which a site must acknowledge a body: a restart fits into it.
+const SEND_TIME: Duration = Duration::from_secs(30);
 
 /// Pause before a failed step is repeated.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -36,9 +39,12 @@ const TRIES: u32 = 3;
 /// Collisions after which a change fails.
 const COLLISIONS_MAX: u32 = 8;
 
-/// A signed body that is in the journal of its key.
+/// A signed body that is in the journal of its key, or of its site.
 pub struct Change {
-    journal: Journal,
+    /// `None` inside of a site, whose signer writes the journal.
+    journal: Option<Journal>,
+    /// The site that has signed the body, and delivers it.
+    site: Option<Arc<dyn OwnerSigner>>,
     record: Record,
     /// Whether an earlier call signed the body.
     is_repeat: bool,
@@ -51,7 +57,7 @@ pub struct Change {
 }
 
 /// The body that an earlier call with the same id has signed in the place of `payload`.
-pub fn signed_before(
+pub(crate) fn signed_before(
     account: &Account,
     poster: &Poster,
     payload: &Payload,
@@ -63,25 +69,22 @@ pub fn signed_before(
     }
     once::record(None);
     let id = record.once.unwrap_or_default();
-    let first = record.summary.unwrap_or_default();
-    Err(Error::usage(format!("the id {id:?} stands for the {first}, not for the {summary}"))
-        .with_code("id_used")
-        .next(format!("pass another id to {ONCE}")))
+    Err(once::id_used(&id, &record.summary.unwrap_or_default(), &summary))
 }
 
 /// Posts a body of `poster`, and waits until it took effect.
 pub async fn apply(
     account: &mut Account,
     poster: &Poster,
-    sealed: SealedBody,
+    signed: Signed,
 ) -> Result<Applied, Error> {
-    Change::post(account, poster, sealed).await?.settle(poster).await
+    Change::post(account, poster, signed).await?.settle(poster).await
 }
 
 /// Decides whether a change gets a new sequence after another body has used its own.
 ///
-/// Only the owner of a site expects that. For another account, it can show a stolen key. The id of
-/// a call stands for one body, so such a call is never signed again.
+/// Only the owner of a site expects that, from programs that sign beside the site. For another
+/// account, it can show a stolen key. Only the site can give a call id a new body.
 #[derive(Default)]
 pub(crate) struct Collisions(u32);
 
@@ -96,8 +99,8 @@ impl Collisions {
         let is_collision = error.result() == Some(ChangeResult::Refused)
             && error.code() == Some(Outcome::SeqUsed.code());
         self.0 += 1;
-        if !is_collision || !account.is_of_site() || once::id().is_some() || self.0 > COLLISIONS_MAX
-        {
+        let may_sign = account.site().is_some() || (account.is_of_site() && once::id().is_none());
+        if !is_collision || !may_sign || self.0 > COLLISIONS_MAX {
             return Err(error);
         }
         let Ok(known) = poster.node().account(&poster.address()).await else { return Err(error) };
@@ -111,10 +114,10 @@ impl Change {
     pub async fn post(
         account: &mut Account,
         poster: &Poster,
-        sealed: SealedBody,
+        signed: Signed,
     ) -> Result<Self, Error> {
-        let sequence = sealed.body.sequence;
-        let mut change = Self::store(account, poster, sealed).await?;
+        let sequence = signed.sealed.body.sequence;
+        let mut change = Self::store(account, poster, signed).await?;
         change.send(poster).await?;
         if sequence.registers() && change.record.settled.is_none() {
             poster.count_from(Sequence(1)).await;
@@ -129,25 +132,62 @@ impl Change {
     pub(super) async fn store(
         account: &mut Account,
         poster: &Poster,
-        sealed: SealedBody,
+        signed: Signed,
     ) -> Result<Self, Error> {
-        account.remember(poster).await?;
-        let journal = Journal::of(account.stem(), poster);
+        let Signed { sealed, repeat, settled } = signed;
+        let journal = account.journal(poster);
+        let site = account.site().cloned();
         let summary = once::summary(&sealed.body.payload, poster.kind());
         let id = once::id().filter(|_| summary.is_some());
-        let earlier = if id.is_some() { journal.find()? } else { None };
-        let is_repeat = earlier.is_some();
-        let record = earlier.unwrap_or_else(|| Record::new(sealed, summary, id));
-        if !is_repeat {
-            journal.require_room()?;
-            account.keep(record.once.is_some(), || journal.store(&record))?;
+        let mut record = Record::new(sealed, summary, id);
+        let mut is_repeat = repeat;
+        record.settled = settled;
+        match &journal {
+            // The copy of a login serves its reports, older programs, and a site that is restored.
+            Some(journal) if site.is_some() => account.keep(false, || journal.replace(&record))?,
+            Some(journal) => {
+                account.remember(poster).await?;
+                let earlier = record.once.as_deref().map_or(Ok(None), |id| journal.find_id(id))?;
+                is_repeat = earlier.is_some();
+                record = earlier.unwrap_or(record);
+                if !is_repeat {
+                    journal.require_room()?;
+                    account.keep(record.once.is_some(), || journal.store(&record))?;
+                }
+            }
+            None => {}
         }
         record.announce();
         let deadline = poster.node().outcome_timeout().map(|time| Instant::now() + time);
-        Ok(Self { journal, record, is_repeat, begun: machine_time(), id: None, deadline })
+        Ok(Self { journal, site, record, is_repeat, begun: machine_time(), id: None, deadline })
     }
 
-    pub(super) async fn send(&mut self, poster: &Poster) -> Result<(), Error> {
+    /// The change of `delivery`, for the site that delivers it.
+    pub fn of_delivery(delivery: Delivery) -> Result<Self, Error> {
+        let Delivery { sealed, once, repeat, id } = delivery;
+        Ok(Self {
+            journal: None,
+            site: None,
+            is_repeat: repeat,
+            // The site has signed the body, so that time is of this machine.
+            begun: sealed.body.time,
+            id: id.map(|id| id.parse()).transpose().map_err(Error::usage)?,
+            deadline: None,
+            record: Record::new(sealed, None, once),
+        })
+    }
+
+    /// The transaction and the result, as far as they are known.
+    pub fn delivered(&self) -> Delivered {
+        Delivered { id: self.id.map(|id| id.to_string()), settled: self.record.settled.clone() }
+    }
+
+    /// Returns once a node has the body on disk, or its result is known.
+    pub async fn send(&mut self, poster: &Poster) -> Result<(), Error> {
+        if let Some(site) = self.site.clone() {
+            let is_sent = self.id.is_some() || self.record.settled.is_some();
+            return if is_sent { Ok(()) } else { self.ask(&*site, SEND_TIME).await };
+        }
         let mut trouble = None;
         let deadline = self.deadline;
         let sent = self.submit(poster, &mut trouble);
@@ -160,6 +200,11 @@ impl Change {
 
     /// Waits until the body took effect.
     pub async fn settle(&mut self, poster: &Poster) -> Result<Applied, Error> {
+        while self.record.settled.is_none()
+            && let Some(site) = self.site.clone()
+        {
+            self.ask(&*site, FINAL_TIME).await?;
+        }
         if self.record.settled.is_none() {
             let deadline = self.deadline.unwrap_or_else(|| Instant::now() + FINAL_TIME);
             let mut trouble = None;
@@ -186,7 +231,9 @@ impl Change {
                 "the ledger refused transaction {body}, so it had no effect: {}",
                 refusal.detail
             );
-            let again = self.record.once.as_ref().map(|_| format!("; try again with a new {ONCE}"));
+            let is_void = self.site.is_some() && settled.is_some_and(|settled| settled.void);
+            let id = if is_void { "the same" } else { "a new" };
+            let again = self.record.once.as_ref().map(|_| format!("; try again with {id} {ONCE}"));
             return Err(Error::new(ErrorKind::Refused, cause)
                 .with_code(&refusal.code)
                 .with_result(body, ChangeResult::Refused)
@@ -211,6 +258,41 @@ impl Change {
 
     pub(super) fn body(&self) -> BodyId {
         self.record.sealed.body.id()
+    }
+
+    /// Asks the site for the next step of the delivery, also across a restart of that site.
+    async fn ask(&mut self, site: &dyn OwnerSigner, patience: Duration) -> Result<(), Error> {
+        let deadline = self.deadline.unwrap_or_else(|| Instant::now() + patience);
+        let delivery = Delivery {
+            sealed: self.record.sealed.clone(),
+            once: self.record.once.clone(),
+            repeat: self.is_repeat,
+            id: self.id.map(|id| id.to_string()),
+        };
+        let mut failure = self.late(None);
+        while Instant::now() < deadline
+            && let Ok(answer) = timeout_at(deadline, site.deliver(delivery.clone())).await
+        {
+            match answer {
+                Ok(Delivered { settled: Some(settled), .. }) => {
+                    self.close(settled);
+                    return Ok(());
+                }
+                Ok(Delivered { id: Some(id), .. }) if self.id.is_none() => {
+                    self.id = Some(id.parse().map_err(|error| self.failed(&error))?);
+                    return Ok(());
+                }
+                Ok(_) => {}
+                Err(error) if error.code() == Some("late") => failure = error,
+                Err(error) if error.result().is_some() => return Err(error),
+                Err(error) if error.kind() == ErrorKind::Unreachable => {
+                    failure = self.failed(&error.cause());
+                }
+                Err(error) => return Err(self.failed(&error.cause())),
+            }
+            sleep(PAUSE).await;
+        }
+        Err(failure)
     }
 
     async fn submit(
@@ -303,13 +385,17 @@ impl Change {
 
     fn close(&mut self, settled: Settled) {
         self.record.settled = Some(settled);
-        self.journal.close(&self.record);
+        self.journal.iter().for_each(|journal| journal.close(&self.record));
         self.record.announce();
     }
 
     fn late(&self, trouble: Option<ClientError>) -> Error {
-        let why = trouble.map_or("it is not final in time".to_owned(), |error| error.to_string());
-        self.open("late", &format!("{why}; it can take effect {}", self.until()))
+        trouble.map_or_else(|| self.failed(&"it is not final in time"), |error| self.failed(&error))
+    }
+
+    /// Names no end: the expiry is a ledger time, which a halt stops.
+    fn failed(&self, why: &dyn Display) -> Error {
+        self.open("late", &format!("{why}; it can still take effect"))
     }
 
     fn pruned(&self) -> Error {
@@ -318,8 +404,7 @@ impl Change {
     }
 
     fn revocable(&self, code: &str, detail: &str) -> Error {
-        let until = self.until();
-        let why = format!("it had no effect so far, but can be submitted again {until}: {detail}");
+        let why = format!("it had no effect so far, but can be submitted again: {detail}");
         self.open(code, &why)
     }
 
@@ -328,13 +413,6 @@ impl Change {
         match self.record.once {
             Some(_) => error.next(format!("repeat with the same {ONCE}, which pays at most once")),
             None => error,
-        }
-    }
-
-    fn until(&self) -> String {
-        match self.record.sealed.body.expires.as_millis() {
-            0 => "at any time".to_owned(),
-            expires => format!("until {}", date(expires)),
         }
     }
 }

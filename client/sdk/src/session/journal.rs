@@ -7,6 +7,7 @@
 //! Invariant: the record of a call id enters `done` before it leaves `open`.
 
 use std::{
+    collections::BTreeSet,
     fmt::Display,
     fs, io,
     path::{Path, PathBuf},
@@ -18,11 +19,12 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
 use weft_client::host::{Finding, NodeClient, Poster, TxOutcome, TxStatus};
 use weft_core::{
-    codec::{Decode as _, Encode as _},
-    digest::{GenesisId, TxId},
+    codec::{Decode, Encode},
+    digest::{BodyId, GenesisId, TxId},
     tx::{Payload, SealedBody},
+    units::CommitIndex,
 };
-use weft_delivery::{Origin, Verdict};
+use weft_delivery::{Origin, Signer, Verdict};
 use weft_text::{files::beside, format::hex};
 
 use super::once;
@@ -36,7 +38,7 @@ const DONE: &str = "done";
 const OPEN_MAX: usize = 1_024;
 
 /// Age at which an open body is reported for the last time.
-const OPEN_AGE_MAX: Duration = Duration::from_secs(24 * 3_600);
+pub const OPEN_AGE_MAX: Duration = Duration::from_secs(24 * 3_600);
 
 /// Bodies that one call reports as open, and its time for all reports. The others are counted.
 const REPORTS_MAX: usize = 8;
@@ -49,30 +51,34 @@ const DONE_COUNT_MIN: usize = 10_000;
 
 /// A signed body.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Record {
+pub struct Record {
     body: String,
     sequence: u64,
     /// In ms since the Unix epoch; 0 = never.
     expires: u64,
     /// Receivers and amounts, if the body moves money.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) summary: Option<String>,
+    pub summary: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) once: Option<String>,
+    pub once: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) settled: Option<Settled>,
-    #[serde(with = "sealed_hex")]
-    pub(super) sealed: SealedBody,
+    pub settled: Option<Settled>,
+    #[serde(with = "encoded")]
+    pub sealed: SealedBody,
 }
 
 /// A status that can never change.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Settled {
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Settled {
     /// The transaction id, if a node has attached the body.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) id: Option<String>,
+    pub id: Option<String>,
+    /// Whether a site signs a new body for the call id, because this one has lost its sequence or
+    /// has expired. After any other refusal, the caller was told to take a new id.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub void: bool,
     #[serde(flatten)]
-    pub(super) status: TxStatus,
+    pub status: TxStatus,
 }
 
 /// The records of one account on one network.
@@ -82,7 +88,7 @@ pub struct Journal {
 }
 
 impl Record {
-    pub(super) fn new(sealed: SealedBody, summary: Option<String>, once: Option<String>) -> Self {
+    pub fn new(sealed: SealedBody, summary: Option<String>, once: Option<String>) -> Self {
         Self {
             body: sealed.body.id().to_string(),
             sequence: sealed.body.sequence.0,
@@ -94,8 +100,15 @@ impl Record {
         }
     }
 
+    /// The verdict of a node that shows the whole history of the account at `address`.
+    pub async fn examine(&self, node: &NodeClient, address: &str) -> Result<Finding, Error> {
+        // A closed gap then counts as a refusal, as long as the node has pruned nothing.
+        let origin = Origin::Queue { after: CommitIndex::ZERO, signer: Signer::Absent };
+        Ok(node.examine(address, &self.sealed.body, origin).await?)
+    }
+
     /// Tells the running call the state of the body, if the body moves money.
-    pub(super) fn announce(&self) {
+    pub(crate) fn announce(&self) {
         let result = match self.settled.as_ref().map(Settled::refusal) {
             None => ChangeResult::Open,
             Some(None) => ChangeResult::Applied,
@@ -112,12 +125,19 @@ impl Record {
 }
 
 impl Settled {
-    pub(super) fn of(id: Option<TxId>, status: TxStatus) -> Self {
-        Self { id: id.map(|id| id.to_string()), status }
+    pub fn of(id: Option<TxId>, status: TxStatus) -> Self {
+        Self { id: id.map(|id| id.to_string()), void: false, status }
+    }
+
+    /// Sets [`Self::void`] for a refusal that has not used the sequence.
+    #[must_use]
+    pub fn at_site(self) -> Self {
+        let void = self.refusal().is_some_and(|outcome| !outcome.typed().consumes_sequence());
+        Self { void, ..self }
     }
 
     /// The outcome, unless the body took effect.
-    pub(super) fn refusal(&self) -> Option<&TxOutcome> {
+    pub fn refusal(&self) -> Option<&TxOutcome> {
         self.status.outcome.as_ref().filter(|outcome| !outcome.is_applied())
     }
 }
@@ -195,14 +215,17 @@ impl Journal {
         Ok(found.is_some())
     }
 
-    /// Frees the running call's id if its body took effect only in a history that `node` has left.
+    /// Frees or reopens the running call's id if its body took effect only in a history that `node`
+    /// has left. A site that signs the change itself decides that by its own rule.
     pub(crate) async fn forget_abandoned(&self, node: &NodeClient) -> Result<(), Error> {
         let Some(record) = self.find()? else { return Ok(()) };
         let (Some(id), Some(settled)) = (&record.once, &record.settled) else { return Ok(()) };
         if settled.refusal().is_none() {
             let found = node.examine(&self.address, &record.sealed.body, Origin::Journal).await?;
-            if matches!(found.verdict, Verdict::Refused(_)) {
-                self.forget(id);
+            match found.verdict {
+                Verdict::Refused(_) => self.forget(id)?,
+                Verdict::Open => self.replace(&Record { settled: None, ..record })?,
+                _ => {}
             }
         }
         Ok(())
@@ -210,24 +233,97 @@ impl Journal {
 
     /// The record of the running call's id.
     pub(super) fn find(&self) -> Result<Option<Record>, Error> {
-        let Some(name) = once::id().as_deref().map(name_of_id) else { return Ok(None) };
-        let open = read(&self.folder.join(OPEN).join(&name))?;
-        Ok(read(&self.folder.join(DONE).join(&name))?.or(open))
+        once::id().map_or(Ok(None), |id| self.find_id(&id))
     }
 
-    /// Frees an id whose body has its result.
-    pub(crate) fn forget(&self, id: &str) {
-        // A record that stays only lets the next call find the same body again.
-        let _ = fs::remove_file(self.folder.join(DONE).join(name_of_id(id)));
+    pub fn find_id(&self, id: &str) -> Result<Option<Record>, Error> {
+        self.find_name(&name_of_id(id))
     }
 
-    /// Frees the running call's id, whose body stays open without it. Not for a payment, because
-    /// the next call with that id signs a second body.
-    pub(crate) fn detach(&self) -> Result<(), Error> {
-        let Some(record) = self.find()? else { return Ok(()) };
-        let path = self.folder.join(OPEN).join(record.name());
-        self.store(&Record { once: None, ..record })?;
-        fs::remove_file(&path).map_err(|error| unusable(&path, &error))
+    /// As [`Self::find_id`], and also beside the earlier keys of a site. A change of the key at the
+    /// site gives each login a new journal in the same folder.
+    pub(crate) fn find_id_of_any_key(&self, id: &str) -> Result<Option<Record>, Error> {
+        if let Some(record) = self.find_id(id)? {
+            return Ok(Some(record));
+        }
+        let (Some(keys), Some(account)) = (self.folder.ancestors().nth(2), self.folder.file_name())
+        else {
+            return Ok(None);
+        };
+        for entry in fs::read_dir(keys).into_iter().flatten().flatten() {
+            let other = Self { folder: entry.path().join(account), address: self.address.clone() };
+            if other.folder.is_dir()
+                && let Some(record) = other.find_id(id)?
+            {
+                return Ok(Some(record));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The stored state of `record`, unless another body has taken over its call id.
+    pub fn find_same(&self, record: &Record) -> Result<Option<Record>, Error> {
+        Ok(self.find_name(&record.name())?.filter(|stored| stored.body == record.body))
+    }
+
+    /// The readable records without a result, with their ages.
+    pub fn open_records(&self) -> Vec<(Duration, Record)> {
+        let readable = |(age, path): (_, PathBuf)| Some((age, read(&path).ok()??));
+        self.list(OPEN).into_iter().filter_map(readable).collect()
+    }
+
+    /// Removes from `bodies` those that have a record. Can read all records.
+    pub fn remove_recorded(&self, bodies: &mut BTreeSet<BodyId>) {
+        #[derive(Deserialize)]
+        struct Named {
+            body: String,
+        }
+        let newest_first = [OPEN, DONE].into_iter().flat_map(|it| self.list(it).into_iter().rev());
+        for (_, path) in newest_first {
+            let text = weft_durable::read_text(path).unwrap_or_default();
+            let named = serde_json::from_str::<Named>(&text).ok();
+            if let Some(body) = named.and_then(|named| named.body.parse::<BodyId>().ok()) {
+                bodies.remove(&body);
+            }
+            if bodies.is_empty() {
+                return;
+            }
+        }
+    }
+
+    /// Stores `record` in the place of an earlier one with its call id.
+    pub fn replace(&self, record: &Record) -> Result<(), Error> {
+        if record.settled.is_some() {
+            self.close(record);
+            return Ok(());
+        }
+        self.require_room()?;
+        self.store(record)?;
+        // A record in `done` hides the new one, so a crash before this leaves the earlier state.
+        let done = self.folder.join(DONE).join(record.name());
+        match fs::remove_file(&done).and_then(|()| weft_durable::sync_parent(&done)) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(unusable(&done, &error)),
+            _ => Ok(()),
+        }
+    }
+
+    fn find_name(&self, name: &str) -> Result<Option<Record>, Error> {
+        let open = read(&self.folder.join(OPEN).join(name))?;
+        Ok(read(&self.folder.join(DONE).join(name))?.or(open))
+    }
+
+    /// Frees an id. An open body stays open without it. Not for an open payment, because the next
+    /// call with that id signs a second body.
+    pub fn forget(&self, id: &str) -> Result<(), Error> {
+        let Some(record) = self.find_id(id)? else { return Ok(()) };
+        if record.settled.is_none() {
+            self.store(&Record { once: None, ..record })?;
+        }
+        for state in [OPEN, DONE] {
+            // A record that stays only lets the next call find the same body again.
+            let _ = fs::remove_file(self.folder.join(state).join(name_of_id(id)));
+        }
+        Ok(())
     }
 
     /// Fails if too many bodies are open.
@@ -244,7 +340,7 @@ impl Journal {
     }
 
     /// Ends the reports of a record. After a failure it stays open, and the next call closes it.
-    pub(super) fn close(&self, record: &Record) {
+    pub fn close(&self, record: &Record) {
         if record.once.is_none() || self.write(DONE, record).is_ok() {
             let _ = fs::remove_file(self.folder.join(OPEN).join(record.name()));
         }
@@ -327,18 +423,19 @@ fn unusable(path: &Path, cause: &dyn Display) -> Error {
     ))
 }
 
-mod sealed_hex {
+/// The bytes of a value, in hexadecimal.
+pub(super) mod encoded {
     use serde::{Deserializer, Serializer, de::Error as _};
 
     use super::*;
 
-    pub(super) fn serialize<S: Serializer>(sealed: &SealedBody, to: S) -> Result<S::Ok, S::Error> {
-        to.serialize_str(&hex(&sealed.to_bytes()))
+    pub(crate) fn serialize<S: Serializer>(value: &impl Encode, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_str(&hex(&value.to_bytes()))
     }
 
-    pub(super) fn deserialize<'a, D: Deserializer<'a>>(from: D) -> Result<SealedBody, D::Error> {
+    pub(crate) fn deserialize<'a, D: Deserializer<'a>, T: Decode>(from: D) -> Result<T, D::Error> {
         let bytes = HEXLOWER.decode(String::deserialize(from)?.as_bytes());
-        SealedBody::from_bytes(&bytes.map_err(D::Error::custom)?).map_err(D::Error::custom)
+        T::from_bytes(&bytes.map_err(D::Error::custom)?).map_err(D::Error::custom)
     }
 }
 

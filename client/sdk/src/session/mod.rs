@@ -4,6 +4,7 @@
 //! change     stores a body, sends it, and waits for its outcome
 //! journal    the bodies of a key on disk, which the next call reports
 //! once       the id under which a repeated call finds the body of the first one
+//! owner      the requests by which a site signs and delivers for its owner
 //! readings   the outcomes of acknowledged readings
 //! refill     the sequences whose bodies only an abandoned history has
 //! ```
@@ -16,6 +17,7 @@ pub mod funds;
 pub mod journal;
 pub mod key_check;
 pub mod once;
+pub mod owner;
 pub mod payment;
 pub mod readings;
 pub mod refill;
@@ -33,8 +35,9 @@ use weft_core::{
 
 use crate::clock::now_ms;
 
-/// Time for which a payment or another change can take effect. A body that no node has got, or that
-/// the ledger refused without using its sequence, stays open for so long.
+/// Ledger time for which a payment or another change can take effect. A body that no node has got,
+/// or that the ledger refused without using its sequence, stays open for so long. A halt stops that
+/// time, so no message may name the end as a time of day.
 pub const LIFETIME: Span = Span::from_secs(600);
 
 /// A change that took effect.

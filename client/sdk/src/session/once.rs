@@ -21,6 +21,7 @@ const ID_BYTES_MAX: usize = 64;
 
 tokio::task_local! {
     static CALL: Call;
+    static UNPAID: ();
 }
 
 struct Call {
@@ -35,8 +36,8 @@ struct Call {
 ///
 /// The repeat returns the result of the first call, and waits for it if that is open. It fails if
 /// it has another receiver or amount. An id has 1 to 64 bytes, and stands for one payment, top-up,
-/// Grant or proposal of an agreement. It is remembered beside the key for at least 90 days. Tasks
-/// that `call` spawns do not have the id.
+/// Grant or proposal of an agreement. It is remembered for at least 90 days: by the site that
+/// keeps the key, or else beside the key. Tasks that `call` spawns do not have the id.
 ///
 /// ```no_run
 /// # async fn pay(client: weft_sdk::Client) -> Result<(), weft_sdk::Error> {
@@ -49,20 +50,42 @@ pub async fn once<T>(id: &str, call: impl Future<Output = Result<T, Error>>) -> 
     track(Some(id), call).await
 }
 
+/// Runs a call of [`once`] that a site has refused with the code `unconfirmed`.
+///
+/// A restored site lacks the ids of payments after its backup. So it refuses a new id with the
+/// receiver and amount of such a payment. This confirms that the id is not paid yet. An id that the
+/// site knows still pays only once.
+pub async fn confirm_unpaid<T>(call: impl Future<Output = T>) -> T {
+    UNPAID.scope((), Box::pin(call)).await
+}
+
 /// Runs a call with at most one body that moves money. An error of a later step, such as the
 /// display of the new state, gets the result of that body.
 pub async fn track<T>(
     id: Option<&str>,
     call: impl Future<Output = Result<T, Error>>,
 ) -> Result<T, Error> {
-    if let Some(id) = id.filter(|id| !(1..=ID_BYTES_MAX).contains(&id.len())) {
-        return Err(Error::usage(format!("the id of {ONCE} has {} bytes", id.len()))
-            .next(format!("pass 1 to {ID_BYTES_MAX} bytes, such as the number of the invoice")));
-    }
+    id.into_iter().try_for_each(check_id)?;
     let state =
         Call { id: id.map(str::to_owned), change: Cell::default(), is_recalled: Cell::default() };
     let call = Box::pin(call);
     CALL.scope(state, async { call.await.map_err(add_result) }).await
+}
+
+/// Fails for an id of an invalid length.
+pub fn check_id(id: &str) -> Result<(), Error> {
+    if (1..=ID_BYTES_MAX).contains(&id.len()) {
+        return Ok(());
+    }
+    Err(Error::usage(format!("the id of {ONCE} has {} bytes", id.len()))
+        .next(format!("pass 1 to {ID_BYTES_MAX} bytes, such as the number of the invoice")))
+}
+
+/// The refusal of a call with the summary `actual`, whose id stands for the summary `first`.
+pub fn id_used(id: &str, first: &str, actual: &str) -> Error {
+    Error::usage(format!("the id {id:?} stands for the {first}, not for the {actual}"))
+        .with_code("id_used")
+        .next(format!("pass another id to {ONCE}"))
 }
 
 /// As [`track`] without an id, unless the caller tracks the call already.
@@ -99,8 +122,13 @@ fn add_result(error: Error) -> Error {
 }
 
 /// The id of the running call.
-pub(super) fn id() -> Option<String> {
+pub(crate) fn id() -> Option<String> {
     CALL.try_with(|call| call.id.clone()).ok().flatten()
+}
+
+/// Whether the call runs under [`confirm_unpaid`].
+pub(crate) fn is_confirmed_unpaid() -> bool {
+    UNPAID.try_with(|()| ()).is_ok()
 }
 
 /// Whether the body of the call's id is signed already. Checks of the ledger's state then mislead.
@@ -109,7 +137,7 @@ pub fn is_repeat() -> bool {
 }
 
 /// Records the state of the body that moves the money of the running call.
-pub(super) fn record(change: Option<(BodyId, ChangeResult)>) {
+pub(crate) fn record(change: Option<(BodyId, ChangeResult)>) {
     // A call without `track` has no state.
     let _ = CALL.try_with(|call| {
         call.change.set(change);
@@ -118,14 +146,14 @@ pub(super) fn record(change: Option<(BodyId, ChangeResult)>) {
 }
 
 /// Notes that the recorded body is that of an earlier call with the same id.
-pub(super) fn mark_recalled() {
+pub(crate) fn mark_recalled() {
     let _ = CALL.try_with(|call| call.is_recalled.set(true));
 }
 
 /// Names receivers and amounts of a payload that moves money on request. `None` for other payloads.
 ///
 /// The texts are stored and compared, also by the TypeScript package: do not change them.
-pub(super) fn summary(payload: &Payload, kind: NetworkKind) -> Option<String> {
+pub fn summary(payload: &Payload, kind: NetworkKind) -> Option<String> {
     let list = |parts: Vec<String>| parts.join(", ");
     Some(match payload {
         Payload::Transfer(transfer) => {

@@ -8,7 +8,7 @@ use weft_client::{
 use weft_core::{
     keys::Sign as _,
     time::Time,
-    tx::{Output as Paid, SealedBody},
+    tx::{Output as Paid, Payload, SealedBody},
     units::{Amount, Sequence},
 };
 
@@ -18,6 +18,7 @@ use super::{
     expiry,
     key_check::require_in_force,
     last_commit,
+    owner::{Order, Signed},
 };
 use crate::{Error, ErrorKind, account::Account, addresses, clock::now_ms};
 
@@ -41,15 +42,12 @@ impl Payment<'_> {
         let poster = account.poster(node, Attach::Here).await?;
         let outputs = vec![Paid { to, amount: Amount(self.amount) }];
         let builder = Builder::new(poster.network(), poster.issuer());
-        let planned = builder.transfer(Sequence::ZERO, outputs.clone(), self.reference);
+        let planned = builder.transfer(Sequence::ZERO, outputs, self.reference);
         let planned = planned.map_err(ClientError::from)?;
         let mut collisions = Collisions::default();
         let mut paid = loop {
-            let sealed = match signed_before(account, &poster, &planned.body().payload)? {
-                Some(sealed) => sealed,
-                None => self.seal(account, &poster, outputs.clone()).await?,
-            };
-            let mut change = Change::post(account, &poster, sealed).await?;
+            let signed = self.sign(account, &poster, &planned.body().payload).await?;
+            let mut change = Change::post(account, &poster, signed).await?;
             match if waits { change.settle(&poster).await } else { change.acknowledged() } {
                 Ok(paid) => break paid,
                 Err(error) => collisions.pass(error, account, &poster).await?,
@@ -60,20 +58,36 @@ impl Payment<'_> {
         Ok(paid)
     }
 
-    async fn seal(
+    async fn sign(
         &self,
         account: &Account,
         poster: &Poster,
-        outputs: Vec<Paid>,
+        payload: &Payload,
+    ) -> Result<Signed, Error> {
+        if account.site().is_none()
+            && let Some(sealed) = signed_before(account, poster, payload)?
+        {
+            return Ok(sealed.into());
+        }
+        self.check_supply(poster.node(), poster).await?;
+        match account.order(poster, Order::new(payload.clone())).await? {
+            Some(signed) => Ok(signed),
+            None => Ok(Self::seal(account, poster, payload).await?.into()),
+        }
+    }
+
+    async fn seal(
+        account: &Account,
+        poster: &Poster,
+        payload: &Payload,
     ) -> Result<SealedBody, Error> {
         let node = poster.node();
         // Refers to the last commit, so the proof of the transfer has a lower bound for its time.
         let beacon = last_commit(node).await;
-        self.check_supply(node, poster).await?;
         require_in_force(node, &poster.address(), account.key().public_key().id()).await?;
         let expires = expiry(node).await;
         let sealed = poster.seal_draft(|builder, sequence| {
-            let draft = builder.transfer(sequence, outputs.clone(), self.reference)?;
+            let draft = builder.payload(sequence, payload.clone())?;
             Ok(draft.time(Time::from_millis(now_ms())).beacon(beacon).expires(expires))
         });
         Ok(sealed.await?)

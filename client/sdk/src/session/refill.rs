@@ -2,23 +2,16 @@
 //!
 //! Invariant: a replacement has the sequence of its original, so it takes effect at most once.
 
-use std::path::Path;
-
-use weft_client::{
-    Builder,
-    host::{Attach, NodeClient, machine_time},
-};
+use weft_client::host::NodeClient;
 use weft_core::{
-    address::NetworkKind,
-    keys::Sign as _,
-    time::Time,
-    tx::{Body, Output, Payload, SealedBody, Transfer},
+    address::{Address, NetworkKind},
+    tx::{Body, Output, Payload, Transfer},
     units::Amount,
 };
 use weft_delivery::{Origin, Verdict};
 
-use super::{change, expiry, funds::Funds, once};
-use crate::{Error, ErrorKind, Notes, account::Account};
+use super::once;
+use crate::Error;
 
 /// Whether `body` took effect on the ledger of `node`; `None` if the node has pruned its outcome.
 pub async fn has_applied(
@@ -30,40 +23,10 @@ pub async fn has_applied(
     Ok((found.verdict != Verdict::Pruned).then_some(found.verdict == Verdict::Applied))
 }
 
-/// Posts `payload` under the sequence of `original`, and waits until it took effect. `key` is the
-/// key file. Without a payload, a payment to the account itself uses the sequence up.
-pub async fn replace(
-    node: &NodeClient,
-    key: &Path,
-    original: &SealedBody,
-    payload: Option<Payload>,
-) -> Result<(), Error> {
-    let notes = Notes::to(&|_| {});
-    let mut account = Account::lock(Some(key), notes).await?;
-    let poster = account.poster(node.clone(), Attach::Here).await?;
-    let payload = match payload {
-        Some(payload) => payload,
-        None => {
-            let outputs = vec![Output { to: account.address(), amount: Amount(1) }];
-            Payload::Transfer(Transfer::new(outputs, Default::default()).map_err(Error::failed)?)
-        }
-    };
-    // A refusal for lack of money could use the sequence up.
-    match Funds::new(node, account.address(), notes).check(&payload).await {
-        Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
-        _ => {}
-    }
-    let Body { sequence, expires, .. } = original.body;
-    // The id of an offer is that of its body, and the seller knows it.
-    if expires == Time::ZERO && payload == original.body.payload {
-        return change::apply(&mut account, &poster, original.clone()).await.map(drop);
-    }
-    let signer = account.signer();
-    let builder = Builder::new(poster.network(), poster.issuer());
-    let draft = builder.signed_by(signer.public_key().id()).payload(sequence, payload);
-    let draft = draft.map_err(Error::failed)?.time(machine_time()).expires(expiry(node).await);
-    let sealed = draft.seal(&*signer).map_err(Error::failed)?;
-    change::apply(&mut account, &poster, sealed).await.map(drop)
+/// A payment of `account` to itself, which only uses a sequence.
+pub fn filler(account: Address) -> Payload {
+    let outputs = vec![Output { to: account, amount: Amount(1) }];
+    Payload::Transfer(Transfer::new(outputs, Default::default()).expect("one output above 0"))
 }
 
 /// Names a change for its owner.

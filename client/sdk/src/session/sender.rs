@@ -21,7 +21,7 @@ use weft_core::{
     units::Sequence,
 };
 
-use super::readings::ReadingOutcomes;
+use super::{owner::OwnerSigner, readings::ReadingOutcomes};
 use crate::{ChangeResult, Error, account::Account};
 
 /// Pause after which a new chain begins. The last reading is long ordered, and may be pruned.
@@ -91,6 +91,8 @@ pub struct Sender<'a> {
     idle_since: Instant,
     builder: Builder,
     key: Arc<dyn Sign>,
+    /// The site that assigns the sequences of the account.
+    site: Option<Arc<dyn OwnerSigner>>,
     report: Report<'a>,
 }
 
@@ -106,7 +108,19 @@ impl<'a> Sender<'a> {
             Builder::new(poster.network(), account.address()).signed_by(key.public_key().id());
         let outcomes = ReadingOutcomes::default();
         let idle_since = Instant::now();
-        Self { poster, count: 0, link: None, node, outcomes, idle_since, builder, key, report }
+        let site = account.site().cloned();
+        Self {
+            poster,
+            count: 0,
+            link: None,
+            node,
+            outcomes,
+            idle_since,
+            builder,
+            key,
+            site,
+            report,
+        }
     }
 
     /// Posts readings under the next sequence numbers, which `account` stores first.
@@ -141,6 +155,12 @@ impl<'a> Sender<'a> {
     /// Reserves up to `wanted` sequence numbers; returns the first one and their count. The reading
     /// that registers the account is alone, and keeps its number free until a node accepts it.
     pub async fn reserve(&self, wanted: usize) -> (Sequence, usize) {
+        // A site that does not answer signs no reading either.
+        if let Some(site) = &self.site
+            && let Ok(reserved) = site.reserve(u32::try_from(wanted).unwrap_or(u32::MAX)).await
+        {
+            return (Sequence(reserved.first), reserved.count as usize);
+        }
         if self.idle_since.elapsed() > IDLE_TIME
             && let Ok(account) = self.node.account(&self.poster.address()).await
         {

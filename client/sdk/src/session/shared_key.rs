@@ -14,13 +14,14 @@ use weft_client::host::{Poster, market::SealGuard};
 use weft_core::{
     digest::BodyId,
     tx::{Payload, SealedBody},
-    units::Sequence,
+    units::{Amount, Sequence},
 };
 use weft_market::drive::{LedgerError, LedgerFuture};
 
 use super::{
     change::{Change, signed_before},
     funds::Funds,
+    owner::{Order, Signed},
 };
 use crate::{
     Error, ErrorKind, Notes,
@@ -92,22 +93,45 @@ impl SharedKey {
         Ok(())
     }
 
+    /// Lets the site sign, or else awaits `seal`.
+    async fn sign(
+        &self,
+        account: &Account,
+        payload: &Payload,
+        seal: LedgerFuture<'_, SealedBody>,
+    ) -> Result<Signed, LedgerError> {
+        let expires = matches!(payload, Payload::ChannelTopUp(more) if more.amount > Amount::ZERO);
+        let order = Order { lasting: !expires, ..Order::new(payload.clone()) };
+        if let Some(signed) = account.order(&self.poster, order).await.map_err(|it| local(&it))? {
+            // A seller reads from its poster how far it has signed.
+            self.poster.count_from(Sequence(signed.sealed.body.sequence.0 + 1)).await;
+            return Ok(signed);
+        }
+        // Without an answer, the ledger refuses a sequence that another signer has used.
+        if account.is_of_site()
+            && let Ok(known) = self.poster.node().account(&self.poster.address()).await
+        {
+            self.poster.count_from(Sequence(known.next)).await;
+        }
+        match signed_before(account, &self.poster, payload).map_err(|error| local(&error))? {
+            Some(sealed) => Ok(sealed.into()),
+            None => Ok(seal.await?.into()),
+        }
+    }
+
     async fn seal(
         &self,
         account: &mut Account,
         payload: &Payload,
         seal: LedgerFuture<'_, SealedBody>,
     ) -> Result<SealedBody, LedgerError> {
-        let sealed = match signed_before(account, &self.poster, payload) {
-            Ok(Some(sealed)) => sealed,
-            Ok(None) => seal.await?,
-            Err(error) => return Err(local(&error)),
-        };
+        let signed = self.sign(account, payload, seal).await?;
+        let sealed = signed.sealed.clone();
         if payload.reading().is_some() || payload.bundle().is_some() {
             account.remember(&self.poster).await?;
             return Ok(sealed);
         }
-        let change = Change::store(account, &self.poster, sealed.clone()).await;
+        let change = Change::store(account, &self.poster, signed).await;
         let change = change.map_err(|error| local(&error))?;
         let mut changes = self.changes();
         changes.truncate(CHANGES_MAX - 1);
@@ -138,6 +162,9 @@ impl SharedKey {
 
 /// Converts a failure on this machine, before which nothing was sent.
 fn local(error: &Error) -> LedgerError {
+    if error.kind() == ErrorKind::Unreachable {
+        return LedgerError::Passing { cause: error.cause().to_owned(), retry_after: None };
+    }
     let code = if error.kind() == ErrorKind::Usage { INVALID_CALL } else { LOCAL_FAILURE };
     LedgerError::Refused { code: code.to_owned(), cause: error.to_string() }
 }
@@ -153,12 +180,6 @@ impl SealGuard for SharedKey {
             let KeyState { account, is_shared } = &mut *self.state.lock().await;
             if *is_shared {
                 self.lock(account).await?;
-            }
-            // Without an answer, the ledger refuses a sequence that another signer has used.
-            if account.is_of_site()
-                && let Ok(known) = self.poster.node().account(&self.poster.address()).await
-            {
-                self.poster.count_from(Sequence(known.next)).await;
             }
             let sealed = self.seal(account, payload, seal).await;
             if *is_shared {

@@ -12,7 +12,7 @@ use weft_client::host::{
 use weft_registry::CommandDefinition;
 use weft_text::format::date;
 
-use crate::{Error, ErrorKind};
+use crate::{ChangeResult, Error, ErrorKind};
 
 /// A refusal: a problem document (RFC 9457) with the parts of an [`Error`].
 #[derive(Serialize, Deserialize)]
@@ -23,6 +23,11 @@ pub struct SiteProblem {
     pub next: Option<String>,
     /// The exit code of a command with this error.
     pub exit: u8,
+    /// The state of a signed body, and its id.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub result: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub body: Option<String>,
 }
 
 /// Answer of `GET /status`.
@@ -139,6 +144,9 @@ pub struct SiteKey {
     /// The cause for which the site signs nothing with the key now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refusal: Option<SiteProblem>,
+    /// The network in which the site signs whole changes with the key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub genesis: Option<String>,
 }
 
 /// Request and answer of `POST /keys/{name}/signatures`: the message, and then its signature.
@@ -469,18 +477,25 @@ impl From<&Error> for SiteProblem {
             detail: error.cause().to_owned(),
             next: error.next_step().map(str::to_owned),
             exit: error.kind() as u8,
+            result: error.result().map(|result| result.name().to_owned()),
+            body: error.body().map(|body| body.to_string()),
         }
     }
 }
 
 impl From<SiteProblem> for Error {
-    fn from(SiteProblem { code, detail, next, exit, .. }: SiteProblem) -> Self {
+    fn from(SiteProblem { code, detail, next, exit, result, body, .. }: SiteProblem) -> Self {
         use ErrorKind::{Failed, NotFound, NotProven, Refused, Unreachable, Usage};
         let mut kinds = [Usage, Unreachable, Refused, NotFound, NotProven].into_iter();
         let kind = kinds.find(|kind| *kind as u8 == exit).unwrap_or(Failed);
         // The inviting site is a stranger to the program that joins it.
         let line = |text: &str| foreign::line(text).into_owned();
-        let error = Self::new(kind, line(&detail)).with_code(&line(&code));
+        let mut error = Self::new(kind, line(&detail)).with_code(&line(&code));
+        let results = [ChangeResult::Applied, ChangeResult::Refused, ChangeResult::Open];
+        let result = results.into_iter().find(|known| result.as_deref() == Some(known.name()));
+        if let Some((body, result)) = body.and_then(|body| body.parse().ok()).zip(result) {
+            error = error.with_result(body, result);
+        }
         next.iter().fold(error, |error, next| error.next(line(next)))
     }
 }

@@ -160,7 +160,7 @@ impl SiteClient {
         Ok(feed)
     }
 
-    async fn call<T: DeserializeOwned>(
+    pub(super) async fn call<T: DeserializeOwned>(
         &self,
         method: &'static str,
         path: &[&str],

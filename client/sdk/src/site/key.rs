@@ -1,9 +1,9 @@
 //! Keys of a site: the site signs for its logged-in owner, so no secret leaves the site.
 
-use std::path::Path;
+use std::{path::Path, sync::Arc};
 
 use data_encoding::HEXLOWER;
-use weft_core::{codec::Decode as _, keys::PublicKey};
+use weft_core::{codec::Decode as _, digest::GenesisId, keys::PublicKey};
 use weft_keys::{BackendError, Fault, Key};
 use weft_registry::parse_address;
 
@@ -11,7 +11,13 @@ use super::{
     SiteClient,
     api::{HexBytes, SiteKey},
 };
-use crate::{Error, ErrorKind, Settings};
+use crate::{
+    Error, ErrorKind, Settings,
+    session::{
+        journal::Record,
+        owner::{Delivered, Delivery, Order, OwnerSigner, Reply, Reservation, Reserved, Signed},
+    },
+};
 
 /// URI of the key of the owner's account.
 pub const OWNER_KEY: &str = "site:owner";
@@ -25,11 +31,40 @@ pub(crate) fn open(uri: &Path) -> Option<Result<Key, Error>> {
     Some(open_named(uri.trim_start_matches("site:")))
 }
 
-/// Fails with the cause for which the context's site signs no change of its owner now.
-pub(crate) async fn require_signing() -> Result<(), Error> {
+/// The context's site, if it signs whole changes for the network `genesis`. Fails with the cause
+/// for which it signs no change of its owner now.
+pub(crate) async fn signer(genesis: GenesisId) -> Result<Option<Arc<dyn OwnerSigner>>, Error> {
     let site = SiteClient::of(&Settings::default()).ok_or_else(super::finder::missing)?;
     let key: SiteKey = site.get(&["keys", "owner"]).await?;
-    key.refusal.map_or(Ok(()), |problem| Err(problem.into()))
+    if let Some(problem) = key.refusal {
+        return Err(problem.into());
+    }
+    if key.genesis != Some(genesis.to_string()) {
+        return Ok(None);
+    }
+    Ok(Some(Arc::new(site)))
+}
+
+impl OwnerSigner for SiteClient {
+    fn sign(&self, order: Order) -> Reply<'_, Signed> {
+        Box::pin(async move { self.post(&["changes"], &order).await })
+    }
+
+    fn deliver(&self, delivery: Delivery) -> Reply<'_, Delivered> {
+        Box::pin(async move { self.post(&["deliveries"], &delivery).await })
+    }
+
+    fn reserve(&self, count: u32) -> Reply<'_, Reserved> {
+        Box::pin(async move { self.post(&["sequences"], &Reservation { count }).await })
+    }
+
+    fn find<'a>(&'a self, id: &'a str) -> Reply<'a, Option<Record>> {
+        Box::pin(async move { self.call("GET", &["call-ids"], &[("id", id.into())], None).await })
+    }
+
+    fn forget<'a>(&'a self, id: &'a str) -> Reply<'a, ()> {
+        Box::pin(async move { self.delete(&["call-ids"], &[("id", id.into())]).await })
+    }
 }
 
 fn open_named(name: &'static str) -> Result<Key, Error> {

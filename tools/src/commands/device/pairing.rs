@@ -194,8 +194,7 @@ pub(super) async fn claim(
     let mut session = args.signer.manager(registry)?.session().await?;
     let genesis = session.poster.genesis();
     let owner = session.account.address();
-    // The session locks the account, so the next body has this sequence.
-    let sequence = session.poster.next_sequence().await;
+    let sequence = session.reserve().await?;
     let (mut claim, name) = match &args.device_key {
         Some(file) => {
             let key = key_source::open(file)?;
@@ -218,7 +217,8 @@ pub(super) async fn claim(
         claim.batch = Some(find_proof(file, &address)?);
     }
     name.iter().try_for_each(|name| session.ledger.names.check_free(name, &address))?;
-    let applied = session.apply(Payload::DeviceClaim(Box::new(claim))).await?;
+    let signed = session.sign(Payload::DeviceClaim(Box::new(claim)), Some(sequence)).await?;
+    let applied = session.send(&signed).await?;
     output.applied(&applied, "claimed", &address, &[("device", address.clone())])?;
     let Some(name) = name else { return Ok(()) };
     let generation = session.ledger.node.device(&address).await.map_or(1, |one| one.generation);

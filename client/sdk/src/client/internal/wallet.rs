@@ -134,7 +134,7 @@ impl Internal<'_> {
         let sealed = sealed.await?;
         // Commands with the new key continue with this sequence number at any node.
         next.remember(&poster).await?;
-        match change::apply(&mut account, &poster, sealed).await {
+        match change::apply(&mut account, &poster, sealed.into()).await {
             Ok(applied) => Ok(Rotation { applied: Some(applied), ..rotation }),
             Err(_) if is_in_force(&next, node, kind).await.unwrap_or(false) => Ok(rotation),
             Err(error) => Err(explain(error)),

@@ -22,7 +22,7 @@ use crate::{
     argument::{DEVICES, KEY, SIGNED_BY},
     devices::{Ledger, Session, registry::RegistryAccess},
     private::lookup,
-    session::{change::Collisions, journal::Journal, once::track},
+    session::{change::Collisions, once::track},
 };
 
 /// A claimed device with its published name.
@@ -69,7 +69,7 @@ impl Manager {
         let named = self.claim_and_publish(name, signer, &mut session).await;
         let is_refused = |error: &Error| error.result() == Some(ChangeResult::Refused);
         if named.as_ref().err().is_none_or(is_refused) {
-            Journal::of(session.account.stem(), &session.poster).forget(&claim_id(name));
+            forget_claim(&session, name).await;
         }
         named
     }
@@ -155,7 +155,7 @@ impl Manager {
         let naming = Naming { name: &name, device: device.reference(), signer };
         naming.check(&session).await?;
         let named = naming.publish(&self.registry, &mut session).await?;
-        Journal::of(session.account.stem(), &session.poster).forget(&claim_id(&name));
+        forget_claim(&session, &name).await;
         Ok(named)
     }
 
@@ -210,6 +210,10 @@ fn claim_id(name: &DeviceName) -> String {
     format!("weft claim {name}")
 }
 
+async fn forget_claim(session: &Session, name: &DeviceName) {
+    session.account.forget_claim(&session.poster, &claim_id(name)).await;
+}
+
 /// Runs [`create`] with the id of the claim. An id stands for one body, so a claim that has lost
 /// its sequence frees the id before it is signed again.
 async fn create_once(
@@ -225,7 +229,7 @@ async fn create_once(
             Ok(created) => return Ok(created),
             Err(error) => collisions.pass(error, &session.account, &session.poster).await?,
         }
-        Journal::of(session.account.stem(), &session.poster).forget(&claim_id(name));
+        forget_claim(session, name).await;
     }
 }
 
@@ -246,10 +250,12 @@ async fn create(
         Ok(Payload::DeviceClaim(Box::new(claim)))
     };
     let planned = claim(session.poster.next_sequence().await).map_err(Error::failed)?;
-    Journal::of(session.account.stem(), &session.poster).recall()?;
+    session.account.recall(&session.poster).await?;
     session.announce(&[planned, naming.payload()]).await?;
-    let claimed = session.apply_with(claim).await;
-    let (sealed, applied) = claimed.map_err(|error| handle_failed_claim(error, session))?;
+    let (sealed, applied) = match session.apply_with(claim).await {
+        Ok(claimed) => claimed,
+        Err(error) => return Err(handle_failed_claim(error, name, session).await),
+    };
     let address = match &sealed.body.payload {
         Payload::DeviceClaim(signed) => signed.device,
         _ => device.address,
@@ -259,11 +265,11 @@ async fn create(
 
 /// Adds the next step. A claim that a replaced key has signed frees its id, because each repeat
 /// would otherwise send that signature again.
-fn handle_failed_claim(error: Error, session: &Session) -> Error {
+async fn handle_failed_claim(error: Error, name: &DeviceName, session: &Session) -> Error {
     match error.result() {
         Some(ChangeResult::Open) if error.code() == Some(codes::BAD_KEY) => {
             // After a failure, the id becomes free when the body expires.
-            let _ = Journal::of(session.account.stem(), &session.poster).detach();
+            forget_claim(session, name).await;
             if session.account.is_of_site() {
                 error.next(
                     "replace the site's owner.key as `weft doctor` says, and repeat the claim",

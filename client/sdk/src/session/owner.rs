@@ -1,0 +1,152 @@
+//! Owner's signer: the typed requests by which a site signs and delivers the changes of its owner.
+//!
+//! ```text
+//! sign      the site finds the body of a call id, or signs and stores a new one
+//! deliver   the site sends that body, and follows it with the delivery machine
+//! ```
+//!
+//! Invariant: a site sends no body before `deliver`. So the caller knows each body that can take
+//! effect, also after a lost answer, and can repeat both requests.
+
+use std::{
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+};
+
+use futures_util::future::BoxFuture;
+use serde::{Deserialize, Serialize};
+use weft_core::tx::{Payload, SealedBody};
+#[doc(hidden)]
+pub use weft_delivery::{Verdict, next_sequence};
+
+use super::journal::{Record, Settled, encoded};
+use crate::Error;
+
+/// Code of the refusal of a new id whose payment may be one that a backup lacks.
+pub const UNCONFIRMED: &str = "unconfirmed";
+
+/// The signers of the sites in this process, by the file of the owner's key.
+static HOSTED: Mutex<Vec<(PathBuf, Weak<dyn OwnerSigner>)>> = Mutex::new(Vec::new());
+
+/// The answer of a site.
+pub type Reply<'a, T> = BoxFuture<'a, Result<T, Error>>;
+
+/// A site, in this process or behind its routes.
+pub trait OwnerSigner: Send + Sync {
+    /// Returns the body of the order's id, unless that body is void. Otherwise signs a new one.
+    fn sign(&self, order: Order) -> Reply<'_, Signed>;
+
+    /// Sends a signed body, or waits for its outcome. An open result is an error.
+    fn deliver(&self, delivery: Delivery) -> Reply<'_, Delivered>;
+
+    /// Takes sequences that no other change gets, for payloads that depend on their sequence.
+    fn reserve(&self, count: u32) -> Reply<'_, Reserved>;
+
+    /// The record of a call id.
+    fn find<'a>(&'a self, id: &'a str) -> Reply<'a, Option<Record>>;
+
+    /// Frees the id of a claim. The ids of other changes stay.
+    fn forget<'a>(&'a self, id: &'a str) -> Reply<'a, ()>;
+}
+
+/// Request of `POST /changes`.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Order {
+    #[serde(with = "encoded")]
+    pub payload: Payload,
+    /// A reserved sequence. By default, the site takes the next one.
+    pub sequence: Option<u64>,
+    /// Whether the body has no expiry.
+    #[serde(default)]
+    pub lasting: bool,
+    /// The call id.
+    pub once: Option<String>,
+    /// The caller's own record of that id, which the site or its backup can lack.
+    pub earlier: Option<Record>,
+    /// Whether the owner confirms that no payment after the backup has paid this id.
+    #[serde(default)]
+    pub confirm_unpaid: bool,
+}
+
+/// A signed body, and the answer of `POST /changes`.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Signed {
+    #[serde(with = "encoded")]
+    pub sealed: SealedBody,
+    /// Whether a site has signed the body for an earlier call.
+    pub repeat: bool,
+    /// The result, if that site has it already.
+    pub settled: Option<Settled>,
+}
+
+/// Request of `POST /deliveries`.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Delivery {
+    #[serde(with = "encoded")]
+    pub sealed: SealedBody,
+    pub once: Option<String>,
+    /// As in [`Signed`].
+    #[serde(default)]
+    pub repeat: bool,
+    /// The transaction of an earlier answer. With it, the site waits for the outcome.
+    pub id: Option<String>,
+}
+
+/// Answer of `POST /deliveries`.
+#[derive(Serialize, Deserialize)]
+pub struct Delivered {
+    pub id: Option<String>,
+    pub settled: Option<Settled>,
+}
+
+/// Request of `POST /sequences`.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Reservation {
+    pub count: u32,
+}
+
+/// Answer of `POST /sequences`. The sequence that registers an account is alone.
+#[derive(Serialize, Deserialize)]
+pub struct Reserved {
+    pub first: u64,
+    pub count: u32,
+}
+
+impl Order {
+    /// A body with the next sequence and the usual expiry.
+    pub const fn new(payload: Payload) -> Self {
+        Self {
+            payload,
+            sequence: None,
+            lasting: false,
+            once: None,
+            earlier: None,
+            confirm_unpaid: false,
+        }
+    }
+}
+
+impl From<SealedBody> for Signed {
+    fn from(sealed: SealedBody) -> Self {
+        Self { sealed, repeat: false, settled: None }
+    }
+}
+
+/// Lets `signer` sign for each account that this process opens from the file `key`.
+pub fn host(key: &Path, signer: Weak<dyn OwnerSigner>) {
+    let mut hosted = hosted_signers();
+    hosted.retain(|(known, signer)| known != key && signer.strong_count() > 0);
+    hosted.push((key.to_owned(), signer));
+}
+
+/// The signer of [`host`].
+pub(crate) fn hosted(key: &Path) -> Option<Arc<dyn OwnerSigner>> {
+    hosted_signers().iter().find(|(known, _)| known == key)?.1.upgrade()
+}
+
+fn hosted_signers() -> MutexGuard<'static, Vec<(PathBuf, Weak<dyn OwnerSigner>)>> {
+    HOSTED.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,143 @@
+//! Changes of the owner's account: payments, and the requests of `weft_sdk::session::owner`.
+
+use std::{sync::Arc, time::Duration};
+
+use axum::{
+    Json,
+    extract::{Query, State, rejection::QueryRejection},
+};
+use serde::{Deserialize, Serialize};
+use weft_sdk::{
+    Error, Notes,
+    account::Account,
+    confirm_unpaid, once,
+    session::{
+        journal::Record,
+        owner::{
+            Delivered, Delivery, Order, OwnerSigner, Reservation, Reserved, Signed, UNCONFIRMED,
+        },
+        payment::Payment,
+    },
+};
+
+use super::{Answer, JsonBody};
+use crate::site::Site;
+
+/// Default and longest wait for the outcome of a payment, in ms.
+const TIMEOUT_MS: u64 = 20_000;
+const TIMEOUT_MAX_MS: u64 = 120_000;
+
+/// Request of `POST /payments`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct NewPayment {
+    id: String,
+    to: String,
+    amount: Amount,
+    #[serde(default)]
+    reference: String,
+    #[serde(default)]
+    confirm_unpaid: bool,
+    timeout_ms: Option<u64>,
+}
+
+/// An amount can exceed the integers of JavaScript.
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "amount: expected a whole number, or its digits as a string")]
+enum Amount {
+    Number(u64),
+    Digits(String),
+}
+
+/// Answer of `POST /payments`.
+#[derive(Serialize)]
+pub(super) struct Paid {
+    id: String,
+    body: String,
+    sequence: u64,
+    commit: u64,
+    from: String,
+    to: String,
+    amount: String,
+    repeat: bool,
+}
+
+#[derive(Deserialize)]
+pub(super) struct CallId {
+    id: String,
+}
+
+pub(super) async fn pay(
+    State(site): State<Arc<Site>>,
+    JsonBody(request): JsonBody<NewPayment>,
+) -> Answer<Paid> {
+    let amount = match &request.amount {
+        Amount::Number(amount) => *amount,
+        Amount::Digits(text) => text.parse().map_err(|it| Error::usage(it).during("amount"))?,
+    };
+    let timeout = request.timeout_ms.unwrap_or(TIMEOUT_MS).min(TIMEOUT_MAX_MS);
+    let node = site.node_client().clone();
+    let node = node.with_outcome_timeout(Some(Duration::from_millis(timeout)));
+    let payment = Payment { to: &request.to, amount, reference: &request.reference };
+    let call = once(&request.id, async {
+        let mut account =
+            Account::lock_for_payment(Some(&site.plan.owner_key), Notes::NONE).await?;
+        payment.pay(&mut account, node, true).await
+    });
+    let paid = if request.confirm_unpaid { confirm_unpaid(call).await } else { call.await };
+    let paid = paid.map_err(|error| match error.code() {
+        Some(UNCONFIRMED) => error.next("check the statement, and confirm if the id is unpaid"),
+        _ => error,
+    })?;
+    Ok(Json(Paid {
+        id: paid.id.to_string(),
+        body: paid.body.to_string(),
+        sequence: paid.sequence.0,
+        commit: paid.commit,
+        from: site.owner.clone(),
+        to: request.to,
+        amount: amount.to_string(),
+        repeat: paid.is_repeat,
+    }))
+}
+
+pub(super) async fn sign(
+    State(site): State<Arc<Site>>,
+    JsonBody(order): JsonBody<Order>,
+) -> Answer<Signed> {
+    Ok(Json(signer(&site)?.sign(order).await?))
+}
+
+pub(super) async fn deliver(
+    State(site): State<Arc<Site>>,
+    JsonBody(delivery): JsonBody<Delivery>,
+) -> Answer<Delivered> {
+    Ok(Json(signer(&site)?.deliver(delivery).await?))
+}
+
+pub(super) async fn reserve(
+    State(site): State<Arc<Site>>,
+    JsonBody(Reservation { count }): JsonBody<Reservation>,
+) -> Answer<Reserved> {
+    Ok(Json(signer(&site)?.reserve(count).await?))
+}
+
+pub(super) async fn find(
+    State(site): State<Arc<Site>>,
+    query: Result<Query<CallId>, QueryRejection>,
+) -> Answer<Option<Record>> {
+    Ok(Json(signer(&site)?.find(&query.map_err(Error::usage)?.id).await?))
+}
+
+pub(super) async fn forget(
+    State(site): State<Arc<Site>>,
+    query: Result<Query<CallId>, QueryRejection>,
+) -> Answer<()> {
+    Ok(Json(signer(&site)?.forget(&query.map_err(Error::usage)?.id).await?))
+}
+
+/// The owner of a demo is a key file like the others of `weft dev`.
+fn signer(site: &Site) -> Result<&dyn OwnerSigner, Error> {
+    site.settings()?;
+    Ok(site)
+}

@@ -1,0 +1,404 @@
+//! Later payments: those of the owner that the ledger has and this folder lacks, as after a restore.
+//!
+//! Their ids are lost, so a new id with the same receiver and amount needs a confirmation. A scan
+//! examines each sequence once, after the ledger has used it.
+//!
+//! Invariant: a payment is in `later-payments.toml` before `scanned.toml` passes its sequence.
+
+use std::{
+    collections::{BTreeSet, VecDeque},
+    ops::Range,
+    sync::{Mutex, MutexGuard, OnceLock, PoisonError},
+};
+
+use serde::{Deserialize, Serialize};
+use weft_client::host::{
+    BodyView, Cursor, HistoryEntry, LedgerAccount, TxOutcome, codes, machine_time,
+};
+use weft_core::{
+    codec::Decode as _,
+    digest::BodyId,
+    time::Time,
+    tx::{Payload, Transaction},
+};
+use weft_sdk::{
+    Error, ErrorKind,
+    session::{once, owner::UNCONFIRMED},
+};
+use weft_text::format::date;
+
+use crate::{
+    folder::Folder,
+    site::Site,
+    state_file::{State, StateFile},
+};
+
+/// Time for which a later payment causes a question, in ms: as long as an id is remembered.
+const KEPT_MS: u64 = 90 * 24 * 3_600_000;
+
+/// Listed payments. Further ones count as pruned.
+const LISTED_MAX: usize = 10_000;
+
+/// Bodies that are remembered as signed here. The journal answers for older ones.
+const SIGNED_MAX: usize = 1 << 14;
+
+/// Entries per request of the history.
+const PAGE: u16 = 1_000;
+
+pub(super) struct LaterPayments {
+    scanned: StateFile<Scanned>,
+    listed: StateFile<Listed>,
+    /// The newest bodies that this process has signed.
+    signed: Mutex<VecDeque<BodyId>>,
+    /// The stored next sequence at the start. This folder has assigned or scanned all below it.
+    first_counter: OnceLock<u64>,
+    is_behind: bool,
+}
+
+/// Content of `scanned.toml`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+struct Scanned {
+    /// `None` before the first scan.
+    used: Option<UsedSequences>,
+    restored: Option<Restored>,
+}
+
+/// The sequences that the ledger had used at one commit: all below `end`, except the gaps.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct UsedSequences {
+    commit: u64,
+    end: u64,
+    gaps: Vec<Range<u64>>,
+}
+
+/// The starts from a copy. Results from `commit` on, of bodies from before `time`, can be undone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Restored {
+    commit: u64,
+    time: u64,
+}
+
+/// Content of `later-payments.toml`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+struct Listed {
+    /// The time at which a scan last met sequences whose bodies the node does not have.
+    pruned_at: Option<u64>,
+    payments: Vec<LaterPayment>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct LaterPayment {
+    body: String,
+    /// Receivers and amounts, as the record of a call id has them.
+    summary: String,
+    signed_at: u64,
+    found_at: u64,
+}
+
+impl State for Scanned {}
+impl State for Listed {}
+
+/// Whether a second body with this payload would pay or deposit a second time.
+pub(super) const fn moves_money(payload: &Payload) -> bool {
+    matches!(
+        payload,
+        Payload::Transfer(_)
+            | Payload::ChannelTopUp(_)
+            | Payload::AgreementTopUp(_)
+            | Payload::AgreementProposal(_)
+    )
+}
+
+impl LaterPayments {
+    pub(super) fn open(folder: &Folder, is_behind: bool) -> Result<Self, Error> {
+        let scanned = StateFile::<Scanned>::open(folder.scanned())?;
+        if is_behind {
+            scanned.update(|scanned| {
+                let lacking = scanned.used.as_ref().map_or(0, |used| used.commit + 1);
+                let commit = scanned.restored.map_or(lacking, |it| it.commit.min(lacking));
+                scanned.restored = Some(Restored { commit, time: machine_time().as_millis() });
+                Ok(())
+            })?;
+        }
+        Ok(Self {
+            scanned,
+            listed: StateFile::open(folder.later_payments())?,
+            signed: Mutex::default(),
+            first_counter: OnceLock::new(),
+            is_behind,
+        })
+    }
+
+    /// Sets the start of the scans, at the first call.
+    pub(super) fn begin(&self, counter: u64, ledger: &LedgerAccount) -> Result<(), Error> {
+        self.first_counter.get_or_init(|| counter);
+        if self.scanned.get().used.is_some() {
+            return Ok(());
+        }
+        // A backup of 0.3.0 shows only how far the site itself had signed.
+        let used = match self.is_behind {
+            true => UsedSequences { end: counter, ..UsedSequences::default() },
+            false => UsedSequences::of(ledger),
+        };
+        self.store(used)
+    }
+
+    pub(super) fn note_signed(&self, body: BodyId) {
+        let mut signed = self.signed();
+        signed.truncate(SIGNED_MAX - 1);
+        signed.push_front(body);
+    }
+
+    /// The first commit that a restore after `time` can have replaced.
+    pub(super) fn restored_since(&self, time: Time) -> Option<u64> {
+        self.scanned.get().restored.filter(|it| it.time >= time.as_millis()).map(|it| it.commit)
+    }
+
+    /// Takes a payment off the list, because its id is known now.
+    pub(super) fn explain(&self, body: BodyId) -> Result<(), Error> {
+        let body = body.to_string();
+        if self.listed.get().payments.iter().all(|payment| payment.body != body) {
+            return Ok(());
+        }
+        self.listed.update(|listed| {
+            listed.payments.retain(|payment| payment.body != body);
+            Ok(())
+        })
+    }
+
+    /// Fails if a later payment has this summary, or can have it.
+    pub(super) fn require_none(&self, summary: &str) -> Result<(), Error> {
+        let Some(cause) = self.listed.get().doubt(summary, machine_time().as_millis()) else {
+            return Ok(());
+        };
+        Err(Error::new(ErrorKind::Refused, format!("this id may be paid already: {cause}"))
+            .with_code(UNCONFIRMED))
+    }
+
+    /// Lists the later payments among the sequences that `ledger` has used since the last scan. The
+    /// caller has the turn.
+    pub(super) async fn scan(&self, site: &Site, ledger: &LedgerAccount) -> Result<(), Error> {
+        let used = UsedSequences::of(ledger);
+        let Some(before) = self.scanned.get().used.clone() else { return Ok(()) };
+        let ranges = used.without(&before);
+        if ranges.is_empty() && used.end == before.end {
+            return Ok(());
+        }
+        let mut found = Vec::new();
+        let mut has_missing = false;
+        for range in ranges {
+            has_missing |= self.scan_range(site, range, &mut found).await?;
+        }
+        if !found.is_empty() {
+            let mut unrecorded = found.iter().map(|(body, _)| *body).collect();
+            super::journal(site).await?.remove_recorded(&mut unrecorded);
+            found.retain(|(body, _)| unrecorded.contains(body));
+        }
+        // A gap that the ledger has closed has no body either.
+        let is_pruned = has_missing && lacks_commit(site, before.commit + 1).await?;
+        if is_pruned || !found.is_empty() {
+            self.listed.update(|listed| {
+                let payments = found.into_iter().map(|(_, payment)| payment);
+                listed.add(payments, is_pruned, machine_time().as_millis());
+                Ok(())
+            })?;
+        }
+        self.store(used)
+    }
+
+    /// Adds the payments that this process has not signed to `found`. Returns whether the history
+    /// lacks a sequence that is not of this folder.
+    async fn scan_range(
+        &self,
+        site: &Site,
+        range: Range<u64>,
+        found: &mut Vec<(BodyId, LaterPayment)>,
+    ) -> Result<bool, Error> {
+        let first_foreign = range.start.max(self.first_counter.get().copied().unwrap_or(0));
+        let mut missing = range.end.saturating_sub(first_foreign);
+        let mut next = range.start;
+        while next < range.end {
+            let limit = u16::try_from(range.end - next).map_or(PAGE, |left| left.min(PAGE));
+            let mut page = site.node_client().history(&site.owner, Cursor(next), limit).await?;
+            page.items.retain(|entry| range.contains(&entry.sequence));
+            let shown = page.items.iter().filter(|entry| entry.sequence >= first_foreign).count();
+            missing = missing.saturating_sub(shown as u64);
+            let mut unknown = BTreeSet::from_iter(page.items.iter().map(|entry| entry.body));
+            // The bodies of a page are usually the newest ones.
+            self.signed().iter().any(|body| unknown.remove(body) && unknown.is_empty());
+            for entry in page.items.iter().filter(|entry| unknown.contains(&entry.body)) {
+                found.extend(read_payment(site, entry).await?.map(|it| (entry.body, it)));
+            }
+            if page.next.0 <= next {
+                break;
+            }
+            next = page.next.0;
+        }
+        Ok(missing > 0)
+    }
+
+    fn store(&self, used: UsedSequences) -> Result<(), Error> {
+        self.scanned.update(|scanned| {
+            scanned.used = Some(used);
+            Ok(())
+        })
+    }
+
+    fn signed(&self) -> MutexGuard<'_, VecDeque<BodyId>> {
+        self.signed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+async fn lacks_commit(site: &Site, index: u64) -> Result<bool, Error> {
+    match site.node_client().commit(Some(index)).await {
+        Ok(_) => Ok(false),
+        Err(error) if error.has_code(codes::PRUNED) || error.is_missing() => Ok(true),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// `None` if the body has moved no money.
+async fn read_payment(site: &Site, entry: &HistoryEntry) -> Result<Option<LaterPayment>, Error> {
+    let is_applied = entry.fate.outcome.as_ref().is_some_and(TxOutcome::is_applied);
+    if !is_applied || matches!(entry.content, BodyView::Data(_)) {
+        return Ok(None);
+    }
+    let bytes = site.node_client().transaction_bytes(entry.id).await?;
+    let body = Transaction::from_bytes(&bytes).map_err(Error::failed)?.body;
+    if !moves_money(&body.payload) {
+        return Ok(None);
+    }
+    Ok(once::summary(&body.payload, site.plan.kind).map(|summary| LaterPayment {
+        body: entry.body.to_string(),
+        summary,
+        signed_at: body.time.as_millis().min(INTEGER_MAX),
+        found_at: machine_time().as_millis(),
+    }))
+}
+
+/// The highest integer of TOML.
+const INTEGER_MAX: u64 = i64::MAX.unsigned_abs();
+
+impl Listed {
+    fn add(&mut self, found: impl Iterator<Item = LaterPayment>, is_pruned: bool, now: u64) {
+        self.payments.retain(|payment| is_kept(payment.found_at, now));
+        let known = BTreeSet::from_iter(self.payments.iter().map(|it| it.body.clone()));
+        self.payments.extend(found.filter(|payment| !known.contains(&payment.body)));
+        if is_pruned || self.payments.len() > LISTED_MAX {
+            self.pruned_at = Some(now);
+        }
+        self.payments.truncate(LISTED_MAX);
+    }
+
+    /// The reason for which a new id with this summary needs a confirmation.
+    fn doubt(&self, summary: &str, now: u64) -> Option<String> {
+        let is_same = |it: &&LaterPayment| it.summary == summary && is_kept(it.found_at, now);
+        if let Some(LaterPayment { body, signed_at, .. }) = self.payments.iter().rfind(is_same) {
+            return Some(format!(
+                "the ledger has a {summary} from {}, transaction {body}, whose id this site lacks, \
+                 as after a restore",
+                date(*signed_at)
+            ));
+        }
+        self.pruned_at.filter(|time| is_kept(*time, now)).map(|time| {
+            format!(
+                "the owner made transactions before {} that this site lacks, as after a restore, \
+                 and the node has deleted them",
+                date(time)
+            )
+        })
+    }
+}
+
+const fn is_kept(found_at: u64, now: u64) -> bool {
+    now.saturating_sub(found_at) < KEPT_MS
+}
+
+impl UsedSequences {
+    fn of(ledger: &LedgerAccount) -> Self {
+        let gaps = ledger.gaps.iter().map(|gap| gap.first..gap.end).collect();
+        Self { commit: ledger.commit, end: ledger.consumed.min(INTEGER_MAX), gaps }
+    }
+
+    /// The sequences that are used here and unused in `earlier`, ascending.
+    fn without(&self, earlier: &Self) -> Vec<Range<u64>> {
+        let mut ranges = Vec::new();
+        for unused in earlier.gaps.iter().cloned().chain(Some(earlier.end..self.end)) {
+            let end = unused.end.min(self.end);
+            let mut start = unused.start;
+            for gap in self.gaps.iter().filter(|gap| gap.start < end && gap.end > unused.start) {
+                ranges.push(start..gap.start);
+                start = gap.end;
+            }
+            ranges.push(start..end);
+        }
+        ranges.retain(|range| !range.is_empty());
+        ranges
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::{collection::btree_set, prelude::*};
+
+    use super::*;
+
+    fn used(sequences: &BTreeSet<u64>) -> UsedSequences {
+        let mut used = UsedSequences::default();
+        for sequence in sequences {
+            used.gaps.extend(Some(used.end..*sequence).filter(|gap| !gap.is_empty()));
+            used.end = sequence + 1;
+        }
+        used
+    }
+
+    proptest! {
+        #[test]
+        fn a_scan_covers_exactly_the_newly_used_sequences(
+            before in btree_set(0..24_u64, 0..20),
+            now in btree_set(0..24_u64, 0..20),
+        ) {
+            let scanned = Vec::from_iter(used(&now).without(&used(&before)).into_iter().flatten());
+            prop_assert_eq!(scanned, Vec::from_iter(now.difference(&before).copied()));
+        }
+    }
+
+    #[test]
+    fn the_released_samples_are_read() {
+        let text = include_str!("../../../testing/compat/files/scanned.toml");
+        let scanned: Scanned = toml::from_str(text).unwrap();
+        assert_eq!(scanned.used.unwrap().gaps.pop(), Some(4..6));
+        assert_eq!(scanned.restored.unwrap().commit, 12);
+        let text = include_str!("../../../testing/compat/files/later-payments.toml");
+        let listed: Listed = toml::from_str(text).unwrap();
+        let LaterPayment { summary, found_at, .. } = &listed.payments[0];
+        assert!(listed.doubt(summary, *found_at).is_some());
+        assert!(listed.doubt(summary, found_at + KEPT_MS).is_none());
+        assert!(listed.doubt("payment of 1 to another account", *found_at).is_none());
+    }
+
+    #[test]
+    fn pruned_or_too_many_payments_make_each_new_id_doubtful() {
+        let payments = |count| {
+            (0..count).map(|number: usize| LaterPayment {
+                body: number.to_string(),
+                summary: "rent".to_owned(),
+                signed_at: 0,
+                found_at: 0,
+            })
+        };
+        for (count, is_pruned, is_doubtful) in
+            [(LISTED_MAX, false, false), (LISTED_MAX + 1, false, true), (0, true, true)]
+        {
+            let mut listed = Listed::default();
+            listed.add(payments(count), is_pruned, 0);
+            assert_eq!(listed.doubt("invoice", 0).is_some(), is_doubtful);
+            assert!(listed.payments.len() <= LISTED_MAX);
+        }
+    }
+}

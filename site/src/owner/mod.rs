@@ -1,0 +1,483 @@
+//! Owner: the one signer of the owner's account, for commands, libraries, console and the site.
+//!
+//! ```text
+//! ids      the rule that decides what a call with an id does
+//! later    the payments that the ledger has and this folder lacks
+//! sweep    records the results for which no caller has waited
+//!
+//! owner.key.next      the next sequence, and the lock of the key
+//! owner.key.changes   the signed bodies, and the call ids
+//! ```
+//!
+//! Programs with the key file keep the same two files, so they share sequences and ids.
+//!
+//! Invariants: a body is on disk before its caller learns it. An id gets a second body only if the
+//! ledger can never apply the first one. A turn covers one signature and no delivery, so a payment
+//! waits for no backlog.
+
+mod ids;
+mod later;
+mod sweep;
+
+use std::{ops::Range, sync::Arc, time::Duration};
+
+use tokio::{
+    sync::{Mutex, MutexGuard, Notify, OnceCell, watch},
+    time::{Instant, sleep, timeout},
+};
+use weft_client::{
+    Builder,
+    host::{AccountState, Attach, Finding, Poster, codes, machine_time},
+};
+use weft_core::{
+    digest::BodyId,
+    keys::Sign as _,
+    time::{Span, Time},
+    tx::{Body, Payload, SealedBody},
+    units::Sequence,
+};
+use weft_gateway::hosted::Rewind;
+use weft_registry::parse_address;
+use weft_sdk::{
+    Error, ErrorKind, Notes,
+    account::Account,
+    session::{
+        LIFETIME,
+        change::Change,
+        funds::Funds,
+        journal::{Journal, Record, Settled},
+        once,
+        owner::{
+            Delivered, Delivery, Order, OwnerSigner, Reply, Reserved, Signed, Verdict,
+            next_sequence,
+        },
+        refill::filler,
+    },
+};
+
+pub(crate) use self::sweep::run;
+use self::{
+    ids::{Attempt, Claim, Decision},
+    later::{LaterPayments, moves_money},
+};
+use crate::{folder::Folder, site::Site};
+
+/// Wait for a program that has locked the key file: longer than one of its changes takes.
+const LOCK_TIME: Duration = Duration::from_secs(100);
+
+/// Wait of a payment for a ledger that must catch up, or order the bodies of other signers.
+const LEDGER_TIME: Duration = Duration::from_secs(20);
+const LEDGER_POLL: Duration = Duration::from_millis(50);
+
+/// Ledger time after which an unordered body of another signer delays no payment any more.
+const FOREIGN_PATIENCE: Span = Span::from_secs(10);
+
+/// Sequences of one reservation. A larger request gets so many.
+const RESERVED_MAX: u32 = 1 << 20;
+
+pub(crate) struct Signer {
+    /// Held for each signature and each write of the journal. Has the sequences that other signers
+    /// have taken, until the ledger has ordered their bodies.
+    turn: Mutex<Option<Range<u64>>>,
+    poster: OnceCell<Poster>,
+    later: LaterPayments,
+    /// Whether the ledger has caught up since the start. A rolled-back disk looks like a restart.
+    is_current: watch::Sender<bool>,
+    /// Wakes [`run`] after a signature that can move money.
+    has_signed: Notify,
+}
+
+/// The right to sign, with the state of the account at its start.
+struct Turn<'a> {
+    site: &'a Site,
+    poster: &'a Poster,
+    account: Account,
+    journal: Journal,
+    state: AccountState,
+    /// The stored next sequence.
+    counter: u64,
+    foreign: MutexGuard<'a, Option<Range<u64>>>,
+}
+
+impl Signer {
+    /// `is_behind`: the store of the node is a copy, or was replaced.
+    pub(crate) fn open(folder: &Folder, is_behind: bool) -> Result<Self, Error> {
+        Ok(Self {
+            turn: Mutex::default(),
+            poster: OnceCell::new(),
+            later: LaterPayments::open(folder, is_behind)?,
+            is_current: watch::Sender::new(false),
+            has_signed: Notify::new(),
+        })
+    }
+
+    /// Notes a message that the site has signed for a command of 0.3.0. It can be a body id.
+    pub(crate) fn note_message(&self, message: &[u8]) {
+        if let Ok(id) = message.try_into() {
+            self.later.note_signed(BodyId(id));
+            self.has_signed.notify_one();
+        }
+    }
+}
+
+impl OwnerSigner for Site {
+    fn sign(&self, order: Order) -> Reply<'_, Signed> {
+        Box::pin(sign(self, order))
+    }
+
+    fn deliver(&self, delivery: Delivery) -> Reply<'_, Delivered> {
+        Box::pin(deliver(self, delivery))
+    }
+
+    fn reserve(&self, count: u32) -> Reply<'_, Reserved> {
+        Box::pin(async move {
+            self.history.require_one()?;
+            Turn::begin(self).await?.reserve(count.clamp(1, RESERVED_MAX))
+        })
+    }
+
+    fn find<'a>(&'a self, id: &'a str) -> Reply<'a, Option<Record>> {
+        Box::pin(async move {
+            once::check_id(id)?;
+            journal(self).await?.find_id(id)
+        })
+    }
+
+    fn forget<'a>(&'a self, id: &'a str) -> Reply<'a, ()> {
+        Box::pin(async move {
+            let _turn = self.signer.turn.lock().await;
+            match self.find(id).await?.map(|record| record.sealed.body.payload) {
+                None => Ok(()),
+                Some(Payload::DeviceClaim(_)) => journal(self).await?.forget(id),
+                Some(_) => Err(Error::usage(format!("the id {id:?} is not that of a claim"))),
+            }
+        })
+    }
+}
+
+async fn poster(site: &Site) -> Result<&Poster, Error> {
+    let open = async || {
+        let key = Arc::new(weft_keys::open(&site.plan.owner_key)?);
+        let owner = parse_address(&site.owner).map_err(Error::failed)?;
+        Ok(Poster::open_for(owner, site.node_client().clone(), key, Attach::Here).await?)
+    };
+    site.signer.poster.get_or_try_init(open).await
+}
+
+/// Posts `payload` under the sequence of `original`, and waits until it took effect. Without a
+/// payload, a payment to the account itself uses the sequence up. Only for a rejoin.
+pub(crate) async fn replace(
+    site: &Site,
+    original: &SealedBody,
+    payload: Option<Payload>,
+) -> Result<(), Error> {
+    let owner = original.body.issuer;
+    let payload = payload.unwrap_or_else(|| filler(owner));
+    // A refusal for lack of money could use the sequence up.
+    match Funds::new(site.node_client(), owner, Notes::NONE).check(&payload).await {
+        Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
+        _ => {}
+    }
+    let Body { sequence, expires, .. } = original.body;
+    // The id of an offer is that of its body, and the seller knows it.
+    if expires == Time::ZERO && payload == original.body.payload {
+        return apply(site, original.clone()).await;
+    }
+    let order = Order { sequence: Some(sequence.0), ..Order::new(payload) };
+    let sealed = Turn::begin(site).await?.seal(&order).await?;
+    apply(site, sealed).await
+}
+
+async fn journal(site: &Site) -> Result<Journal, Error> {
+    Ok(Journal::of(&site.plan.owner_key, poster(site).await?))
+}
+
+async fn sign(site: &Site, mut order: Order) -> Result<Signed, Error> {
+    site.history.require_one()?;
+    let summary = once::summary(&order.payload, site.plan.kind);
+    order.once = order.once.filter(|_| summary.is_some());
+    order.once.as_deref().into_iter().try_for_each(once::check_id)?;
+    let is_guarded = order.once.is_some() && moves_money(&order.payload);
+    let mut turn = Turn::begin(site).await?;
+    loop {
+        if let Some(signed) = turn.recall(&order).await? {
+            // A restore can undo the registration, without which no later body takes effect.
+            let is_orphan = signed.settled.is_none() && !signed.sealed.body.sequence.registers();
+            if is_orphan && turn.state.account.ledger.exists && turn.next().registers() {
+                let registration = turn.seal(&Order::new(filler(turn.poster.issuer()))).await?;
+                drop(turn);
+                let open = |error: Error| Error::open(signed.sealed.body.id(), error.cause());
+                apply(site, registration).await.map_err(open)?;
+            }
+            return Ok(signed);
+        }
+        if !is_guarded || *site.signer.is_current.borrow() {
+            break;
+        }
+        drop(turn);
+        let mut is_current = site.signer.is_current.subscribe();
+        timeout(LEDGER_TIME, is_current.wait_for(|it| *it))
+            .await
+            .map(drop)
+            .map_err(|_| stalled())?;
+        turn = Turn::begin(site).await?;
+    }
+    if is_guarded {
+        turn.await_foreign().await?;
+        // The sequence follows from the same state, so a later body of a lost site collides.
+        site.signer.later.scan(site, &turn.state.account.ledger).await?;
+        if !order.confirm_unpaid {
+            site.signer.later.require_none(summary.as_deref().unwrap_or_default())?;
+        }
+    }
+    let sealed = turn.seal(&order).await?;
+    // The store of the seller keeps its batches.
+    if sealed.body.readings().next().is_none() {
+        turn.journal.replace(&Record::new(sealed.clone(), summary, order.once))?;
+    }
+    if moves_money(&order.payload) {
+        site.signer.has_signed.notify_one();
+    }
+    Ok(sealed.into())
+}
+
+async fn deliver(site: &Site, delivery: Delivery) -> Result<Delivered, Error> {
+    let poster = poster(site).await?;
+    if delivery.sealed.body.issuer != poster.issuer() {
+        return Err(Error::usage("the body is not of the owner's account"));
+    }
+    delivery.once.as_deref().into_iter().try_for_each(once::check_id)?;
+    let record = Record::new(delivery.sealed.clone(), None, delivery.once.clone());
+    let waits = delivery.id.is_some();
+    let mut change = Change::of_delivery(delivery)?;
+    let result = match waits {
+        true => change.settle(poster).await.map(drop),
+        false => change.send(poster).await,
+    };
+    let Delivered { id, settled } = change.delivered();
+    let Some(settled) = settled.map(Settled::at_site) else {
+        return result.map(|()| Delivered { id, settled: None });
+    };
+    // Until a scan has passed a payment without an id, its record shows that it is no later one.
+    if record.once.is_some() || !moves_money(&record.sealed.body.payload) {
+        close(site, &record, Some(settled.clone())).await?;
+    }
+    Ok(Delivered { id, settled: Some(settled) })
+}
+
+/// Ends the open state of `record`, unless its id has a newer body.
+async fn close(site: &Site, record: &Record, settled: Option<Settled>) -> Result<(), Error> {
+    let journal = journal(site).await?;
+    let _turn = site.signer.turn.lock().await;
+    if let Some(mut stored) = journal.find_same(record)?.filter(|it| it.settled.is_none()) {
+        stored.settled = settled;
+        journal.close(&stored);
+    }
+    Ok(())
+}
+
+/// Delivers a body that has no record, because a repeat of its caller finds the sequence used.
+async fn apply(site: &Site, sealed: SealedBody) -> Result<(), Error> {
+    let poster = poster(site).await?;
+    let mut change = Change::of_delivery(Delivery { sealed, once: None, repeat: false, id: None })?;
+    change.send(poster).await?;
+    change.settle(poster).await.map(drop)
+}
+
+impl<'a> Turn<'a> {
+    async fn begin(site: &'a Site) -> Result<Self, Error> {
+        let poster = poster(site).await?;
+        let foreign = site.signer.turn.lock().await;
+        let key = &site.plan.owner_key;
+        let mut account =
+            timeout(LOCK_TIME, Account::lock_for_signer(key)).await.map_err(|_| {
+                Error::new(
+                    ErrorKind::Unreachable,
+                    format!("a program has locked {}", key.display()),
+                )
+                .next("stop that program, or run it with a login in place of the key file")
+            })??;
+        let counter = account.stored_next(poster.genesis()).unwrap_or(0);
+        let state = poster.node().account_state(&site.owner).await?;
+        site.signer.later.begin(counter, &state.account.ledger)?;
+        let journal = Journal::of(key, poster);
+        let mut turn = Self { site, poster, account, journal, state, counter, foreign };
+        turn.note_foreign();
+        Ok(turn)
+    }
+
+    fn next(&self) -> Sequence {
+        let account = &self.state.account;
+        // A node that has the key and expects sequence 0 has seen the refusal of the registration.
+        if account.next == 0 && account.registered {
+            return Sequence::ZERO;
+        }
+        next_sequence(Sequence(account.next), Sequence(self.counter), self.state.restart.is_some())
+    }
+
+    /// A registration keeps its sequence free until a node accepts it.
+    fn reserve(&mut self, count: u32) -> Result<Reserved, Error> {
+        let first = self.next();
+        if first.registers() {
+            return Ok(Reserved { first: first.0, count: 1 });
+        }
+        self.counter = first.0.saturating_add(count.into());
+        self.account.store_next(self.poster.genesis(), self.counter)?;
+        Ok(Reserved { first: first.0, count })
+    }
+
+    async fn seal(&mut self, order: &Order) -> Result<SealedBody, Error> {
+        let Order { payload, sequence, lasting, .. } = order;
+        let key = self.account.signer();
+        let key_id = key.public_key().id();
+        let ledger = &self.state.account.ledger;
+        // A seller signs its waiting batches again under the next key.
+        let is_batch = payload.reading().is_some() || payload.bundle().is_some();
+        if ledger.exists && ledger.key != key_id.to_string() && !is_batch {
+            return Err(Error::new(ErrorKind::Refused, "the key of the site is not in force")
+                .with_code(codes::BAD_KEY)
+                .next("nothing was signed; replace the site's owner.key as `weft doctor` says"));
+        }
+        let sequence = match sequence {
+            Some(reserved) => *reserved,
+            None => self.reserve(1)?.first,
+        };
+        let builder = Builder::new(self.poster.network(), self.poster.issuer()).signed_by(key_id);
+        let draft = builder.payload(Sequence(sequence), payload.clone()).map_err(Error::usage)?;
+        let mut draft = draft.time(machine_time());
+        let restart = self.state.restart.as_ref();
+        // The proof of a transfer gets a lower bound for its time from the beacon.
+        let needs_beacon = matches!(payload, Payload::Transfer(_))
+            || restart.is_some_and(|restart| !restart.admits(draft.body(), |_| false));
+        if needs_beacon || !lasting {
+            let commit = self.poster.node().commit(None).await.ok();
+            if !lasting {
+                let ledger_time = Time::from_millis(commit.as_ref().map_or(0, |it| it.time));
+                draft = draft.expires(machine_time().max(ledger_time) + LIFETIME);
+            }
+            if needs_beacon && let Some(beacon) = commit.and_then(|commit| commit.beacon()) {
+                draft = draft.beacon(beacon);
+            }
+        }
+        let sealed = draft.seal(&*key).map_err(Error::failed)?;
+        self.site.signer.later.note_signed(sealed.body.id());
+        Ok(sealed)
+    }
+
+    /// The body that stands for the id of `order`. `None` if the id needs a new one.
+    async fn recall(&self, order: &Order) -> Result<Option<Signed>, Error> {
+        let Some(id) = &order.once else { return Ok(None) };
+        let kind = self.site.plan.kind;
+        let stored = self.journal.find_id(id)?;
+        let mut records = Vec::from_iter(stored.clone());
+        if let Some(Record { sealed, settled, .. }) = &order.earlier
+            && sealed.body.issuer == self.poster.issuer()
+            && sealed.body.network == self.poster.network()
+            && records.iter().all(|known| known.sealed.body != sealed.body)
+        {
+            let summary = once::summary(&sealed.body.payload, kind);
+            let mut earlier = Record::new(sealed.clone(), summary, Some(id.clone()));
+            earlier.settled.clone_from(settled);
+            records.push(earlier);
+        }
+        let summary = once::summary(&order.payload, kind);
+        let mut attempts = Vec::new();
+        let mut findings = Vec::new();
+        for record in &records {
+            let found = record.examine(self.poster.node(), &self.site.owner).await?;
+            attempts.push(Attempt {
+                is_same_call: record.summary == summary,
+                claim: Claim::of(record.settled.as_ref()),
+                is_doubtful: is_doubtful(self.site, record),
+                verdict: found.verdict,
+            });
+            findings.push(found);
+        }
+        let Some((index, decision)) = ids::decide(&attempts) else { return Ok(None) };
+        let mut record = records.swap_remove(index);
+        let Finding { verdict, id: tx, status, .. } = findings.swap_remove(index);
+        match decision {
+            Decision::OtherCall => {
+                let first = record.summary.unwrap_or_default();
+                return Err(once::id_used(id, &first, &summary.unwrap_or_default()));
+            }
+            Decision::Report if verdict == Verdict::Pruned => {}
+            Decision::Report => record.settled = Some(Settled::of(tx, status)),
+            Decision::Continue => record.settled = None,
+            Decision::Unknown => {
+                // Each later call with this id must get the same answer.
+                if stored.is_none() {
+                    self.journal.close(&record);
+                }
+                return Err(pruned(record.sealed.body.id()));
+            }
+        }
+        if stored.is_none_or(|it| it.sealed != record.sealed || it.settled != record.settled) {
+            self.journal.replace(&record)?;
+        }
+        self.site.signer.later.explain(record.sealed.body.id())?;
+        Ok(Some(Signed { sealed: record.sealed, repeat: true, settled: record.settled }))
+    }
+
+    /// Notes the sequences that the node has from another signer, such as a lost copy of the site.
+    fn note_foreign(&mut self) {
+        let end = self.state.account.next;
+        if end > self.counter {
+            let start = self.foreign.as_ref().map_or(self.counter, |it| it.start.min(self.counter));
+            *self.foreign = Some(start..end);
+        }
+    }
+
+    /// Waits until the ledger has ordered the bodies of other signers, one of which can be the
+    /// payment that is to be signed.
+    async fn await_foreign(&mut self) -> Result<(), Error> {
+        let node = self.poster.node();
+        let deadline = Instant::now() + LEDGER_TIME;
+        let mut since = None;
+        while let Some(Range { start, end }) = *self.foreign {
+            let ledger = &self.state.account.ledger;
+            let has_gap = ledger.gaps.iter().any(|gap| gap.first < end && start < gap.end);
+            if ledger.consumed >= end && !has_gap {
+                break;
+            }
+            let now = Time::from_millis(node.status().await?.finality.time);
+            if now.since(*since.get_or_insert(now)) > FOREIGN_PATIENCE {
+                break;
+            }
+            if Instant::now() > deadline {
+                return Err(stalled());
+            }
+            sleep(LEDGER_POLL).await;
+            self.state = node.account_state(&self.site.owner).await?;
+            self.note_foreign();
+        }
+        *self.foreign = None;
+        Ok(())
+    }
+}
+
+/// Whether the result in `record` can be of commits that a restore or a rejoin has replaced.
+fn is_doubtful(site: &Site, record: &Record) -> bool {
+    let signed = record.sealed.body.time;
+    let rejoined = match site.history.rewind_since(signed) {
+        Rewind::None => None,
+        Rewind::Unknown => Some(0),
+        Rewind::To(commit) => Some(commit),
+    };
+    let commit = record.settled.as_ref().and_then(|settled| settled.status.commit);
+    let mut replaced = rejoined.into_iter().chain(site.signer.later.restored_since(signed));
+    replaced.any(|first| commit.is_none_or(|commit| commit >= first))
+}
+
+fn stalled() -> Error {
+    let cause = "the ledger stands still or catches up, so the site cannot tell if the id is paid";
+    Error::new(ErrorKind::Refused, cause)
+        .with_code("stalled")
+        .next("nothing was signed; repeat with the same id later, and see `weft doctor`")
+}
+
+fn pruned(body: BodyId) -> Error {
+    Error::open(body, "the node has deleted its outcome, and it may have taken effect")
+        .with_code(codes::PRUNED)
+        .next(format!("ask its receiver, or an archive node with `weft get {body}`"))
+}
