@@ -2,23 +2,16 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
-from model import Company, Invoice, Kind
+from model import Company, Kind
 from program import StepError
 from rules import Case, Rule, Violation, when
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator
+    from collections.abc import Iterator
 
     from story import Story
-
-
-class Payment(NamedTuple):
-    """An invoice that was just paid, with its cases."""
-
-    invoice: Invoice
-    cases: frozenset[Case]
 
 
 def check_lists(story: Story, company: Company) -> None:
@@ -84,28 +77,19 @@ def check_offers(story: Story, company: Company) -> None:
     story.check(probe)
 
 
-def check_balances(story: Story, company: Company, payments: Collection[Payment] = ()) -> None:
+def check_balances(story: Story, company: Company) -> None:
     """Compares all accounts at a live site, unless a payment is open."""
-    ledger = story.world.ledger
     if story.world.open_payments:
         return
-    found = {}
 
     def probe() -> Iterator[Violation]:
-        for name, expected in ledger.balances.items():
-            found[name] = funds(story, company, name)
-            if found[name] != expected:
-                text = f"{name} has {found[name]}, not {expected}, with its locked money"
-                cases = frozenset[Case]()
-                for invoice, of_payment in payments:
-                    is_party = name in (invoice.payer, invoice.receiver)
-                    if is_party and abs(found[name] - expected) == invoice.amount:
-                        cases |= of_payment
-                yield Violation(Rule.BALANCE, text, cases)
+        for name, expected in story.world.ledger.balances.items():
+            found = funds(story, company, name)
+            if found != expected:
+                text = f"{name} has {found}, not {expected}, with its locked money"
+                yield Violation(Rule.BALANCE, text)
 
     story.check(probe)
-    # The two differ only after a known fault, which must not hide a later one.
-    ledger.balances = found
 
 
 def funds(story: Story, company: Company, name: str) -> int:

@@ -79,58 +79,6 @@ KNOWN = (
         """,
     ),
     Fault(
-        Case.ID_FROM_ELSEWHERE,
-        (Rule.BALANCE,),
-        """
-        log_in site=acme name=acme-pc1 by=acme used=now
-        pay site=acme id=invoice-1 to=visitor by=acme
-        pay_again site=acme id=invoice-1 by=acme-pc1
-        """,
-    ),
-    Fault(
-        Case.ID_ON_NEW_MACHINE,
-        (Rule.BALANCE,),
-        """
-        pay site=acme id=invoice-1 to=visitor by=acme
-        back_up site=acme by=acme
-        restore site=acme machine=new partners=awaited
-        pay_again site=acme id=invoice-1 by=acme
-        """,
-    ),
-    Fault(
-        Case.ID_UNDONE,
-        (Rule.BALANCE,),
-        """
-        add_device site=acme device=truck kind=private
-        back_up site=acme by=acme
-        pay site=acme id=invoice-1 to=visitor by=acme
-        restore site=acme machine=same partners=awaited
-        pay_again site=acme id=invoice-1 by=acme
-        """,
-    ),
-    Fault(
-        Case.FIRST_CHANGE_UNDONE,
-        (Rule.PAYS,),
-        """
-        back_up site=acme by=acme
-        pay site=acme id=invoice-1 to=visitor by=acme
-        restore site=acme machine=same partners=awaited
-        pay site=acme id=invoice-2 to=visitor by=acme
-        """,
-        is_avoided=True,
-    ),
-    Fault(
-        Case.ID_BESIDE_CHANGE,
-        (Rule.PAYS,),
-        """
-        log_in site=acme name=acme-pc1 by=acme used=now
-        log_in site=acme name=acme-pc2 by=acme used=now
-        pay_at_once site=acme by=acme-pc1 and=acme-pc2 id=invoice-1 to=visitor other=invoice-2
-        pay_at_once site=acme by=acme-pc1 and=acme-pc2 id=invoice-3 to=visitor other=invoice-4
-        pay_at_once site=acme by=acme-pc1 and=acme-pc2 id=invoice-5 to=visitor other=invoice-6
-        """,
-    ),
-    Fault(
         Case.OLD_REPEAT,
         (Rule.ONCE, Rule.STATISTICS, Rule.FIGURES),
         """

@@ -335,12 +335,10 @@ class World:
     has_forked: bool = False
     # Each reading that a site ever took, by its value.
     sent: dict[float, Reading] = field(default_factory=dict)
-    # The machines whose present home folder has tried each invoice.
-    invoices: dict[Invoice, set[str]] = field(default_factory=dict)
-    ever_paid: set[Invoice] = field(default_factory=set)
+    # Each invoice that a payer has tried.
+    invoices: list[Invoice] = field(default_factory=list)
     # Payments without a final result, with the machine that will repeat them.
     open_payments: dict[Invoice, str] = field(default_factory=dict)
-    ever_open: set[Invoice] = field(default_factory=set)
     bought: dict[str, Counter[float]] = field(default_factory=dict)
 
     def are_linked(self, one: str, other: str) -> bool:
@@ -506,7 +504,6 @@ class World:
             if owner == name:
                 company.end(guest)
         lost = {it for it in old.paid - self.ledger.paid if it.payer == name}
-        self.ever_paid -= lost
         company.ledger = Ledger()
         company.has_other_history = False
         return lost

@@ -133,16 +133,19 @@ def link_member(story: Story) -> None:
 
 @step("companies", 1)
 def unlink(story: Story) -> None:
-    """Either side ends a link, unless a validator is needed. Sites that drop out keep running."""
+    """Either side ends a link; that to a validator only by leaving. All sites keep running."""
     world = story.world
     company = story.pick_site(world.live() if not world.open_payments else [])
     linked = [it for it in _others(story, company) if world.are_linked(company.name, it)]
     member = story.pick("company", linked)
-    command = ("invite", story.name_at(company, member), "--end")
+    command = ["invite", story.name_at(company, member), "--end"]
     dependants = world.dependants(company.name, member)
-    if member in world.ledger.validators and (member in company.folder.tickets or dependants):
+    validators = world.ledger.validators
+    if member in validators and (member in company.folder.tickets or dependants):
         _require_refusal(story, company, *command)
-        return
+        if company.name in validators or story.pick("leaves", ["no", "yes"]) == "no":
+            return
+        command.append("--leave")
     names = [story.name_at(company, it) for it in dependants - {company.name, member}]
     warning = story.host(company).weft(*command).ok().err
     for name in names:

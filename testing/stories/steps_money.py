@@ -6,7 +6,7 @@ import json
 from collections import Counter
 from typing import TYPE_CHECKING
 
-from check_lists import Payment, check_balances, check_offers
+from check_lists import check_balances, check_offers
 from check_network import settle
 from check_readings import EVER, ROWS_MAX, Expectation, csv_rows, prove
 from lab import HTTP_PORT, Machine, finish
@@ -46,42 +46,25 @@ def _send(story: Story, invoice: Invoice, receiver: str = "") -> list[str]:
     return command if is_live else [*command, "--timeout", "1"]
 
 
-def _cases(story: Story, invoice: Invoice, user: Machine) -> frozenset[Case]:
-    world = story.world
-    users = world.invoices.get(invoice, set())
-    if invoice not in world.ledger.paid:
-        return when(invoice in world.ever_paid and user.name in users, Case.ID_UNDONE)
-    return when(user.name not in users, Case.ID_FROM_ELSEWHERE if users else Case.ID_ON_NEW_MACHINE)
-
-
-def _book(story: Story, invoice: Invoice, user: Machine, ended: Ended) -> Payment:
+def _book(story: Story, invoice: Invoice, user: Machine, ended: Ended) -> None:
     """Tells the model the result that a payer was given."""
     world = story.world
     payer = world.companies[invoice.payer]
-    payment = Payment(invoice, _cases(story, invoice, user))
-    # A restored site may refuse an id that it does not know, because it may have paid it.
-    may_refuse = invoice in world.invoices and invoice.name not in payer.folder.ids
-    world.invoices.setdefault(invoice, set()).add(user.name)
-    if ended.code != 0 and payer not in world.live():
-        payer.folder.ids.add(invoice.name)
-        world.open_payments[invoice] = user.name
-        world.ever_open.add(invoice)
-        return payment
-    if ended.code != 0:
-        ended = user.run(*_send(story, invoice))
+    if invoice not in world.invoices:
+        world.invoices.append(invoice)
     if ended.code == 0:
         payer.folder.ids.add(invoice.name)
         world.ledger.pay(invoice)
-        world.ever_paid.add(invoice)
-        return payment
-    error = json.loads(ended.err.splitlines()[-1])["error"]
-    # A payment that has expired during a halt is refused for good.
-    has_expired = invoice in world.ever_open and error.get("code") == "expired"
-    if not may_refuse and not has_expired:
-        text = f"{invoice.name} fails twice at {user.name}: {error['cause']}"
-        has_met_change = when(error.get("code") == "seq_used", Case.ID_BESIDE_CHANGE)
-        story.report(Violation(Rule.PAYS, text, has_met_change))
-    return payment
+    elif payer not in world.live():
+        payer.folder.ids.add(invoice.name)
+        world.open_payments[invoice] = user.name
+    else:
+        error = json.loads(ended.err.splitlines()[-1])["error"]
+        # A restored site asks before it pays an id that it lacks, if the ledger has that payment.
+        is_lost = invoice in world.ledger.paid and invoice.name not in payer.folder.ids
+        if not is_lost or error.get("code") != "unconfirmed":
+            text = f"{invoice.name} fails at {user.name}: {error['cause']}"
+            story.report(Violation(Rule.PAYS, text))
 
 
 def repeat_open_payments(story: Story) -> None:
@@ -120,7 +103,8 @@ def pay_again(story: Story) -> None:
     payer = story.pick_site(world.live() if not world.open_payments else [])
     invoice = story.pick("id", [it for it in world.invoices if it.payer == payer.name])
     user = story.pick("by", story.users(payer))
-    check_balances(story, payer, [_book(story, invoice, user, user.run(*_send(story, invoice)))])
+    _book(story, invoice, user, user.run(*_send(story, invoice)))
+    check_balances(story, payer)
 
 
 @step("payments", 3)
@@ -135,7 +119,9 @@ def pay_at_once(story: Story) -> None:
         processes = [user.spawn(*_send(story, it)) for user, it in zip(users, invoices)]
     transcript.lines.append(f"({' & '.join(lines)}; wait)")
     results = [finish(process) for process in processes]
-    check_balances(story, payer, [_book(story, *it) for it in zip(invoices, users, results)])
+    for invoice, user, ended in zip(invoices, users, results):
+        _book(story, invoice, user, ended)
+    check_balances(story, payer)
 
 
 @step("sales", 4)

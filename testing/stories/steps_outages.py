@@ -9,7 +9,7 @@ from check_network import check_witness, settle
 from clock import HOUR
 from lab import SITE
 from model import Company, Copy, Kind
-from rules import Case, Rule, Violation, when
+from rules import Rule, Violation
 from story import Story, step
 
 if TYPE_CHECKING:
@@ -140,12 +140,6 @@ def _return(story: Story, company: Company, *, abandons: bool) -> None:
     story.host(company).up(*(["--accept-rollback"] if abandons else []))
 
 
-def _cases_of_copy(story: Story, copy: Copy) -> frozenset[Case]:
-    """A founder whose copy has no device, payment or invitation had signed nothing by then."""
-    has_signed = copy.ledger.devices or copy.ledger.paid or len(story.world.companies) > 1
-    return when(story.world.ever_paid and not has_signed, Case.FIRST_CHANGE_UNDONE)
-
-
 def _others(story: Story, company: Company) -> list[Company]:
     return [member for member in story.world.members() if member is not company]
 
@@ -161,13 +155,10 @@ def restore(story: Story) -> None:
     choices = ["awaited"] if world.can_catch_up(company, copy) else []
     choices += ["abandoned"] if _can_abandon(story, company, copy) else []
     waits = story.pick("partners", choices) == "awaited"
-    story.enter(_cases_of_copy(story, copy))
     host = story.host(company)
     host.down("KILL")
     if is_new:
         story.lab.shell("rm", "-r", f"{company.name}/home")
-        for users in world.invoices.values():
-            users.discard(company.name)
     host.weft("restore", f"../{company.name}.backup", "--replace").ok()
     _return(story, company, abandons=not waits)
 
@@ -221,7 +212,6 @@ def roll_back(story: Story) -> None:
     is_alone = story.pick("partners", choices) == "abandoned"
     downtime = story.pick("downtime", DOWNTIMES)
     sources = [] if is_alone else _others(story, company)
-    story.enter(_cases_of_copy(story, company.snapshot))
     story.host(company).down("TERM")
     story.lab.shell(*RSYNC, f"{company.name}.copy/", f"{company.name}/{SITE}")
     story.lab.idle(downtime)

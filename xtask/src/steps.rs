@@ -223,7 +223,7 @@ pub(crate) const STEPS: &[Step] = &[
     release("history", "real engines and servers read tables and messages", suites::history),
     release("influx", "a node answers queries as InfluxDB does", suites::influx),
     release("all-guides", "the commands of all guides work", guides::all_step),
-    release("operators", "four operators, two partners, and thirty sites", suites::operators),
+    release("operators", "operators, partners, members and payments", suites::operators),
     release("upgrade", "a running network of each release upgrades", suites::upgrade),
     release("full-year", "four validators and their users run for a year", year::full_step)
         .after(&["js-tools"]),

@@ -79,6 +79,7 @@ pub(crate) fn operators(shell: &Shell) -> Result<Passed> {
     let weft = shell.root().join("target/release/weft").display().to_string();
     shell.run(&Command::new("sh testing/operators/partners.sh").env("WEFT", &weft))?;
     shell.run(&Command::new("sh testing/operators/members.sh").env("WEFT", &weft))?;
+    shell.run(&Command::new("sh testing/operators/payments.sh").env("WEFT", &weft))?;
     Ok(Passed { note: String::new(), unchecked: skipped(&shell.transcript()) })
 }
 

@@ -10,7 +10,7 @@ pay site=cargo id=invoice-1 to=acme by=cargo
 unblock site=acme company=cargo
 share site=acme device=truck since=ever with=dairy
 link_member site=acme company=cargo
-unlink site=bolt company=acme
+unlink site=bolt company=acme leaves=no
 unlink site=cargo company=bolt
 back_up site=acme by=acme
 unlink site=acme company=cargo

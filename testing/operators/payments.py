@@ -1,0 +1,212 @@
+"""A site pays each id exactly once: under load and kills, and after a restore that lacks ids.
+
+payments.sh starts this program, with `weft` and an empty folder as its arguments.
+"""
+
+from __future__ import annotations
+
+import json
+import shutil
+import sys
+import time
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from program import Ended, StepError, Weft, ask, poll
+from site_sample import PORT_NAMES
+
+IDS = 1_000
+LOGINS = 3
+# Each login pays each such id, at about the same moment.
+SHARED_EVERY = 10
+KILLS = 10
+AMOUNT = 1_000
+# A site counts at most 32 streams of a device.
+HUBS = 4
+TOPICS = 120
+STORED_READINGS = 6_000
+LOAD_S = 1_800
+PAUSE_S = 0.2
+
+
+class Site:
+    """A running site, with the commands of its owner."""
+
+    def __init__(self, program: Path, folder: Path, port: int, *flags: str) -> None:
+        self.url = f"http://127.0.0.1:{port}"
+        self.weft = Weft(program, folder, patience=200)
+        folder.mkdir()
+        ports = [f"--set=ports.{key}={number}" for number, key in enumerate(PORT_NAMES, port)]
+        self.start(f"--name={folder.name}", "--host=127.0.0.1", *ports, *flags)
+
+    def start(self, *flags: str) -> None:
+        """Returns once the site is ready."""
+        self.server = self.weft.serve("ready", "up", *flags)
+
+    def log_in(self, name: str) -> Weft:
+        """Returns a user with a home and a login of its own."""
+        user = Weft(self.weft.program, self.weft.folder.with_name(name), patience=200)
+        user.folder.mkdir()
+        user.run("login", self.weft.value("login", "--new", name)["code"]).ok()
+        return user
+
+    def send(self, path: str, token: str, text: str) -> bool:
+        """Returns whether the site has taken the message of a sensor."""
+        with suppress(StepError):
+            headers = {"Authorization": f"Bearer {token}"}
+            return ask(self.url, "POST", path, headers, text.encode()).status < 300
+        return False
+
+    def references(self, account: str) -> Counter[str]:
+        """Returns how often the ledger has paid each invoice to an account."""
+        entries = self.weft.run("--json", "statement", account).ok().lines()
+        return Counter(it["reference"] for it in entries if it.get("reference"))
+
+
+def pay(user: Weft, receiver: str, invoice: str, *flags: str) -> Ended:
+    """Makes or repeats a payment, whose reference is its id."""
+    names = (f"--once={invoice}", f"--reference={invoice}")
+    return user.run("--json", "send", receiver, str(AMOUNT), *names, *flags)
+
+
+def error_of(ended: Ended) -> Any:
+    """Returns the error of a failed command."""
+    return json.loads(ended.err.splitlines()[-1])["error"] if ended.code else {}
+
+
+def require(subject: str, found: object, expected: object) -> None:
+    """Fails unless the two values are equal."""
+    if found != expected:
+        raise StepError(f"{subject}: found {found}, expected {expected}")
+
+
+class Load:
+    """Payments of several logins, which repeat a payment that a kill has interrupted."""
+
+    def __init__(self, receiver: str) -> None:
+        self.receiver = receiver
+        self.bodies: dict[str, str] = {}
+        self.interrupted: list[str] = []
+        self.end = time.monotonic() + LOAD_S
+
+    def run(self, user: Weft, number: int) -> None:
+        """Pays the ids of one login."""
+        for index in range(IDS):
+            if index % LOGINS == number or index % SHARED_EVERY == 0:
+                invoice = f"invoice-{index}"
+                body = self.pay(user, invoice)
+                require(f"the body of {invoice}", self.bodies.setdefault(invoice, body), body)
+
+    def pay(self, user: Weft, invoice: str) -> str:
+        """Returns the body that has paid an invoice."""
+        while (ended := pay(user, self.receiver, invoice)).code != 0:
+            error = error_of(ended)
+            is_of_kill = ended.code == 3 or error.get("code") == "late"
+            if not is_of_kill or time.monotonic() > self.end:
+                self.end = 0
+                raise StepError(f"{invoice} fails with exit code {ended.code}: {error}")
+            self.interrupted.append(invoice)
+            time.sleep(PAUSE_S)
+        return str(ended.lines()[0]["body"])
+
+    def await_count(self, count: int) -> None:
+        """Waits until so many ids are paid, or the load has failed."""
+        while len(self.bodies) < count and time.monotonic() < self.end:
+            time.sleep(PAUSE_S)
+
+
+def report_topics(site: Site, tokens: list[str], load: Load) -> None:
+    """The site starts a count for each new topic, with the owner's key."""
+    for topic in range(TOPICS):
+        load.await_count(topic * IDS // TOPICS)
+        path = f"/up/hub{topic % HUBS}/room{topic}"
+        while not site.send(path, tokens[topic % HUBS], "21.5") and time.monotonic() < load.end:
+            time.sleep(PAUSE_S)
+
+
+def check_load(site: Site, receiver: str) -> None:
+    """Pays beside new topics, a new sale and kills."""
+    users = [site.log_in(f"pc{number}") for number in range(LOGINS)]
+    tokens = [site.weft.value("device", "new", f"hub{number}")["token"] for number in range(HUBS)]
+    now = int(time.time())
+    lines = [f"air temp={age % 7} {now - 900 * age}" for age in range(STORED_READINGS, 0, -1)]
+    dock = site.weft.value("device", "new", "dock")["token"]
+    require("the import", site.send("/write?precision=s", dock, "\n".join(lines)), True)
+
+    load = Load(receiver)
+    start = time.monotonic()
+    with ThreadPoolExecutor(LOGINS + 1) as pool:
+        tasks = [pool.submit(load.run, user, number) for number, user in enumerate(users)]
+        tasks.append(pool.submit(report_topics, site, tokens, load))
+        load.await_count(IDS // 20)
+        site.weft.run("market", "sell", "dock/#", "--price=2", "--site").ok()
+        for kill in range(1, KILLS + 1):
+            load.await_count(kill * IDS // (KILLS + 1))
+            site.server.kill()
+            site.start()
+        site.weft.run("backup", "site", "under-load.backup").ok()
+        for task in tasks:
+            task.result()
+    seconds = time.monotonic() - start
+
+    paid = site.references(receiver)
+    require("invoices without exactly one payment", [it for it in load.bodies if paid[it] != 1], [])
+    require("the balance", int(site.weft.value("balance", receiver)["balance"]), IDS * AMOUNT)
+    require("offers", len(site.weft.run("--json", "market", "list").ok().lines()), 1)
+    counts = TOPICS + 1
+    poll("the counts", lambda: len(site.weft.run("--json", "count", "list").lines()) == counts)
+    print(
+        f"ok  {len(load.bodies)} ids from {LOGINS} logins are paid once in {seconds:.0f} s, beside "
+        f"{TOPICS} new topics, a sale and {KILLS} kills, which failed {len(load.interrupted)} "
+        "calls; none failed with seq_used",
+        flush=True,
+    )
+
+
+def check_restore(site: Site, receiver: str) -> None:
+    """The backup lacks two ids. One user still has a record, and the other machine is lost."""
+    ticket = site.weft.value("invite", "bolt")["code"]
+    partner = Site(site.weft.program, site.weft.folder.with_name("bolt"), 20_100, "--join", ticket)
+    laptop = site.log_in("laptop")
+    site.weft.run("backup", "site", "site.backup").ok()
+    pay(laptop, receiver, "remembered").ok()
+    pay(site.weft, receiver, "lost").ok()
+    poll("the partner's ledger", lambda: partner.references(receiver)["lost"])
+    site.server.kill()
+    shutil.rmtree(site.weft.folder / "home")
+    site.weft.run("restore", "site.backup").ok()
+    site.start()
+
+    require("a known id", pay(site.weft, receiver, "invoice-7").ok().lines()[0]["repeat"], True)
+    for invoice in ("lost", "remembered", "new"):
+        error = error_of(pay(site.weft, receiver, invoice))
+        require(f"the code for {invoice}", error.get("code"), "unconfirmed")
+    laptop.run("login", site.weft.value("login", "--new", "laptop")["code"]).ok()
+    for user in (laptop, site.weft):
+        require("a repeat", pay(user, receiver, "remembered").ok().lines()[0]["repeat"], True)
+    for _ in range(2):
+        pay(site.weft, receiver, "new", "--confirm-unpaid").ok()
+    site.weft.run("send", receiver, str(AMOUNT + 1), "--once=another amount").ok()
+    reused = site.weft.run("--json", "send", receiver, str(AMOUNT + 1), "--once=new")
+    require("the code of a reused id", error_of(reused).get("code"), "id_used")
+    paid = site.references(receiver)
+    require("the payments", [paid[it] for it in ("lost", "remembered", "new")], [1, 1, 1])
+    print("ok  a restored site asks before it repeats a payment that its backup lacks", flush=True)
+
+
+def main(program: Path, top: Path) -> None:
+    """Pays a visitor from one site."""
+    site = Site(program, top / "acme", 20_000)
+    site.weft.run("key", "new", "visitor.key").ok()
+    receiver = site.weft.value("address", "--key=visitor.key")["address"]
+    check_load(site, receiver)
+    check_restore(site, receiver)
+
+
+try:
+    main(Path(sys.argv[1]), Path(sys.argv[2]))
+except StepError as error:
+    sys.exit(f"BROKEN  {error}")
