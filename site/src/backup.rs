@@ -86,7 +86,8 @@ pub(crate) fn take(folder: &Folder) -> Result<Backup, Error> {
     // Under this lock, no change of a device is half written.
     let gateway = settings.gateway(folder)?;
     let (_, _registry_lock) = GatewayFiles::of(&gateway).all().map_err(Error::usage)?;
-    Backup::take(KIND, &[folder.path().to_owned()])
+    // Each payment changes this folder, and an id that is newer than the ledger does no harm.
+    Backup::take_with_records(KIND, folder.path(), Path::new("owner.key.changes"))
 }
 
 pub(crate) fn record(folder: &Folder, time: u64) -> Result<(), Error> {

@@ -4,7 +4,7 @@
 
 use std::{
     fs::{self, File},
-    io::{self, BufWriter, Read, Write},
+    io::{self, BufWriter, Read, Seek as _, Write},
     path::{self, Path, PathBuf},
 };
 
@@ -17,10 +17,21 @@ use weft_text::files::canonical_path;
 
 use super::{CheckedBackup, DigestWriter, FILES, FORMAT, MANIFEST, Manifest, Place};
 
+/// Tries of a snapshot while files appear in its folder.
+const LISTINGS_MAX: u32 = 10;
+
 /// The files of a service at one instant.
 pub struct Backup {
     pub manifest: Manifest,
     entries: Vec<SnapshotEntry>,
+    records: Option<CopiedRecords>,
+}
+
+/// A folder with many small files, which are copied one by one into a file without a name.
+struct CopiedRecords {
+    /// The folders and the files with their lengths, below the only place. Parents come first.
+    entries: Vec<(PathBuf, Option<u64>)>,
+    content: File,
 }
 
 /// A backup file that has no name yet. The drop removes it.
@@ -32,10 +43,6 @@ pub(crate) struct Draft {
 impl Backup {
     /// Takes a snapshot of `paths`. A restore creates them in this order.
     pub fn take(kind: &str, paths: &[PathBuf]) -> Result<Self, Error> {
-        let unreadable = |error: io::Error| {
-            Error::failed(format!("cannot read the files: {error}"))
-                .next("run this as the user of the service; a large store needs a high `ulimit -n`")
-        };
         let paths = paths.iter().map(|path| resolve(path)).collect::<io::Result<Vec<_>>>();
         let paths = paths.map_err(unreadable)?;
         let mut places = Vec::<Place>::new();
@@ -56,7 +63,27 @@ impl Backup {
         let entries = snapshot_files(&roots).map_err(unreadable)?;
         let kind = kind.to_owned();
         let time = machine_time().as_millis();
-        Ok(Self { manifest: Manifest { format: FORMAT, kind, time, places }, entries })
+        let manifest = Manifest { format: FORMAT, kind, time, places };
+        Ok(Self { manifest, entries, records: None })
+    }
+
+    /// Takes a snapshot of `folder`, and then copies its entry `records`, which can be newer.
+    ///
+    /// A snapshot keeps each file open, and needs a pause between their changes.
+    pub(crate) fn take_with_records(
+        kind: &str,
+        folder: &Path,
+        records: &Path,
+    ) -> Result<Self, Error> {
+        let path = resolve(folder).map_err(unreadable)?;
+        let name = path.file_name().map_or("_".into(), |name| name.to_string_lossy().into_owned());
+        OpenFiles::of_process();
+        let entries = snapshot_without(&path, records).map_err(unreadable)?;
+        let time = machine_time().as_millis();
+        let records = CopiedRecords::of(&path, records).map_err(unreadable)?;
+        let places = vec![Place { name, path, is_registry: false }];
+        let manifest = Manifest { format: FORMAT, kind: kind.to_owned(), time, places };
+        Ok(Self { manifest, entries, records: Some(records) })
     }
 
     /// Marks the places at `paths` as the files of the registry.
@@ -86,6 +113,19 @@ impl Backup {
         let manifest = serde_json::to_vec_pretty(&self.manifest)?;
         let mut first = header(EntryType::Regular, 0o600, manifest.len() as u64);
         archive.append_data(&mut first, MANIFEST, manifest.as_slice())?;
+        for (records, place) in self.records.iter().zip(&self.manifest.places) {
+            let mut content = &records.content;
+            content.rewind()?;
+            for (name, length) in &records.entries {
+                let name = Path::new(FILES).join(&place.name).join(name);
+                let mut header = match length {
+                    Some(length) => header(EntryType::Regular, 0o600, *length),
+                    None => header(EntryType::Directory, 0o700, 0),
+                };
+                let name = PathBuf::from_iter(name.components());
+                archive.append_data(&mut header, name, content.take(length.unwrap_or(0)))?;
+            }
+        }
         for entry in &self.entries {
             let place = self.manifest.places.get(entry.root).expect("each root is a place");
             let name = Path::new(FILES).join(&place.name).join(&entry.name);
@@ -108,6 +148,34 @@ impl Backup {
         let DigestWriter { mut inner, hasher } = archive.into_inner()?;
         inner.write_all(&hasher.finish())?;
         inner.flush()
+    }
+}
+
+impl CopiedRecords {
+    fn of(folder: &Path, records: &Path) -> io::Result<Self> {
+        let content = tempfile::tempfile_in(folder).or_else(|_| tempfile::tempfile())?;
+        let mut copied = Self { entries: vec![(PathBuf::new(), None)], content };
+        copied.add(folder, records.to_owned())?;
+        Ok(copied)
+    }
+
+    fn add(&mut self, folder: &Path, name: PathBuf) -> io::Result<()> {
+        let path = folder.join(&name);
+        if !path.is_dir() {
+            match File::open(&path) {
+                Ok(mut file) => {
+                    let length = io::copy(&mut file, &mut self.content)?;
+                    self.entries.push((name, Some(length)));
+                }
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                Err(error) => return Err(error),
+            }
+            return Ok(());
+        }
+        self.entries.push((name.clone(), None));
+        // A record moves from `open` to `done`, so the reverse order misses none.
+        let children = children(&path)?;
+        children.iter().rev().try_for_each(|child| self.add(folder, name.join(child)))
     }
 }
 
@@ -156,6 +224,46 @@ impl Draft {
         };
         finish().map_err(|error| unwritable(&path, &error))
     }
+}
+
+/// A snapshot of all entries of `folder` but one, without an entry for the folder itself.
+fn snapshot_without(folder: &Path, omitted: &Path) -> io::Result<Vec<SnapshotEntry>> {
+    for _ in 0..LISTINGS_MAX {
+        let mut names = children(folder)?;
+        let listed = names.clone();
+        names.retain(|name| name != omitted);
+        let entries = snapshot_files(&Vec::from_iter(names.iter().map(|name| folder.join(name))));
+        if children(folder)? != listed {
+            continue;
+        }
+        let mut entries = entries?;
+        for entry in &mut entries {
+            let root = names.get(entry.root).expect("each root has a name");
+            entry.name = root.join(&entry.name);
+            entry.root = 0;
+        }
+        return Ok(entries);
+    }
+    Err(io::Error::other("the files change without a pause; try again"))
+}
+
+/// The sorted names in a folder, without drafts. Only an administrator may read `lost+found`.
+fn children(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut names = Vec::new();
+    for entry in fs::read_dir(folder)? {
+        let name = PathBuf::from(entry?.file_name());
+        let is_draft = name.extension().is_some_and(|it| it.to_string_lossy().starts_with("new-"));
+        if !is_draft && name != Path::new("lost+found") {
+            names.push(name);
+        }
+    }
+    names.sort();
+    Ok(names)
+}
+
+fn unreadable(error: io::Error) -> Error {
+    Error::failed(format!("cannot read the files: {error}"))
+        .next("run this as the user of the service; a large store needs a high `ulimit -n`")
 }
 
 fn unwritable(file: &Path, error: &io::Error) -> Error {
