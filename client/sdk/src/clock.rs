@@ -9,6 +9,9 @@ use weft_core::time::Time;
 
 use crate::Notes;
 
+/// Follows a promised end that a halt moves (docs/spec/ledger.md, "Halts").
+pub const UNLESS_HALTED: &str = "unless the ledger halts";
+
 /// Milliseconds since 1970 by the clock of this machine.
 pub fn now_ms() -> u64 {
     machine_time().as_millis()

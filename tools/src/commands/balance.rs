@@ -50,6 +50,9 @@ fn locks_text(locked: &AccountLocks) -> String {
         };
         text += &format!("\n         {amount:>0$}  {purpose}{object}, until {end}", total.len());
     }
+    if locked.locks.iter().any(|lock| lock.until.is_some()) {
+        text += "\n         a halt of the ledger delays these ends";
+    }
     text
 }
 

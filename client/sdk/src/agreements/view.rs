@@ -22,7 +22,7 @@ use super::{
         PledgedDevice,
     },
 };
-use crate::{Error, devices::Ledger};
+use crate::{Error, clock::UNLESS_HALTED, devices::Ledger};
 
 /// An agreement with the texts of its module.
 pub struct Overview<'a> {
@@ -200,12 +200,12 @@ impl<'a> Overview<'a> {
             (Status::Proposed, _) => {
                 let deadline = minute(spec.deadline);
                 let end = minute(spec.end);
-                format!("proposed, accept by {deadline}; ends by {end}")
+                format!("proposed, accept by {deadline}; ends by {end} {UNLESS_HALTED}")
             }
             _ => {
                 let end = self.agreement.end_in_force();
-                let cause = if end > spec.end { ", extended by halts of the ledger" } else { "" };
-                format!("active; ends by {}{cause}", minute(end))
+                let cause = if end > spec.end { "; extended by halts so far" } else { "" };
+                format!("active; ends by {} {UNLESS_HALTED}{cause}", minute(end))
             }
         }
     }

@@ -128,7 +128,8 @@ pub(super) async fn run(
     registry.change(device, change).await?;
     let value = json!({ "stream": stream, "agreement": report.agreement, "end": end });
     output.show(&value, || {
-        format!("reporting  {stream} to agreement {id} until it ends, at the latest {}", date(end))
+        let end = format!("by {} unless the ledger halts", date(end));
+        format!("reporting  {stream} to agreement {id} until it ends, {end}")
     })?;
     if gateway.is_none() {
         let accounts = report.accounts.join(" or ");
