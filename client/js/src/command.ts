@@ -4,7 +4,7 @@
 
 import { toText } from "./bytes.js";
 import { RefusedError, UnreachableError, UsageError } from "./errors.js";
-import { type CallOptions, collect, open, parse } from "./http.js";
+import { type CallOptions, collect, open, parse, requireTls } from "./http.js";
 
 /** The longest expiry within which an answer arrives before the request counts as silent. */
 const EXPIRES_MAX_MS = 40_000;
@@ -42,9 +42,7 @@ export async function sendCommand(
   device: string, name: string, options: CommandOptions,
 ): Promise<CommandReport> {
   const { gateway, token, value, id, expiresMs = 10_000, signal } = options;
-  if (!/^(https:\/\/|http:\/\/(localhost|127(\.\d+){3}|\[::1\])(:\d+)?(\/|$))/i.test(gateway)) {
-    throw new UsageError("a token needs TLS outside of loopback: pass https://HOST:4883 as gateway");
-  }
+  requireTls(gateway, "gateway");
   if (!Number.isInteger(expiresMs) || expiresMs < 0 || expiresMs > EXPIRES_MAX_MS) {
     throw new UsageError(`expiresMs: pass a whole number from 0 to ${EXPIRES_MAX_MS}`);
   }

@@ -68,6 +68,13 @@ export function refusal({ status, code, detail, retry_after_ms }: Problem): Refu
   return new RefusedError(code, detail, status, retry_after_ms ?? undefined);
 }
 
+/** Fails for a URL that must not get a token. `option` is its name. */
+export function requireTls(url: string, option: string): void {
+  if (/^(https:\/\/|http:\/\/(localhost|127(\.\d+){3}|\[::1\])(:\d+)?(\/|$))/i.test(url)) return;
+  const cause = "a token needs TLS outside of loopback";
+  throw new UsageError(`${cause}: pass https://HOST:4883 as ${option}`);
+}
+
 export function notANode(cause: string): WeftError {
   return new WeftError("failed", `${cause}; check that the address is the API of a node`);
 }

@@ -30,6 +30,7 @@ export {
 export type { Content, FollowedReading, Reading } from "./reading.js";
 export type { SelectorOptions } from "./selector.js";
 export type { Series, SeriesOptions, Summary } from "./series.js";
+export { type SitePayment, type SitePaymentOptions, sendFromSite } from "./site.js";
 export type { Statement, StatementEntry, StatementOptions } from "./statement.js";
 export type { Applied, Posted } from "./submitter.js";
 export { type Payment, type ProofOptions, type Proven, verify } from "./verify.js";
