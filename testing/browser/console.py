@@ -12,12 +12,18 @@ from pathlib import Path
 
 import console_guards as guards
 import console_jobs as jobs
+import console_money as money
 import layout
 from console_site import PATIENCE_MS, Run, Site, Tab
 from playwright.sync_api import expect, sync_playwright
 
 # Each page, with a text that it has once it is complete.
-PAGES = {"": "Heater", "site": "This browser", "device/heater": "readings from"}
+PAGES = {
+    "": "Heater",
+    "money": "Closing balance",
+    "site": "This browser",
+    "device/heater": "readings from",
+}
 
 
 def check_site(run: Run, program: Path, folder: Path) -> None:
@@ -37,7 +43,12 @@ def check_site(run: Run, program: Path, folder: Path) -> None:
         guards.check_lost_answer(tab, site, relay)
         jobs.zoom_and_export(tab, site, thermometer)
         jobs.sell_stream(tab, site)
-        jobs.invite_partner(tab, Site(program, folder / "carrier"))
+        shop = money.pay_address(tab, site)
+        money.check_lost_payments(tab, site, shop)
+        money.check_refused_payments(tab, site, shop)
+        jobs.invite_partner(
+            tab, site, Site(program, folder / "carrier"), Site(program, folder / "depot")
+        )
         jobs.save_report(tab, site)
         jobs.approve_proposal(tab, site)
         if run.is_full:

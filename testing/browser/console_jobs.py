@@ -8,6 +8,7 @@ import time
 from pathlib import Path
 
 import layout
+from console_money import pay_member
 from console_site import Site, Tab, other_server
 from playwright.sync_api import expect
 from program import poll
@@ -157,8 +158,8 @@ def sell_stream(tab: Tab, site: Site) -> None:
     assert "cold-room/temp" in str(site.weft.value("market", "list"))
 
 
-def invite_partner(tab: Tab, partner: Site) -> None:
-    """In a full run, the partner joins and gets a share."""
+def invite_partner(tab: Tab, site: Site, partner: Site, stranger: Site) -> None:
+    """In a full run, the partner joins, gets a share, and invites a site that gets a payment."""
     with tab.job("invite a partner"):
         tab.click("Site")
         tab.click("Invite a partner")
@@ -177,6 +178,7 @@ def invite_partner(tab: Tab, partner: Site) -> None:
             tab.click("Share")
             expect(tab.region("Shared with")).to_contain_text("carrier")
             poll("the share", lambda: partner.call("GET", "shares"))
+            pay_member(tab, site, partner, stranger)
 
 
 def approve_proposal(tab: Tab, site: Site) -> None:

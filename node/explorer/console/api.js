@@ -27,6 +27,7 @@ import { parametersOf } from "../streams/readings.js";
 /**
  * @typedef {object} Status
  * @property {string} name
+ * @property {string} owner
  * @property {number} now
  * @property {string[]} hosts
  * @property {Record<string, number>} ports
@@ -46,6 +47,20 @@ import { parametersOf } from "../streams/readings.js";
  * @property {string} [secret] replaces the login of this browser
  * @property {AbortSignal} [signal]
  */
+
+/** @typedef {{code: string, detail: string, next?: string, result?: string}} Problem */
+
+/** An error that the site has answered with. */
+export class Refusal extends Trouble {
+  /**
+   * @param {number} status
+   * @param {Problem} problem
+   */
+  constructor(status, problem) {
+    super(status, problem.code, [problem.detail, problem.next].filter(Boolean).join("; "));
+    this.problem = problem;
+  }
+}
 
 /** A cut link gives no error, so a read counts as failed after this time. */
 const READ_MS = 20_000;
@@ -70,8 +85,7 @@ export async function request(method, path, options = {}) {
     const doubt = method === "GET" ? "" : "; the request may have arrived, so check before a retry";
     throw new Trouble(0, "unreachable", `the site does not answer${doubt}`);
   }
-  const text = [problem.detail, problem.next].filter(Boolean).join("; ");
-  throw new Trouble(answer.status, problem.code, text);
+  throw new Refusal(answer.status, problem);
 }
 
 /** @type {(method: string, path: string, options?: Options) => Promise<any>} */

@@ -11,6 +11,7 @@ import { get } from "./api.js";
 import { showDevice } from "./device.js";
 import { showHome } from "./home.js";
 import { logIn, showInsecure, showLoggedOut, showNotice } from "./login.js";
+import { showMoney } from "./money.js";
 import { LivePage, byId } from "./page.js";
 import { showSite } from "./site.js";
 
@@ -23,7 +24,7 @@ import { showSite } from "./site.js";
  */
 
 /** @type {Record<string, (context: Context) => unknown>} */
-const PAGES = { "": showHome, add: showAdd, device: showDevice, site: showSite };
+const PAGES = { "": showHome, add: showAdd, device: showDevice, money: showMoney, site: showSite };
 
 /** @type {LivePage | undefined} */
 let shown;

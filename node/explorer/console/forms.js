@@ -116,6 +116,10 @@ export function button(label, work, style = "") {
 export function form({ fields, action, isDangerous, submit }, ...buttons) {
   const problem = el("p", { class: "notice bad", role: "alert" });
   const main = el("button", { class: `button main ${isDangerous ? "danger" : ""}` }, action);
+  // The second half of a double click can hit the button of the next dialog, such as "Pay".
+  main.addEventListener("click", (/** @type {MouseEvent} */ event) => {
+    if (event.detail > 1) event.preventDefault();
+  });
   const element = el("form", { class: "form" }, ...fields, problem,
     el("div", { class: "row actions" }, buttons, main));
   element.addEventListener("submit", (/** @type {Event} */ event) => {

@@ -12,11 +12,12 @@ import { plainName, when } from "./wording.js";
 /**
  * @typedef {object} Partner
  * @property {string} name
- * @property {object | null} card
+ * @property {{owner: string} | null} card
  * @property {number | null} invited_until
  * @property {boolean} connected
  * @property {string | null} invited_by
  * @property {string | null} claimed_name
+ * @property {boolean} named whether the owner has given or used its name
  * @property {boolean} blocked
  * @property {boolean} is_new
  * @property {string[] | null} dependants the sites that drop out with its link; null without a link
@@ -28,7 +29,8 @@ export const partnerList = (partners) => list(partners.map((partner) => {
   const hints = [until && `The invitation ends ${when(until)}`, inviter && `Invited by ${inviter}`,
     claimed && `Calls itself ${claimed}`];
   return item(name, hints, partner.is_new && pill("running", "New"), stateOf(partner),
-    partner.is_new && button("Got it", () => change(name, {}), "small"), actionOf(partner));
+    partner.is_new && button("Got it", () => changeMember(name, {}), "small"),
+    actionOf(partner));
 }), "No partners. A partner runs a site of its own, and reads the devices that you share.");
 
 /** @param {Partner} partner */
@@ -40,11 +42,12 @@ function stateOf({ card, blocked, connected }) {
 
 /** A site ends only its own links and tickets, and can block each member. @param {Partner} it */
 function actionOf({ name, card, blocked, dependants }) {
-  if (blocked) return button("Unblock", () => change(name, { blocked: false }), "small");
+  if (blocked) return button("Unblock", () => changeMember(name, { blocked: false }), "small");
   if (card && !dependants) {
     return button("Block", () => confirm(`Block ${name}?`,
       "Its shares end, and your site refuses its connections. It stays a member of the network.",
-      "Block member", async () => notices((await change(name, { blocked: true })).notes)), "small");
+      "Block member",
+      async () => notices((await changeMember(name, { blocked: true })).notes)), "small");
   }
   const lost = dependants?.length ? `These sites leave the network: ${dependants.join(", ")}.`
     : "It stays a member through other sites.";
@@ -54,7 +57,8 @@ function actionOf({ name, card, blocked, dependants }) {
 }
 
 /** @type {(name: string, body: object) => Promise<{notes: string[]}>} */
-const change = (name, body) => call("PATCH", `members/${encodeURIComponent(name)}`, { body });
+export const changeMember = (name, body) =>
+  call("PATCH", `members/${encodeURIComponent(name)}`, { body });
 
 export const askToInvite = () => ask("Invite a partner", {
   fields: [
