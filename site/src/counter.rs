@@ -17,6 +17,7 @@ use tokio::{
 };
 use weft_core::tx::StreamName;
 use weft_gateway::hosted::StreamCounter;
+use weft_node::NodeHandle;
 use weft_sdk::{ChangeResult, Client, CountOptions, Error, ErrorKind};
 
 use crate::site::stalled_since;
@@ -46,6 +47,7 @@ const EXAMPLES_MAX: usize = 5;
 
 pub(crate) struct Counter {
     client: Client,
+    node: NodeHandle,
     options: CountOptions,
     state: Mutex<State>,
     /// Held while counts start.
@@ -61,11 +63,16 @@ struct State {
 }
 
 impl Counter {
-    pub(crate) fn new(client: Client, gateway: String, gateway_key: &Path) -> Self {
+    pub(crate) fn new(
+        client: Client,
+        node: NodeHandle,
+        gateway: String,
+        gateway_key: &Path,
+    ) -> Self {
         let mut options = CountOptions::default();
         options.issuer = Some(gateway);
         options.issuer_key = Some(gateway_key.to_owned());
-        Self { client, options, state: Mutex::default(), turn: AsyncMutex::new(()) }
+        Self { client, node, options, state: Mutex::default(), turn: AsyncMutex::new(()) }
     }
 
     /// A warning if streams have passed without a count.
@@ -123,7 +130,7 @@ impl Counter {
         let network = node.network().await?;
         // Each try would leave a transaction, and no reading can become final meanwhile.
         if network.config.protocol < weft_core::epoch::PROTOCOL_BUNDLES
-            || stalled_since(node).await.is_some()
+            || stalled_since(&self.node).is_some()
         {
             return Err(Error::new(ErrorKind::Unreachable, "the ledger cannot count yet"));
         }

@@ -7,7 +7,7 @@ use std::{
 };
 
 use tokio::{task::JoinSet, time::sleep};
-use weft_client::host::{NodeClient, machine_time};
+use weft_client::host::NodeClient;
 use weft_core::{address::NetworkKind, digest::NodeId, epoch::PROTOCOL_BUNDLES};
 use weft_gateway::{
     Gateway,
@@ -154,7 +154,12 @@ impl Site {
             signer: Signer::open(&plan.folder, access.get().is_behind)?,
             access,
             alarms: AlarmStore::open(&plan.folder)?,
-            counter: Arc::new(Counter::new(client.clone(), gateway.clone(), &plan.gateway_key)),
+            counter: Arc::new(Counter::new(
+                client.clone(),
+                node.handle(),
+                gateway.clone(),
+                &plan.gateway_key,
+            )),
             owner: owner.text(plan.kind),
             gateway,
             client,
@@ -346,9 +351,9 @@ impl Site {
     }
 
     /// Fails while a change of the ledger could only stay open.
-    pub(crate) async fn require_progress(&self) -> Result<(), Error> {
+    pub(crate) fn require_progress(&self) -> Result<(), Error> {
         self.history.require_one()?;
-        let Some(since) = stalled_since(self.node_client()).await else { return Ok(()) };
+        let Some(since) = stalled_since(&self.node) else { return Ok(()) };
         let cause = format!("the ledger stands still since {}", weft_text::format::date(since));
         Err(Error::new(ErrorKind::Refused, cause)
             .with_code("stalled")
@@ -357,11 +362,10 @@ impl Site {
 }
 
 /// The time of the newest commit, if the ledger stands still.
-pub(crate) async fn stalled_since(node: &NodeClient) -> Option<u64> {
-    // The ledger time follows the clocks of the validators, and `made_at` that of this machine.
-    let finality = node.status().await.ok()?.finality;
-    let age = machine_time().as_millis().saturating_sub(finality.made_at);
-    (age > STALLED_MS).then_some(finality.time)
+pub(crate) fn stalled_since(node: &NodeHandle) -> Option<u64> {
+    // The ledger time follows the clocks of the validators, and the age that of this machine.
+    let (time, age) = node.last_commit()?;
+    (age.as_millis() > STALLED_MS).then_some(time.as_millis())
 }
 
 pub(crate) fn demo_lacks_partners() -> Error {

@@ -34,7 +34,7 @@ async fn catch_up(site: &Site, access: &Access) -> bool {
     if access.ending.is_empty() && unpaid.is_empty() {
         return true;
     }
-    if site.require_progress().await.is_err() {
+    if site.require_progress().is_err() {
         return false;
     }
     let mut results = Vec::new();

@@ -74,8 +74,8 @@ impl Account {
 /// Asks the nodes of `settings` for the kind of their network; `None` if none answers soon.
 pub(crate) async fn ask_kind(settings: &Settings) -> Result<Option<NetworkKind>, Error> {
     let node = settings.node_client()?;
-    let tips = tokio::time::timeout(PROBE_TIME, node.tips()).await;
-    Ok(tips.ok().and_then(Result::ok).map(|tips| tips.kind))
+    let kind = tokio::time::timeout(PROBE_TIME, node.kind()).await;
+    Ok(kind.ok().and_then(Result::ok))
 }
 
 /// The kind for a command that also works without a node. Asks only nodes that the user selected.

@@ -161,7 +161,7 @@ pub(super) async fn approve(
     }
     let key = committee::governor(&site, &view)?;
     if view.lacks_approval(&open, &key) {
-        site.require_progress().await?;
+        site.require_progress()?;
         view.require_proposals().await?;
         check(&site, &view, &open).await?;
         view.approve(id, &key, Notes::NONE).await?;

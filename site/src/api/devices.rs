@@ -45,7 +45,7 @@ pub(super) async fn add(
             .next("change its port with `weft up --set ports.readers=PORT`")
             .into());
     }
-    site.require_progress().await?;
+    site.require_progress()?;
     device.claim = true;
     device.private = !device.public;
     device.input.keep_levels.get_or_insert(true);
@@ -56,7 +56,7 @@ pub(super) async fn count(
     State(site): State<Arc<Site>>,
     JsonBody(request): JsonBody<CountRequest>,
 ) -> Answer<Vec<StreamCount>> {
-    site.require_progress().await?;
+    site.require_progress()?;
     let streams = Vec::from_iter(request.streams.iter().map(String::as_str));
     let counts = site.client.count_streams(&streams, &CountOptions::default()).await?;
     site.counter.note_counted(counts.iter().map(|count| count.stream.as_str()));
@@ -89,7 +89,7 @@ async fn enable(site: &Site, record: &DeviceRecord) -> Result<(), Error> {
     if let Some(claim) = &record.claim
         && site.node_client().device(&claim.address).await?.state != DeviceState::Enabled
     {
-        site.require_progress().await?;
+        site.require_progress()?;
         return site.client.enable_device(record.name.as_str()).await.map(drop);
     }
     site.client.internal().set_entry_enabled(&record.name, true).await
@@ -99,11 +99,11 @@ async fn enable(site: &Site, record: &DeviceRecord) -> Result<(), Error> {
 async fn disable(site: &Site, record: &DeviceRecord) -> Result<(), Error> {
     if record.entry.is_some() {
         site.client.internal().set_entry_enabled(&record.name, false).await?;
-        if site.require_progress().await.is_err() {
+        if site.require_progress().is_err() {
             return Ok(());
         }
     }
-    site.require_progress().await?;
+    site.require_progress()?;
     site.client.disable_device(record.name.as_str(), DisableReason::Unspecified).await.map(drop)
 }
 

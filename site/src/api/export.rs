@@ -32,7 +32,6 @@ use super::{
     Refusal,
     devices::find_record,
     readings::{READINGS_MAX, failure, parse_filter},
-    shares::time_as_text,
 };
 use crate::site::Site;
 
@@ -230,4 +229,8 @@ fn encode(readings: &[Reading], columns: Columns) -> Result<Vec<u8>, Error> {
 fn too_large() -> Error {
     Error::usage(format!("a file has at most {READINGS_MAX} readings and {} MiB", BYTES_MAX >> 20))
         .next("select a shorter period, or use `weft export`")
+}
+
+fn time_as_text(ms: u64) -> String {
+    time_text::format(Time::from_millis(ms), &TimeZone::UTC)
 }

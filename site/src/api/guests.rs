@@ -124,7 +124,7 @@ async fn find_grant(site: &Site, headers: &HeaderMap) -> Result<Grant, Error> {
     let access = site.access.get();
     let found = access.links.iter().find(|(_, link)| link.secret.matches(secret.as_bytes()));
     let id = found.ok_or_else(ended)?.0.parse().map_err(Error::failed)?;
-    if stalled_since(site.node_client()).await.is_some() {
+    if stalled_since(&site.node).is_some() {
         let cause = "the site cannot check this link now, because its ledger stands still";
         return Err(Error::new(ErrorKind::Unreachable, cause)
             .with_code("stalled")

@@ -8,15 +8,16 @@ use axum::{Json, extract::State};
 use weft_client::host::machine_time;
 use weft_core::address::Address;
 use weft_sdk::{
-    Error, NewGrant,
+    Error,
     account::address_of,
     site::api::{LinkRequest, ListedShare, NewLink},
 };
 
 use super::{
     Answer, JsonBody,
+    grants::ShareTerms,
     readings::prove_waiting,
-    shares::{end_grants, find_device, give_grants, time_as_text},
+    shares::{end_grants, find_device},
 };
 use crate::{
     access::{Access, Guest, Link},
@@ -41,19 +42,17 @@ pub(super) async fn give(
             .next(format!("make it private with `weft device set {device} --private`"))
             .into());
     }
-    site.require_progress().await?;
+    site.require_progress()?;
     let _permit = site.links.acquire().await.map_err(Error::failed)?;
     let key = open_or_create_key(&site.plan.folder.guest_key())?;
     let secret = new_secret()?;
     let since = request.since.unwrap_or_else(|| machine_time().as_millis());
     let until = request.until;
+    let terms = ShareTerms::new(&device, since, until, request.commands.as_deref())?;
     // No chunk then has readings from both sides of the start.
     prove_waiting(&site).await?;
 
-    let mut grant = NewGrant::new(&address, Address::of(key.id()).text(site.plan.kind));
-    grant.until = until.map(time_as_text);
-    grant.command.clone_from(&request.commands);
-    let grants = give_grants(&site, grant, &device, since).await?;
+    let grants = terms.give(&site, &address, Address::of(key.id())).await?;
     let reading = grants.first().cloned().unwrap_or_default();
     let partner = name_of(&site.access.get(), &reading);
     let guest = Guest { name: request.guest.clone(), reading, commands: grants.get(1).cloned() };

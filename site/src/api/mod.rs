@@ -10,6 +10,7 @@ mod changes;
 mod committee;
 mod devices;
 pub(crate) mod export;
+mod grants;
 mod guests;
 mod keys;
 mod links;
@@ -87,6 +88,7 @@ fn table() -> Vec<Route> {
         Route::new(Method::GET, "/openapi.json", Anybody, document),
         Route::new(Method::GET, "/authority", Anybody, logins::authority),
         Route::new(Method::GET, "/status", Owner, status::show),
+        Route::new(Method::GET, "/ports", Owner, status::show_ports),
         Route::new(Method::GET, "/keys/{name}", Owner, keys::show),
         Route::new(Method::POST, "/keys/{name}/signatures", Owner, keys::sign),
         Route::new(Method::POST, "/payments", Owner, changes::pay),

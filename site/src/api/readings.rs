@@ -49,7 +49,7 @@ pub(super) async fn search(
     let filter = parse_filter(&request.stream)?;
     let mut names = live.streams(filter.covering().prefix()).await.map_err(failure)?;
     names.retain(|name| filter.matches(name));
-    let stalled_since = stalled_since(site.node_client()).await;
+    let stalled_since = stalled_since(&site.node);
     let mut page = ReadingsPage { stalled_since, ..ReadingsPage::default() };
     if names.is_empty() {
         return Ok(Json(page));
@@ -130,7 +130,7 @@ pub(super) async fn flush(State(site): State<Arc<Site>>) -> Answer<()> {
 
 /// Ends the proof interval, and waits until its readings are final.
 pub(crate) async fn prove_waiting(site: &Site) -> Result<(), Error> {
-    let is_stalled = stalled_since(site.node_client()).await.is_some();
+    let is_stalled = stalled_since(&site.node).is_some();
     let limit = if is_stalled { Duration::ZERO } else { FLUSH_TIME };
     match timeout(limit, site.parts()?.queue.flush()).await {
         Ok(flushed) => flushed.map_err(Error::failed),

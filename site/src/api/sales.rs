@@ -105,8 +105,8 @@ pub(super) async fn end(
         }
         Ok(ended)
     })?;
-    let is_stuck = stalled_since(site.node_client()).await.is_some()
-        || site.sales.progress.borrow().failure.is_some();
+    let is_stuck =
+        stalled_since(&site.node).is_some() || site.sales.progress.borrow().failure.is_some();
     let limit = if is_stuck { Duration::ZERO } else { SELLER_TIME };
     let has_ended = |all: &StoredSales| value.streams.iter().all(|it| !all.offered.contains(it));
     let mut notes = Vec::new();
@@ -165,7 +165,7 @@ fn check_streams(site: &Site, terms: &SaleTerms, streams: &[String]) -> Result<(
 
 async fn require_ledger(site: &Site) -> Result<(), Error> {
     require_caught_up(site).await?;
-    site.require_progress().await
+    site.require_progress()
 }
 
 /// Waits until each stream with terms of `revision` has started or failed, and returns the notes.

@@ -10,25 +10,20 @@ use axum::{
 };
 use serde::Deserialize;
 use tokio::time::timeout;
-use weft_client::host::{
-    ClientError, MarketPage,
-    devices::GrantInfo,
-    machine_time,
-    time_text::{self, TimeZone},
-};
+use weft_client::host::{ClientError, MarketPage, devices::GrantInfo, machine_time};
 use weft_core::{
     device::{Actions, Grant, Receiver},
     time::Time,
 };
 use weft_registry::{DeviceFiles, DeviceRecord, parse_address};
 use weft_sdk::{
-    Error, ErrorKind, NewGrant,
+    Error, ErrorKind,
     devices::{PAGE, for_each},
     grants::{is_in_force, is_share, start_of},
     site::api::{Changed, EndedShares, ListedShare, ShareRequest},
 };
 
-use super::{Answer, JsonBody, links, partners, readings::prove_waiting};
+use super::{Answer, JsonBody, grants::ShareTerms, links, partners, readings::prove_waiting};
 use crate::{members::Member, restore::require_caught_up, site::Site};
 
 /// Name and address of the device in a Grant for all devices, which `weft grant create` can give.
@@ -78,24 +73,26 @@ pub(super) async fn give(
     if request.commands.is_some() && record.commands.is_none() {
         notes.push(format!("warning: {name} has no commands yet; see `weft command define`"));
     }
-    site.require_progress().await?;
+    site.require_progress()?;
 
     if !partner.is_named {
         notes.push(partners::describe(&site, partner).introduction());
         site.members.set_name(&partner.card.owner, &partner.name)?;
     }
 
-    let mut earlier = given_to(&site, &partner.name, &partner.card.owner).await?;
-    earlier.retain(|share| share.address == address);
+    let mut earlier = grants_to(&site, &partner.card.owner).await?;
+    earlier.retain(|grant| {
+        grant.rights.device.is_some_and(|device| device.address.text(site.plan.kind) == address)
+    });
+    let earlier = group(&site, &earlier, &site.owner, &partner.name).await?;
     let now = machine_time().as_millis();
     let since = request.since.or(earlier.first().and_then(|share| share.since)).unwrap_or(now);
+    let terms = ShareTerms::new(name.as_str(), since, request.until, request.commands.as_deref())?;
     // No chunk then has readings from both sides of the start, which could not be proved.
     prove_waiting(&site).await?;
 
-    let mut grant = NewGrant::new(&address, &partner.card.owner);
-    grant.until = request.until.map(time_as_text);
-    grant.command.clone_from(&request.commands);
-    let grants = give_grants(&site, grant, name.as_str(), since).await?;
+    let receiver = parse_address(&partner.card.owner).map_err(Error::failed)?;
+    let grants = terms.give(&site, &address, receiver).await?;
     notes.extend(end_all(&site, earlier).await?.notes);
 
     let ShareRequest { until, commands, .. } = request;
@@ -172,35 +169,6 @@ pub(super) async fn confirm(State(site): State<Arc<Site>>) -> Answer<Vec<ListedS
     list(State(site.clone())).await
 }
 
-/// Gives the Grant to read `device` from `since` on, and one for the commands that `grant` names.
-/// Returns their ids in this order.
-pub(super) async fn give_grants(
-    site: &Site,
-    grant: NewGrant,
-    device: &str,
-    since: u64,
-) -> Result<Vec<String>, Error> {
-    let mut reading = grant.clone().with_read(format!("{device}/*"));
-    reading.command = None;
-    reading.since = (since > 0).then(|| time_as_text(since));
-    // First the Grant whose pattern the user wrote, so that a refusal leaves no half of a share.
-    let mut grants = Vec::new();
-    if grant.command.is_some() {
-        grants.push(site.client.grant(&grant).await?.id.to_string());
-    }
-    match site.client.grant(&reading).await {
-        Ok(given) => grants.insert(0, given.id.to_string()),
-        Err(error) => {
-            end_grants(site, &grants)?;
-            return Err(error);
-        }
-    }
-    site.access.update(|access| {
-        access.exempt(&grants);
-        Ok(grants)
-    })
-}
-
 /// Ends shares at the site at once. The upkeep then revokes their Grants.
 pub(super) async fn end_all(
     site: &Site,
@@ -208,7 +176,7 @@ pub(super) async fn end_all(
 ) -> Result<Changed<EndedShares>, Error> {
     let grants = Vec::from_iter(ended.iter().flat_map(|share| share.grants.clone()));
     end_grants(site, &grants)?;
-    let is_stalled = site.require_progress().await.is_err();
+    let is_stalled = site.require_progress().is_err();
     let limit = if is_stalled { Duration::ZERO } else { REVOCATION_TIME };
     let mut changes = site.access.changes();
     let revoked = changes.wait_for(|access| grants.iter().all(|id| !access.ending.contains(id)));
@@ -358,8 +326,4 @@ pub(super) fn find_device(site: &Site, name: &str) -> Result<(DeviceRecord, Stri
         Error::new(ErrorKind::NotFound, format!("the site has no device {name:?}"))
             .next("name a whole device, without a stream; `weft device list` shows the names")
     })
-}
-
-pub(super) fn time_as_text(ms: u64) -> String {
-    time_text::format(Time::from_millis(ms), &TimeZone::UTC)
 }

@@ -7,7 +7,7 @@ use weft_client::host::machine_time;
 use weft_durable::DiskSpace;
 use weft_sdk::{
     Error,
-    site::api::{SitePorts, SiteStatus},
+    site::api::{NamedPorts, SitePorts, SiteStatus},
 };
 use weft_text::format::date;
 
@@ -22,9 +22,23 @@ pub(super) async fn show(State(site): State<Arc<Site>>) -> Answer<SiteStatus> {
     Ok(Json(of(&site).await?))
 }
 
+pub(super) async fn show_ports(State(site): State<Arc<Site>>) -> Answer<NamedPorts> {
+    Ok(Json(named_ports(&site)?))
+}
+
+fn named_ports(site: &Site) -> Result<NamedPorts, Error> {
+    let ports = site.parts()?.ports;
+    let buyers = site.sales.progress.borrow().port.or(ports.buyers);
+    Ok(NamedPorts {
+        name: site.name().to_owned(),
+        ports: SitePorts { buyers, ..ports },
+        demo_node: matches!(site.plan.role, Role::Demo).then(|| site.node_url().to_owned()),
+    })
+}
+
 pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
     let parts = site.parts()?;
-    let stalled_since = stalled_since(site.node_client()).await;
+    let stalled_since = stalled_since(&site.node);
     let waiting = parts.queue.waiting();
 
     // A second history explains a standstill, and needs another step.
@@ -51,15 +65,15 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
         ));
     }
 
-    let buyers = site.sales.progress.borrow().port.or(parts.ports.buyers);
+    let NamedPorts { name, ports, demo_node } = named_ports(site)?;
     let disk = DiskSpace::of(site.plan.folder.path());
     Ok(SiteStatus {
-        name: site.name().to_owned(),
+        name,
         owner: site.owner.clone(),
         balance: site.client.balance().await.ok(),
         gateway: site.gateway.clone(),
         hosts: site.hosts(),
-        ports: SitePorts { buyers, ..parts.ports },
+        ports,
         usable: site.is_usable().await,
         waiting: waiting as u64,
         stalled_since,
@@ -70,6 +84,6 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
         last_backup: backup::last_time(&site.plan.folder),
         disk_free: disk.as_ref().map(|disk| disk.free),
         disk_total: disk.as_ref().map(|disk| disk.total),
-        demo_node: matches!(site.plan.role, Role::Demo).then(|| site.node_url().to_owned()),
+        demo_node,
     })
 }

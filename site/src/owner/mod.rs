@@ -1,6 +1,7 @@
 //! Owner: the one signer of the owner's account, for commands, libraries, console and the site.
 //!
 //! ```text
+//! change   a change of the site itself, such as the Grant of a share
 //! ids      the rule that decides what a call with an id does
 //! later    the payments that the ledger has and this folder lacks
 //! sweep    records the results for which no caller has waited
@@ -15,6 +16,7 @@
 //! ledger can never apply the first one. A turn covers one signature and no delivery, so a payment
 //! waits for no backlog.
 
+mod change;
 mod ids;
 mod later;
 mod sweep;
@@ -55,7 +57,7 @@ use weft_sdk::{
     },
 };
 
-pub(crate) use self::sweep::run;
+pub(crate) use self::{change::change, sweep::run};
 use self::{
     ids::{Attempt, Claim, Decision},
     later::{LaterPayments, moves_money},

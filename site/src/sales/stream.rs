@@ -198,7 +198,7 @@ impl StreamTasks<'_> {
 
     async fn end(&self, stream: &str) -> Result<(), Error> {
         let _permit = self.changes.acquire().await;
-        self.site.require_progress().await?;
+        self.site.require_progress()?;
         Box::pin(self.seller.end_offers(&StreamName::parse(stream).map_err(Error::usage)?)).await?;
         self.site.sales.update(|stored| {
             if stored.sale_of(stream).is_none() {

@@ -77,7 +77,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 }
 
 async fn give(client: &Client, share: NewGrant, output: Output) -> Result<(), Failure> {
-    let status = client.internal().site_status().await?;
+    let site = client.internal().site_ports().await?;
     let share = client.internal().share(share).await?;
     output.show(&share, || {
         let device = &share.device;
@@ -90,25 +90,25 @@ async fn give(client: &Client, share: NewGrant, output: Output) -> Result<(), Fa
              end it    weft share {device} --with {partner} --end",
             share.period(),
             String::from_iter(commands),
-            status.name,
-            status.ports.readers,
+            site.name,
+            site.ports.readers,
         )
     })
 }
 
 async fn give_link(client: &Client, share: NewGrant, output: Output) -> Result<(), Failure> {
-    let status = client.internal().site_status().await?;
+    let site = client.internal().site_ports().await?;
     let link = client.internal().share_by_link(share).await?;
     output.show(&link, || {
         let share = &link.share;
         let device = &share.device;
         let commands = share.commands.iter().map(|it| format!(", and the commands {}", quote(it)));
-        let needs = match status.demo_node {
+        let needs = match site.demo_node {
             Some(_) => "a browser on this machine, because `weft dev` has no TLS".to_owned(),
             None => format!(
                 "TCP port {} of this site, forwarded for guests outside of your network\n\
                  browsers  warn of the site's own certificate, unless you have supplied one",
-                status.ports.https
+                site.ports.https
             ),
         };
         format!(

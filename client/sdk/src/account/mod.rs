@@ -73,9 +73,9 @@ pub(crate) async fn report_open(
     let uri = named.map_or_else(default_key_file, |path| Ok(path.to_owned()))?;
     let key = key_source::open(&uri)?;
     if let Some(stem) = key_source::stem(&uri, &key).ok().filter(|stem| Journal::exists(stem)) {
-        let tips = node.tips().await?;
-        let address = address_for(&uri, &key)?.text(tips.kind);
-        Journal::new(&stem, tips.genesis, address).report(node, notes, false).await;
+        let network = node.constants().await?;
+        let address = address_for(&uri, &key)?.text(network.kind);
+        Journal::new(&stem, network.genesis, address).report(node, notes, false).await;
     }
     Ok(())
 }

@@ -60,7 +60,7 @@ impl Client {
 
     /// The address of the key's account. It stays the same after `weft rotate`.
     pub async fn address(&self) -> Result<String, Error> {
-        let kind = self.node.tips().await?.kind;
+        let kind = self.node.kind().await?;
         // Two calls must not both create the default key.
         let _turn = self.posts.lock().await;
         Ok(open_unlocked(self.key(), self.notes)?.0.text(kind))

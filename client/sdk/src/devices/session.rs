@@ -85,7 +85,7 @@ impl Ledger {
         let network = fetch_started(&node).await?;
         let protocol = network.config.protocol;
         require_protocol(feature.name, feature.protocol, protocol)?;
-        let kind = node.tips().await?.kind;
+        let kind = node.kind().await?;
         let time = Time::from_millis(network.last_commit.time);
         let resolver = Resolver::new(&node, kind, registry, key);
         Ok(Self { node, kind, names, resolver, protocol, time, notes })

@@ -37,7 +37,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 const TRIES: u32 = 3;
 
 /// Collisions after which a change fails.
-const COLLISIONS_MAX: u32 = 8;
+pub const COLLISIONS_MAX: u32 = 8;
 
 /// A signed body that is in the journal of its key, or of its site.
 pub struct Change {

@@ -104,7 +104,7 @@ impl Payer {
     }
 
     async fn text(&self, account: &Address) -> Result<String, Error> {
-        Ok(account.text(self.node.tips().await?.kind))
+        Ok(account.text(self.node.kind().await?))
     }
 
     async fn dust(&self) -> Result<Amount, Error> {

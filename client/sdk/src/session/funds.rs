@@ -91,7 +91,7 @@ impl Funds {
             }
             return Ok(());
         }
-        let kind = node.tips().await?.kind;
+        let kind = node.kind().await?;
         let address = account.text(kind);
         let missing = total.0 - balance.0;
         let next = match kind {

@@ -37,7 +37,7 @@ impl Payment<'_> {
         node: NodeClient,
         waits: bool,
     ) -> Result<Applied, Error> {
-        let kind = node.tips().await?.kind;
+        let kind = node.kind().await?;
         let to = addresses::parse(self.to, kind, Error::usage)?;
         let poster = account.poster(node, Attach::Here).await?;
         let outputs = vec![Paid { to, amount: Amount(self.amount) }];

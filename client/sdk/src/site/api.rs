@@ -30,6 +30,14 @@ pub struct SiteProblem {
     pub body: Option<String>,
 }
 
+/// Answer of `GET /ports`: the fields of [`SiteStatus`] that others need to reach the site.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct NamedPorts {
+    pub name: String,
+    pub ports: SitePorts,
+    pub demo_node: Option<String>,
+}
+
 /// Answer of `GET /status`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SiteStatus {

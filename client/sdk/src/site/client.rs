@@ -193,8 +193,8 @@ impl SiteClient {
 
     /// The id of the site's network.
     pub async fn network(&self) -> Result<NetworkId, Error> {
-        let tips = self.0.site_node().tips().await;
-        Ok(tips.map_err(|error| self.failure(error))?.network)
+        let constants = self.0.site_node().constants().await;
+        Ok(constants.map_err(|error| self.failure(error))?.network)
     }
 
     /// The genesis of the site's network, as the committee that its owner trusts.

@@ -36,6 +36,36 @@ fn one_ticket_adds_a_partner_who_reads_only_the_shared_sensor() {
     assert!(has_text(&acme.folder(), SECRET));
     assert!(!has_text(carrier.home.path(), SECRET));
     check_equal_names(&acme, &freezer, &carrier);
+    check_requests_of_a_share(&acme);
+}
+
+/// The count includes the proof of a waiting reading. The polls of the site can add to it, so the
+/// lowest of several counts decides.
+fn check_requests_of_a_share(site: &TestSite) {
+    const REQUESTS_MAX: u64 = 12;
+    let requests = || {
+        let (_, metrics) = site.http("GET", "/metrics", &site.login(), "").unwrap();
+        let counts = metrics.lines().filter(|line| {
+            line.starts_with("weft_http_requests_total{") && !line.contains("/metrics")
+        });
+        counts.map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum::<u64>()
+    };
+    let mut counts = Vec::new();
+    for number in 0..12 {
+        let sensor = site.add_sensor(&format!("door-{number}"));
+        // The first reading starts the count of its stream.
+        site.publish(&sensor, "1");
+        site.flush();
+        site.publish(&sensor, "2");
+        let before = requests();
+        site.run(&format!("share {} --with carrier", sensor.name)).ok();
+        let count = requests() - before;
+        if (1..=REQUESTS_MAX).contains(&count) {
+            return;
+        }
+        counts.push(count);
+    }
+    panic!("requests of a share: {counts:?}");
 }
 
 /// The carrier gets a freezer too, beside the shared one of Acme.

@@ -13,7 +13,7 @@ use weft_text::{
 use super::Internal;
 pub use crate::site::api::SiteReading;
 use crate::{
-    Error, NewGrant,
+    Error, ErrorKind, NewGrant,
     account::default_key_file,
     argument::parse_optional,
     files::contexts::{Context, Contexts},
@@ -21,8 +21,8 @@ use crate::{
         SiteClient,
         api::{
             Changed, CodeRequest, EndedShares, IssuedCode, IssuedToken, LinkRequest, ListedLogin,
-            ListedPartner, ListedShare, ListedToken, LoginRequest, MemberChange, NewLink, NewLogin,
-            ShareRequest, SiteStatus, ambiguous_name,
+            ListedPartner, ListedShare, ListedToken, LoginRequest, MemberChange, NamedPorts,
+            NewLink, NewLogin, ShareRequest, SiteStatus, ambiguous_name,
         },
         code::SiteCode,
         finder,
@@ -50,6 +50,16 @@ impl Internal<'_> {
 
     pub async fn site_status(&self) -> Result<SiteStatus, Error> {
         self.require_site()?.get(&["status"]).await
+    }
+
+    /// Unlike [`Self::site_status`], this costs the site no look at the ledger.
+    pub async fn site_ports(&self) -> Result<NamedPorts, Error> {
+        let site = self.require_site()?;
+        match site.get(&["ports"]).await {
+            // A site of 0.3.0 lacks the route.
+            Err(error) if error.kind() != ErrorKind::Unreachable => site.get(&["status"]).await,
+            ports => ports,
+        }
     }
 
     /// The site chooses a name for an empty `name`.

@@ -99,7 +99,7 @@ impl Internal<'_> {
         let _turn = self.client.posts.lock().await;
         let mut account = Account::lock(self.client.key(), notes).await?;
         let mut next = account.successor(file, notes)?;
-        let kind = node.tips().await?.kind;
+        let kind = node.kind().await?;
         let key = next.key().public_key().id();
         let rotation = Rotation { address: next.address().text(kind), key, applied: None };
         if is_in_force(&next, node, kind).await? {
@@ -203,7 +203,7 @@ impl Internal<'_> {
     pub async fn selected_account(&self, named: Option<&str>) -> Result<String, Error> {
         match named {
             Some(name) => self.account(name).await,
-            None => Ok(address_of(self.client.key())?.text(self.client.node.tips().await?.kind)),
+            None => Ok(address_of(self.client.key())?.text(self.client.node.kind().await?)),
         }
     }
 

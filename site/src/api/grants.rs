@@ -1,0 +1,88 @@
+//! Grants of a share or a link: checks their terms, and passes them to the owner's signer.
+
+use weft_client::host::{codes, machine_time};
+use weft_core::{
+    address::Address,
+    device::{AccountRef, Actions, Receiver, Rights, Scope},
+    market::terms::may_expire,
+    time::Time,
+    tx::{GrantIssuance, Payload},
+};
+use weft_sdk::{Error, argument::parse_optional, grants::limit_scope};
+use weft_text::parse::parse_pattern;
+
+use super::shares::end_grants;
+use crate::{owner, site::Site};
+
+/// The checked terms of a share, for any receiver.
+pub(super) struct ShareTerms {
+    reading: Scope,
+    commands: Option<Scope>,
+    expiry: Option<Time>,
+}
+
+impl ShareTerms {
+    /// Opens all streams of `device` from `since` on, and the pattern `commands`. Times are in ms.
+    pub(super) fn new(
+        device: &str,
+        since: u64,
+        until: Option<u64>,
+        commands: Option<&str>,
+    ) -> Result<Self, Error> {
+        let expiry = until.map(Time::from_millis);
+        if expiry.is_some_and(|expiry| !may_expire(expiry, machine_time())) {
+            return Err(Error::usage("until: expected a time within the next 366 days"));
+        }
+        let streams = parse_pattern(&format!("{device}/*")).map_err(Error::usage)?;
+        let start = (since > 0).then(|| Time::from_millis(since));
+        Ok(Self {
+            reading: limit_scope(Actions::READ, streams, start)?,
+            commands: parse_optional("command", commands, parse_pattern)?,
+            expiry,
+        })
+    }
+
+    /// Gives the Grant to read the device at the address `device`, and one for the commands.
+    /// Returns their ids in this order.
+    pub(super) async fn give(
+        self,
+        site: &Site,
+        device: &str,
+        receiver: Address,
+    ) -> Result<Vec<String>, Error> {
+        let device = site.node_client().device(device).await?.reference();
+        let receiver = Receiver::Account(in_its_generation(site, receiver).await?);
+        let give = async |actions, scope| {
+            let mut rights = Rights::new(receiver, actions, scope);
+            rights.device = Some(device);
+            let issuance = GrantIssuance::New { rights, expiry: self.expiry };
+            let body = owner::change(site, Payload::GrantIssuance(issuance.into())).await?;
+            Ok::<_, Error>(body.to_string())
+        };
+        // First the Grant whose pattern the user wrote, so that a refusal leaves no half share.
+        let mut grants = Vec::new();
+        if let Some(commands) = self.commands {
+            grants.push(give(Actions::COMMAND, commands).await?);
+        }
+        match give(Actions::READ, self.reading).await {
+            Ok(given) => grants.insert(0, given),
+            Err(error) => {
+                end_grants(site, &grants)?;
+                return Err(error);
+            }
+        }
+        site.access.update(|access| {
+            access.exempt(&grants);
+            Ok(grants)
+        })
+    }
+}
+
+/// Each account can be claimed as a device, which then has a generation.
+async fn in_its_generation(site: &Site, address: Address) -> Result<AccountRef, Error> {
+    match site.node_client().device(&address.text(site.plan.kind)).await {
+        Ok(device) => Ok(device.reference()),
+        Err(error) if error.has_code(codes::NOT_FOUND) => Ok(AccountRef { address, generation: 0 }),
+        Err(error) => Err(error.into()),
+    }
+}

@@ -1,0 +1,59 @@
+//! Change of the site itself: signs and delivers a payload, without the session of a client.
+
+use weft_core::{digest::BodyId, outcome::Outcome, tx::Payload};
+use weft_sdk::{
+    ChangeResult, Error, ErrorKind, Notes,
+    session::{
+        change::{COLLISIONS_MAX, Change},
+        funds::Funds,
+        journal::{Record, Settled},
+        owner::{Delivery, Order},
+    },
+};
+
+use super::{close, poster, sign};
+use crate::site::Site;
+
+/// Posts a payload that pays nobody, and waits until it took effect.
+pub(crate) async fn change(site: &Site, payload: Payload) -> Result<BodyId, Error> {
+    let mut collisions = 0;
+    let error = loop {
+        let error = match post(site, payload.clone()).await {
+            Ok(body) => return Ok(body),
+            Err(error) => error,
+        };
+        // A command of 0.3.0 can take the sequence.
+        if !is_refused_as(&error, Outcome::SeqUsed) || collisions == COLLISIONS_MAX {
+            break error;
+        }
+        collisions += 1;
+    };
+    // Only the rare failure pays for the requests that find the missing amount.
+    if is_refused_as(&error, Outcome::Insufficient) {
+        let funds = Funds::new(site.node_client(), poster(site).await?.issuer(), Notes::NONE);
+        if let Err(shortfall) = funds.check(&payload).await
+            && shortfall.kind() == ErrorKind::Refused
+        {
+            return Err(shortfall);
+        }
+    }
+    Err(error)
+}
+
+async fn post(site: &Site, payload: Payload) -> Result<BodyId, Error> {
+    let poster = poster(site).await?;
+    let sealed = sign(site, Order::new(payload)).await?.sealed;
+    let record = Record::new(sealed.clone(), None, None);
+    let mut change = Change::of_delivery(Delivery { sealed, once: None, repeat: false, id: None })?;
+    change.send(poster).await?;
+    let applied = change.settle(poster).await;
+    if let Some(settled) = change.delivered().settled {
+        // The sweep closes the record later, and the caller must learn the result.
+        let _ = close(site, &record, Some(Settled::at_site(settled))).await;
+    }
+    Ok(applied?.body)
+}
+
+fn is_refused_as(error: &Error, outcome: Outcome) -> bool {
+    error.result() == Some(ChangeResult::Refused) && error.code() == Some(outcome.code())
+}
