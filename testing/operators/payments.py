@@ -77,6 +77,11 @@ def error_of(ended: Ended) -> Any:
     return json.loads(ended.err.splitlines()[-1])["error"] if ended.code else {}
 
 
+def pay_error(user: Weft, receiver: str, invoice: str) -> str | None:
+    """Returns the code with which a payment fails."""
+    return error_of(pay(user, receiver, invoice)).get("code") or None
+
+
 def require(subject: str, found: object, expected: object) -> None:
     """Fails unless the two values are equal."""
     if found != expected:
@@ -147,6 +152,8 @@ def check_load(site: Site, receiver: str) -> None:
             load.await_count(kill * IDS // (KILLS + 1))
             site.server.kill()
             site.start()
+            seconds = time.monotonic() - start
+            print(f"    kill {kill} after {len(load.bodies)} ids and {seconds:.0f} s", flush=True)
         site.weft.run("backup", "site", "under-load.backup").ok()
         for task in tasks:
             task.result()
@@ -180,10 +187,11 @@ def check_restore(site: Site, receiver: str) -> None:
     site.weft.run("restore", "site.backup").ok()
     site.start()
 
+    # The validator first waits for its partner, and then begins a new epoch.
+    poll("a new commit", lambda: pay_error(site.weft, receiver, "lost") != "stalled")
     require("a known id", pay(site.weft, receiver, "invoice-7").ok().lines()[0]["repeat"], True)
     for invoice in ("lost", "remembered", "new"):
-        error = error_of(pay(site.weft, receiver, invoice))
-        require(f"the code for {invoice}", error.get("code"), "unconfirmed")
+        require(f"the code for {invoice}", pay_error(site.weft, receiver, invoice), "unconfirmed")
     laptop.run("login", site.weft.value("login", "--new", "laptop")["code"]).ok()
     for user in (laptop, site.weft):
         require("a repeat", pay(user, receiver, "remembered").ok().lines()[0]["repeat"], True)

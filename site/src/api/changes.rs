@@ -129,6 +129,13 @@ pub(super) async fn find(
     Ok(Json(signer(&site)?.find(&query.map_err(Error::usage)?.id).await?))
 }
 
+pub(super) async fn adopt(
+    State(site): State<Arc<Site>>,
+    JsonBody(record): JsonBody<Record>,
+) -> Answer<()> {
+    Ok(Json(signer(&site)?.adopt(record).await?))
+}
+
 pub(super) async fn forget(
     State(site): State<Arc<Site>>,
     query: Result<Query<CallId>, QueryRejection>,

@@ -96,6 +96,7 @@ fn table() -> Vec<Route> {
         Route::new(Method::POST, "/deliveries", Owner, changes::deliver),
         Route::new(Method::POST, "/sequences", Owner, changes::reserve),
         Route::new(Method::GET, "/call-ids", Owner, changes::find),
+        Route::new(Method::POST, "/call-ids", Owner, changes::adopt),
         Route::new(Method::DELETE, "/call-ids", Owner, changes::forget),
         Route::new(Method::GET, "/devices", Owner, devices::list),
         Route::new(Method::POST, "/devices", Owner, devices::add),

@@ -145,6 +145,23 @@ impl OwnerSigner for Site {
         })
     }
 
+    fn adopt(&self, record: Record) -> Reply<'_, ()> {
+        Box::pin(async move {
+            let id = record.once.as_deref().unwrap_or_default();
+            once::check_id(id)?;
+            let turn = Turn::begin(self).await?;
+            if let Some(record) = turn.check(&record, id)
+                && turn.journal.find_id(id)?.is_none()
+                // The id of a claim lasts only until that login has published the name.
+                && !matches!(record.sealed.body.payload, Payload::DeviceClaim(_))
+            {
+                turn.journal.replace(&record)?;
+                self.signer.later.explain(record.sealed.body.id())?;
+            }
+            Ok(())
+        })
+    }
+
     fn forget<'a>(&'a self, id: &'a str) -> Reply<'a, ()> {
         Box::pin(async move {
             let _turn = self.signer.turn.lock().await;
@@ -366,23 +383,29 @@ impl<'a> Turn<'a> {
         Ok(sealed)
     }
 
+    /// A record for `id` from one of a caller. `None` if its body is of another account or network.
+    fn check(&self, Record { sealed, settled, .. }: &Record, id: &str) -> Option<Record> {
+        let body = &sealed.body;
+        if body.issuer != self.poster.issuer() || body.network != self.poster.network() {
+            return None;
+        }
+        let summary = once::summary(&body.payload, self.site.plan.kind);
+        let mut record = Record::new(sealed.clone(), summary, Some(id.to_owned()));
+        record.settled.clone_from(settled);
+        Some(record)
+    }
+
     /// The body that stands for the id of `order`. `None` if the id needs a new one.
     async fn recall(&self, order: &Order) -> Result<Option<Signed>, Error> {
         let Some(id) = &order.once else { return Ok(None) };
-        let kind = self.site.plan.kind;
         let stored = self.journal.find_id(id)?;
         let mut records = Vec::from_iter(stored.clone());
-        if let Some(Record { sealed, settled, .. }) = &order.earlier
-            && sealed.body.issuer == self.poster.issuer()
-            && sealed.body.network == self.poster.network()
-            && records.iter().all(|known| known.sealed.body != sealed.body)
+        if let Some(earlier) = order.earlier.as_ref().and_then(|earlier| self.check(earlier, id))
+            && records.iter().all(|known| known.sealed.body != earlier.sealed.body)
         {
-            let summary = once::summary(&sealed.body.payload, kind);
-            let mut earlier = Record::new(sealed.clone(), summary, Some(id.clone()));
-            earlier.settled.clone_from(settled);
             records.push(earlier);
         }
-        let summary = once::summary(&order.payload, kind);
+        let summary = once::summary(&order.payload, self.site.plan.kind);
         let mut attempts = Vec::new();
         let mut findings = Vec::new();
         for record in &records {

@@ -301,8 +301,10 @@ impl Account {
         }
         if let Some(journal) = self.journal(poster) {
             journal.report(node, self.notes, true).await;
-            if self.is_of_site() && self.site.is_none() {
-                journal.forget_abandoned(node).await?;
+            match &self.site {
+                Some(site) => journal.hand_over(&**site).await?,
+                None if self.is_of_site() => journal.forget_abandoned(node).await?,
+                None => {}
             }
         }
         self.recall(poster).await?;

@@ -27,12 +27,15 @@ use weft_core::{
 use weft_delivery::{Origin, Signer, Verdict};
 use weft_text::{files::beside, format::hex};
 
-use super::once;
+use super::{once, owner::OwnerSigner};
 use crate::{ChangeResult, Error, Notes, argument::ONCE};
 
 const ENDING: &str = ".changes";
 const OPEN: &str = "open";
 const DONE: &str = "done";
+
+/// File of a login's journal whose ids the site has.
+const HANDED_OVER: &str = "handed-over";
 
 /// Records in `open`. Beyond, a new change is refused before it is sent.
 const OPEN_MAX: usize = 1_024;
@@ -166,6 +169,25 @@ impl Journal {
                 next.write(state, &read(&path)?.ok_or_else(|| unusable(&path, &"it vanished"))?)?;
             }
         }
+        Ok(())
+    }
+
+    /// Gives `site` the ids that a login has from before the site kept them, once.
+    pub(crate) async fn hand_over(&self, site: &dyn OwnerSigner) -> Result<(), Error> {
+        let mark = self.folder.join(HANDED_OVER);
+        if mark.exists() {
+            return Ok(());
+        }
+        for state in [OPEN, DONE] {
+            for (_, path) in self.list(state) {
+                // A damaged record stops the call with its id.
+                if let Ok(Some(record @ Record { once: Some(_), .. })) = read(&path) {
+                    site.adopt(record).await?;
+                }
+            }
+        }
+        // Without the mark, the next call only repeats this.
+        let _ = fs::create_dir_all(&self.folder).and_then(|()| fs::write(mark, ""));
         Ok(())
     }
 

@@ -45,6 +45,9 @@ pub trait OwnerSigner: Send + Sync {
     /// The record of a call id.
     fn find<'a>(&'a self, id: &'a str) -> Reply<'a, Option<Record>>;
 
+    /// Stores a record from before the site kept ids, unless the site knows that id.
+    fn adopt(&self, record: Record) -> Reply<'_, ()>;
+
     /// Frees the id of a claim. The ids of other changes stay.
     fn forget<'a>(&'a self, id: &'a str) -> Reply<'a, ()>;
 }

@@ -62,6 +62,10 @@ impl OwnerSigner for SiteClient {
         Box::pin(async move { self.call("GET", &["call-ids"], &[("id", id.into())], None).await })
     }
 
+    fn adopt(&self, record: Record) -> Reply<'_, ()> {
+        Box::pin(async move { self.post(&["call-ids"], &record).await })
+    }
+
     fn forget<'a>(&'a self, id: &'a str) -> Reply<'a, ()> {
         Box::pin(async move { self.delete(&["call-ids"], &[("id", id.into())]).await })
     }
