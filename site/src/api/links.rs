@@ -26,7 +26,7 @@ use crate::{
 };
 
 /// Start of the name of each link. No name of a partner has a colon.
-pub(super) const NAME_PREFIX: &str = "link:";
+const NAME_PREFIX: &str = "link:";
 
 const GUEST_CHARS_MAX: usize = 64;
 

@@ -230,11 +230,13 @@ async fn given(site: &Site) -> Result<Vec<ListedShare>, Error> {
             Receiver::Anyone => "(anyone)".to_owned(),
             _ => "(a group)".to_owned(),
         };
-        by_name.entry(name).or_default().push(grant);
+        let is_link = grant.rights.receiver.account().is_some_and(|to| Some(to.address) == guest);
+        by_name.entry((name, is_link)).or_default().push(grant);
     }
     let mut shares = Vec::new();
-    for (name, grants) in by_name {
-        shares.extend(group(site, &grants, &site.owner, &name).await?);
+    for ((name, link), grants) in by_name {
+        let grouped = group(site, &grants, &site.owner, &name).await?;
+        shares.extend(grouped.into_iter().map(|share| ListedShare { link, ..share }));
     }
     Ok(shares)
 }
@@ -302,7 +304,7 @@ async fn group(
             address,
             partner: partner.to_owned(),
             received,
-            link: partner.starts_with(links::NAME_PREFIX),
+            link: false,
             guest: grants.iter().find_map(|it| access.guest(&it.id.to_string())?.name.clone()),
             suspended: !received && grants.iter().any(|it| access.is_suspended(&it.id.to_string())),
             since: with(Actions::READ).map(start).min(),
