@@ -2,9 +2,16 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use tokio::{sync::Mutex, task::JoinSet, time::sleep};
+use tokio::{
+    sync::{Mutex, watch},
+    task::JoinSet,
+    time::sleep,
+};
 use weft_client::host::{NodeClient, machine_time};
-use weft_core::digest::{KeyId, NodeId};
+use weft_core::{
+    digest::{KeyId, NodeId},
+    machine::SubmissionStatus,
+};
 use weft_node::{AlpnListener, NodeHandle};
 use weft_registry::parse_address;
 use weft_sdk::Error;
@@ -32,6 +39,7 @@ pub(crate) struct Network {
     pub(super) own: NodeId,
     pub(super) node: NodeHandle,
     ledger: NodeClient,
+    submissions: watch::Receiver<SubmissionStatus>,
     /// The peers of the settings, which stay admitted.
     listed: Vec<NodeId>,
     pub(super) contacts: Contacts,
@@ -54,6 +62,7 @@ impl Network {
             own: node.id(),
             node: node.handle(),
             ledger,
+            submissions: node.submission_status(),
             listed,
             contacts: Contacts::default(),
             answers: AnswerCache::default(),
@@ -127,9 +136,17 @@ impl Network {
     /// `Some(false)` for a first key that was replaced, and `None` for any other key.
     async fn is_in_force(&self, account: &str, key: KeyId) -> Option<bool> {
         let first = parse_address(account).ok()?.first_key();
-        // A node that takes over a snapshot has no accounts meanwhile.
-        let in_force = self.ledger.key_in_force(account).await.ok().map(|it| it.unwrap_or(first));
+        let in_force = self.read_key(account, first).await;
         if in_force == Some(key) { Some(true) } else { (key == first).then_some(false) }
+    }
+
+    /// `None` while the node joins or takes over a snapshot. A joining node would hold the request,
+    /// although it can be waiting for just the connection that this card brings.
+    async fn read_key(&self, account: &str, first: KeyId) -> Option<KeyId> {
+        if self.submissions.borrow().is_joining {
+            return None;
+        }
+        self.ledger.key_in_force(account).await.ok().map(|key| key.unwrap_or(first))
     }
 
     async fn refresh(self: Arc<Self>) {
