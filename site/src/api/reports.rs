@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::{Json, extract::State};
 use serde::{Deserialize, Serialize};
 use weft_client::host::time_text::parse_span;
+use weft_registry::TRUSTED_FILE;
 use weft_report::{Choices, Report, ReportOptions};
 use weft_sdk::{
     Error, ErrorKind, ReadOptions, Tags, argument::parse_optional, counts::PATIENCE,
@@ -72,7 +73,10 @@ pub(super) async fn make(
     })?;
     let unproved = prove_waiting(&site).await.err();
     let client = site.client.internal();
-    let making = Box::pin(client.report(&request.stream, &times, None, options));
+    // After a recovery file, proofs begin at the committee that the owner has trusted for the site.
+    let trusted = site.plan.registry.with_file_name(TRUSTED_FILE);
+    let trusted = trusted.exists().then_some(trusted.as_path());
+    let making = Box::pin(client.report(&request.stream, &times, trusted, options));
     let ReportFile { report, html, mut notes, .. } = making.await?;
     notes.extend(unproved.map(|error| format!("note: {}", error.cause())));
     let stream = report.evidence.stream.replace(|one: char| !one.is_alphanumeric(), "-");
