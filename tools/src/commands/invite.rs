@@ -19,7 +19,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "TIME", requires = "name", value_parser = parse_expiry)]
     until: Option<Time>,
     /// Starting balance of the partner in base units, for the bonds of its devices [default:
-    /// 100000000]
+    /// 100000000, at most a tenth of the own balance]
     #[arg(long, value_name = "AMOUNT", requires = "name", value_parser = parse_balance)]
     balance: Option<u64>,
     /// Name or IP address at which the partner reaches this site [default: those of the site]
