@@ -256,6 +256,7 @@ impl Machine {
             awaited_peer: join.peers.awaited_peer(),
             awaited_commit: join.peers.awaited_commit(execution.chain.last().index),
             awaits_epoch: self.components.needs_new_epoch(&self.shared),
+            is_stranded: self.components.is_stranded(self.now),
             has_members: join.peers.has_members,
             open_bodies: self.components.open_bodies.len(),
             is_joining: self.components.is_joining(),

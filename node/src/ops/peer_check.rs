@@ -110,6 +110,14 @@ pub(crate) fn describe_wait(status: &SubmissionStatus) -> Option<String> {
 }
 
 fn describe_wait_for_members(status: &SubmissionStatus) -> Option<String> {
+    if status.is_stranded {
+        return Some(
+            "signing paused: this site has lost commits that it cannot do without, and no member \
+             supplies them; start the other sites; if none has the commits, restore the backup \
+             again and run `weft up --accept-rollback`, which cuts off each site that is ahead"
+                .to_owned(),
+        );
+    }
     if let Some(commit) = status.awaited_commit {
         return Some(format!(
             "signing paused: a member reports commit {commit}, which this site lacks; keep the \

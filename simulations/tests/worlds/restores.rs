@@ -114,7 +114,8 @@ impl Story {
         let members = Vec::from_iter(self.honest());
         let goal = last_commit(&self.world, FOUNDER) + 5;
         self.world.reach("progress of all members", secs(25), |world| {
-            members.iter().all(|member| last_commit(world, *member) > goal)
+            let follows = |member| status(world, member).sync.is_none();
+            members.iter().all(|member| last_commit(world, *member) > goal && follows(*member))
         })?;
         self.world.check_safety()?;
         self.world.check_finality()?;
@@ -372,6 +373,102 @@ fn a_validator_of_four_waits_for_members_only_after_a_restore_and_not_for_ever()
     assert!(time_to_sign(&mut world, 6, StartKind::Restart) < secs(1));
     let waited = time_to_sign(&mut world, 6, StartKind::Restore);
     assert!(is_patience(waited), "{waited:?}");
+}
+
+/// A founder with a backup, whose members have followed it for the time `lost` since.
+fn after_loss(seed: u64, members: usize, protocol: u16, lost: Span) -> World {
+    let mut world = network(seed, 1, members, ms(5), protocol);
+    world.fault(&Fault::Backup(FOUNDER));
+    posting(&mut world, &[FOUNDER], 100, lost);
+    world.run(lost).unwrap();
+    world
+}
+
+fn restore_site(world: &mut World, members: &[usize], start: StartKind) {
+    let peers = Vec::from_iter(members.iter().map(|member| world.id(*member)));
+    world.restore_sole_validator(FOUNDER, StartCheck { links: Some(peers.clone()), peers, start });
+}
+
+fn await_signing(world: &mut World, limit: Span) {
+    let from = last_commit(world, FOUNDER);
+    let signs = |world: &World| {
+        status(world, FOUNDER).signing == Signing::Active && last_commit(world, FOUNDER) > from
+    };
+    world.reach("a new commit", limit, signs).unwrap();
+}
+
+#[test]
+fn a_member_that_withholds_its_snapshot_neither_blocks_the_founder_nor_cuts_off_another() {
+    let mut has_tried_snapshot = false;
+    for (seed, has_honest_member) in [(1, false), (2, false), (3, true), (4, true)] {
+        let mut world = after_loss(seed, 2, PROTOCOL_EPOCHS, secs(2));
+        world.part(&[2], true);
+        posting(&mut world, &[FOUNDER], 100, LONG_HISTORY);
+        world.run(LONG_HISTORY).unwrap();
+        world.corrupt(1, Behaviour::Boasting);
+        world.fault(&Fault::Crash(FOUNDER));
+        restore_site(
+            &mut world,
+            if has_honest_member { &[1, 2] } else { &[1] },
+            StartKind::Restore,
+        );
+        if has_honest_member {
+            world.plan_fault(secs(10), Fault::Unblock(FOUNDER, 2));
+            world.plan_fault(secs(10), Fault::Unblock(2, FOUNDER));
+        }
+        let takes_snapshot =
+            |world: &World| status(world, FOUNDER).sync.is_some_and(|sync| sync.by == By::Snapshot);
+        world.run_until(world.now() + secs(60), takes_snapshot).unwrap();
+        has_tried_snapshot |= takes_snapshot(&world);
+        await_signing(&mut world, secs(100));
+        if has_honest_member {
+            let goal = last_commit(&world, FOUNDER) + 3;
+            world.reach("the member", secs(25), |world| last_commit(world, 2) > goal).unwrap();
+        }
+        let findings = world.node(FOUNDER).submission_status().unwrap().witness;
+        assert_eq!(findings.adoption, Default::default(), "seed {seed}");
+    }
+    assert!(has_tried_snapshot, "choose a seed whose member claims to have pruned");
+}
+
+#[test]
+fn a_founder_ends_no_epoch_twice_until_its_owner_accepts_that_and_the_member_notices() {
+    let mut world = network(4, 1, 2, ms(5), PROTOCOL_NEWEST);
+    world.fault(&Fault::Backup(FOUNDER));
+    world.fault(&Fault::Crash(2));
+    world.run(secs(10)).unwrap();
+    change(&mut world, Change::Params { work_bits: 0, dust: 5_000, snapshot_every: 64 });
+    world.run(secs(1)).unwrap();
+    world.corrupt(1, Behaviour::Boasting);
+    restore_site(&mut world, &[1, 2], StartKind::Restore);
+    world.fault(&Fault::Backup(FOUNDER));
+    world.fault(&Fault::Restart(2));
+    world.run(secs(100)).unwrap();
+    assert!(world.node(FOUNDER).submission_status().unwrap().is_stranded);
+    assert_ne!(status(&world, FOUNDER).signing, Signing::Active);
+
+    world.fault(&Fault::Crash(1));
+    restore_site(&mut world, &[1, 2], StartKind::AcceptedRollback);
+    await_signing(&mut world, secs(5));
+    posting(&mut world, &[FOUNDER], 100, secs(20));
+    let has_noticed = |world: &World| !world.node(2).events().alarms.is_empty();
+    world.reach("the alarm of the member", secs(30), has_noticed).unwrap();
+}
+
+#[test]
+fn a_late_member_with_the_end_of_a_lost_epoch_does_not_stop_the_founder() {
+    let mut world = after_loss(5, 1, PROTOCOL_NEWEST, secs(2));
+    change(&mut world, Change::Params { work_bits: 0, dust: 5_000, snapshot_every: 64 });
+    world.part(&[1], true);
+    restore_site(&mut world, &[1], StartKind::Restart);
+    await_signing(&mut world, secs(35));
+    posting(&mut world, &[FOUNDER], 100, secs(10));
+    world.run(secs(10)).unwrap();
+    world.part(&[1], false);
+    world.run(secs(10)).unwrap();
+    await_signing(&mut world, secs(5));
+    let findings = world.node(FOUNDER).submission_status().unwrap().witness;
+    assert!(findings.second_history.is_some_and(|history| !history.is_stopped));
 }
 
 #[test]

@@ -62,7 +62,7 @@ impl Network {
     }
 
     fn findings(&self, node: usize) -> WitnessStatus {
-        self.world.node(node).witness_status().unwrap()
+        self.world.node(node).submission_status().unwrap().witness
     }
 
     fn last(&self, node: usize) -> CommitIndex {

@@ -180,6 +180,9 @@ pub struct SubmissionStatus {
     /// Whether the validator is a quorum alone, and signs again only in a new epoch.
     #[doc(hidden)]
     pub awaits_epoch: bool,
+    /// Whether the validator needs commits or a snapshot that no member supplies.
+    #[doc(hidden)]
+    pub is_stranded: bool,
     /// Whether the awaited peers are the members of a network of sites.
     #[doc(hidden)]
     pub has_members: bool,

@@ -115,6 +115,14 @@ impl Components {
         })
     }
 
+    /// Whether `record` belongs to the next epoch, although the stored handover starts that epoch
+    /// later. The committee has then ended the epoch twice.
+    pub(super) fn precedes_its_epoch(&self, record: &CommitRecord) -> bool {
+        self.epochs.next.as_ref().is_some_and(|next| {
+            record.index <= next.last.index && record.leader.round.epoch() >= next.config.number
+        })
+    }
+
     /// Stops this node, because the target of its state sync does not continue `commit`.
     pub(super) fn stop_sync(&mut self, commit: Vote, cx: &mut Context<'_>) {
         let Stage::Fetching(fetch) = &self.sync.stage else { return };

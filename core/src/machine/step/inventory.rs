@@ -93,7 +93,7 @@ impl Components {
             let verified = signer.verify(&shared.committee, shared.network, &*shared.verify);
             verified.map_err(|_| Fault::BadAnswer)?;
             let round = signer.core.round;
-            check.signed = round;
+            check.note_signature(peer, round, signer.core.time, cx.now);
             if check.has_members && !self.consensus.engine.has_reached(signer.core.author, round) {
                 check.store = StoreAge::Outdated;
             }

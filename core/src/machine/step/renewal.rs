@@ -5,25 +5,30 @@
 //! therefore takes the newest commit that a peer proves, and signs a recovery vote for it.
 //!
 //! Invariant: the validator gives up on data only after the patience has passed without progress.
-//! Progress also shows a second machine that still signs with the same key.
+//! A second machine that still signs with the same key also extends the patience.
 
 use super::super::{
     components::Components,
     interface::{By, Context, Shared, Signing, Timer},
     sync::{Progress, Stage, StoreAge, Target},
 };
-use crate::{committee::Author, units::CommitIndex};
+use crate::{committee::Author, time::Time, units::CommitIndex};
 
 impl Components {
     /// Ends the waits whose time is over, and starts the new epoch if one is due.
     pub(super) fn advance_peer_check(&mut self, cx: &mut Context<'_>) {
         let was_comparing = self.is_comparing_chains(cx.shared);
         self.observe_store(cx);
-        let is_over = self.join.peers.is_patience_over(cx.now);
-        if is_over {
+        let own = self.execution.chain.last().index;
+        if self.join.peers.is_patience_over(cx.now) {
+            self.join.peers.pass_over_source(own, cx.now);
             self.join.peers.end_limited_waits();
         }
-        let own = self.execution.chain.last().index;
+        if self.join.peers.resume_offers(own, cx.now) {
+            self.sync.offers_due = cx.now;
+            self.request_offers(cx);
+        }
+        let is_over = self.join.peers.is_patience_over(cx.now);
         let reports = &self.epochs.reports;
         self.join.peers.note_absent(own, |peer| reports.recent(peer, cx.now).is_none());
         let check = &self.join.peers;
@@ -50,12 +55,11 @@ impl Components {
         };
         let accepted = self.consensus.engine.quorum_round();
         let commit = self.execution.chain.last().index;
-        let signed = self.consensus.reached.newest(validator.author()).max(check.signed);
-        let mut progress =
-            Progress { signed: signed.max(accepted), accepted, commit, ..Progress::default() };
+        let mut progress = Progress { accepted, commit, ..Progress::default() };
         if let Stage::Fetching(fetch) = &self.sync.stage {
             progress.target = fetch.target.record.index;
             progress.missing_bodies = fetch.missing_bodies.len();
+            progress.missing_parts = fetch.parts.len() + fetch.parts_open;
         }
         check.note_progress(progress, cx.now);
 
@@ -104,11 +108,13 @@ impl Components {
     /// Whether state sync cannot end at the last commit, or knows of a source that is still due.
     fn awaits_other_source(&self, cx: &mut Context<'_>) -> bool {
         let next = self.execution.chain.next();
-        // A snapshot follows such a replay, or an archive node waits for another archive.
-        let is_pruned = self
-            .sync
-            .offer()
-            .is_some_and(|offer| offer.lowest > next && self.has_gap_before(offer));
+        // A snapshot follows such a replay, or an archive node waits for another archive. Nobody
+        // signs `lowest`, so a member must come up with that snapshot soon.
+        let is_pruned = self.sync.offer().is_some_and(|offer| {
+            offer.lowest > next
+                && self.has_gap_before(offer)
+                && (!self.join.peers.has_members || self.may_abandon_replay_soon(cx))
+        });
         // A node outside the configured peers has sent a later checkpoint, and has its ancestors.
         let has_other_peer = !self.join.peers.has_members
             && self.sole_author(cx.shared).is_some_and(|own| {
@@ -119,6 +125,19 @@ impl Components {
             || has_other_peer
             || matches!(self.sync.stage, Stage::Arrived(_) | Stage::Broken)
             || cx.tables().is_ledger_mixed()
+    }
+
+    /// Whether the validator of a site cannot continue from its last commit, and gets no data. Its
+    /// ledger is partly replaced, or it has signed a later end of the epoch.
+    pub(in crate::machine) fn is_stranded(&self, now: Time) -> bool {
+        let check = &self.join.peers;
+        let own = self.execution.chain.last().index;
+        let lacks_end = self.epochs.next.as_ref().is_some_and(|next| own < next.last.index);
+        check.has_members
+            && check.is_quorum_alone
+            && check.is_patience_over(now)
+            && (lacks_end || self.sync.status(own).is_some_and(|sync| sync.by == By::Snapshot))
+            && !self.witness.is_stopped()
     }
 
     /// The commit of the proof that state sync follows.

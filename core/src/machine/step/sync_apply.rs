@@ -17,6 +17,26 @@ use super::super::{
 use crate::{admit::Verified, commit::Leaf, digest::TxId, units::CommitIndex};
 
 impl Components {
+    /// Gives up the own ledger for the snapshot. That waits for the first data, because a peer can
+    /// offer a snapshot and withhold it.
+    pub(super) fn begin_replacing(&mut self, cx: &mut Context<'_>) {
+        let Stage::Fetching(fetch) = &mut self.sync.stage else { return };
+        if core::mem::replace(&mut fetch.has_replaced, true) {
+            return;
+        }
+        let snapshot = fetch.target.record.index;
+        let is_compared = fetch.is_compared;
+        let emptied = core::mem::take(&mut fetch.emptied);
+        self.note_snapshot(snapshot, is_compared, cx);
+        self.execution.snapshots.clear(&mut cx.tables());
+        let mut tables = cx.tables();
+        tables.write_state(StateKey::Syncing, &[1_u8]);
+        for range in emptied {
+            Ledger::replace_part(range, &Vec::new(), &mut tables);
+            Ledger::state_root(&mut tables);
+        }
+    }
+
     /// Applies the next commits whose bodies are here.
     pub(super) fn apply_complete_commits(&mut self, cx: &mut Context<'_>) {
         loop {
@@ -40,12 +60,16 @@ impl Components {
                 }
                 fetch.has_jumped = true;
                 let mountain = offer.mountain.clone();
+                self.begin_replacing(cx);
                 self.execution.chain.jump(&commit.record, mountain, &mut cx.tables());
             } else if commit.record.previous != own.id {
                 // The validator has left the history of that proof. The stall ends the replay.
                 if fetch.target.lacks_consensus {
                     return;
                 }
+                return self.stop_sync(own, cx);
+            }
+            if self.precedes_its_epoch(&commit.record) {
                 return self.stop_sync(own, cx);
             }
             if let Some(proof) = proof {

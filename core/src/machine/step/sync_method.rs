@@ -35,6 +35,12 @@ impl Components {
         self.has_gap_before(offer) && (is_stalled || is_short_of_space(cx))
     }
 
+    /// Whether the next offers can still end the running replay in favour of a snapshot.
+    pub(super) fn may_abandon_replay_soon(&self, cx: &Context<'_>) -> bool {
+        let end = |since| since + REPLAY_TIMEOUT + REPLAY_TIMEOUT;
+        self.sync.replayed.is_some_and(|(_, since)| cx.now < end(since))
+    }
+
     /// Notes the progress of a replay that preserves history. Forgets the offers that cannot
     /// continue the replay, so that their peers are asked again.
     pub(super) fn watch_replay(&mut self, cx: &Context<'_>) {

@@ -117,6 +117,7 @@ impl Components {
             return false;
         };
         fetch.parts.extend(remaining.into_iter().map(PartRequest::new));
+        self.begin_replacing(cx);
         let mut tables = cx.tables();
         Ledger::replace_part(range, &objects, &mut tables);
         Ledger::state_root(&mut tables);
@@ -225,8 +226,12 @@ impl Components {
                     part.differs = true;
                     return;
                 }
-                Ledger::replace_part(range, &Vec::new(), &mut tables);
-                Ledger::state_root(&mut tables);
+                if fetch.has_replaced {
+                    Ledger::replace_part(range, &Vec::new(), &mut tables);
+                    Ledger::state_root(&mut tables);
+                } else {
+                    fetch.emptied.push(range);
+                }
             }
             fetch.parts.pop();
         }

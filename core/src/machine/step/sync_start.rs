@@ -71,8 +71,13 @@ impl Components {
     }
 
     /// The way to reach `offer`; `None` if this node does not need it.
-    fn method_for(&self, offer: &Offer, cx: &mut Context<'_>) -> Option<By> {
+    fn method_for(&mut self, offer: &Offer, cx: &mut Context<'_>) -> Option<By> {
         if !self.leads_on(offer, cx) && !self.abandons_replay(offer, cx) {
+            return None;
+        }
+        let own = self.execution.chain.last().index;
+        let has_target = matches!(self.sync.stage, Stage::Fetching(_));
+        if !has_target && self.join.peers.defer_offer(own, offer.record.index) {
             return None;
         }
         let executes = self.prefers_replay(offer, cx) && !cx.tables().is_ledger_mixed();
@@ -80,12 +85,10 @@ impl Components {
     }
 
     fn follow_offer(&mut self, by: By, offer: Offer, is_compared: bool, cx: &mut Context<'_>) {
-        // Until a replay changes the ledger, a restored validator can still need the snapshots.
-        if by == By::Snapshot {
-            self.note_snapshot(offer.record.index, is_compared, cx);
-            self.execution.snapshots.clear(&mut cx.tables());
-        }
         self.begin_sync(by, offer.into(), cx);
+        if let Stage::Fetching(fetch) = &mut self.sync.stage {
+            fetch.is_compared = is_compared;
+        }
     }
 
     fn verified_offer(
@@ -185,7 +188,8 @@ impl Components {
     }
 
     pub(super) fn begin_sync(&mut self, by: By, target: Target, cx: &mut Context<'_>) {
-        cx.tables().write_state(StateKey::Syncing, &[u8::from(by == By::Snapshot)]);
+        let is_mixed = cx.tables().is_ledger_mixed();
+        cx.tables().write_state(StateKey::Syncing, &[u8::from(is_mixed)]);
         // Open requests belong to another target, or are useless during state sync.
         self.sync.abandon_requests();
         self.network.requests = RequestManager::new(&cx.shared.limits);

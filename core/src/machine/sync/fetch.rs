@@ -21,7 +21,7 @@ use crate::{
     digest::TxId,
     epoch::Horizon,
     machine::{
-        execution::Offer,
+        execution::{KeyRange, Offer},
         interface::{By, Source},
     },
     message::{GetCheckpoints, GetCommits},
@@ -75,6 +75,12 @@ pub(crate) struct Fetch {
     pub(crate) unrequested: VecDeque<TxId>,
     /// Whether the chain continues at the begin of the window.
     pub(crate) has_jumped: bool,
+    /// Whether data of the snapshot has been written.
+    pub(crate) has_replaced: bool,
+    /// Ranges that are empty in the snapshot. They are cleared when its first data is written.
+    pub(crate) emptied: Vec<KeyRange>,
+    /// Whether the offer is known to continue the own chain.
+    pub(crate) is_compared: bool,
     /// Received checkpoints in the causal history of the offer's leaders.
     pub(crate) checkpoints: BTreeMap<CheckpointRef, Arc<VerifiedCheckpoint>>,
     pub(crate) checkpoints_open: bool,
@@ -124,6 +130,9 @@ impl Fetch {
             missing_bodies: BTreeMap::new(),
             unrequested: VecDeque::new(),
             has_jumped: by == By::Commits,
+            has_replaced: false,
+            emptied: Vec::new(),
+            is_compared: false,
             checkpoints: BTreeMap::new(),
             checkpoints_open: false,
             from: first,

@@ -104,6 +104,14 @@ mod tests {
     }
 
     #[test]
+    fn a_stored_proof_stays_valid() {
+        let (_, _, committee) = offer();
+        let stored = include_bytes!("../../../../testing/compat/files/synced-commits.record");
+        let proof = CommitProof::from_bytes(stored).unwrap();
+        assert!(proof.is_valid(&committee, NETWORK, &DeviceVerifier));
+    }
+
+    #[test]
     fn an_inventory_has_one_encoding_and_no_changed_byte_keeps_its_proof_valid() {
         let (_, offer, committee) = offer();
         let commits = Vec::from([Commit { record: offer.record.clone(), leaves: Vec::new() }]);

@@ -45,8 +45,13 @@ pub(crate) struct PeerCheck {
     /// The peer whose proof state sync follows. No other peer is asked, because one that holds a
     /// request open would use up the patience.
     pub(crate) prover: Option<NodeId>,
+    /// The lowest offered snapshot that waits for a nearer source.
+    deferred: Option<CommitIndex>,
+    /// Whether the patience has been over once. Silent peers then defer no offer.
+    has_waited: bool,
     peers: BTreeMap<NodeId, Peer>,
     patience: Span,
+    began: Time,
     /// End of the patience. `None` without a check.
     until: Option<Time>,
     progress: Progress,
@@ -79,14 +84,14 @@ pub(crate) enum Wait {
 /// Values that change only when data arrives that the committee has signed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Progress {
-    /// The highest own round that any peer has shown.
-    pub(crate) signed: Round,
     pub(crate) accepted: Round,
     pub(crate) commit: CommitIndex,
     /// The target of state sync.
     pub(crate) target: CommitIndex,
     /// Bodies that the fetched commits lack.
     pub(crate) missing_bodies: usize,
+    /// Parts that the ledger of a snapshot lacks.
+    pub(crate) missing_parts: usize,
 }
 
 #[derive(Debug, Default)]
@@ -105,8 +110,20 @@ struct Peer {
     proven: Option<CommitRecord>,
     /// Whether the peer has proved a commit and not supplied it.
     has_withheld: bool,
+    /// Whether the peer has shown a signature that no other peer had shown.
+    has_shown: bool,
+    /// Whether an offer has waited a whole patience for the checkpoints of this peer.
+    is_passed_over: bool,
     /// The open request for its inventory, with the bytes so far.
     open: Option<(RequestId, Vec<u8>)>,
+}
+
+impl Peer {
+    /// Whether the peer can supply checkpoints that end after `own` and before `snapshot`.
+    fn is_nearer(&self, own: CommitIndex, snapshot: CommitIndex) -> bool {
+        let is_between = self.claim.is_some_and(|claim| own < claim && claim < snapshot);
+        is_between && self.has_answered && !self.lacks_checkpoints && !self.is_passed_over
+    }
 }
 
 impl PeerCheck {
@@ -118,6 +135,7 @@ impl PeerCheck {
     ) {
         self.peers = peers.map(|(id, wait)| (id, Peer { wait, ..Peer::default() })).collect();
         self.patience = patience;
+        self.began = now;
         self.until = Some(now + patience);
     }
 
@@ -146,6 +164,61 @@ impl PeerCheck {
             peer.has_extended = true;
             self.extend(now);
         }
+    }
+
+    /// Notes the highest own round so far, which `peer` has shown and the key has signed at `time`.
+    /// Old signatures extend the patience once per peer. A new one shows a second machine.
+    pub(crate) fn note_signature(&mut self, peer: &NodeId, round: Round, time: Time, now: Time) {
+        self.signed = round;
+        let Some(peer) = self.peers.get_mut(peer) else { return };
+        if !core::mem::replace(&mut peer.has_shown, true) || time > self.began {
+            self.extend(now);
+        }
+    }
+
+    /// Returns whether the offer of `snapshot` must wait, for a validator at commit `own`.
+    ///
+    /// State sync cannot return to checkpoints. If it stalled on its way, a member between the own
+    /// commit and the snapshot would be cut off, because its newest commits have no proof.
+    pub(crate) fn defer_offer(&mut self, own: CommitIndex, snapshot: CommitIndex) -> bool {
+        let is_deferred = self.has_nearer_source(own, snapshot);
+        if is_deferred {
+            self.deferred = Some(self.deferred.map_or(snapshot, |before| before.min(snapshot)));
+        }
+        is_deferred
+    }
+
+    /// Returns whether a deferred offer can now be followed.
+    pub(crate) fn resume_offers(&mut self, own: CommitIndex, now: Time) -> bool {
+        let is_due = self.deferred.is_some_and(|snapshot| !self.has_nearer_source(own, snapshot));
+        if is_due {
+            self.deferred = None;
+            self.extend(now);
+        }
+        is_due
+    }
+
+    /// Lets a deferred offer wait no longer for the silent peers, or else for the nearest one.
+    pub(crate) fn pass_over_source(&mut self, own: CommitIndex, now: Time) {
+        let Some(snapshot) = self.deferred else { return };
+        if !self.awaits_first_answers() {
+            let nearer = self.peers.values_mut().filter(|peer| peer.is_nearer(own, snapshot));
+            if let Some(nearest) = nearer.min_by_key(|peer| peer.claim) {
+                nearest.is_passed_over = true;
+            }
+        }
+        self.extend(now);
+    }
+
+    fn has_nearer_source(&self, own: CommitIndex, snapshot: CommitIndex) -> bool {
+        let is_nearer = |peer: &Peer| peer.is_nearer(own, snapshot);
+        self.is_quorum_alone
+            && self.has_members
+            && (self.awaits_first_answers() || self.peers.values().any(is_nearer))
+    }
+
+    fn awaits_first_answers(&self) -> bool {
+        !self.has_waited && self.awaited_peer().is_some()
     }
 
     /// Notes the commit that a peer has proved.
@@ -187,6 +260,7 @@ impl PeerCheck {
     /// Ends the limited waits for silent peers. A validator that needs others also stops waiting
     /// for the commits of members.
     pub(crate) fn end_limited_waits(&mut self) {
+        self.has_waited = true;
         for peer in self.peers.values_mut() {
             if peer.wait == Wait::Limited {
                 peer.wait = Wait::None;
@@ -362,6 +436,41 @@ mod tests {
             unlimited.note_answer(&PEERS[0], at(now));
         }
         assert_eq!(unlimited.deadline(at(55)), Some(at(60)));
+    }
+
+    #[test]
+    fn old_signatures_extend_the_patience_once_per_peer_and_new_ones_always() {
+        let mut check = check(true, Wait::Limited);
+        for now in [3, 6] {
+            check.note_signature(&PEERS[0], Round(now), at(0), at(now));
+        }
+        assert_eq!(check.deadline(at(6)), Some(at(13)));
+        check.note_signature(&PEERS[0], Round(7), at(1), at(7));
+        assert_eq!(check.deadline(at(7)), Some(at(17)));
+    }
+
+    #[test]
+    fn an_offer_waits_for_silent_members_and_then_for_each_nearer_one() {
+        let mut check = PeerCheck { has_members: true, ..check(true, Wait::Unlimited) };
+        let own = CommitIndex(1);
+        answer(&mut check, &PEERS[0], 5);
+        assert!(check.defer_offer(own, CommitIndex(9)));
+        let mut end_patience = |now| {
+            check.pass_over_source(own, at(now));
+            check.end_limited_waits();
+            (check.resume_offers(own, at(now)), check.defer_offer(own, CommitIndex(5)))
+        };
+        assert_eq!(end_patience(10), (false, false), "the member's own offer no longer waits");
+        assert_eq!(end_patience(20), (true, false));
+    }
+
+    #[test]
+    fn a_peer_that_the_site_no_longer_admits_is_not_awaited() {
+        let mut check = check(true, Wait::Unlimited);
+        answer(&mut check, &PEERS[0], 9);
+        PEERS.iter().for_each(|peer| check.remove(peer));
+        assert_eq!(check.awaited_peer(), None);
+        assert_eq!(check.awaited_commit(CommitIndex(1)), None);
     }
 
     #[test]

@@ -43,8 +43,8 @@ pub enum Behaviour {
     /// Changes the configs in the handovers that it serves, and invents a recovery file in each
     /// report.
     Forging,
-    /// Claims a far commit in each report, and shows its inventory. Leaves all other requests
-    /// without an answer.
+    /// Claims a far commit in each report, and shows its inventory and its offer. Leaves all other
+    /// requests without an answer.
     Boasting,
 }
 

@@ -219,9 +219,9 @@ impl Node {
         self.live.as_ref().map(|live| live.machine.split_status())
     }
 
-    /// The findings about the history of the network, if the node runs.
-    pub fn witness_status(&self) -> Option<weft_core::machine::WitnessStatus> {
-        self.live.as_ref().map(|live| live.machine.submission_status().witness)
+    /// The waits of the validator and its findings about the history, if the node runs.
+    pub fn submission_status(&self) -> Option<weft_core::machine::SubmissionStatus> {
+        self.live.as_ref().map(|live| live.machine.submission_status())
     }
 
     /// Bytes held for a missing key, for the peer with the highest number.

@@ -102,8 +102,8 @@ pub(super) fn invent_recovery(validator: &ByzantineValidator<'_>, parts: &mut Ve
     }
 }
 
-/// The answer of a boasting node: a report with a far commit, an inventory without checkpoints, or
-/// none.
+/// The answer of a boasting node: a report with a far commit, an inventory without checkpoints, an
+/// offer, or none. Every other node claims in its offer to have pruned the commits before.
 pub(super) fn boast(
     validator: &ByzantineValidator<'_>,
     mut parts: Vec<Message>,
@@ -116,8 +116,24 @@ pub(super) fn boast(
         *value = report.into();
         return Some(parts);
     }
+    if let Some(snapshot) = offered_commit(validator, value) {
+        if validator.own.0[0].is_multiple_of(2) {
+            let mut offer = value.to_vec();
+            offer.splice(..8, snapshot.index.to_bytes());
+            *value = offer.into();
+        }
+        return Some(parts);
+    }
     // Only an inventory begins with a signature.
     Reader::new(value).option::<Signer>("signature").ok().flatten().map(|_| parts)
+}
+
+/// The commit of an offer. Only an offer begins with an index and a stored commit.
+fn offered_commit(validator: &ByzantineValidator<'_>, offer: &[u8]) -> Option<CommitRecord> {
+    let mut reader = Reader::new(offer);
+    let _lowest = reader.u64().ok()?;
+    let record = CommitRecord::decode(&mut reader).ok()?;
+    Archive::new(validator.store).record(record.index).filter(|stored| *stored == record)
 }
 
 /// The last commit in a report. Only a report begins with an epoch and the id of a stored commit.
