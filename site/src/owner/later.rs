@@ -42,6 +42,9 @@ const LISTED_MAX: usize = 10_000;
 /// Bodies that are remembered as signed here. The journal answers for older ones.
 const SIGNED_MAX: usize = 1 << 14;
 
+/// Remembered restores. Beyond, the newest one also stands for the oldest.
+const RESTORES_MAX: usize = 64;
+
 /// Entries per request of the history.
 const PAGE: u16 = 1_000;
 
@@ -61,7 +64,8 @@ pub(super) struct LaterPayments {
 struct Scanned {
     /// `None` before the first scan.
     used: Option<UsedSequences>,
-    restored: Option<Restored>,
+    /// The oldest first.
+    restored: Vec<Restored>,
 }
 
 /// The sequences that the ledger had used at one commit: all below `end`, except the gaps.
@@ -73,7 +77,7 @@ struct UsedSequences {
     gaps: Vec<Range<u64>>,
 }
 
-/// The starts from a copy. Results from `commit` on, of bodies from before `time`, can be undone.
+/// A start from a copy. Results from `commit` on, of bodies from before `time`, can be undone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Restored {
@@ -120,8 +124,11 @@ impl LaterPayments {
         if is_behind {
             scanned.update(|scanned| {
                 let lacking = scanned.used.as_ref().map_or(0, |used| used.commit + 1);
-                let commit = scanned.restored.map_or(lacking, |it| it.commit.min(lacking));
-                scanned.restored = Some(Restored { commit, time: machine_time().as_millis() });
+                let mut commit = lacking;
+                if scanned.restored.len() >= RESTORES_MAX {
+                    commit = commit.min(scanned.restored.remove(0).commit);
+                }
+                scanned.restored.push(Restored { commit, time: machine_time().as_millis() });
                 Ok(())
             })?;
         }
@@ -156,7 +163,8 @@ impl LaterPayments {
 
     /// The first commit that a restore after `time` can have replaced.
     pub(super) fn restored_since(&self, time: Time) -> Option<u64> {
-        self.scanned.get().restored.filter(|it| it.time >= time.as_millis()).map(|it| it.commit)
+        let scanned = self.scanned.get();
+        scanned.restored.iter().filter(|it| it.time >= time.as_millis()).map(|it| it.commit).min()
     }
 
     /// Takes a payment off the list, because its id is known now.
@@ -373,7 +381,7 @@ mod tests {
         let text = include_str!("../../../testing/compat/files/scanned.toml");
         let scanned: Scanned = toml::from_str(text).unwrap();
         assert_eq!(scanned.used.unwrap().gaps.pop(), Some(4..6));
-        assert_eq!(scanned.restored.unwrap().commit, 12);
+        assert_eq!(scanned.restored[0].commit, 12);
         let text = include_str!("../../../testing/compat/files/later-payments.toml");
         let listed: Listed = toml::from_str(text).unwrap();
         let LaterPayment { summary, found_at, .. } = &listed.payments[0];
