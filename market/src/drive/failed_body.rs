@@ -1,8 +1,8 @@
 //! Failed bodies: the typed result of the body that a [`LedgerError`] is about.
 //!
-//! That error and the errors that wrap it are released and exhaustive, so they have no room for a
-//! result. The result therefore stays here while the error passes the drivers, which can move it to
-//! another task. The whole cause is only the key of the lookup: no code reads its words.
+//! [`LedgerError`] and the errors that wrap it are released and exhaustive, so they have no room
+//! for a result. The result therefore stays here while the error passes the drivers, which can move
+//! it to another task. The whole cause is only the key of the lookup: no code reads its words.
 
 use std::{
     collections::VecDeque,

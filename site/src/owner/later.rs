@@ -1,4 +1,4 @@
-//! Later payments: those of the owner that the ledger has and this folder lacks, as after a restore.
+//! Later payments: the owner's payments that the ledger has and a restored folder lacks.
 //!
 //! Their ids are lost, so a new id with the same receiver and amount needs a confirmation. A scan
 //! examines each sequence once, after the ledger has used it.
@@ -189,7 +189,7 @@ impl LaterPayments {
     }
 
     /// Lists the later payments among the sequences that `ledger` has used since the last scan. The
-    /// caller has the turn.
+    /// caller has the signing lock.
     pub(super) async fn scan(&self, site: &Site, ledger: &LedgerAccount) -> Result<(), Error> {
         let used = UsedSequences::of(ledger);
         let Some(before) = self.scanned.get().used.clone() else { return Ok(()) };

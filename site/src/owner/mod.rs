@@ -13,8 +13,8 @@
 //! Programs with the key file keep the same two files, so they share sequences and ids.
 //!
 //! Invariants: a body is on disk before its caller learns it. An id gets a second body only if the
-//! ledger can never apply the first one. A turn covers one signature and no delivery, so a payment
-//! waits for no backlog.
+//! ledger can never apply the first one. The signing lock covers one signature and no delivery, so
+//! a payment waits for no backlog.
 
 mod change;
 mod ids;
@@ -80,7 +80,7 @@ const RESERVED_MAX: u32 = 1 << 20;
 pub(crate) struct Signer {
     /// Held for each signature and each write of the journal. Has the sequences that other signers
     /// have taken, until the ledger has ordered their bodies.
-    turn: Mutex<Option<Range<u64>>>,
+    signing: Mutex<Option<Range<u64>>>,
     poster: OnceCell<Poster>,
     later: LaterPayments,
     /// Whether the ledger has caught up since the start. A rolled-back disk looks like a restart.
@@ -90,7 +90,7 @@ pub(crate) struct Signer {
 }
 
 /// The right to sign, with the state of the account at its start.
-struct Turn<'a> {
+struct SigningLock<'a> {
     site: &'a Site,
     poster: &'a Poster,
     account: Account,
@@ -105,7 +105,7 @@ impl Signer {
     /// `is_behind`: the store of the node is a copy, or was replaced.
     pub(crate) fn open(folder: &Folder, is_behind: bool) -> Result<Self, Error> {
         Ok(Self {
-            turn: Mutex::default(),
+            signing: Mutex::default(),
             poster: OnceCell::new(),
             later: LaterPayments::open(folder, is_behind)?,
             is_current: watch::Sender::new(false),
@@ -134,7 +134,7 @@ impl OwnerSigner for Site {
     fn reserve(&self, count: u32) -> Reply<'_, Reserved> {
         Box::pin(async move {
             self.history.require_one()?;
-            Turn::begin(self).await?.reserve(count.clamp(1, RESERVED_MAX))
+            SigningLock::acquire(self).await?.reserve(count.clamp(1, RESERVED_MAX))
         })
     }
 
@@ -149,13 +149,13 @@ impl OwnerSigner for Site {
         Box::pin(async move {
             let id = record.once.as_deref().unwrap_or_default();
             once::check_id(id)?;
-            let turn = Turn::begin(self).await?;
-            if let Some(record) = turn.check(&record, id)
-                && turn.journal.find_id(id)?.is_none()
+            let lock = SigningLock::acquire(self).await?;
+            if let Some(record) = lock.check(&record, id)
+                && lock.journal.find_id(id)?.is_none()
                 // The id of a claim lasts only until that login has published the name.
                 && !matches!(record.sealed.body.payload, Payload::DeviceClaim(_))
             {
-                turn.journal.replace(&record)?;
+                lock.journal.replace(&record)?;
                 self.signer.later.explain(record.sealed.body.id())?;
             }
             Ok(())
@@ -164,7 +164,7 @@ impl OwnerSigner for Site {
 
     fn forget<'a>(&'a self, id: &'a str) -> Reply<'a, ()> {
         Box::pin(async move {
-            let _turn = self.signer.turn.lock().await;
+            let _lock = self.signer.signing.lock().await;
             match self.find(id).await?.map(|record| record.sealed.body.payload) {
                 None => Ok(()),
                 Some(Payload::DeviceClaim(_)) => journal(self).await?.forget(id),
@@ -203,7 +203,7 @@ pub(crate) async fn replace(
         return apply(site, original.clone()).await;
     }
     let order = Order { sequence: Some(sequence.0), ..Order::new(payload) };
-    let sealed = Turn::begin(site).await?.seal(&order).await?;
+    let sealed = SigningLock::acquire(site).await?.seal(&order).await?;
     apply(site, sealed).await
 }
 
@@ -217,14 +217,14 @@ async fn sign(site: &Site, mut order: Order) -> Result<Signed, Error> {
     order.once = order.once.filter(|_| summary.is_some());
     order.once.as_deref().into_iter().try_for_each(once::check_id)?;
     let is_guarded = order.once.is_some() && moves_money(&order.payload);
-    let mut turn = Turn::begin(site).await?;
+    let mut lock = SigningLock::acquire(site).await?;
     loop {
-        if let Some(signed) = turn.recall(&order).await? {
+        if let Some(signed) = lock.recall(&order).await? {
             // A restore can undo the registration, without which no later body takes effect.
             let is_orphan = signed.settled.is_none() && !signed.sealed.body.sequence.registers();
-            if is_orphan && turn.state.account.ledger.exists && turn.next().registers() {
-                let registration = turn.seal(&Order::new(filler(turn.poster.issuer()))).await?;
-                drop(turn);
+            if is_orphan && lock.state.account.ledger.exists && lock.next().registers() {
+                let registration = lock.seal(&Order::new(filler(lock.poster.issuer()))).await?;
+                drop(lock);
                 let open = |error: Error| Error::open(signed.sealed.body.id(), error.cause());
                 apply(site, registration).await.map_err(open)?;
             }
@@ -233,26 +233,26 @@ async fn sign(site: &Site, mut order: Order) -> Result<Signed, Error> {
         if !is_guarded || *site.signer.is_current.borrow() {
             break;
         }
-        drop(turn);
+        drop(lock);
         let mut is_current = site.signer.is_current.subscribe();
         timeout(LEDGER_TIME, is_current.wait_for(|it| *it))
             .await
             .map(drop)
             .map_err(|_| stalled())?;
-        turn = Turn::begin(site).await?;
+        lock = SigningLock::acquire(site).await?;
     }
     if is_guarded {
-        turn.await_foreign().await?;
+        lock.await_foreign().await?;
         // The sequence follows from the same state, so a later body of a lost site collides.
-        site.signer.later.scan(site, &turn.state.account.ledger).await?;
+        site.signer.later.scan(site, &lock.state.account.ledger).await?;
         if !order.confirm_unpaid {
             site.signer.later.require_none(summary.as_deref().unwrap_or_default())?;
         }
     }
-    let sealed = turn.seal(&order).await?;
+    let sealed = lock.seal(&order).await?;
     // The store of the seller keeps its batches.
     if sealed.body.readings().next().is_none() {
-        turn.journal.replace(&Record::new(sealed.clone(), summary, order.once))?;
+        lock.journal.replace(&Record::new(sealed.clone(), summary, order.once))?;
     }
     if moves_money(&order.payload) {
         site.signer.has_signed.notify_one();
@@ -287,7 +287,7 @@ async fn deliver(site: &Site, delivery: Delivery) -> Result<Delivered, Error> {
 /// Ends the open state of `record`, unless its id has a newer body.
 async fn close(site: &Site, record: &Record, settled: Option<Settled>) -> Result<(), Error> {
     let journal = journal(site).await?;
-    let _turn = site.signer.turn.lock().await;
+    let _lock = site.signer.signing.lock().await;
     if let Some(mut stored) = journal.find_same(record)?.filter(|it| it.settled.is_none()) {
         stored.settled = settled;
         journal.close(&stored);
@@ -303,10 +303,10 @@ async fn apply(site: &Site, sealed: SealedBody) -> Result<(), Error> {
     change.settle(poster).await.map(drop)
 }
 
-impl<'a> Turn<'a> {
-    async fn begin(site: &'a Site) -> Result<Self, Error> {
+impl<'a> SigningLock<'a> {
+    async fn acquire(site: &'a Site) -> Result<Self, Error> {
         let poster = poster(site).await?;
-        let foreign = site.signer.turn.lock().await;
+        let foreign = site.signer.signing.lock().await;
         let key = &site.plan.owner_key;
         let mut account =
             timeout(LOCK_TIME, Account::lock_for_signer(key)).await.map_err(|_| {
@@ -320,9 +320,9 @@ impl<'a> Turn<'a> {
         let state = poster.node().account_state(&site.owner).await?;
         site.signer.later.begin(counter, &state.account.ledger)?;
         let journal = Journal::of(key, poster);
-        let mut turn = Self { site, poster, account, journal, state, counter, foreign };
-        turn.note_foreign();
-        Ok(turn)
+        let mut lock = Self { site, poster, account, journal, state, counter, foreign };
+        lock.note_foreign();
+        Ok(lock)
     }
 
     fn next(&self) -> Sequence {

@@ -1,6 +1,6 @@
 //! Sweep: scans the ledger for later payments, and records results before the node prunes them.
 //!
-//! Left out on purpose: sending an open body. Its caller has left, and may have paid in another way.
+//! Left out on purpose: sending an open body. Its caller has left, and may have paid otherwise.
 
 use std::{convert::Infallible, time::Duration};
 
@@ -15,7 +15,7 @@ use weft_sdk::{
     },
 };
 
-use super::{Turn, close, journal};
+use super::{SigningLock, close, journal};
 use crate::site::Site;
 
 /// Pauses between two sweeps: after a signature, and without one.
@@ -30,8 +30,8 @@ const POLL: Duration = Duration::from_millis(200);
 const CATCH_UP_TIME: Duration = Duration::from_secs(10);
 
 pub(crate) async fn run(site: &Site) -> Infallible {
-    // The first turn sets the start of the scans.
-    while let Err(error) = Turn::begin(site).await.map(drop) {
+    // The first lock sets the start of the scans.
+    while let Err(error) = SigningLock::acquire(site).await.map(drop) {
         tracing::debug!(%error, "the signer waits");
         sleep(PAUSE_MIN).await;
     }
@@ -69,10 +69,10 @@ async fn await_current(site: &Site) {
 
 async fn sweep(site: &Site) -> Result<(), Error> {
     site.history.require_one()?;
-    let turn = Turn::begin(site).await?;
-    let ledger = turn.state.account.ledger.clone();
+    let lock = SigningLock::acquire(site).await?;
+    let ledger = lock.state.account.ledger.clone();
     site.signer.later.scan(site, &ledger).await?;
-    drop(turn);
+    drop(lock);
     for (age, record) in journal(site).await?.open_records() {
         let body = &record.sealed.body;
         let is_scanned = ledger.has_used(body.sequence);
