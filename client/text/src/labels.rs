@@ -40,7 +40,7 @@ pub fn resolve(text: &str) -> Result<String, TextError> {
     }
     labels.remove(text).ok_or_else(|| {
         TextError::usage(format!("{text:?} is neither an address nor a label"))
-            .next("list the labels with `weft label list`")
+            .next("list the labels with `weft label list`, and a site's members with `weft invite`")
     })
 }
 

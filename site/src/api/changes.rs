@@ -7,6 +7,7 @@ use axum::{
     extract::{Query, State, rejection::QueryRejection},
 };
 use serde::{Deserialize, Serialize};
+use weft_registry::parse_address;
 use weft_sdk::{
     Error, Notes,
     account::Account,
@@ -75,6 +76,9 @@ pub(super) async fn pay(
         Amount::Number(amount) => *amount,
         Amount::Digits(text) => text.parse().map_err(|it| Error::usage(it).during("amount"))?,
     };
+    parse_address(&request.to).map_err(|error| {
+        Error::usage(error).during("to").next("pass an address; GET /site/v1/members lists them")
+    })?;
     let timeout = request.timeout_ms.unwrap_or(TIMEOUT_MS).min(TIMEOUT_MAX_MS);
     let node = site.node_client().clone();
     let node = node.with_outcome_timeout(Some(Duration::from_millis(timeout)));
