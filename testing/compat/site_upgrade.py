@@ -9,6 +9,8 @@ Four sites pay a visitor throughout, with the commands of the released program.
 
 from __future__ import annotations
 
+import json
+import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -47,7 +49,8 @@ class Site:
         self.old = Weft(old.program, folder)
         self.new = Weft(new.program, folder)
         self.weft = self.old
-        self.port = FIRST_PORT + 10 * ["acme", *INVITERS].index(name)
+        self.port = FIRST_PORT + 10 * ["acme", *INVITERS, "solo"].index(name)
+        self.url = f"http://127.0.0.1:{self.port}"
         self.stack = stack
         self.server: Server | None = None
 
@@ -75,11 +78,14 @@ class Site:
         """Returns the index of the newest commit."""
         return int(self.get("/v1/status")["finality"]["committed"] or 0)
 
+    def login(self) -> dict[str, str]:
+        """Returns the header with the owner's login."""
+        token = (self.weft.folder / "home/.local/share/weft/site/local.token").read_text().strip()
+        return {"Authorization": f"Bearer {token}"}
+
     def get(self, path: str) -> Any:
         """Returns the JSON of a route."""
-        token = (self.weft.folder / "home/.local/share/weft/site/local.token").read_text().strip()
-        headers = {"Authorization": f"Bearer {token}"}
-        return ask(f"http://127.0.0.1:{self.port}", "GET", path, headers).value()["body"]
+        return ask(self.url, "GET", path, self.login()).value()["body"]
 
     def listed(self) -> set[str]:
         """Returns the names in `weft invite`."""
@@ -220,11 +226,44 @@ def pay_without_founder(sites: Sites) -> None:
     print("ok  the members pay each other by name while the founder is off")
 
 
+def repeat_by_http(site: Site, visitor: str) -> Any:
+    """Repeats the first invoice as a caller that has no record of it. `None` while it must wait."""
+    payment = json.dumps({"id": "0", "to": visitor, "amount": AMOUNT}).encode()
+    headers = site.login() | {"Content-Type": "application/json"}
+    answer = ask(site.url, "POST", "/site/v1/payments", headers, payment).value()["body"]
+    code = answer.get("code")
+    return None if code in ("stalled", "behind") else code or answer
+
+
+def check_released_ids(old: Weft, new: Weft) -> None:
+    """An id of the released program pays once for other logins, also after its machine is lost."""
+    with ExitStack() as stack:
+        site = Site(old, new, "solo", stack)
+        site.create()
+        visitor = site.old.value("address", "--key=../visitor.key")["address"]
+        pay_visitor(site, visitor, 0).ok()
+        site.old.run("backup", "site", "released.backup").ok()
+        site.upgrade()
+        answer = poll("a repeat after the upgrade", lambda: repeat_by_http(site, visitor))
+        if not isinstance(answer, dict) or not answer["repeat"]:
+            raise StepError(f"the upgraded site does not know the released id: {answer}")
+        site.stop()
+        shutil.rmtree(site.new.folder / "home")
+        site.new.run("restore", "released.backup").ok()
+        site.start()
+        answer = poll("a repeat after the restore", lambda: repeat_by_http(site, visitor))
+        if answer != "unconfirmed":
+            raise StepError(f"the restored site does not ask about the released id: {answer}")
+        require_balance(site, visitor, AMOUNT)
+    print("ok  a released id pays once after an upgrade, and after a restore on a new machine")
+
+
 def check(old: Weft, new: Weft) -> None:
     """Runs all steps, if the released program has sites."""
     if old.run("up", "--help").code != 0:
         return
     old.run("key", "new", "visitor.key").ok()
+    check_released_ids(old, new)
     with ExitStack() as stack, ThreadPoolExecutor() as pool:
         sites = {name: Site(old, new, name, stack) for name in ("acme", *INVITERS)}
         start_released(sites)

@@ -147,9 +147,9 @@ impl LaterPayments {
         if self.scanned.get().used.is_some() {
             return Ok(());
         }
-        // A backup of 0.3.0 shows only how far the site itself had signed.
+        // A backup of 0.3.0 lacks the ids of all payments, also of those before it.
         let used = match self.is_behind {
-            true => UsedSequences { end: counter, ..UsedSequences::default() },
+            true => UsedSequences::default(),
             false => UsedSequences::of(ledger),
         };
         self.store(used)

@@ -6,11 +6,11 @@ use std::{convert::Infallible, time::Duration};
 
 use tokio::time::{Instant, sleep, timeout};
 use weft_client::host::machine_time;
-use weft_core::time::Time;
+use weft_core::{keys::Sign as _, time::Time};
 use weft_sdk::{
     Error,
     session::{
-        journal::{OPEN_AGE_MAX, Settled},
+        journal::{Journal, OPEN_AGE_MAX, Settled},
         owner::Verdict,
     },
 };
@@ -36,6 +36,9 @@ pub(crate) async fn run(site: &Site) -> Infallible {
         sleep(PAUSE_MIN).await;
     }
     await_current(site).await;
+    if let Err(error) = adopt_local_ids(site).await {
+        tracing::warn!(%error, "the ids of 0.3.0 count only for the user who has used them");
+    }
     site.signer.is_current.send_replace(true);
     loop {
         if let Err(error) = sweep(site).await {
@@ -64,6 +67,17 @@ async fn await_current(site: &Site) {
             return;
         }
         sleep(POLL).await;
+    }
+}
+
+/// Takes over the ids of the user who runs the site, before another login can repeat one.
+async fn adopt_local_ids(site: &Site) -> Result<(), Error> {
+    let lock = SigningLock::acquire(site).await?;
+    let login = Journal::of_login(lock.account.key().public_key().id(), lock.poster);
+    drop(lock);
+    match login {
+        Some(journal) => journal.hand_over(site).await,
+        None => Ok(()),
     }
 }
 

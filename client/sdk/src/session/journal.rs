@@ -20,15 +20,16 @@ use tokio::time::{Instant, timeout_at};
 use weft_client::host::{Finding, NodeClient, Poster, TxOutcome, TxStatus};
 use weft_core::{
     codec::{Decode, Encode},
-    digest::{BodyId, GenesisId, TxId},
+    digest::{BodyId, GenesisId, KeyId, TxId},
     tx::{Payload, SealedBody},
     units::CommitIndex,
 };
 use weft_delivery::{Origin, Signer, Verdict};
+use weft_keys::account_file;
 use weft_text::{files::beside, format::hex};
 
 use super::{once, owner::OwnerSigner};
-use crate::{ChangeResult, Error, Notes, argument::ONCE};
+use crate::{ChangeResult, Error, Notes, argument::ONCE, site::OWNER_KEY};
 
 const ENDING: &str = ".changes";
 const OPEN: &str = "open";
@@ -151,6 +152,12 @@ impl Journal {
         Self::new(stem, poster.genesis(), poster.address())
     }
 
+    /// The journal that this user's commands have kept for a site whose owner has the key `key`.
+    pub fn of_login(key: KeyId, poster: &Poster) -> Option<Self> {
+        let stem = account_file::stem(Path::new(OWNER_KEY), key)?;
+        Self::exists(&stem).then(|| Self::of(&stem, poster))
+    }
+
     pub fn new(stem: &Path, genesis: GenesisId, address: String) -> Self {
         let network = String::from_iter(genesis.to_string().chars().take(16));
         let account = String::from_iter(address.chars().skip(address.len().saturating_sub(16)));
@@ -173,7 +180,7 @@ impl Journal {
     }
 
     /// Gives `site` the ids that a login has from before the site kept them, once.
-    pub(crate) async fn hand_over(&self, site: &dyn OwnerSigner) -> Result<(), Error> {
+    pub async fn hand_over(&self, site: &dyn OwnerSigner) -> Result<(), Error> {
         let mark = self.folder.join(HANDED_OVER);
         if mark.exists() {
             return Ok(());
