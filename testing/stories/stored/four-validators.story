@@ -14,6 +14,6 @@ doctor site=bolt
 reconnect site=dairy
 invite site=cargo company=eshop
 replace_validator site=bolt company=acme with=eshop
-unlink site=bolt company=acme leaves=no
-unlink site=cargo company=acme leaves=no
+unlink site=bolt company=acme
+unlink site=cargo company=acme
 pay site=eshop id=invoice-1 to=bolt by=eshop
