@@ -91,6 +91,7 @@ pub(super) async fn pay(
     let paid = if request.confirm_unpaid { confirm_unpaid(call).await } else { call.await };
     let paid = paid.map_err(|error| match error.code() {
         Some(UNCONFIRMED) => error.next("check the statement, and confirm if the id is unpaid"),
+        Some("id_used") => error.next("pass another id"),
         _ => error,
     })?;
     Ok(Json(Paid {

@@ -119,11 +119,12 @@ async fn serve(site: &Site) -> Result<(), Error> {
             "warning: payments stay unclaimed until their sales are confirmed: {error}"
         ));
     }
-    let seller = client.seller(&options).await.map_err(|error| {
-        error.next(format!(
+    let seller = client.seller(&options).await.map_err(|error| match error.kind() {
+        ErrorKind::Unreachable | ErrorKind::Refused => error,
+        _ => error.next(format!(
             "if another program has port {port}, stop that program, or run \
              `weft up --set ports.buyers=PORT`"
-        ))
+        )),
     })?;
     let keeper = sales.clone();
     seller.report_lapses(move |stream, lapse| notes::keep_lapse(&keeper, stream, lapse));

@@ -47,8 +47,8 @@ pub(super) fn wait_for_lock(file: &File, key: &Path, notes: Notes) -> Result<(),
 
 pub(super) fn note_wait(notes: Notes) {
     notes.note(&format!(
-        "waiting for another command that uses this key. `weft post -` locks its key while it \
-         runs: select another one with {KEY:#}"
+        "waiting for another command that uses this key. If that is `weft post -`, which locks \
+         its key while it runs, give it a key of its own with {KEY:#}"
     ));
 }
 
