@@ -17,7 +17,6 @@ use weft_simulations::{
     dst::seeds::further_seeds,
     kernel::random::{Dice, Seed},
     world::{
-        byzantine_validator::Behaviour,
         faults::Fault,
         operators::{Change, Proposal},
         start_check::{PATIENCE, StartCheck},
@@ -193,7 +192,7 @@ impl Story {
         let mut absent = Vec::new();
         for (member, role) in self.members.clone() {
             if role == Role::Lying {
-                self.world.corrupt(member, Behaviour::Boasting);
+                self.world.make_boaster(member);
                 self.seen.push("member lies");
             } else if self.dice.chance(25) {
                 self.world.fault(&Fault::Crash(member));
@@ -329,13 +328,14 @@ fn a_restart_waits_only_for_absent_or_lying_members_and_keeps_its_epoch() {
     let before = epoch(&world);
     assert!(time_to_sign(&mut world, 1, StartKind::Restart) < ms(10), "without members");
     assert!(time_to_sign(&mut world, 4, StartKind::Restart) < ms(200), "all members answer");
-    for fault in [Fault::Corrupt(1, Behaviour::Boasting), Fault::Crash(2)] {
-        world.fault(&fault);
-        let waited = time_to_sign(&mut world, 4, StartKind::Restart);
-        assert!(is_patience(waited), "{fault:?}: {waited:?}");
-    }
+    world.make_boaster(1);
+    let waited = time_to_sign(&mut world, 4, StartKind::Restart);
+    assert!(is_patience(waited), "a member lies: {waited:?}");
+    world.fault(&Fault::Crash(2));
+    let waited = time_to_sign(&mut world, 4, StartKind::Restart);
+    assert!(is_patience(waited), "another one is absent: {waited:?}");
     // The claim of a member that comes after the wait stops nothing.
-    world.corrupt(2, Behaviour::Boasting);
+    world.make_boaster(2);
     world.fault(&Fault::Restart(2));
     let from = last_commit(&world, FOUNDER);
     world.run(secs(10)).unwrap();
@@ -369,7 +369,7 @@ fn a_restore_waits_for_an_absent_link_until_the_owner_accepts_the_rollback() {
 fn a_validator_of_four_waits_for_members_only_after_a_restore_and_not_for_ever() {
     let mut world = network(3, 4, 2, ms(5), PROTOCOL_NEWEST);
     world.fault(&Fault::Crash(4));
-    world.corrupt(5, Behaviour::Boasting);
+    world.make_boaster(5);
     assert!(time_to_sign(&mut world, 6, StartKind::Restart) < secs(1));
     let waited = time_to_sign(&mut world, 6, StartKind::Restore);
     assert!(is_patience(waited), "{waited:?}");
@@ -405,7 +405,7 @@ fn a_member_that_withholds_its_snapshot_neither_blocks_the_founder_nor_cuts_off_
         world.part(&[2], true);
         posting(&mut world, &[FOUNDER], 100, LONG_HISTORY);
         world.run(LONG_HISTORY).unwrap();
-        world.corrupt(1, Behaviour::Boasting);
+        world.make_boaster(1);
         world.fault(&Fault::Crash(FOUNDER));
         restore_site(
             &mut world,
@@ -439,7 +439,7 @@ fn a_founder_ends_no_epoch_twice_until_its_owner_accepts_that_and_the_member_not
     world.run(secs(10)).unwrap();
     change(&mut world, Change::Params { work_bits: 0, dust: 5_000, snapshot_every: 64 });
     world.run(secs(1)).unwrap();
-    world.corrupt(1, Behaviour::Boasting);
+    world.make_boaster(1);
     restore_site(&mut world, &[1, 2], StartKind::Restore);
     world.fault(&Fault::Backup(FOUNDER));
     world.fault(&Fault::Restart(2));

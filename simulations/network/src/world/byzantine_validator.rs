@@ -43,9 +43,6 @@ pub enum Behaviour {
     /// Changes the configs in the handovers that it serves, and invents a recovery file in each
     /// report.
     Forging,
-    /// Claims a far commit in each report, and shows its inventory and its offer. Leaves all other
-    /// requests without an answer.
-    Boasting,
 }
 
 impl Behaviour {
@@ -58,6 +55,8 @@ impl Behaviour {
 /// A Byzantine validator.
 pub(crate) struct ByzantineValidator<'a> {
     pub(crate) behaviour: Behaviour,
+    /// Whether it answers as a boaster, in place of the answers of its behaviour.
+    pub(crate) boasts: bool,
     pub(crate) own: NodeId,
     pub(crate) epochs: &'a KnownEpochs,
     pub(crate) key: &'a dyn Sign,
@@ -75,6 +74,11 @@ pub(crate) fn distort(
     for said in said {
         let signed = parts(&said).iter().find_map(|part| epochs.signed_by(own, part));
         match (behaviour, said, signed) {
+            (_, ToNet::Answer { to, ticket, parts }, _) if validator.boasts => {
+                let answer =
+                    boast(validator, parts).map(|parts| ToNet::Answer { to, ticket, parts });
+                left.extend(answer.map(|answer| (Span::default(), answer)));
+            }
             (Behaviour::Silent, ToNet::Answer { to, ticket, parts }, Some(_)) => {
                 let kept = |part: &Message| epochs.signed_by(own, part).is_none();
                 let parts = parts.into_iter().filter(kept).collect();
@@ -97,11 +101,6 @@ pub(crate) fn distort(
                 parts.iter_mut().for_each(|part| forge_configs(epochs, part));
                 invent_recovery(validator, &mut parts);
                 left.push((Span::default(), ToNet::Answer { to, ticket, parts }));
-            }
-            (Behaviour::Boasting, ToNet::Answer { to, ticket, parts }, _) => {
-                let answer =
-                    boast(validator, parts).map(|parts| ToNet::Answer { to, ticket, parts });
-                left.extend(answer.map(|answer| (Span::default(), answer)));
             }
             (Behaviour::Late(by), said, Some(_)) => left.push((by, said)),
             (_, said, _) => left.push((Span::default(), said)),

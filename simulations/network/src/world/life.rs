@@ -348,7 +348,14 @@ impl Node {
         self.signed.record(own, epochs, &messages);
         match self.behaviour {
             Some(behaviour) => byzantine_validator::distort(
-                &ByzantineValidator { behaviour, own, epochs, key, store: self.disk.store() },
+                &ByzantineValidator {
+                    behaviour,
+                    boasts: self.boasts,
+                    own,
+                    epochs,
+                    key,
+                    store: self.disk.store(),
+                },
                 &mut self.ambush,
                 messages,
             ),

@@ -76,6 +76,7 @@ pub struct Node {
     pub(crate) signed: SignedCheckpoints,
     /// Byzantine behaviour, if any.
     pub(super) behaviour: Option<Behaviour>,
+    pub(super) boasts: bool,
     /// Whether the node lost its disk, which counts as a fault of a validator.
     pub(crate) forgot: bool,
     /// The history that the operator has given up.
@@ -159,6 +160,7 @@ impl Node {
             stale_noticed: 0,
             signed: SignedCheckpoints::default(),
             behaviour: None,
+            boasts: false,
             forgot: false,
             abandoned: Default::default(),
             start_check: None,

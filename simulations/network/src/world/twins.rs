@@ -48,4 +48,14 @@ impl World {
             node.corrupt(behaviour);
         }
     }
+
+    /// Makes a node claim a far commit in each report from now on. It shows its inventory and its
+    /// offer, and leaves all other requests without an answer.
+    #[doc(hidden)]
+    pub fn make_boaster(&mut self, node: usize) {
+        if let Some(node) = self.node_mut(node) {
+            node.corrupt(Behaviour::Forging);
+            node.boasts = true;
+        }
+    }
 }
