@@ -181,7 +181,7 @@ impl Folder {
     }
 
     pub fn owner_key(&self) -> PathBuf {
-        self.0.join("owner.key")
+        self.0.join(finder::OWNER_KEY_FILE)
     }
 
     pub fn reserve_key(&self) -> PathBuf {

@@ -192,11 +192,14 @@ def check_restore(site: Site, receiver: str) -> None:
     require("a known id", pay(site.weft, receiver, "invoice-7").ok().lines()[0]["repeat"], True)
     for invoice in ("lost", "remembered", "new"):
         require(f"the code for {invoice}", pay_error(site.weft, receiver, invoice), "unconfirmed")
+    key_file = f"--key={site.weft.folder}/home/.local/share/weft/site/owner.key"
+    asked = error_of(pay(site.weft, receiver, "lost", key_file))
+    require("the code with the key file", asked.get("code"), "unconfirmed")
     laptop.run("login", site.weft.value("login", "--new", "laptop")["code"]).ok()
     for user in (laptop, site.weft):
         require("a repeat", pay(user, receiver, "remembered").ok().lines()[0]["repeat"], True)
-    for _ in range(2):
-        pay(site.weft, receiver, "new", "--confirm-unpaid").ok()
+    for key in ([key_file], [key_file], []):
+        pay(site.weft, receiver, "new", "--confirm-unpaid", *key).ok()
     site.weft.run("send", receiver, str(AMOUNT + 1), "--once=another amount").ok()
     reused = site.weft.run("--json", "send", receiver, str(AMOUNT + 1), "--once=new")
     require("the code of a reused id", error_of(reused).get("code"), "id_used")

@@ -103,7 +103,7 @@ enum Place {
     Folder,
     /// The key stays at a site, for which this process has a login.
     Login,
-    /// This process is the site.
+    /// This process is the site, or leaves the lock and the records in its folder to the site.
     Site,
 }
 
@@ -298,6 +298,13 @@ impl Account {
         let node = poster.node();
         if self.place == Place::Login {
             self.site = crate::site::key::signer(poster.genesis()).await?;
+        } else if self.place == Place::Folder && once::id().is_some() {
+            // Only the site knows the payments whose ids a restore has lost.
+            let own = self.key.public_key();
+            self.site = crate::site::key::signer_of_file(&self.stem, own, poster.genesis()).await?;
+            if self.site.is_some() {
+                (self.place, self.counts) = (Place::Site, None);
+            }
         }
         if let Some(journal) = self.journal(poster) {
             journal.report(node, self.notes, true).await;

@@ -45,6 +45,9 @@ pub const URL_FILE: &str = "site.url";
 /// File with the login of the users who can read the folder.
 pub const LOGIN_FILE: &str = "local.token";
 
+/// File with the key of the owner's account.
+pub const OWNER_KEY_FILE: &str = "owner.key";
+
 const LOGIN_BYTES_MAX: u64 = 1_024;
 
 static IS_OFF: AtomicBool = AtomicBool::new(false);

@@ -3,13 +3,18 @@
 use std::{path::Path, sync::Arc};
 
 use data_encoding::HEXLOWER;
-use weft_core::{codec::Decode as _, digest::GenesisId, keys::PublicKey};
+use weft_core::{
+    codec::{Decode as _, Encode as _},
+    digest::GenesisId,
+    keys::PublicKey,
+};
 use weft_keys::{BackendError, Fault, Key};
 use weft_registry::parse_address;
 
 use super::{
     SiteClient,
     api::{HexBytes, SiteKey},
+    finder::OWNER_KEY_FILE,
 };
 use crate::{
     Error, ErrorKind, Settings,
@@ -35,7 +40,30 @@ pub(crate) fn open(uri: &Path) -> Option<Result<Key, Error>> {
 /// for which it signs no change of its owner now.
 pub(crate) async fn signer(genesis: GenesisId) -> Result<Option<Arc<dyn OwnerSigner>>, Error> {
     let site = SiteClient::of(&Settings::default()).ok_or_else(super::finder::missing)?;
-    let key: SiteKey = site.get(&["keys", "owner"]).await?;
+    let key = site.get(&["keys", "owner"]).await?;
+    as_signer(site, key, genesis)
+}
+
+/// As [`signer`], for the site whose owner has the key `own` in the file `path`. `None` if that
+/// site does not answer, because the file also works without it.
+pub(crate) async fn signer_of_file(
+    path: &Path,
+    own: &PublicKey,
+    genesis: GenesisId,
+) -> Result<Option<Arc<dyn OwnerSigner>>, Error> {
+    let folder = path.parent().filter(|_| path.ends_with(OWNER_KEY_FILE));
+    let Some(Ok(site)) = folder.map(super::finder::client_of) else { return Ok(None) };
+    match site.get::<SiteKey>(&["keys", "owner"]).await {
+        Ok(key) if key.key == HEXLOWER.encode(&own.to_bytes()) => as_signer(site, key, genesis),
+        _ => Ok(None),
+    }
+}
+
+fn as_signer(
+    site: SiteClient,
+    key: SiteKey,
+    genesis: GenesisId,
+) -> Result<Option<Arc<dyn OwnerSigner>>, Error> {
     if let Some(problem) = key.refusal {
         return Err(problem.into());
     }
