@@ -42,12 +42,33 @@ pub fn lines(text: &str) -> Cow<'_, str> {
     escaped(text, is_escaped, |one| format!("\\u{:04x}", u32::from(one)))
 }
 
-/// Puts an apostrophe before text that a spreadsheet would execute. Numbers stay unchanged.
+/// The characters after which a spreadsheet begins a cell if it splits a file at semicolons or
+/// tabs. Quotes do not prevent that, because they count only at the start of such a cell.
+pub(crate) const CELL_BREAKS: [char; 4] = [';', '\t', '\r', '\n'];
+
+/// Puts an apostrophe before text that a spreadsheet would execute: at the start, and after each
+/// semicolon, tab and line break. Numbers stay unchanged.
 pub fn cell(text: &str) -> Cow<'_, str> {
-    let start = text.trim_start_matches(|one: char| one.is_whitespace() || one.is_control());
-    let is_formula =
-        start.starts_with(['=', '+', '-', '@']) && !text.parse().is_ok_and(f64::is_finite);
-    if is_formula { format!("'{text}").into() } else { text.into() }
+    if text.parse().is_ok_and(f64::is_finite) {
+        return text.into();
+    }
+    let mut guarded = String::new();
+    let mut copied = 0;
+    // The start of the cell of which only blanks have passed.
+    let mut start = Some(0);
+    for (at, character) in text.char_indices() {
+        if CELL_BREAKS.contains(&character) {
+            start = Some(at + 1);
+        } else if matches!(character, '=' | '+' | '-' | '@') {
+            if let Some(start) = start.take() {
+                guarded.extend([&text[copied..start], "'"]);
+                copied = start;
+            }
+        } else if !(character.is_whitespace() || character.is_control() || character == '"') {
+            start = None;
+        }
+    }
+    if guarded.is_empty() { text.into() } else { (guarded + &text[copied..]).into() }
 }
 
 /// As [`cell`], and keeps a spreadsheet from converting the text to a number, a date or a truth
@@ -111,10 +132,11 @@ mod tests {
 
     #[test]
     fn formulas_become_text_and_numbers_stay() {
-        for text in ["=1+1", "\t@SUM(A1)", "\0=A1", "-2+3", "+cmd|x", "-inf"] {
+        for text in ["=1+1", " @SUM(A1)", "\0=A1", "-2+3", "+cmd|x", "-inf"] {
             assert_eq!(cell(text), format!("'{text}"));
         }
-        for text in ["-21.4", "+1e3", "a=b", ""] {
+        assert_eq!(cell("a;=3+3;b\t@c"), "a;'=3+3;b\t'@c");
+        for text in ["-21.4", "+1e3", "a=b", "a;b-c", ""] {
             assert_eq!(cell(text), text);
         }
     }

@@ -73,7 +73,8 @@ impl CellStyle {
     /// The cell of a column or stream name. No spreadsheet converts a name such as `hall/7`.
     pub fn name(self, name: &str) -> String {
         let is_word = name.starts_with(char::is_alphabetic) && name.contains(['/', '_', '.', '(']);
-        if is_word { name.to_owned() } else { self.text(name) }
+        let is_whole = !name.contains(foreign::CELL_BREAKS);
+        if is_word && is_whole { name.to_owned() } else { self.text(name) }
     }
 
     /// The cells of [`WIDE_COLUMNS`].
@@ -165,6 +166,7 @@ impl CellStyle {
         };
         match text {
             Some(text) if number.is_none() || is_identifier(text) => self.text(text),
+            Some(digits) if digits.contains(foreign::CELL_BREAKS) => self.text(digits),
             Some(digits) => digits.to_owned(),
             None => number.map(|number| number.to_string()).unwrap_or_default(),
         }

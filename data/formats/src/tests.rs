@@ -1,5 +1,6 @@
 //! Tests of decoding, format by format.
 
+mod cells;
 mod names;
 mod senders;
 

@@ -79,7 +79,9 @@ fn with_text_cells(batch: &RecordBatch) -> Result<RecordBatch, ArrowError> {
         )))
     };
     let columns: Vec<_> = batch.columns().iter().map(guard).collect::<Result<_, _>>()?;
-    RecordBatch::try_from_iter(batch.schema().fields().iter().map(|it| it.name()).zip(columns))
+    let schema = batch.schema();
+    let names = schema.fields().iter().map(|field| foreign::cell(field.name()));
+    RecordBatch::try_from_iter(names.zip(columns))
 }
 
 fn write(bytes: Result<Vec<u8>, ArrowError>) -> Result<(), Failure> {
