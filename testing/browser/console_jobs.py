@@ -177,6 +177,7 @@ def invite_partner(tab: Tab, site: Site, partner: Site, stranger: Site) -> None:
             tab.choose("With", "carrier")
             tab.click("Share")
             expect(tab.region("Shared with")).to_contain_text("carrier")
+            expect(tab.region("Shared with")).to_contain_text("no end")
             poll("the share", lambda: partner.call("GET", "shares"))
             pay_member(tab, site, partner, stranger)
 

@@ -23,7 +23,8 @@ import { when } from "./wording.js";
 
 const DAY_MS = 86_400_000;
 const DURATIONS = [["3", "In 3 days"], ["1", "In 1 day"], ["7", "In a week"], ["30", "In 30 days"],
-  ["date", "At a date"], ["", "When I end it"]];
+  ["date", "At a date"]];
+const NO_END = ["", "When I end it"];
 const HISTORIES = [["", "From now on"], ["1", "Also the last day"], ["7", "Also the last week"],
   ["30", "Also the last 30 days"], ["all", "All readings"]];
 
@@ -60,13 +61,17 @@ export async function askToShare(device, status) {
   const receivers =
     partners.filter(({ card, blocked }) => card && !blocked).map(({ name }) => [name, name]);
   const commands = Object.keys(device.commands).map((name) => [name, `Only ${name}`]);
+  // A guest stays for some days, and a partner until the owner ends the share.
+  /** @param {string[][]} durations */
+  const endMenu = (durations) => menu("Ends", "days", durations, (days) => days === "date"
+    && field("Date and time", { name: "date", type: "datetime-local", required: true }));
   ask("Share this device", {
     fields: [
       menu("With", "partner", [["", "A guest, by link"], ...receivers], (partner) => (partner
-        ? note("This replaces an earlier share of the device with this partner.")
-        : field("Name of the guest", { name: "guest", maxlength: 64 }, "Only you see it."))),
-      menu("Ends", "days", DURATIONS, (days) => days === "date"
-        && field("Date and time", { name: "date", type: "datetime-local", required: true })),
+        ? [note("This replaces an earlier share of the device with this partner."),
+          endMenu([NO_END, ...DURATIONS])]
+        : [field("Name of the guest", { name: "guest", maxlength: 64 }, "Only you see it."),
+          endMenu([...DURATIONS, NO_END])])),
       menu("Readings", "history", HISTORIES),
       commands.length === 0
         ? note("This share will only show readings. To allow switching, first add a switch.")
