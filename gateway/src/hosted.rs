@@ -2,6 +2,7 @@
 
 use std::{
     error::Error,
+    io,
     path::Path,
     sync::{Arc, Mutex},
     time::Duration,
@@ -22,9 +23,11 @@ use weft_market::{
     store::FjallStore,
 };
 
+pub use weft_market::access::TokenRules;
+
 pub use crate::commands::hosted::{CommandHandle, HostedSender, LoggedAccess};
 use crate::{
-    device::RetainMode,
+    device::{Claims, DeviceName, Registry, RetainMode},
     lock::lock,
     private::{ChunkStore, chunk_stream},
     queue::{Backlog, CurrentStore, Store, StoreError},
@@ -46,6 +49,8 @@ pub struct Host {
     pub counter: Option<Arc<dyn StreamCounter>>,
     /// Whether the owner has ended a Grant, which the ledger may still have.
     pub is_grant_ended: Option<Arc<GrantTest>>,
+    /// Keeps earlier rights from new devices.
+    pub rights: Option<Arc<dyn DeviceRights>>,
     /// Whether the node is a copy that can lack bodies of the gateway. Nothing is sent meanwhile.
     pub is_node_behind: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
     /// The present addresses of other gateways, which precede those of trace sources.
@@ -56,6 +61,24 @@ pub struct Host {
     pub merges_points: bool,
     /// Wraps the HTTP routes of the gateway.
     pub front: Option<Box<Front>>,
+}
+
+/// The record of a site that says which rights cover which devices.
+pub trait DeviceRights: TokenRules {
+    /// Sees each version of the registry before it applies. After an error, it does not apply.
+    fn note_entries(&self, registry: &Registry) -> io::Result<()>;
+
+    /// As [`Self::note_entries`], for the claims.
+    fn note_claims(&self, claims: &Claims) -> io::Result<()>;
+
+    /// Announces that the owner enables a device. A removed one then returns with its rights.
+    fn note_enabling(&self, name: &DeviceName) -> io::Result<()>;
+
+    /// Whether the reader token with this name may read a stream that its scope has.
+    fn token_opens(&self, token: &str, stream: &str) -> bool;
+
+    /// Whether a Grant that the ledger accepts for `device` also counts at the site.
+    fn grant_covers(&self, grant: &Grant, device: Address) -> bool;
 }
 
 /// Returns `HOST:PORT` of the reader endpoint with an id.
@@ -85,13 +108,16 @@ impl Host {
     }
 
     pub(crate) fn ended_grants(&self) -> EndedGrants {
-        EndedGrants(self.is_grant_ended.clone())
+        EndedGrants { is_ended: self.is_grant_ended.clone(), rights: self.rights.clone() }
     }
 }
 
 /// The Grants that the gateway refuses ahead of the ledger. The default has none.
 #[derive(Clone, Default)]
-pub(crate) struct EndedGrants(Option<Arc<GrantTest>>);
+pub(crate) struct EndedGrants {
+    is_ended: Option<Arc<GrantTest>>,
+    pub(crate) rights: Option<Arc<dyn DeviceRights>>,
+}
 
 /// A condition on the id of a Grant.
 pub type GrantTest = dyn Fn(&BodyId) -> bool + Send + Sync;
@@ -99,8 +125,14 @@ pub type GrantTest = dyn Fn(&BodyId) -> bool + Send + Sync;
 impl EndedGrants {
     /// Whether `grant` has ended, or the Grant from which it derives.
     pub(crate) fn contains(&self, grant: &Grant) -> bool {
-        let Some(is_ended) = &self.0 else { return false };
+        let Some(is_ended) = &self.is_ended else { return false };
         is_ended(&grant.id) || grant.rights.parent.is_some_and(|parent| is_ended(&parent))
+    }
+
+    /// Whether `grant` has ended, or does not count for `device`.
+    pub(crate) fn refuses(&self, grant: &Grant, device: Address) -> bool {
+        self.contains(grant)
+            || self.rights.as_ref().is_some_and(|rights| !rights.grant_covers(grant, device))
     }
 }
 

@@ -25,7 +25,7 @@ pub(crate) struct Management {
     pub(crate) registry: PathBuf,
     pub(crate) account: Address,
     pub(crate) chunks: Arc<ChunkStore>,
-    devices: Arc<DeviceDirectory>,
+    pub(crate) devices: Arc<DeviceDirectory>,
     reported: Arc<ReportedStreams>,
     node: NodeClient,
     /// Held during a request, because each one parses whole files.
@@ -90,10 +90,10 @@ impl Management {
         let devices = self.devices.clone();
         let reported = self.reported.clone();
         self.read(move |registry| {
-            task(registry)?;
+            let result = task(registry);
             devices.reload_all();
             reported.reload_file();
-            Ok(())
+            result
         })
         .await
     }

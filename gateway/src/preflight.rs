@@ -18,7 +18,7 @@ impl Gateway {
         GatewayFiles::of(config).check_listed().map_err(|error| not_whole(config, error))?;
         node(&config.gateway)?;
         Tls::open(config)?;
-        DeviceDirectory::open(&config.gateway.devices_file, Clock::default())?;
+        DeviceDirectory::open(&config.gateway.devices_file, Clock::default(), None)?;
         Reports::load(&config.gateway.devices_file)?;
         weft_registry::Retentions::load(&config.gateway.devices_file)?;
         Ok(())

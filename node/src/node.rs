@@ -23,6 +23,7 @@ use crate::{
     api::services::{
         market::{FaucetRequest, MarketServices},
         private_series::PrivateSeries,
+        reader::TokenFilter,
     },
     assemble::{
         Components,
@@ -114,6 +115,7 @@ pub struct Node {
     market: Arc<MarketServices>,
     private_series: Arc<PrivateSeries>,
     site_owner: Arc<OnceLock<Address>>,
+    token_filter: TokenFilter,
     token: ReaderToken,
     stop: StopSender,
     cause: watch::Receiver<Option<StopCause>>,
@@ -205,6 +207,7 @@ impl Node {
         let handle = parts.handle.clone();
         let private_series = parts.private_series.clone();
         let site_owner = parts.site_owner.clone();
+        let token_filter = parts.authenticator.filter.clone();
         let (stop, stopping) = StopSender::new();
         let (told, cause) = watch::channel(None);
         let (supervisor, submitter) = parts.run(clock, stopping, told).await?;
@@ -221,6 +224,7 @@ impl Node {
             market,
             private_series,
             site_owner,
+            token_filter,
             token,
             stop,
             cause,
@@ -277,6 +281,13 @@ impl Node {
     #[doc(hidden)]
     pub fn set_site_owner(&self, owner: Address) {
         self.site_owner.get_or_init(|| owner);
+    }
+
+    /// Lets a reader token open only the streams for which `opens` holds, given the name of the
+    /// token and that of the stream. Only the first call has an effect.
+    #[doc(hidden)]
+    pub fn narrow_tokens(&self, opens: impl Fn(&str, &str) -> bool + Send + Sync + 'static) {
+        self.token_filter.set(Box::new(opens));
     }
 
     /// Returns the handle for a site.

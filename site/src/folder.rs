@@ -9,6 +9,7 @@
 //! guest.key        the account of all links                sales.toml    streams for sale
 //! last-backup      time of the last backup                 market/       records of the seller
 //! alarms.json      alarm rules and their reports           members.toml  cards of all sites
+//! rights.toml      the tokens and Grants that each device has inherited, or has not
 //! abandoned/       ledgers that the site has left after a second history
 //! ```
 
@@ -232,6 +233,10 @@ impl Folder {
 
     pub(crate) fn later_payments(&self) -> PathBuf {
         self.0.join("later-payments.toml")
+    }
+
+    pub(crate) fn rights(&self) -> PathBuf {
+        self.0.join("rights.toml")
     }
 
     pub(crate) fn sales(&self) -> PathBuf {

@@ -36,6 +36,7 @@ mod owner;
 mod pages;
 pub mod rejoined;
 pub mod restore;
+mod rights;
 mod sales;
 mod settings;
 mod signers;

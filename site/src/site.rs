@@ -38,6 +38,7 @@ use crate::{
     members::{self, Members, Network},
     owner::{self, Signer},
     restore,
+    rights::Rights,
     sales::{self, Sales},
     settings::SiteSettings,
     signers::Signers,
@@ -90,6 +91,7 @@ pub struct Site {
     pub(crate) history: History,
     pub(crate) signers: Signers,
     pub(crate) sales: Arc<Sales>,
+    pub(crate) rights: Arc<Rights>,
     /// One permit, because a report can take some hundred megabytes of memory.
     pub(crate) reports: tokio::sync::Semaphore,
     /// Held while a link is given, whose Grants meanwhile look like those of a lost link.
@@ -148,6 +150,7 @@ impl Site {
             }
             Role::Demo => Members::of_demo(&plan.folder, access.clone())?,
         });
+        let sales = Arc::new(Sales::open(&plan.folder)?);
         let site = Self {
             network: Network::new(members.clone(), node, client.node().clone(), listed_peers),
             members,
@@ -169,7 +172,8 @@ impl Site {
             local_login: open_local_login(&plan.folder)?,
             history: History::open(&plan.folder, node.submission_status())?,
             signers: Signers::default(),
-            sales: Arc::new(Sales::open(&plan.folder)?),
+            rights: Rights::open(&plan, node, sales.clone())?,
+            sales,
             links: tokio::sync::Semaphore::new(1),
             reports: tokio::sync::Semaphore::new(1),
             approvals: tokio::sync::Semaphore::new(1),
@@ -210,6 +214,7 @@ impl Site {
         if let Role::Lasting(_) = self.plan.role {
             host.node_token = Some(self.node_token.clone());
             host.opens_private = true;
+            host.rights = Some(self.rights.clone());
             host.retain = RetainMode::Flagged;
             host.counter = Some(self.counter.clone());
             host.merges_points = true;

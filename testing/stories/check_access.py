@@ -104,10 +104,9 @@ def holder(story: Story, company: Company, credential: Credential) -> Principal:
         valid.readings = own
         valid.prefixes = ("",)
     elif credential.right:
-        valid.readings = credential.right.select(own)
+        right = company.right_of(credential)
+        valid.readings = right.select(own) if right else []
         valid.prefixes = (f"{credential.right.device}/",)
-        if credential.kind != Kind.LINK:
-            valid.marks = company.successor_cases(credential.right, Case.TOKEN_NAME)
     if company.is_valid(credential, story.lab.now_ms()):
         return valid
 
@@ -160,6 +159,9 @@ def check_holders(story: Story, company: Company, stream: str) -> None:
         if credential.kind == Kind.LINK:
             page = output(visit(f"/site/v1/guest/series?stream={stream}"))
             yield from expected.compare_statistics(stream, series_intervals(page))
+        elif not company.right_of(credential):
+            if values := values_in(visit(query_path(stream)).body):
+                yield Violation(Rule.SECRECY, f"{expected.subject} has {values[0]}")
         elif len(company.folder.of_stream(stream)) <= ROWS_MAX:
             yield from expected.compare_rows(query_rows(output(visit(query_path(stream)))))
 

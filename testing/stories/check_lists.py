@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from model import Company, Kind
 from program import StepError
-from rules import Case, Rule, Violation, when
+from rules import Rule, Violation
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -69,8 +69,7 @@ def check_offers(story: Story, company: Company) -> None:
         page = story.get(company, f"/v1/market/offers?seller={story.accounts[company.name]}")
         offered = {offer["stream"] for offer in page["offers"]}
         for stream in [] if folder.has_lost_sales else sorted(offered - permitted):
-            cases = when(stream.partition("/")[0] in folder.sales, Case.SOLD_NAME)
-            yield Violation(Rule.OFFERS, f"{company.name} offers {stream}", cases)
+            yield Violation(Rule.OFFERS, f"{company.name} offers {stream}")
         for stream in sorted({it.stream for it in folder.sold() if it.is_certain} - offered):
             yield Violation(Rule.LISTS, f"{company.name} does not offer {stream}")
 

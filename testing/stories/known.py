@@ -40,29 +40,6 @@ KNOWN = (
         """,
     ),
     Fault(
-        Case.SOLD_NAME,
-        (Rule.OFFERS, Rule.SECRECY),
-        """
-        add_device site=acme device=truck kind=private
-        sell site=acme device=truck by=acme
-        remove_device site=acme device=truck by=acme
-        add_device site=acme device=truck kind=private
-        send site=acme device=truck stream=air degrees=-18 form=http
-        """,
-    ),
-    Fault(
-        Case.TOKEN_NAME,
-        (Rule.SECRECY,),
-        """
-        add_device site=acme device=truck kind=private
-        new_token site=acme name=reader1 device=truck until=never by=acme
-        remove_device site=acme device=truck by=acme
-        add_device site=acme device=truck kind=private
-        send site=acme device=truck stream=air degrees=-18 form=http
-        read site=acme stream=truck/air
-        """,
-    ),
-    Fault(
         Case.STRANGER_POSTS,
         (Rule.NO_STRANGERS,),
         """

@@ -12,7 +12,7 @@ from enum import Enum
 from itertools import product
 from typing import TYPE_CHECKING
 
-from rules import Case, when
+from rules import Case
 
 if TYPE_CHECKING:
     from collections import Counter
@@ -142,6 +142,8 @@ class Folder:
     # The names of the credentials that have not ended.
     valid: set[str] = field(default_factory=set)
     sales: dict[str, Right] = field(default_factory=dict)
+    # For each reader token that a later device has inherited: the generation of that device.
+    inherited: dict[str, int] = field(default_factory=dict)
     # Whether the ledger can have offers from after the copy, until the owner confirms the sales.
     has_lost_sales: bool = False
     # The values in a copy that came back. A seller may omit them, so that nobody pays twice.
@@ -175,8 +177,9 @@ class Folder:
         sold = []
         for right in self.sales.values():
             device = self.devices[right.device]
-            is_same = device.generation == right.generation
-            lasts = is_same and not device.is_removed and not device.is_public
+            if device.generation != right.generation:
+                continue
+            lasts = not device.is_removed and not device.is_public
             private = [it for it in right.select(self.readings) if not it.is_public]
             sold += private if lasts else [it.optional() for it in private]
         return sold
@@ -312,13 +315,28 @@ class Company:
                 made.cases |= {Case.CREATOR_ENDED}
                 self.end(made.name)
 
-    def successor_cases(self, right: Right, case: Case) -> dict[float, frozenset[Case]]:
-        """Marks the readings of later devices with the name in a right."""
-        return {
-            reading.value: when(reading.generation > right.generation, case)
-            for reading in self.folder.readings
-            if reading.device == right.device
-        }
+    def right_of(self, credential: Credential) -> Right | None:
+        """Returns what a credential opens today. A reader token leaves out a later device."""
+        right = credential.right
+        if not right or credential.kind != Kind.READER:
+            return right
+        device = self.folder.devices.get(right.device)
+        generation = self.folder.inherited.get(credential.name, right.generation)
+        is_present = device and device.generation == generation
+        return replace(right, generation=generation) if is_present else None
+
+    def succeed(self, device: Device, *, inherits: bool) -> None:
+        """Adds a device. Earlier sales and reader tokens cover it only at the owner's request."""
+        folder = self.folder
+        folder.devices[device.name] = device
+        if inherits and device.name in folder.sales:
+            folder.sales[device.name] = Right(device.name, device.generation)
+        for credential in self.credentials.values():
+            if credential.right and credential.right.device == device.name:
+                if credential.kind == Kind.QUERY:
+                    self.end(credential.name)
+                elif inherits:
+                    folder.inherited[credential.name] = device.generation
 
 
 @dataclass

@@ -42,8 +42,6 @@ class Case(Enum):
     """A circumstance that the model knows. It never changes what the model expects."""
 
     CREATOR_ENDED = "the login that created the credential has ended"
-    SOLD_NAME = "a new device has the name of one that was for sale"
-    TOKEN_NAME = "a new device has the name of one that a token opens"
     STRANGER_POSTS = "a stranger posts with a key of its own"
     LOCAL_ROUTE = "an outsider calls a route that is open to the local network"
     OLD_REPEAT = "a point was repeated after more than 131,072 others"

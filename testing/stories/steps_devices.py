@@ -50,31 +50,31 @@ def add_device(story: Story) -> None:
     # A private device stays private when it returns.
     kinds = ["private"] * 4 + ([] if removed and not removed.is_public else ["public"])
     kind = story.pick("kind", kinds)
+    inherits = bool(removed) and story.pick("inherit", ["no", "yes"]) == "yes"
     claimed = story.world.ledger.devices
     # A device from after the backup is still on the ledger, and the site asks to link it again.
     is_lost = not removed and (company.name, name) in claimed
     if is_lost:
         story.host(company).weft("device", "name", name).ok()
-    ended = story.host(company).weft("device", "new", name, f"--{kind}", "--json")
-    if ended.code == REFUSED and _has_rights(story, company, name):
+    flags = ["--inherit"] if inherits else []
+    ended = story.host(company).weft("device", "new", name, f"--{kind}", *flags, "--json")
+    if ended.code == REFUSED and _is_shared(story, company, name):
         return
     if not is_lost:
         claimed[company.name, name] = story.number()
     device = Device(name, claimed[company.name, name], is_public=kind == "public")
     device.has_switched = bool(removed and removed.has_switched)
-    company.folder.devices[name] = device
+    company.succeed(device, inherits=inherits)
     _replace_token(story, company, device, ended)
 
 
-def _has_rights(story: Story, company: Company, device: str) -> bool:
-    """Whether a site may refuse the name, so that no right passes to a new device."""
+def _is_shared(story: Story, company: Company, device: str) -> bool:
+    """Whether a site may refuse the name, so that no Grant passes to a new device."""
     rights = [share.right for share in story.world.ledger.shares if share.owner == company.name]
     for credential in company.credentials.values():
         # The Grant of a link can outlast the link, such as after a restore.
-        may_remain = credential.kind == Kind.LINK or credential.name in company.folder.valid
-        if credential.right and may_remain:
+        if credential.right and credential.kind == Kind.LINK:
             rights.append(credential.right)
-    rights += company.folder.sales.values()
     return any(right.device == device for right in rights)
 
 

@@ -182,7 +182,6 @@ def buy(story: Story) -> None:
     offered = [it.optional() if is_damaged or it.value in folder.unsealed else it for it in sold]
     kept = [world.sent[value].optional() for value in bought]
     expected = Expectation(f"{stream} as {buyer.name} buys it", kept + offered, world.sent)
-    expected.marks = seller.successor_cases(folder.sales[offered[0].device], Case.SOLD_NAME)
     file = buyer.folder / f"bought{story.number()}.csv"
     command += ["--csv", file.name]
 

@@ -93,7 +93,7 @@ impl Rights {
         }
         let covers = |grant: &&Grant| {
             sender.grant.is_none_or(|only| only == grant.id)
-                && !ended.contains(grant)
+                && !self.chain(grant).iter().any(|link| ended.refuses(&link.grant, device.id))
                 && is_receiver(grant, is_known.then_some(account))
                 && check_access(
                     device,

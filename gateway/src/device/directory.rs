@@ -6,6 +6,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    io,
     net::SocketAddr,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard},
@@ -24,7 +25,7 @@ use super::{
     Logins, PrivateDevices, Registry, RegistryError, TOKEN_PREFIX, TokenHash, TraceSettings,
     parse_address,
 };
-use crate::{clock::Clock, lock::lock};
+use crate::{clock::Clock, hosted::DeviceRights, lock::lock};
 
 /// Interval of checks for changed device files.
 pub(crate) const REGISTRY_POLL_PERIOD: Duration = Duration::from_secs(1);
@@ -58,6 +59,7 @@ pub(crate) struct DeviceDirectory {
     /// Incremented when the registry, `blocked` or `logins` changes.
     changes: watch::Sender<u64>,
     clock: Clock,
+    rights: Option<Arc<dyn DeviceRights>>,
 }
 
 /// The devices that have private readings.
@@ -78,7 +80,11 @@ struct AddressBook {
 
 impl DeviceDirectory {
     /// Reads the registry at `path`, and the files beside it.
-    pub(crate) fn open(path: &Path, clock: Clock) -> Result<Self, RegistryError> {
+    pub(crate) fn open(
+        path: &Path,
+        clock: Clock,
+        rights: Option<Arc<dyn DeviceRights>>,
+    ) -> Result<Self, RegistryError> {
         let directory = Self {
             path: path.into(),
             registry_file: FileWatch::new(path.into()).into(),
@@ -100,8 +106,9 @@ impl DeviceDirectory {
             logins: RwLock::default(),
             changes: watch::Sender::new(0),
             clock,
+            rights,
         };
-        directory.set_registry(Registry::load(path)?);
+        directory.set_registry(Registry::load(path)?)?;
         directory.load_inputs()?;
         directory.load_claims()?;
         directory.load_private()?;
@@ -156,16 +163,27 @@ impl DeviceDirectory {
         let devices = registry.devices.len();
         // The settings of a new device are written first, and apply to its first message.
         self.reload_inputs();
-        self.set_registry(registry);
+        self.set_registry(registry)?;
         self.changes.send_modify(|count| *count += 1);
         tracing::info!(devices, "device registry reloaded");
         Ok(())
     }
 
-    fn set_registry(&self, registry: Registry) {
+    /// Tells the site of a change before it applies, so that no reading of a new device is earlier.
+    pub(crate) fn tell_site(
+        &self,
+        note: impl FnOnce(&dyn DeviceRights) -> io::Result<()>,
+    ) -> Result<(), RegistryError> {
+        let noted = self.rights.as_deref().map_or(Ok(()), note);
+        noted.map_err(|cause| RegistryError::Unwritable { path: self.path.clone(), cause })
+    }
+
+    fn set_registry(&self, registry: Registry) -> Result<(), RegistryError> {
+        self.tell_site(|rights| rights.note_entries(&registry))?;
         let owners = registry.devices.iter().map(|(name, device)| (device.token.0, name.clone()));
         *lock(&self.token_owners) = owners.collect();
         *self.registry.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(registry);
+        Ok(())
     }
 
     fn reload_inputs(&self) {
@@ -183,6 +201,7 @@ impl DeviceDirectory {
 
     fn load_claims(&self) -> Result<(), RegistryError> {
         let claims = Claims::load(&self.path)?;
+        self.tell_site(|rights| rights.note_claims(&claims))?;
         let mut book = AddressBook::default();
         let mut sorted = Vec::from_iter(&claims.devices);
         sorted.sort_by_key(|(_, claim)| claim.generation);

@@ -16,7 +16,7 @@ use weft_core::{
     time::{Span, Time},
 };
 use weft_market::{
-    access::{AccessHost, AccessService, LedgerView, Request},
+    access::{AccessHost, AccessService, LedgerView, Request, TokenRules},
     drive::{LedgerError, LedgerFuture},
 };
 use weft_tls::wait_until_set;
@@ -208,10 +208,14 @@ impl AccessHost for NodeHost {
             self.chunks.wait_until_checked().await;
             let mut view = ledger_view(&self.node, kind, request).await?;
             // The view is then that of a ledger which has deleted the Grant.
-            if view.chain.iter().any(|link| self.ended.contains(&link.grant)) {
+            if view.chain.iter().any(|link| self.ended.refuses(&link.grant, request.device)) {
                 view.chain.clear();
             }
             Ok(view)
         })
+    }
+
+    fn token_rules(&self) -> Option<&dyn TokenRules> {
+        Some(self.ended.rights.as_deref()?)
     }
 }

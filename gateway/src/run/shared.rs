@@ -92,8 +92,9 @@ impl Shared {
         let metrics = Arc::new(Metrics::new());
         let (queue, incoming) = mpsc::channel(INGEST_QUEUE_MAX);
         let backlog = Arc::new(Mutex::new(Backlog::new(limits(config, added))));
-        let devices = Arc::new(DeviceDirectory::open(&config.gateway.devices_file, clock.clone())?);
         let registry = &config.gateway.devices_file;
+        let devices =
+            Arc::new(DeviceDirectory::open(registry, clock.clone(), host.rights.clone())?);
         let chunks = ChunkStore::new(config, DeletionRules::open(registry)?, &metrics, stuck);
         let chunks = Arc::new(chunks);
         let ingest = Ingest::new(
@@ -123,7 +124,8 @@ impl Shared {
         let opened = host.opens_private.then(|| live.clone());
         let retain = RetainPolicy::new(devices.clone(), host.retain, &current);
         let admitted = config.mqtt.anonymous_readers;
-        let readers = Readers::new(anonymous, own, opened, retain, admitted, metrics.clone());
+        let readers = Readers::new(anonymous, own, opened, retain, admitted, metrics.clone())
+            .with_rights(host.rights.clone());
         let issuer = key.signs_for();
         let management = Management::new(
             registry,

@@ -56,7 +56,7 @@ pub use self::{
     request::{ChunkQuery, Query, Request, SignedRequest},
     response::{Denial, ReceiptPage, ReleasedChunk, Response},
     scope::{ReadScope, check_read},
-    service::{AccessHost, AccessService, SESSIONS_MAX},
+    service::{AccessHost, AccessService, SESSIONS_MAX, TokenRules},
     store::{
         CommandPage, Deletion, LocalChunk, PendingChunk, PrivateStore, PrivateStream,
         RemainingPage, StoredCommand,

@@ -40,6 +40,26 @@ pub trait AccessHost: Send + Sync {
 
     /// Reads the state that decides `request`.
     fn view<'a>(&'a self, request: &'a Request) -> LedgerFuture<'a, LedgerView>;
+
+    /// The rules of a site for query tokens. Without them, only the ledger decides.
+    #[doc(hidden)]
+    fn token_rules(&self) -> Option<&dyn TokenRules> {
+        None
+    }
+}
+
+/// Keeps query tokens from devices that were added after them.
+#[doc(hidden)]
+pub trait TokenRules: Send + Sync {
+    /// A value that changes when a new device takes over the claim of `device`, which ends the
+    /// tokens of that claim. `None` before the first change.
+    fn token_salt(&self, device: Address) -> Option<u64>;
+
+    /// Stores that the token with these `claims` is issued now, for all devices of its owner.
+    fn note_wide_token(&self, claims: &[u8]) -> std::io::Result<()>;
+
+    /// Whether such a token was issued after the addition of `device`.
+    fn wide_token_opens(&self, claims: &[u8], device: Address) -> bool;
 }
 
 /// The gateway's side of all sessions.
@@ -61,6 +81,12 @@ impl AccessService {
         verify: Arc<dyn Verify>,
     ) -> Self {
         Self { store, host, account, verify, sessions: Semaphore::new(SESSIONS_MAX) }
+    }
+
+    /// The key of the tokens for `device`, given their stored secret.
+    pub(super) fn token_key(&self, secret: [u8; 32], device: Address) -> [u8; 32] {
+        let salt = self.host.token_rules().and_then(|rules| rules.token_salt(device));
+        salt.map_or(secret, |salt| super::token::sign(&secret, &salt.to_be_bytes()))
     }
 
     /// Serves a connection with the protocol [`ALPN`](crate::ALPN) until its session ends.

@@ -59,10 +59,19 @@ impl TokenQuery {
     }
 }
 
+pub(super) fn sign(secret: &[u8; 32], message: &[u8]) -> [u8; 32] {
+    let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret), message);
+    tag.as_ref().try_into().expect("SHA-256 has 32 bytes")
+}
+
 impl Claims {
     pub(super) fn seal(self, secret: &[u8; 32]) -> QueryToken {
-        let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret), &self.to_bytes());
-        QueryToken { claims: self, tag: tag.as_ref().try_into().expect("SHA-256 has 32 bytes") }
+        QueryToken { tag: sign(secret, &self.to_bytes()), claims: self }
+    }
+
+    /// Whether the token is for all devices of an owner, which no Grant limits.
+    pub(super) const fn is_wide(&self) -> bool {
+        self.query.all_devices && self.query.grant.is_none()
     }
 
     /// The request whose view of the ledger decides about the streams of `device`.

@@ -8,7 +8,9 @@ use std::{
     sync::Arc,
 };
 
-use weft_core::{address::Address, device::AccountRef, time::Time, tx::StreamName};
+use weft_core::{
+    address::Address, codec::Encode as _, device::AccountRef, time::Time, tx::StreamName,
+};
 
 use super::{
     AccessService, Denial, LedgerView, PrivateStore, PrivateStream, QueryToken, TokenQuery,
@@ -40,7 +42,8 @@ impl TokenSession {
     /// gateway has not issued the token, that the token was replaced, or that the key has changed.
     pub async fn open(service: Arc<AccessService>, token: QueryToken) -> Result<Self, Denial> {
         let secret = service.store.token_secret(token.claims.account, token.claims.device).await?;
-        if !secret.is_some_and(|secret| token.is_sealed_with(&secret)) {
+        let key = secret.map(|secret| service.token_key(secret, token.claims.device.address));
+        if !key.is_some_and(|key| token.is_sealed_with(&key)) {
             return Err(Denial::BadSignature);
         }
         Self::with_claims(service, token.claims).await
@@ -120,6 +123,12 @@ impl TokenSession {
     async fn permit(&mut self, device: Address, name: &StreamName) -> Result<Permit, Denial> {
         let is_other_device = self.only_device().is_some_and(|own| own.address != device);
         if is_other_device || !self.claims.query.streams.matches(name.as_str()) {
+            return Err(Denial::NotCovered);
+        }
+        if self.claims.is_wide()
+            && let Some(rules) = self.service.host.token_rules()
+            && !rules.wide_token_opens(&self.claims.to_bytes(), device)
+        {
             return Err(Denial::NotCovered);
         }
         if self.views.is_empty() {

@@ -6,6 +6,7 @@ import { changeDevice, devicePath, findDevice, get, networkId, post } from "./ap
 import { connectionSettings } from "./connection.js";
 import { checkbox, field, form, inform, note, section, toast } from "./forms.js";
 import { quantitiesOf, quantityParts } from "./quantities.js";
+import { rightList, rightsPath } from "./rights.js";
 import { deviceHref, plainName } from "./wording.js";
 
 /** @import { Context } from "./app.js" */
@@ -18,7 +19,7 @@ export function showAdd(context) {
   /** @param {Record<string, string>} values */
   const submit = async ({ title, signs }) => {
     const name = plainName(title) || `device-${crypto.randomUUID().slice(0, 4)}`;
-    // The site would bring a removed device back, with its old readings and its shares.
+    // The site would bring a removed device back, with its old readings.
     const known = await findDevice(name);
     if (known) {
       return inform("This name is taken", el("p", {}, `A ${known.removed ? "removed " : ""}device`
@@ -36,7 +37,7 @@ export function showAdd(context) {
   };
   const fields = [field("Name",
     { name: "title", required: true, pattern: ".*\\S.*", maxlength: 64, placeholder: "Freezer" },
-    "Only you see its readings, until you share them. Partners see its name."),
+    "Earlier sales, tokens and shares leave a new device out. Partners see its name."),
   checkbox("Its firmware signs with the tiny client", el("div", {},
     el("input", { type: "hidden", name: "signs", value: "yes" }),
     el("p", { class: "notice warn" }, "Signed readings are public: each node of the network,"
@@ -59,7 +60,8 @@ function showSettings({ page, status }, { title, name, token, network }) {
       el("div", { class: "inside" },
         connectionSettings(status, name, token, network, network && "Firmware"))),
     section("First reading", state, el("div", { class: "inside" }, values,
-      el("div", {}, el("a", { class: "button main", href: deviceHref(name) }, "Open device"))))));
+      el("div", {}, el("a", { class: "button main", href: deviceHref(name) }, "Open device"))))),
+  section("Rights", null, page.list(rightsPath(name), (all) => rightList(name, all))));
   heading.focus();
   page.poll(POLL_MS, async () => {
     const quantities = quantitiesOf((await get(devicePath(name))).streams).slice(0, VALUES_SHOWN);

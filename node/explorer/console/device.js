@@ -11,6 +11,7 @@ import { History } from "./history.js";
 import { showNotice } from "./login.js";
 import { slot } from "./page.js";
 import { quantitiesOf } from "./quantities.js";
+import { rightList, rightsPath } from "./rights.js";
 import { askToSell, saleList } from "./sales.js";
 import { askToShare, shareList } from "./shares.js";
 import { RESULTS, askForSwitch, askToRemoveSwitch, switches } from "./switches.js";
@@ -101,6 +102,7 @@ class DevicePage {
         !status.demo_node
           && section("For sale", canSell && button("Sell", sell, "small"),
             page.list("sales", (sales) => saleList(sales.filter(isSold)))),
+        section("Rights", null, page.list(rightsPath(name), (all) => rightList(name, all))),
         section("Who read and who switched", null,
           page.list(`${devicePath(name)}/accesses`, accessList)),
         section("Settings", null, this.#settings.element)));
@@ -170,7 +172,7 @@ function settings({ name, shown_name, enabled, removed, private: isPrivate }, st
   };
   if (removed) {
     const restore = () => ask("Restore this device",
-      { fields: ["It gets a new token."], action: "Restore", submit: replaceToken });
+      { fields: ["It gets a new token, and keeps its alarms, shares and sales."], action: "Restore", submit: replaceToken });
     return list([item("Removed", [], button("Restore", restore, "small"))], "");
   }
   const rename = () => ask("Rename this device", {

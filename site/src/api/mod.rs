@@ -19,6 +19,7 @@ mod overview;
 mod partners;
 pub(crate) mod readings;
 mod reports;
+mod rights;
 mod sales;
 pub(crate) mod shares;
 pub(crate) mod status;
@@ -106,6 +107,8 @@ fn table() -> Vec<Route> {
         Route::new(Method::DELETE, "/devices/{name}", Owner, devices::remove),
         Route::new(Method::POST, "/devices/{name}/tokens", Owner, devices::replace_token),
         Route::new(Method::GET, "/devices/{name}/accesses", Owner, accesses::list),
+        Route::new(Method::GET, "/devices/{name}/rights", Owner, rights::list),
+        Route::new(Method::POST, "/devices/{name}/rights", Owner, rights::inherit),
         Route::new(Method::POST, "/commands", Owner, devices::send_command),
         Route::new(Method::GET, "/series", Owner, readings::series),
         Route::new(Method::GET, "/readings.csv", Owner, export::download),

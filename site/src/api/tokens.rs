@@ -42,6 +42,7 @@ pub(super) async fn create(
             .next(format!("choose another name, or first run `weft token remove {name}`")),
         _ => failure(error),
     })?;
+    site.rights.note_token(&name)?;
     Ok(Json(IssuedToken { token: token.as_str().to_owned() }))
 }
 

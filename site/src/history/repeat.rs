@@ -217,6 +217,10 @@ fn plan_grant(site: &Site, issuance: &GrantIssuance, found: &AbandonedBody) -> P
     if access.guests.iter().any(|it| it.reading == id || it.commands.as_ref() == Some(&id)) {
         return Plan::Leave;
     }
+    // The repeat would be newer than the device.
+    if site.rights.leaves_out_a_device(grant) {
+        return Plan::Leave;
+    }
     let issuance = GrantIssuance::New { rights: rights.clone(), expiry: grant.expiry };
     Plan::Repeat(Payload::GrantIssuance(Box::new(issuance)))
 }

@@ -126,6 +126,7 @@ impl Sales {
             suspended: sale.is_suspended,
             streams: streams.remove(sale.terms.stream.as_str()).unwrap_or_default(),
             ended: stored.ended.iter().filter(|it| sale.terms.covers(it)).cloned().collect(),
+            withheld: sale.withheld.iter().cloned().collect(),
         });
         listed.collect()
     }

@@ -9,11 +9,11 @@ use serde::{Deserialize, Serialize};
 use weft_sdk::{
     Error,
     market::pattern_sale::STREAMS_MAX,
-    site::sales::{EndedSales, SaleTerms, matches},
+    site::sales::{EndedSales, SaleTerms, device_of, matches},
 };
 use weft_text::parse::wildcard_filter;
 
-use crate::state_file::State;
+use crate::{rights::reaches, state_file::State};
 
 /// Maximum number of sales, and of the exceptions of one. Further ones are refused.
 const SALES_MAX: usize = 256;
@@ -43,6 +43,9 @@ pub(crate) struct StoredSale {
     /// The change that has stored or confirmed the terms.
     pub(crate) revision: u64,
     pub(crate) is_suspended: bool,
+    /// The devices that were added after the sale, and that the owner has not included.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) withheld: BTreeSet<String>,
     pub(crate) terms: SaleTerms,
 }
 
@@ -63,8 +66,10 @@ impl StoredSales {
         if self.ended.contains(stream) {
             return None;
         }
-        self.sales.get(stream).or_else(|| {
-            let covering = self.sales.values().filter(|sale| sale.terms.covers(stream));
+        let has_device = |sale: &&StoredSale| !sale.withheld.contains(device_of(stream));
+        self.sales.get(stream).filter(has_device).or_else(|| {
+            let sales = self.sales.values().filter(has_device);
+            let covering = sales.filter(|sale| sale.terms.covers(stream));
             covering.max_by_key(|sale| sale.terms.stream.len())
         })
     }
@@ -87,9 +92,14 @@ impl StoredSales {
     pub(crate) fn store(&mut self, mut terms: SaleTerms) -> Result<(), Error> {
         let relist = std::mem::take(&mut terms.relist);
         let is_relisted = |name: &str| relist.iter().any(|pattern| includes(pattern, name));
+        let mut withheld = BTreeSet::new();
         if let Some(earlier) = self.sales.remove(&terms.stream) {
+            withheld = earlier.withheld;
             terms.except.extend(earlier.terms.except.into_iter().filter(|it| !is_relisted(it)));
         }
+        // A sale that names its device means the present one.
+        withheld.remove(device_of(&terms.stream));
+        withheld.retain(|device| !is_relisted(&format!("{device}/#")));
         terms.except.sort();
         terms.except.dedup();
         if self.sales.len() >= SALES_MAX || terms.except.len() > SALES_MAX {
@@ -99,9 +109,25 @@ impl StoredSales {
         self.ended.remove(&terms.stream);
         self.ended.retain(|stream| !(terms.covers(stream) && is_relisted(stream)));
         self.revision += 1;
-        let sale = StoredSale { revision: self.revision, is_suspended: false, terms };
+        let sale = StoredSale { revision: self.revision, is_suspended: false, withheld, terms };
         self.sales.insert(sale.terms.stream.clone(), sale);
         Ok(())
+    }
+
+    /// Leaves a new device out of all present sales.
+    pub(crate) fn withhold(&mut self, device: &str) {
+        for (pattern, sale) in &mut self.sales {
+            if reaches(pattern, device) && sale.withheld.insert(device.to_owned()) {
+                self.revision += 1;
+            }
+        }
+    }
+
+    /// Lets the sale with this name or pattern cover a device that it has left out.
+    pub(crate) fn extend_to(&mut self, pattern: &str, device: &str) {
+        if self.sales.get_mut(pattern).is_some_and(|sale| sale.withheld.remove(device)) {
+            self.revision += 1;
+        }
     }
 
     /// The `streams` that a sale covers, and that are not offered yet. They fit the limit.
@@ -229,6 +255,29 @@ mod tests {
                     assert_eq!(is_sold, remains, "{stream} of {sold} without {ended}");
                 }
             }
+        }
+    }
+
+    #[test]
+    fn no_sale_covers_a_later_device_until_the_owner_names_or_includes_it() {
+        let is_sold = |stored: &StoredSales| stored.sale_of("van/air").is_some();
+        for pattern in ["#", "*", "van/#", "van/air", "+/air", "*/air", "v*"] {
+            let mut stored = StoredSales::default();
+            stored.store(terms(pattern, 1)).unwrap();
+            stored.withhold("van");
+            stored = toml::from_str(&toml::to_string(&stored).unwrap()).unwrap();
+            assert!(!is_sold(&stored), "{pattern}");
+            assert_eq!(stored.sale_of("hall/air").is_some(), matches(pattern, "hall/air"));
+
+            let mut included = stored.clone();
+            included.extend_to(pattern, "van");
+            let mut relisted = stored.clone();
+            let relist = vec!["van/#".to_owned()];
+            relisted.store(SaleTerms { relist, ..terms(pattern, 2) }).unwrap();
+            assert!(is_sold(&included) && is_sold(&relisted), "{pattern}");
+
+            stored.store(terms(pattern, 2)).unwrap();
+            assert_eq!(is_sold(&stored), pattern.starts_with("van/"), "{pattern}");
         }
     }
 

@@ -11,6 +11,7 @@ mod owner;
 mod pairing;
 mod private;
 mod report;
+mod rights;
 mod show;
 
 use std::path::PathBuf;
@@ -64,6 +65,8 @@ enum Action {
         /// Name of the device
         name: String,
     },
+    /// At a site: list the sales, tokens and shares that reach a device, or extend earlier ones to it
+    Rights(rights::Args),
     /// Show or change the endpoint at which the gateway serves the readers of private devices
     Endpoint(private::EndpointArgs),
     /// Show or set the time for which the gateway keeps the readings of a private device
@@ -107,6 +110,7 @@ impl Action {
             Self::Set(entry::SetArgs { name, .. })
             | Self::Rename(correct::RenameArgs { name, .. })
             | Self::Remove { name }
+            | Self::Rights(rights::Args { name, .. })
             | Self::Token { name }
             | Self::On(change::SwitchArgs { name, .. })
             | Self::Off { device: change::SwitchArgs { name, .. }, .. }
@@ -168,8 +172,9 @@ pub(crate) async fn run(mut args: Args, output: Output) -> Result<(), Failure> {
             let client = client()?;
             let location = client.internal().gateway_location()?;
             let token = client.replace_device_token(parse_name(&name)?.as_str()).await?;
-            entry::show_token(&client, &location, &token, None, output).await
+            entry::show_token(&client, &location, &token, output).await
         }
+        Action::Rights(args) => rights::run(&client()?, args, output).await,
         Action::Endpoint(args) => private::endpoint(gateway, &args, output).await,
         Action::Retention(args) => private::retention(&client()?, args, output).await,
         Action::Erase(args) => private::erase(&client()?, args, output).await,

@@ -6,8 +6,8 @@ use std::{
     sync::{Mutex, MutexGuard, Once, PoisonError},
 };
 
-use weft_client::host::StreamFilter;
-use weft_core::tx::StreamName;
+use weft_client::host::{StreamFilter, machine_time, market::SaleDetails};
+use weft_core::{time::Time, tx::StreamName};
 use weft_market::access::SESSIONS_MAX;
 
 use super::{
@@ -18,9 +18,10 @@ use super::{
     seller::{EndedOffer, Seller},
 };
 use crate::{
-    Client, Error, Notes,
+    Client, Error, ErrorKind, Notes,
     private::access::{AccessSearch, Gateways},
     query::is_sealed,
+    site::sales::device_of,
 };
 
 /// Maximum number of streams of a seller, which ignores further ones, with a note.
@@ -43,6 +44,7 @@ pub struct PatternSource<'a> {
     search: AccessSearch<'a>,
     gateways: Mutex<Gateways>,
     limit_note: Once,
+    started: Time,
 }
 
 /// At most [`STREAMS_MAX`] names, whatever their order: those with an earlier sale come first.
@@ -86,6 +88,7 @@ impl<'a> PatternSource<'a> {
             search,
             gateways: Mutex::new(HashMap::new()),
             limit_note: Once::new(),
+            started: machine_time(),
         }
     }
 
@@ -135,6 +138,7 @@ impl<'a> PatternSource<'a> {
             return Ok(None);
         };
         self.client.internal().refuse_stream_of_site(name.as_str()).await?;
+        self.refuse_later_device(device_of(name.as_str())).await?;
         access.share_gateway(&self.gateways);
         seller.await_idle(&name).await;
         let source = match seller.shared_records(&name) {
@@ -147,6 +151,25 @@ impl<'a> PatternSource<'a> {
         let sale = seller.start(&name, Some((source.connect().await?, source)), ended).await?;
         self.relisted().extend(is_named.then(|| name.to_string()));
         Ok(Some(sale))
+    }
+
+    /// At a site, the owner's command covers only the devices that existed at its start.
+    async fn refuse_later_device(&self, device: &str) -> Result<(), Error> {
+        let site = self.client.internal();
+        if site.site().is_none() {
+            return Ok(());
+        }
+        let added = match site.device_rights(device).await {
+            Ok(rights) => Time::from_millis(rights.added),
+            // The device is one of another gateway, or the site is older than this route.
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+            Err(error) => return Err(error),
+        };
+        if added <= self.started {
+            return Ok(());
+        }
+        let cause = format!("the device {device} is newer than this sale");
+        Err(Error::new(ErrorKind::Refused, cause).with_code(SaleDetails::ENDED))
     }
 
     fn relisted(&self) -> MutexGuard<'_, BTreeSet<String>> {

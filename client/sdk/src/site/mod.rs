@@ -8,6 +8,7 @@ mod client;
 pub mod code;
 pub mod finder;
 pub(crate) mod key;
+pub mod rights;
 pub mod sales;
 
 pub use self::{

@@ -42,6 +42,9 @@ pub struct ListedSale {
     pub streams: Vec<SoldStream>,
     /// The streams that the sale would have, had the owner not ended their offers.
     pub ended: Vec<String>,
+    /// The devices that the sale leaves out, because they are newer.
+    #[serde(default)]
+    pub withheld: Vec<String>,
 }
 
 /// A stream of a sale. It starts or is suspended while it has neither an offer nor a problem.
@@ -109,6 +112,11 @@ impl SaleTerms {
     pub fn covers(&self, stream: &str) -> bool {
         matches(&self.stream, stream) && !self.except.iter().any(|except| matches(except, stream))
     }
+}
+
+/// The name of the device of a stream: its first level.
+pub fn device_of(stream: &str) -> &str {
+    stream.split('/').next().unwrap_or_default()
 }
 
 /// Whether `name` is `pattern`, or matches that pattern.

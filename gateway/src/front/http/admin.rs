@@ -186,7 +186,11 @@ async fn change_device(
     name: DeviceName,
     change: DeviceChange,
 ) -> Result<(), ChangeError> {
+    let devices = http.management.devices.clone();
     let changed = http.management.change(move |registry| {
+        if change.enabled == Some(true) {
+            devices.tell_site(|rights| rights.note_enabling(&name))?;
+        }
         change.apply(registry, &name)?;
         let has_new_token = change.token.is_some();
         tracing::info!(

@@ -67,7 +67,7 @@ async fn access(
     Extension(reader): Extension<Reader>,
 ) -> Json<Access> {
     let (name, read, until) = match &reader {
-        Reader::Token { name, scope } => (
+        Reader::Token { name, scope, .. } => (
             Some(name.to_string()),
             scope.read.iter().map(ToString::to_string).collect(),
             scope.until,

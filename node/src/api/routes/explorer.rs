@@ -101,6 +101,7 @@ static ASSETS: &[Asset] = &assets![
     "console/partners.js" SCRIPT,
     "console/payment.js" SCRIPT,
     "console/quantities.js" SCRIPT,
+    "console/rights.js" SCRIPT,
     "console/sales.js" SCRIPT,
     "console/shares.js" SCRIPT,
     "console/site.js" SCRIPT,

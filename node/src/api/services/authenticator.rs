@@ -8,7 +8,10 @@ use weft_client::host::codes;
 use weft_core::time::Time;
 use weft_keys::Seed;
 
-use super::{grant_token::TokenKey, reader::Reader};
+use super::{
+    grant_token::TokenKey,
+    reader::{Reader, TokenFilter},
+};
 use crate::{
     api::http::problem::{ApiResult, Problem},
     node::StartError,
@@ -26,6 +29,7 @@ pub(crate) struct Authenticator {
     /// Token for all content, for clients in the process of the node. Never stored.
     pub(crate) internal: ReaderToken,
     pub(crate) grants: TokenKey,
+    pub(crate) filter: TokenFilter,
 }
 
 impl Authenticator {
@@ -40,7 +44,8 @@ impl Authenticator {
             what: "the salt of grant tokens",
             cause: error.to_string(),
         })?;
-        Ok(Self { store, internal, grants: TokenKey::derive(seed, &salt) })
+        let grants = TokenKey::derive(seed, &salt);
+        Ok(Self { store, internal, grants, filter: TokenFilter::default() })
     }
 
     /// Identifies the client that sent `token` at the wall time `now`.
@@ -71,7 +76,7 @@ impl Authenticator {
         if scope.is_expired(now) {
             return Err(unauthorized(&format!("reader token {name} has expired")));
         }
-        Ok(Reader::Token { name, scope: Arc::new(scope) })
+        Ok(Reader::Token { name, scope: Arc::new(scope), filter: self.filter.clone() })
     }
 }
 

@@ -1,6 +1,9 @@
 //! Authorization: the content that the client of a request may read.
 
-use std::sync::Arc;
+use std::{
+    fmt,
+    sync::{Arc, OnceLock},
+};
 
 use axum::http::StatusCode;
 use weft_client::host::codes;
@@ -17,11 +20,43 @@ pub(crate) enum Reader {
     /// Any client of an open node, or the node itself.
     Unrestricted,
     /// Client with a valid token.
-    Token { name: TokenName, scope: Arc<Scope> },
+    Token { name: TokenName, scope: Arc<Scope>, filter: TokenFilter },
     /// Client with a valid grant token, which opens queries by time alone.
     Grant(Arc<GrantAccess>),
     /// Client without a valid token, with the reason.
     Unknown(Arc<Problem>),
+}
+
+/// Whether the token with a name may read a stream that its scope has.
+pub(crate) type StreamTest = dyn Fn(&str, &str) -> bool + Send + Sync;
+
+/// Narrows the scopes of tokens. Empty unless the node is part of a site.
+#[derive(Clone, Default)]
+pub(crate) struct TokenFilter(Arc<OnceLock<Box<StreamTest>>>);
+
+impl TokenFilter {
+    /// Only the first call has an effect.
+    pub(crate) fn set(&self, test: Box<StreamTest>) {
+        self.0.get_or_init(|| test);
+    }
+
+    fn admits(&self, name: &TokenName, stream: &str) -> bool {
+        self.0.get().is_none_or(|test| test(&name.to_string(), stream))
+    }
+}
+
+impl PartialEq for TokenFilter {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+impl Eq for TokenFilter {}
+
+impl fmt::Debug for TokenFilter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("TokenFilter").field("is_set", &self.0.get().is_some()).finish()
+    }
 }
 
 impl Reader {
@@ -36,8 +71,9 @@ impl Reader {
 
     /// Whether the client may read a stream of every issuer.
     pub(crate) fn reads(&self, stream: &str) -> bool {
-        let Self::Token { scope, .. } = self else { return self.reads_all() };
-        scope.all || scope.read.iter().any(|pattern| pattern.matches(stream))
+        let Self::Token { name, scope, filter } = self else { return self.reads_all() };
+        (scope.all || scope.read.iter().any(|pattern| pattern.matches(stream)))
+            && filter.admits(name, stream)
     }
 
     /// Refuses a client without a valid token.
@@ -63,6 +99,15 @@ impl Reader {
 
     /// Refuses a client that may not read a stream, whether the stream exists or not.
     pub(crate) fn require_stream(&self, stream: &str) -> ApiResult<()> {
+        if let Self::Token { name, filter, .. } = self
+            && !filter.admits(name, stream)
+        {
+            let detail = format!(
+                "token {name} is older than the device of {stream:?}; the owner of the site can \
+                 extend it with `weft device rights DEVICE --inherit`"
+            );
+            return Err(Problem::new(StatusCode::FORBIDDEN, codes::FORBIDDEN, detail));
+        }
         if self.reads(stream) { Ok(()) } else { self.refuse(&format!("for stream {stream:?}")) }
     }
 
@@ -73,7 +118,7 @@ impl Reader {
 
     fn refuse(&self, needed: &str) -> ApiResult<()> {
         self.require_no_grant()?;
-        let Self::Token { name, scope } = self else { return self.require_token() };
+        let Self::Token { name, scope, .. } = self else { return self.require_token() };
         let patterns: Vec<_> = scope.read.iter().map(ToString::to_string).collect();
         let detail = format!(
             "token {name} opens only the readings of {}; ask the operator for a token {needed}",

@@ -42,7 +42,7 @@ pub(super) async fn on(
     let client = args.signer.managing(gateway, output)?;
     let devices = client.internal();
     if let Some(token) = devices.restore_device(&args.name, args.grant.as_ref()).await? {
-        show_token(&client, &devices.gateway_location()?, &token, None, output).await?;
+        show_token(&client, &devices.gateway_location()?, &token, output).await?;
         output.note("the removal ended the old token: enter the new one in the sensor");
         return Ok(());
     }
@@ -129,7 +129,7 @@ pub(super) async fn replace(
         output.changed_device(&changed, "replaced")?;
     }
     let Some(token) = replaced.token else { return Ok(()) };
-    show_token(&client, &location, &token, None, output).await
+    show_token(&client, &location, &token, output).await
 }
 
 #[derive(Debug, clap::Args)]

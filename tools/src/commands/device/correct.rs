@@ -5,7 +5,7 @@ use weft_client::host::content::foreign;
 use weft_registry::{DeviceName, DeviceRecord};
 use weft_sdk::Client;
 
-use super::{entry::show_token, parse_name};
+use super::{entry::show_token, parse_name, rights};
 use crate::{failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
@@ -43,6 +43,7 @@ pub(super) async fn rename(
 pub(super) async fn remove(client: &Client, name: &str, output: Output) -> Result<(), Failure> {
     let name = parse_name(name)?;
     let record = client.internal().remove_device(&name).await?;
+    let rights = rights::find(client, name.as_str(), output).await.unwrap_or_default();
     output.show(&json!({ "device": name, "removed": record.removed }), || {
         let mut lines = vec![
             format!("removed    {name} is disabled and hidden; its token and sessions have ended"),
@@ -55,6 +56,8 @@ pub(super) async fn remove(client: &Client, name: &str, output: Output) -> Resul
                     .to_owned(),
             );
         }
+        let open = rights.in_force().map(|right| foreign::line(&right.text));
+        lines.extend(open.map(|text| format!("open to    {text}")));
         lines.push(format!("undo       weft device on {name}"));
         lines.join("\n")
     })
@@ -82,7 +85,7 @@ pub(super) async fn set_privacy(
             format!("{name} is {kind} already; `weft device token {name}` gives a new token")
         });
     };
-    show_token(client, &location, &token, None, output).await?;
+    show_token(client, &location, &token, output).await?;
     output.note(&format!(
         "{name} is {kind} from now on; {earlier}. The old token has ended: enter the new one in \
          the sensor"

@@ -17,6 +17,7 @@ use weft_sdk::{
         registry::RegistryAccess,
     },
     files::contexts::{self, Context, Contexts, VARIABLE},
+    site::rights::DeviceRights,
 };
 use weft_site::SiteStatus;
 
@@ -24,7 +25,7 @@ use super::{
     change::SignedBy,
     correct::{Privacy, set_privacy},
     pairing::{gateway_failure, gateway_url},
-    parse_name,
+    parse_name, rights,
 };
 use crate::{
     args::declaration::DeclarationArgs,
@@ -34,6 +35,11 @@ use crate::{
     import::timestamp::parse_zone,
     output::Output,
 };
+
+/// The readers of a device of a site. Only a new device certainly has no query token.
+const ONLY_YOU: &str = "private: only you read it, until you share it";
+const AT_THE_SITE: &str = "private: its readings stay off the ledger";
+const PUBLIC: &str = "public: each node of the network gets its readings";
 
 #[derive(Debug, clap::Args)]
 #[command(mut_arg("signed_by", |argument| argument.requires("claimed")))]
@@ -69,6 +75,10 @@ pub(super) struct NewArgs {
     /// each node has them for good
     #[arg(long, conflicts_with = "sealed")]
     public: bool,
+    /// At a site: extend the earlier sales, reader tokens and shares whose patterns match the
+    /// device to it [default: ask at a terminal, and otherwise leave the device out]
+    #[arg(long)]
+    inherit: bool,
     /// UDP address on which the gateway serves the readers of all private devices [default:
     /// unchanged; at first 127.0.0.1:4884, and all interfaces with an advertised host]
     #[arg(long, value_name = "ADDRESS:PORT", requires = "sealed", value_parser = parse_listen)]
@@ -112,23 +122,60 @@ pub(super) async fn add(
     quota.bytes_per_day = args.bytes.unwrap_or(quota.bytes_per_day);
     quota.work_per_day = args.work.unwrap_or(quota.work_per_day);
     let location = client.internal().gateway_location()?;
+    if args.inherit {
+        client.internal().require_site()?;
+    }
     let token = client.add_device(&device).await?;
+    let name = args.name.as_str();
+    let site = client.internal();
+    let mut inherited = Ok(());
+    if args.inherit {
+        let inherit = async {
+            let withheld = site.device_rights(name).await?.withheld();
+            site.inherit_rights(name, &withheld).await.map(drop)
+        };
+        inherited = inherit.await;
+    }
     let epcis = context.as_ref().and_then(|context| context.company.as_deref());
-    show_token(&client, &location, &token, epcis, output).await?;
+    let all = rights::find(&client, name, output).await;
+    let readers = match &all {
+        Some(DeviceRights { rights, .. }) if rights.iter().all(|right| right.withheld) => ONLY_YOU,
+        _ => AT_THE_SITE,
+    };
+    print_token(&client, &location, &token, epcis, readers, output).await?;
     let advertiser = Advertiser::offline(NetworkKind::Test, output.notes())?;
     if let Some(url) = epcis.and_then(|url| advertiser.url(url)) {
         output
             .note(&format!("other machines use {url}, if http.listen of the gateway admits them"));
     }
-    context.map_or(Ok(()), |context| save_company(&args.name, context, &token.token, output))
+    context.map_or(Ok(()), |context| save_company(&args.name, context, &token.token, output))?;
+    inherited.map_err(|error| error.during("added, but without the earlier rights"))?;
+    let Some(all) = all else { return Ok(()) };
+    rights::tell(name, &all, output);
+    rights::offer(&client, name, all, output).await
 }
 
-/// Prints a new token. `epcis` is the address of a company.
+/// Prints the new token of an existing device, and the rights that reach that device.
 pub(super) async fn show_token(
+    client: &Client,
+    location: &Path,
+    token: &DeviceToken,
+    output: Output,
+) -> Result<(), Failure> {
+    print_token(client, location, token, None, AT_THE_SITE, output).await?;
+    if let Some(all) = rights::find(client, &token.name, output).await {
+        rights::tell(&token.name, &all, output);
+    }
+    Ok(())
+}
+
+/// `epcis` is the address of a company, and `readers` describes a private device of a site.
+async fn print_token(
     client: &Client,
     location: &Path,
     DeviceToken { name, token, address, endpoint, .. }: &DeviceToken,
     epcis: Option<&str>,
+    readers: &str,
     output: Output,
 ) -> Result<(), Failure> {
     let [address, endpoint] = [address, endpoint].map(Option::as_deref);
@@ -148,7 +195,8 @@ pub(super) async fn show_token(
         let is_private = endpoint.is_some();
         let network = api.network().await.ok();
         let firmware = firmware_settings(name, token, is_private, &site, network);
-        return output.show(&value, || sensor_settings(name, token, is_private, &site) + &firmware);
+        let readers = if is_private { readers } else { PUBLIC };
+        return output.show(&value, || sensor_settings(name, token, readers, &site) + &firmware);
     }
     output.show(&value, || {
         let mut lines = vec![format!("device  {name}\ntoken   {token}  (shown only once)")];
@@ -185,14 +233,10 @@ pub(super) async fn show_token(
 }
 
 /// The settings to enter in a sensor of a site.
-fn sensor_settings(name: &str, token: &str, is_private: bool, site: &SiteStatus) -> String {
+fn sensor_settings(name: &str, token: &str, readers: &str, site: &SiteStatus) -> String {
     let host = site.hosts.first().map_or("127.0.0.1", String::as_str);
     let mqtt = site.ports.mqtt;
     let http = site.ports.http;
-    let readers = match is_private {
-        true => "private: only you read it, until you share it",
-        false => "public: each node of the network gets its readings",
-    };
     format!(
         "device  {name}, {readers}\n\
          token   {token}  (shown only once)\n\

@@ -80,7 +80,7 @@ pub(super) struct CreateArgs {
     /// Name or address of the device
     #[arg(required_unless_present = "all")]
     device: Option<String>,
-    /// Cover all present and future devices of the owner
+    /// Cover all present and future devices of the owner; a site asks before it includes a new one
     #[arg(long, conflicts_with = "device")]
     all: bool,
     /// Address or label of the receiver, or the word `anyone`

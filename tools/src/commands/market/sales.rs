@@ -52,6 +52,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         let mut others = Vec::from_iter(sale.streams.is_empty().then_some((pattern, idle)));
         others.extend(sale.ended.iter().map(|stream| (stream, "ended")));
         others.extend(sale.terms.except.iter().map(|stream| (stream, "excluded")));
+        let withheld = Vec::from_iter(sale.withheld.iter().map(|device| format!("{device}/#")));
+        others.extend(withheld.iter().map(|streams| (streams, "withheld")));
         for (stream, state) in others {
             let value =
                 json!({ "stream": stream, "sale": pattern, "state": state, "price": price });

@@ -294,7 +294,15 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 }
 
 async fn sell_at_site(terms: &SaleTerms, client: &Client, output: Output) -> Result<(), Failure> {
-    let ListedSale { terms, streams, ended, .. } = client.internal().store_sale(terms).await?;
+    let ListedSale { terms, streams, ended, withheld, .. } =
+        client.internal().store_sale(terms).await?;
+    if let [first, ..] = withheld.as_slice() {
+        output.note(&format!(
+            "note: the sale still leaves out the devices that were added after it ({}), such as \
+             {first}; include one with --relist '{first}/#'",
+            withheld.len()
+        ));
+    }
     let status = client.internal().site_status().await?;
     let host = status.hosts.first().map_or("127.0.0.1", String::as_str);
     let url = format!("http://{host}:{}", status.ports.http);

@@ -7,6 +7,7 @@ mod owner;
 mod partners;
 mod readings;
 mod reports;
+mod rights;
 mod sales;
 mod witness;
 

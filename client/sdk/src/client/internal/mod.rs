@@ -12,6 +12,7 @@ mod grants;
 mod live;
 mod market;
 pub mod read;
+mod rights;
 pub mod sales;
 pub mod site;
 pub mod tail;

@@ -11,7 +11,10 @@ use crate::{
     Error, ErrorKind, OfferSearch,
     argument::KEY,
     market::{offers, payments_file::PaidTicks},
-    site::{OWNER_KEY, SiteClient, sales::ConfirmedSales},
+    site::{
+        OWNER_KEY, SiteClient,
+        sales::{ConfirmedSales, device_of},
+    },
 };
 
 impl Internal<'_> {
@@ -84,7 +87,9 @@ impl Internal<'_> {
     /// Refuses a second seller for a stream that the user's site sells.
     pub(crate) async fn refuse_stream_of_site(&self, stream: &str) -> Result<(), Error> {
         let has_stream = |sale: &ListedSale| {
-            sale.terms.covers(stream) && !sale.ended.iter().any(|ended| ended == stream)
+            sale.terms.covers(stream)
+                && !sale.ended.iter().any(|ended| ended == stream)
+                && !sale.withheld.iter().any(|device| device == device_of(stream))
         };
         if self.own_site().is_none() || !self.sales().await?.iter().any(has_stream) {
             return Ok(());

@@ -8,7 +8,9 @@ use std::sync::{Arc, Weak};
 use tokio::task::spawn_blocking;
 use weft_client::host::{ClientError, SignerCache, StreamPattern, machine_time};
 
-use super::{ReadingMessage, feed::Feed, issuers::Origin, message::TopicForm};
+use super::{
+    ReadingMessage, feed::Feed, issuers::Origin, message::TopicForm, opened::OpenedStreams,
+};
 use crate::{
     device::{DeviceDirectory, RetainMode},
     front::mqtt::packets::DisconnectReason,
@@ -28,7 +30,7 @@ pub(crate) struct RetainPolicy {
 pub(super) struct FlaggedAccess {
     pub(super) policy: RetainPolicy,
     /// The streams of which the node opens each reading to the credential.
-    pub(super) patterns: Arc<[StreamPattern]>,
+    pub(super) opened: OpenedStreams,
 }
 
 impl RetainPolicy {
@@ -71,12 +73,10 @@ impl FlaggedAccess {
         after: Option<String>,
     ) -> Result<Option<RetainedStream>, DisconnectReason> {
         let policy = self.policy.clone();
-        let opened = self.patterns.clone();
+        let opened = self.opened.clone();
         let read = move |store: &Store| {
             store.next_retained(pattern.prefix(), after.as_deref(), |stream| {
-                pattern.matches(stream)
-                    && opened.iter().any(|opened| opened.matches(stream))
-                    && policy.follows_flags(stream)
+                pattern.matches(stream) && opened.contains(stream) && policy.follows_flags(stream)
             })
         };
         self.policy.read(read).await

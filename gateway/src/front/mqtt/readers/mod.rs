@@ -18,6 +18,7 @@ mod flagged;
 mod follower;
 mod issuers;
 mod message;
+mod opened;
 mod pending;
 mod private;
 mod retained;
@@ -38,12 +39,14 @@ use weft_durable::OpenFiles;
 
 pub(super) use self::message::ReadingMessage;
 use self::{
-    feed::FeedHandle, flagged::FlaggedAccess, private::PrivateAccess, subscriber::Subscriber,
+    feed::FeedHandle, flagged::FlaggedAccess, opened::OpenedStreams, private::PrivateAccess,
+    subscriber::Subscriber,
 };
 pub(crate) use self::{flagged::RetainPolicy, issuers::OwnDevices};
 use super::packets::{Connect, DisconnectReason};
 use crate::{
     config::AnonymousReaders,
+    hosted::DeviceRights,
     live::{LiveFollower, LiveReadings},
     lock::lock,
     metrics::Metrics,
@@ -94,6 +97,7 @@ pub(crate) struct Readers {
     own: Arc<OwnDevices>,
     /// Set if reader tokens open private streams.
     live: Option<LiveReadings>,
+    rights: Option<Arc<dyn DeviceRights>>,
     retain: RetainPolicy,
     anonymous: AnonymousReaders,
     metrics: Arc<Metrics>,
@@ -116,6 +120,7 @@ impl Readers {
             node: node.clone(),
             own: Arc::new(own),
             live,
+            rights: None,
             retain,
             anonymous,
             metrics,
@@ -124,6 +129,10 @@ impl Readers {
             clients: Mutex::default(),
             feeds: Mutex::default(),
         }
+    }
+
+    pub(crate) fn with_rights(self, rights: Option<Arc<dyn DeviceRights>>) -> Self {
+        Self { rights, ..self }
     }
 
     /// Returns the credential of a reader; `None` if the client must log in as a device. A reader
@@ -182,12 +191,14 @@ impl Readers {
             return Err(UNAVAILABLE);
         }
         let own = self.own.clone();
-        let patterns = match &credential {
+        let opened = match &credential {
             // A grant token opens only a part of the readings of its streams.
-            Credential::Token(token) if !PrivateAccess::is_for(token, &access) => Arc::default(),
-            _ => access.read.as_slice().into(),
+            Credential::Token(token) if !PrivateAccess::is_for(token, &access) => {
+                OpenedStreams::default()
+            }
+            _ => OpenedStreams::new(&access, self.rights.clone()),
         };
-        let flagged = FlaggedAccess { policy: self.retain.clone(), patterns };
+        let flagged = FlaggedAccess { policy: self.retain.clone(), opened };
         let handle =
             FeedHandle::start(node, own, access, commit, private, flagged, self.metrics.clone());
         let handle = Arc::new(handle);
@@ -208,7 +219,8 @@ impl Readers {
             return Ok(None);
         }
         let issuer = self.own.issuer(node).await.map_err(|error| refusal(&error))?;
-        let private = PrivateAccess::new(live.clone(), node.clone(), issuer, access);
+        let opened = OpenedStreams::new(access, self.rights.clone());
+        let private = PrivateAccess::new(live.clone(), node.clone(), issuer, opened);
         let follower = private.follow(None, None).await.map_err(|_| UNAVAILABLE)?;
         Ok(Some((private, follower)))
     }

@@ -16,6 +16,7 @@ use weft_core::{device::AccountRef, tx::ContentType};
 use super::{
     ReadingMessage,
     message::{self, TopicForm},
+    opened::OpenedStreams,
     subscriber::Subscriber,
 };
 use crate::{
@@ -35,7 +36,7 @@ pub(super) struct PrivateAccess {
     node: NodeClient,
     /// Address of the gateway's account.
     issuer: String,
-    patterns: Arc<[StreamPattern]>,
+    opened: OpenedStreams,
     owners: Mutex<HashMap<String, PublishedDevices>>,
 }
 
@@ -55,10 +56,9 @@ impl PrivateAccess {
         live: LiveReadings,
         node: NodeClient,
         issuer: String,
-        access: &Access,
+        opened: OpenedStreams,
     ) -> Self {
-        let patterns = access.read.as_slice().into();
-        Self { live, node, issuer, patterns, owners: Mutex::default() }
+        Self { live, node, issuer, opened, owners: Mutex::default() }
     }
 
     /// Follows the streams that the token opens, and that `subscriber` has subscribed to, if given.
@@ -67,11 +67,11 @@ impl PrivateAccess {
         after: Option<u64>,
         subscriber: Option<&Arc<Subscriber>>,
     ) -> Result<LiveFollower, LiveError> {
-        let patterns = self.patterns.clone();
+        let opened = self.opened.clone();
         let subscriber = subscriber.map(Arc::downgrade);
         let wants = move |stream: &str| {
             let is_subscribed = |it: Arc<Subscriber>| !it.forms(&message::topic(stream)).is_empty();
-            opens(&patterns, stream)
+            opened.contains(stream)
                 && subscriber.as_ref().is_none_or(|it| it.upgrade().is_some_and(is_subscribed))
         };
         self.live.follow(after, Arc::new(wants)).await
@@ -118,7 +118,7 @@ impl PrivateAccess {
         let mut streams = Vec::new();
         for stream in self.live.streams(pattern.prefix()).await? {
             if pattern.matches(&stream)
-                && opens(&self.patterns, &stream)
+                && self.opened.contains(&stream)
                 && self.has_form(&stream, form).await?
             {
                 streams.push(stream);
@@ -147,7 +147,7 @@ impl PrivateAccess {
         part: u16,
         form: &TopicForm,
     ) -> Result<Option<ReadingMessage>, DisconnectReason> {
-        if !opens(&self.patterns, stream) || !self.has_form(stream, form).await? {
+        if !self.opened.contains(stream) || !self.has_form(stream, form).await? {
             return Ok(None);
         }
         let Some(reading) = skip_unreadable(stream, self.live.message(stream, number).await)?
@@ -200,10 +200,6 @@ fn skip_unreadable<T: Default>(stream: &str, read: Result<T, LiveError>) -> Resu
         }
         read => read,
     }
-}
-
-fn opens(patterns: &[StreamPattern], stream: &str) -> bool {
-    patterns.iter().any(|pattern| pattern.matches(stream))
 }
 
 impl From<LiveError> for DisconnectReason {

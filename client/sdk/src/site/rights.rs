@@ -1,0 +1,50 @@
+//! JSON types of the routes `/site/v1/devices/{name}/rights`.
+
+use serde::{Deserialize, Serialize};
+
+/// Answer of both routes, and request of `POST`, which extends each listed right to the device.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct DeviceRights {
+    /// The time at which the name got this device, in ms; 0 if that was before the site kept it.
+    pub added: u64,
+    /// The rights and rules whose names or patterns reach the device.
+    pub rights: Vec<ListedRight>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ListedRight {
+    pub kind: RightKind,
+    /// The pattern of a sale, the stream of an offer, the id of a Grant, or else a name.
+    pub name: String,
+    /// The right for people, such as `the reader token grafana`.
+    #[serde(default)]
+    pub text: String,
+    /// Whether the right leaves the device out, because the device is newer.
+    #[serde(default)]
+    pub withheld: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RightKind {
+    Sale,
+    /// An offer of the owner that another program than the site serves.
+    Offer,
+    Token,
+    Grant,
+    Alarm,
+}
+
+impl DeviceRights {
+    /// Keeps the rights that leave the device out.
+    #[must_use]
+    pub fn withheld(mut self) -> Self {
+        self.rights.retain(|right| right.withheld);
+        self
+    }
+
+    /// The rights that open the device to others. An alarm rule only reports to the owner's receivers.
+    pub fn in_force(&self) -> impl Iterator<Item = &ListedRight> {
+        self.rights.iter().filter(|right| !right.withheld && right.kind != RightKind::Alarm)
+    }
+}

@@ -1,0 +1,139 @@
+//! Rights of a device: lists those that reach its name, and extends earlier ones to it.
+
+use std::sync::Arc;
+
+use axum::{
+    Json,
+    extract::{Path, State},
+};
+use weft_client::host::machine_time;
+use weft_core::device::Receiver;
+use weft_gateway::hosted::DeviceRights as _;
+use weft_registry::{DeviceRecord, parse_address};
+use weft_sdk::{
+    Error,
+    devices::{PAGE, for_each},
+    grants::{is_in_force, is_share},
+    site::{
+        rights::{DeviceRights, ListedRight, RightKind},
+        sales::device_of,
+    },
+};
+use weft_text::ids::short;
+
+use super::{Answer, JsonBody, devices::find_record, links::guest_account};
+use crate::{alarms, rights::reaches, site::Site};
+
+pub(super) async fn list(
+    State(site): State<Arc<Site>>,
+    Path(name): Path<String>,
+) -> Answer<DeviceRights> {
+    Ok(Json(rights_of(&site, &name).await?))
+}
+
+/// Extends only the rights that the request lists, so that the owner has seen each one.
+pub(super) async fn inherit(
+    State(site): State<Arc<Site>>,
+    Path(name): Path<String>,
+    JsonBody(request): JsonBody<DeviceRights>,
+) -> Answer<DeviceRights> {
+    let mut rights = rights_of(&site, &name).await?.rights;
+    let is_same = |a: &ListedRight, b: &ListedRight| a.kind == b.kind && a.name == b.name;
+    let is_listed = |asked: &&ListedRight| rights.iter().any(|right| is_same(right, asked));
+    if let Some(unknown) = request.rights.iter().find(|asked| !is_listed(asked)) {
+        return Err(Error::usage(format!("no right {:?} reaches {name}", unknown.name))
+            .next(format!("nothing was changed; see `weft device rights {name}`"))
+            .into());
+    }
+    rights.retain(|right| right.withheld && request.rights.iter().any(|it| is_same(it, right)));
+    site.rights.inherit(&name, request.added, &rights)?;
+    list(State(site), Path(name)).await
+}
+
+async fn rights_of(site: &Site, name: &str) -> Result<DeviceRights, Error> {
+    let record = find_record(site, name).await?;
+    let added = site.rights.added(name);
+    let mut rights = Vec::new();
+    let mut add = |kind, name: &str, text, withheld| {
+        rights.push(ListedRight { kind, name: name.to_owned(), text, withheld });
+    };
+    for (pattern, sale) in site.sales.get().sales.iter().filter(|(it, _)| reaches(it, name)) {
+        let text = format!("the sale of {pattern:?}");
+        add(RightKind::Sale, pattern, text, sale.withheld.contains(name));
+    }
+    for stream in other_offers(site, name).await? {
+        let text = format!("the offer of {stream:?} by a seller outside of the site");
+        add(RightKind::Offer, &stream, text, false);
+    }
+    for (token, patterns) in site.rights.tokens()? {
+        if patterns.iter().any(|pattern| reaches(pattern, name)) {
+            let text = format!("the reader token {token}");
+            add(RightKind::Token, &token, text, !site.rights.token_opens(&token, name));
+        }
+    }
+    for rule in alarms::list(site).iter().map(|it| &it.rule).filter(|it| reaches(&it.stream, name))
+    {
+        let text = format!("the alarm rule {} for {:?}", rule.name, rule.stream);
+        add(RightKind::Alarm, &rule.name, text, false);
+    }
+    rights.extend(grants(site, &record).await?);
+    Ok(DeviceRights { added, rights })
+}
+
+/// The streams of a device that the ledger lists for sale, and that the site does not sell.
+async fn other_offers(site: &Site, name: &str) -> Result<Vec<String>, Error> {
+    let stored = site.sales.get();
+    let node = site.node_client();
+    let page = async |after: Option<String>| {
+        node.offers(after.as_deref(), PAGE, None, Some(&site.owner)).await
+    };
+    let mut streams = Vec::new();
+    for_each(page, |listed| {
+        let stream = &listed.offer.stream;
+        if device_of(stream) == name && !stored.offered.contains(stream) {
+            streams.push(stream.clone());
+        }
+        Ok(())
+    })
+    .await?;
+    Ok(streams)
+}
+
+/// The Grants to read or command the device, or all devices of its owner.
+async fn grants(site: &Site, record: &DeviceRecord) -> Result<Vec<ListedRight>, Error> {
+    let Some(claim) = &record.claim else { return Ok(Vec::new()) };
+    let address = parse_address(&claim.address).map_err(Error::failed)?;
+    let node = site.node_client();
+    let page =
+        async |after: Option<String>| node.grants_by(&site.owner, after.as_deref(), PAGE).await;
+    let access = site.access.get();
+    let roster = site.members.roster();
+    let guest = guest_account(site)?;
+    let mut rights = Vec::new();
+    for_each(page, |info| {
+        let grant = info.decoded();
+        let id = grant.id.to_string();
+        let is_open = is_in_force(&info, machine_time()) && !access.ending.contains(&id);
+        if !is_open
+            || !is_share(grant)
+            || grant.rights.device.is_some_and(|it| it.address != address)
+        {
+            return Ok(());
+        }
+        let receiver = match &grant.rights.receiver {
+            Receiver::Account(to) if Some(to.address) == guest => "a guest".to_owned(),
+            Receiver::Account(to) => {
+                let account = to.address.text(site.plan.kind);
+                roster.name_of_account(&account).map_or(account, str::to_owned)
+            }
+            Receiver::Anyone => "anyone".to_owned(),
+            _ => "a group".to_owned(),
+        };
+        let text = format!("the share with {receiver} ({}, {})", grant.rights.actions, short(&id));
+        let withheld = !site.rights.grant_covers(grant, address);
+        rights.push(ListedRight { kind: RightKind::Grant, name: id, text, withheld });
+        Ok(())
+    })
+    .await?;
+    Ok(rights)
+}

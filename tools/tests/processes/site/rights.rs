@@ -1,0 +1,86 @@
+//! No earlier token, Grant or sale opens a new device, in whatever way its name has got it.
+
+use super::*;
+
+const ONLY_YOU: &str = "only you read it";
+
+/// Whether `token` gets `value` of the stream `temp` of a device.
+fn reads(site: &TestSite, token: &str, device: &str, value: &str) -> bool {
+    let path = format!("/v1/series?stream={device}/temp");
+    site.http("GET", &path, token, "").unwrap().1.contains(value)
+}
+
+fn token_of(site: &TestSite, line: &str) -> String {
+    site.value(line)["token"].as_str().unwrap().to_owned()
+}
+
+#[test]
+fn tokens_and_sales_leave_out_a_new_device_until_the_owner_agrees() {
+    let mut site = TestSite::start("");
+    site.publish(&site.add_sensor("hall"), "11.125");
+    site.flush();
+    site.run("market sell # --price 2 --site").ok();
+    site.run("alarm add warm */temp --above 99").ok();
+    let reader = token_of(&site, "token new grafana --all");
+    let query = token_of(&site, "grant token --private * --device hall --all-devices");
+    assert!(reads(&site, &reader, "hall", "11.125") && reads(&site, &query, "hall", "11.125"));
+
+    let added = site.run("device new cam");
+    for part in ["left out of the sale", "reader token grafana", "watched by the alarm rule warm"] {
+        assert!(added.err.contains(part), "{added:?}");
+    }
+    assert!(!added.ok().contains(ONLY_YOU), "the receivers of the rule get values");
+    site.run("alarm remove warm").ok();
+    let cam = Sensor { name: "cam".to_owned(), token: token_of(&site, "device token cam") };
+    site.publish(&cam, "22.125");
+    site.flush();
+    assert!(!reads(&site, &reader, "cam", "22.125") && !reads(&site, &query, "cam", "22.125"));
+    assert!(!site.run("market sell # --price 3 --site").ok().contains("cam/temp"));
+    site.run("device rights cam --inherit").ok();
+    assert!(reads(&site, &reader, "cam", "22.125"));
+    site.await_output("market list", "cam/temp");
+    assert_eq!(token_of(&site, "grant token --private * --device hall --all-devices"), query);
+    assert!(reads(&site, &query, "cam", "22.125"));
+
+    // The owner's undo keeps the rights, and a new device with the name has none.
+    site.run("device remove hall").ok();
+    assert!(!site.run("device on hall").ok().contains(ONLY_YOU));
+    assert!(reads(&site, &reader, "hall", "11.125") && reads(&site, &query, "hall", "11.125"));
+    site.run("device remove hall").ok();
+    assert!(site.run("device new hall").ok().contains(ONLY_YOU));
+    assert!(!reads(&site, &reader, "hall", "11.125") && !reads(&site, &query, "cam", "22.125"));
+    assert!(!site.run("device new shed --inherit").ok().contains(ONLY_YOU));
+
+    site.kill();
+    let registry = site.folder().join("devices/devices.toml");
+    site.run(&format!("device new roof --devices {}", registry.display())).ok();
+    site.up("");
+    for (device, withheld) in [("roof", true), ("hall", true), ("cam", false), ("shed", false)] {
+        let rights = site.value(&format!("device rights {device}"))["rights"].take();
+        let states = Vec::from_iter(rights.as_array().unwrap().iter().map(|it| &it["withheld"]));
+        assert_eq!(states, [withheld; 2], "{device}: {rights}");
+    }
+}
+
+#[test]
+fn a_link_leaves_out_a_sensor_that_the_management_route_adds_under_its_name() {
+    let site = TestSite::start("");
+    site.publish(&site.add_sensor("door"), "33.125");
+    site.flush();
+    let link = site.value("share door --link");
+    let (_, secret) = link["url"].as_str().unwrap().split_once('#').unwrap();
+    let guest = || site.http("GET", "/site/v1/guest/series?stream=door/temp", secret, "").unwrap();
+    site.run("device remove door").ok();
+    let sensor = Sensor {
+        name: "door".to_owned(),
+        token: "5a3269a4f5047e3025aeb081b5b3f61bcd20f43c".to_owned(),
+    };
+    let entry = format!(r#"{{"token":"{}","private":true}}"#, sensor.token);
+    let (status, body) = site.http("PUT", "/admin/devices/door", &site.login(), &entry).unwrap();
+    assert_eq!(status, 201, "{body}");
+    site.publish(&sensor, "44.125");
+    site.flush();
+    assert!(!guest().1.contains("44.125"));
+    site.run("device rights door --inherit").ok();
+    assert!(guest().1.contains("44.125"), "{:?}", guest());
+}
