@@ -10,6 +10,7 @@
 //! last-backup      time of the last backup                 market/       records of the seller
 //! alarms.json      alarm rules and their reports           members.toml  cards of all sites
 //! rights.toml      the tokens and Grants that each device has inherited, or has not
+//! backups.toml     public half of the backup key, and the schedule
 //! abandoned/       ledgers that the site has left after a second history
 //! ```
 
@@ -254,6 +255,10 @@ impl Folder {
 
     pub(crate) fn alarms(&self) -> PathBuf {
         self.0.join("alarms.json")
+    }
+
+    pub(crate) fn backups(&self) -> PathBuf {
+        self.0.join("backups.toml")
     }
 
     pub(crate) fn last_backup(&self) -> PathBuf {

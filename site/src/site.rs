@@ -30,6 +30,7 @@ use crate::{
     access::AccessStore,
     alarms::{self, AlarmStore},
     api,
+    backup::BackupState,
     counter::Counter,
     folder::{Folder, cannot_use, read_optional, write_secret},
     front,
@@ -42,6 +43,7 @@ use crate::{
     sales::{self, Sales},
     settings::SiteSettings,
     signers::Signers,
+    state_file::StateFile,
     upkeep,
 };
 
@@ -78,6 +80,7 @@ pub struct Site {
     pub(crate) members: Arc<Members>,
     pub(crate) network: Arc<Network>,
     pub(crate) alarms: Arc<AlarmStore>,
+    pub(crate) backups: StateFile<BackupState>,
     /// The client of the owner's account, with full access to the node.
     pub(crate) client: Client,
     pub(crate) owner: String,
@@ -157,6 +160,7 @@ impl Site {
             signer: Signer::open(&plan.folder, access.get().is_behind)?,
             access,
             alarms: AlarmStore::open(&plan.folder)?,
+            backups: BackupState::open(&plan.folder)?,
             counter: Arc::new(Counter::new(
                 client.clone(),
                 node.handle(),

@@ -9,11 +9,12 @@ use std::{
 use axum::{
     Json,
     body::Body,
-    extract::State,
+    extract::{Query, State, rejection::QueryRejection},
     http::header::CONTENT_TYPE,
     response::{IntoResponse as _, Response},
 };
 use futures_util::stream;
+use serde::{Deserialize, Serialize};
 use tokio::{
     sync::mpsc,
     task::spawn_blocking,
@@ -24,7 +25,8 @@ use weft_sdk::Error;
 
 use super::{Answer, JsonBody, Refusal, readings::prove_waiting};
 use crate::{
-    backup::{self, LastBackup},
+    archive::{BackupKey, PublicBackupKey},
+    backup::{self, BackupStatus, LastBackup, NewBackupKey},
     site::Site,
 };
 
@@ -40,9 +42,71 @@ const PIECES_MAX: usize = 16;
 /// Passes the archive to the body of the answer. An error cuts that body.
 struct BodyWriter(mpsc::Sender<io::Result<Vec<u8>>>);
 
-pub(super) async fn download(State(site): State<Arc<Site>>) -> Result<Response, Refusal> {
+/// Query of `GET /backup`. Other parameters are ignored, as in earlier releases.
+#[derive(Deserialize)]
+pub(super) struct DownloadParams {
+    accept: Option<Format>,
+    /// A second key that opens the file, with which the caller checks its copy.
+    check_key: Option<PublicBackupKey>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Format {
+    Age,
+}
+
+/// Answer of `POST /backup-keys`.
+#[derive(Serialize)]
+pub(super) struct GeneratedKey {
+    key: PublicBackupKey,
+    file: String,
+}
+
+pub(super) async fn show(State(site): State<Arc<Site>>) -> Answer<BackupStatus> {
+    require_lasting(&site)?;
+    Ok(Json(backup::status(&site)))
+}
+
+/// For the console. The site keeps nothing, so a secret that the owner fails to save does no harm.
+pub(super) async fn generate_key() -> Json<GeneratedKey> {
+    let key = BackupKey::generate();
+    Json(GeneratedKey { key: key.public(), file: key.file_text() })
+}
+
+pub(super) async fn set_key(
+    State(site): State<Arc<Site>>,
+    JsonBody(NewBackupKey { key, replace }): JsonBody<NewBackupKey>,
+) -> Answer<BackupStatus> {
+    require_lasting(&site)?;
+    let earlier = site.backups.update(|state| match &state.key {
+        Some(present) if *present != key && !replace => Err(NewBackupKey::refusal(present)),
+        _ => Ok(state.key.replace(key.clone())),
+    })?;
+    if earlier.is_some_and(|earlier| earlier != key) {
+        tracing::warn!("the backup key was replaced");
+    }
+    Ok(Json(backup::status(&site)))
+}
+
+pub(super) async fn download(
+    State(site): State<Arc<Site>>,
+    params: Result<Query<DownloadParams>, QueryRejection>,
+) -> Result<Response, Refusal> {
+    let Query(params) = params.map_err(Error::usage)?;
+    require_lasting(&site)?;
+    let keys = match site.backups.get().key.clone() {
+        None => Vec::new(),
+        // The command of 0.3.0 would take the file for a cut download.
+        Some(_) if params.accept.is_none() => {
+            let next = "use `weft` of the site's version, or add ?accept=age to the request";
+            return Err(Error::usage("this site encrypts its backups").next(next).into());
+        }
+        Some(key) => Vec::from_iter([key].into_iter().chain(params.check_key)),
+    };
+    let content_type =
+        if keys.is_empty() { "application/x-tar" } else { "application/octet-stream" };
     let folder = site.plan.folder.clone();
-    site.settings().map_err(|_| Error::usage("`weft dev` has no backups").next("use `weft up`"))?;
     if !matches!(timeout(FLUSH_TIME, prove_waiting(&site)).await, Ok(Ok(()))) {
         tracing::info!("the backup has readings that are not proved yet");
     }
@@ -52,15 +116,16 @@ pub(super) async fn download(State(site): State<Arc<Site>>) -> Result<Response, 
     let pause = site.sales.pause();
     let backup = spawn_blocking(move || backup::take(&folder)).await.map_err(Error::failed)??;
     drop(pause);
+    log_download(&site, !keys.is_empty());
     let (sender, mut pieces) = mpsc::channel(PIECES_MAX);
     spawn_blocking(move || {
-        if let Err(error) = backup.pack(BodyWriter(sender.clone())) {
+        if let Err(error) = backup.pack_for(&keys, &mut BodyWriter(sender.clone())) {
             tracing::warn!(%error, "a backup is incomplete");
             let _ = sender.blocking_send(Err(error));
         }
     });
     let body = Body::from_stream(stream::poll_fn(move |context| pieces.poll_recv(context)));
-    Ok(([(CONTENT_TYPE, "application/x-tar")], body).into_response())
+    Ok(([(CONTENT_TYPE, content_type)], body).into_response())
 }
 
 /// A route of its own, because only the client knows that the whole file is on its disk.
@@ -71,6 +136,23 @@ pub(super) async fn record(
     let time = last.time.min(machine_time().as_millis());
     backup::record(&site.plan.folder, time)?;
     Ok(Json(LastBackup { time }))
+}
+
+fn require_lasting(site: &Site) -> Result<(), Error> {
+    let refusal = |_| Error::usage("`weft dev` has no backups").next("use `weft up`");
+    site.settings().map(drop).map_err(refusal)
+}
+
+/// A warning, because the default log has no lower level. A full disk must not prevent a backup.
+fn log_download(site: &Site, is_encrypted: bool) {
+    tracing::warn!(is_encrypted, "a login downloads a backup");
+    let stored = site.backups.update(|state| {
+        state.add_download(machine_time().as_millis());
+        Ok(())
+    });
+    if let Err(error) = stored {
+        tracing::warn!(%error, "the list of downloads lacks this one");
+    }
 }
 
 impl Write for BodyWriter {

@@ -153,6 +153,9 @@ fn table() -> Vec<Route> {
         Route::new(Method::POST, "/sales/confirmation", Owner, sales::confirm),
         Route::new(Method::GET, "/sales/payments", Owner, sales::payments),
         Route::new(Method::GET, "/backup", Owner, backups::download),
+        Route::new(Method::GET, "/backups", Owner, backups::show),
+        Route::new(Method::POST, "/backup-keys", Owner, backups::generate_key),
+        Route::new(Method::POST, "/backup-key", Owner, backups::set_key),
         Route::new(Method::POST, "/last-backup", Owner, backups::record),
         Route::new(Method::GET, "/bill", Owner, bill::show),
     ]

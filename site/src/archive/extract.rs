@@ -6,14 +6,18 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs::{self, File},
-    io::{self, BufReader, Read, Seek as _},
+    io::{self, BufReader, Read, Seek as _, SeekFrom},
     path::{Component, Path, PathBuf},
 };
 
 use tar::{Archive, Entry, EntryType};
 use weft_sdk::Error;
 
-use super::{DigestWriter, FILES, FORMAT, MANIFEST, Manifest, is_below};
+use super::{
+    BackupKey, DigestWriter, FILES, FORMAT, MANIFEST, Manifest,
+    encryption::{Content, decrypt, is_encrypted},
+    is_below,
+};
 
 const DIGEST_BYTES: u64 = 32;
 
@@ -26,18 +30,38 @@ pub struct CheckedBackup {
     /// Digest of each place that is a file, by its name.
     digests: BTreeMap<String, [u8; 32]>,
     file: File,
+    /// The key of an encrypted file.
+    key: Option<BackupKey>,
 }
 
 impl CheckedBackup {
-    pub fn open(path: &Path) -> Result<Self, Error> {
+    /// Opens a file that can be encrypted. A file without encryption ignores `key`.
+    pub fn open(path: &Path, key: Option<&BackupKey>) -> Result<Self, Error> {
         let name = path.display();
         let file = File::open(path).map_err(|error| {
             Error::usage(format!("cannot read {name}: {error}")).next("check the name of the file")
         })?;
-        Self::check(file).map_err(|error| {
-            Error::usage(format!("cannot use {name}: {error}"))
-                .next("use another copy of the file that `weft backup` wrote; nothing was changed")
+        Self::check(file, key).map_err(|error| match (error.kind(), key) {
+            (io::ErrorKind::PermissionDenied, None) => Error::usage(format!("{name} is encrypted"))
+                .next("pass the site's backup key with --backup-key FILE; nothing was changed"),
+            (io::ErrorKind::PermissionDenied, Some(key)) => {
+                Error::usage(format!("the backup key {} does not open {name}", key.public())).next(
+                    "pass the key that the site had at the time of the backup; if this is that \
+                     key, the file is damaged; nothing was changed",
+                )
+            }
+            _ => Error::usage(format!("cannot use {name}: {error}"))
+                .next("use another copy of the file that `weft backup` wrote; nothing was changed"),
         })
+    }
+
+    /// Closes the file, which Windows would not rename otherwise.
+    pub(crate) fn into_manifest(self) -> Manifest {
+        self.manifest
+    }
+
+    pub(crate) const fn is_encrypted(&self) -> bool {
+        self.key.is_some()
     }
 
     /// Whether the file at `path` has the content of the place `name`.
@@ -49,7 +73,7 @@ impl CheckedBackup {
 
     /// Writes and syncs each place that `targets` names. The paths must not exist.
     pub(super) fn extract(&self, targets: &BTreeMap<&str, PathBuf>) -> io::Result<()> {
-        for entry in archive(&self.file)?.entries()?.skip(1) {
+        for entry in Archive::new(content(&self.file, self.key.as_ref())?).entries()?.skip(1) {
             let mut entry = entry?;
             let (place, rest) = split_name(&entry)?;
             let Some(target) = targets.get(place.as_str()) else { continue };
@@ -69,15 +93,22 @@ impl CheckedBackup {
         Ok(())
     }
 
-    pub(super) fn check(mut file: File) -> io::Result<Self> {
-        let length = file.metadata()?.len().saturating_sub(DIGEST_BYTES);
-        let actual = digest((&file).take(length))?;
-        let mut stated = [0; 32];
-        if file.read_exact(&mut stated).is_err() || actual != stated {
-            return Err(io::Error::other("the file is truncated, changed, or no backup"));
-        }
-        let mut archive = archive(&file)?;
-        let mut entries = archive.entries()?;
+    /// A missing or wrong key gives the kind `PermissionDenied`.
+    pub(super) fn check(file: File, key: Option<&BackupKey>) -> io::Result<Self> {
+        let key = match (is_encrypted(&file)?, key) {
+            (true, None) => return Err(io::ErrorKind::PermissionDenied.into()),
+            (true, Some(key)) => Some(key.clone()),
+            (false, _) => None,
+        };
+        let checked = content(&file, key.as_ref()).and_then(check_digest);
+        checked.map_err(|error| match error.kind() {
+            io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof => {
+                io::Error::other("the file is truncated, changed, or no backup")
+            }
+            _ => error,
+        })?;
+        let mut archive = Archive::new(content(&file, key.as_ref())?);
+        let mut entries = archive.entries_with_seek()?;
         let manifest = read_manifest(entries.next().transpose()?)?;
         let mut digests = BTreeMap::new();
         let mut roots = BTreeSet::new();
@@ -98,13 +129,27 @@ impl CheckedBackup {
                 return Err(io::Error::other(format!("invalid place {:?}", place.path)));
             }
         }
-        Ok(Self { manifest, digests, file })
+        drop(archive);
+        Ok(Self { manifest, digests, file, key })
     }
 }
 
-fn archive(mut file: &File) -> io::Result<Archive<BufReader<&File>>> {
+/// The archive with its digest, from the start.
+fn content<'a>(mut file: &'a File, key: Option<&BackupKey>) -> io::Result<Box<dyn Content + 'a>> {
+    if let Some(key) = key {
+        return Ok(Box::new(decrypt(file, key)?));
+    }
     file.rewind()?;
-    Ok(Archive::new(BufReader::new(file)))
+    Ok(Box::new(BufReader::new(file)))
+}
+
+fn check_digest(mut content: impl Content) -> io::Result<()> {
+    let length = content.seek(SeekFrom::End(0))?.saturating_sub(DIGEST_BYTES);
+    content.rewind()?;
+    let actual = digest((&mut content).take(length))?;
+    let mut stated = [0; 32];
+    content.read_exact(&mut stated)?;
+    if actual == stated { Ok(()) } else { Err(io::ErrorKind::InvalidData.into()) }
 }
 
 fn read_manifest(entry: Option<Entry<'_, impl Read>>) -> io::Result<Manifest> {

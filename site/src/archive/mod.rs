@@ -6,8 +6,10 @@
 //! digest 32          H("weft.bak", all bytes before), after the end of the archive
 //! ```
 //!
-//! The digest detects damage. It has no key, so it does not show who made the file.
+//! The digest detects damage. It has no key, so it does not show who made the file. The backup of a
+//! site with a backup key is all of this inside an encrypted file.
 
+mod encryption;
 mod extract;
 mod restore;
 #[cfg(test)]
@@ -24,6 +26,7 @@ use serde::{Deserialize, Serialize};
 use weft_core::digest::Hasher;
 
 pub use self::{
+    encryption::{BackupKey, PublicBackupKey},
     extract::CheckedBackup,
     restore::{Existing, RestoredPlace, restore},
     write::Backup,

@@ -33,7 +33,7 @@ fn restore(
     to: Option<&Path>,
     existing: Existing,
 ) -> Result<Vec<RestoredPlace>, weft_sdk::Error> {
-    super::restore(&CheckedBackup::open(file)?, to, existing)
+    super::restore(&CheckedBackup::open(file, None)?, to, existing)
 }
 
 fn mode(path: PathBuf) -> u32 {
@@ -119,6 +119,68 @@ fn a_truncated_or_changed_file_is_refused_before_any_write() {
         }
     }
     assert!(!to.exists());
+}
+
+/// The file `encrypted` of the service, with several chunks of the cipher.
+fn encrypted(dir: &TempDir, key: &BackupKey) -> PathBuf {
+    let file = dir.path().join("encrypted");
+    fs::write(dir.path().join("a/large"), "a secret ".repeat(15_000)).unwrap();
+    let backup = Backup::take("test", &[dir.path().join("a")]).unwrap();
+    backup.write_checked(&file, Some(&key.public())).unwrap();
+    file
+}
+
+#[test]
+fn only_its_key_opens_an_encrypted_backup() {
+    let dir = service();
+    let key_file = dir.path().join("backup.key");
+    fs::write(&key_file, BackupKey::generate().file_text()).unwrap();
+    let key = BackupKey::load(&key_file).unwrap();
+    let file = encrypted(&dir, &key);
+    assert!(!String::from_utf8_lossy(&fs::read(&file).unwrap()).contains("a secret"));
+    let cause = |key| CheckedBackup::open(&file, key).err().unwrap().cause().to_owned();
+    let other = BackupKey::generate();
+    assert!(cause(None).contains("is encrypted"));
+    assert!(cause(Some(&other)).contains("does not open"));
+    let backup = CheckedBackup::open(&file, Some(&key)).unwrap();
+    super::restore(&backup, Some(&dir.path().join("to")), Existing::Refuse).unwrap();
+    let read = |name: &str| fs::read(dir.path().join(name)).unwrap();
+    assert_eq!(read("to/a/large"), read("a/large"));
+    assert!(CheckedBackup::open(&dir.path().join("file"), Some(&key)).is_ok(), "a plain file");
+}
+
+#[test]
+fn a_cut_changed_or_extended_encrypted_file_is_refused() {
+    let dir = service();
+    let key = BackupKey::generate();
+    let file = encrypted(&dir, &key);
+    let whole = fs::read(&file).unwrap();
+    let is_refused = |bytes: &[u8]| {
+        fs::write(&file, bytes).unwrap();
+        CheckedBackup::open(&file, Some(&key)).is_err()
+    };
+    // The header ends with a line of 48 bytes, and a nonce of 16 bytes follows.
+    let payload = whole.windows(5).position(|it| it == b"\n--- ").unwrap() + 1 + 48 + 16;
+    let chunks = (payload..whole.len()).step_by((64 << 10) + 16);
+    for at in (0..payload).step_by(7).chain(chunks).chain([whole.len() - 1]) {
+        let mut changed = whole.clone();
+        changed[at] ^= 1;
+        assert!(is_refused(&whole[..at]) && is_refused(&changed), "at {at}");
+    }
+    assert!(is_refused(&[whole.as_slice(), &[0]].concat()));
+    assert!(!is_refused(&whole));
+}
+
+#[test]
+fn a_backup_replaces_an_encrypted_backup_and_no_other_encrypted_file() {
+    let dir = service();
+    let key = BackupKey::generate();
+    let file = encrypted(&dir, &key);
+    let backup = Backup::take("test", &[dir.path().join("b")]).unwrap();
+    backup.write_checked(&file, Some(&key.public())).unwrap();
+    let recipient = age::pq::Identity::generate().to_public();
+    fs::write(&file, age::encrypt(&recipient, b"passwords").unwrap()).unwrap();
+    assert!(backup.write(&file).unwrap_err().cause().contains("no backup"));
 }
 
 #[test]

@@ -15,7 +15,10 @@ use weft_durable::{OpenFiles, SnapshotEntry, snapshot_files};
 use weft_sdk::Error;
 use weft_text::files::canonical_path;
 
-use super::{CheckedBackup, DigestWriter, FILES, FORMAT, MANIFEST, Manifest, Place};
+use super::{
+    BackupKey, CheckedBackup, DigestWriter, FILES, FORMAT, MANIFEST, Manifest, Place,
+    PublicBackupKey, encryption,
+};
 
 /// Tries of a snapshot while files appear in its folder.
 const LISTINGS_MAX: u32 = 10;
@@ -100,7 +103,38 @@ impl Backup {
         draft.finish()
     }
 
-    pub(crate) fn pack(&self, output: impl Write) -> io::Result<()> {
+    /// As [`Self::write`], but encrypts for `key` if there is one, and reads the whole file back
+    /// before it gets its name.
+    pub(crate) fn write_checked(
+        &self,
+        file: &Path,
+        key: Option<&PublicBackupKey>,
+    ) -> Result<u64, Error> {
+        let check_key = BackupKey::generate();
+        let keys = key.map(|key| vec![key.clone(), check_key.public()]).unwrap_or_default();
+        let mut draft = Draft::create(file)?;
+        draft.require_outside(&self.manifest)?;
+        draft.append(|file| self.pack_for(&keys, file).and_then(|()| file.sync_all()))?;
+        draft.check(&check_key).map_err(|error| {
+            Error::failed(format!("the check of {} failed: {error}", file.display()))
+                .next("check that disk, or select another folder")
+        })?;
+        draft.finish()
+    }
+
+    /// Writes the backup so that each of `keys` opens it, and without a key unencrypted.
+    pub(crate) fn pack_for(
+        &self,
+        keys: &[PublicBackupKey],
+        output: &mut dyn Write,
+    ) -> io::Result<()> {
+        if keys.is_empty() {
+            return self.pack(output);
+        }
+        encryption::encrypt(keys, output, |output| self.pack(output))
+    }
+
+    fn pack(&self, output: &mut dyn Write) -> io::Result<()> {
         let mut archive = Builder::new(DigestWriter::new(BufWriter::new(output)));
         let header = |kind, mode, size| {
             let mut header = Header::new_gnu();
@@ -207,9 +241,9 @@ impl Draft {
         write(self.file.as_file_mut()).map_err(|error| unwritable(&self.path, &error))
     }
 
-    /// Returns the manifest, if the content is a whole backup.
-    pub(crate) fn check(&self) -> io::Result<Manifest> {
-        Ok(CheckedBackup::check(self.file.reopen()?)?.manifest)
+    /// Reads the content, which must be a whole backup.
+    pub(crate) fn check(&self, key: &BackupKey) -> io::Result<CheckedBackup> {
+        CheckedBackup::check(self.file.reopen()?, Some(key))
     }
 
     /// Gives the file its name. Returns the size in bytes.
@@ -288,5 +322,5 @@ fn is_replaceable(path: &Path) -> bool {
         let read = File::open(path).and_then(|mut file| file.read_exact(&mut start));
         read.is_ok() && start == MANIFEST.as_bytes()
     };
-    found.is_file() && (found.len() == 0 || is_backup())
+    found.is_file() && (found.len() == 0 || is_backup() || encryption::has_label(path))
 }

@@ -6,7 +6,7 @@ use weft_client::host::time_text::{self, TimeZone};
 use weft_core::time::Time;
 use weft_site::{
     Folder,
-    archive::{self, CheckedBackup, Existing, RestoredPlace},
+    archive::{self, BackupKey, CheckedBackup, Existing, RestoredPlace},
     copies,
     finder::{self, SERVICE_FOLDER},
 };
@@ -18,6 +18,9 @@ use crate::{failure::Failure, output::Output};
 pub(crate) struct Args {
     /// File that `weft backup` wrote
     file: PathBuf,
+    /// File with the secret of `weft backup key`, for an encrypted backup
+    #[arg(long, value_name = "FILE")]
+    backup_key: Option<PathBuf>,
     /// Put each file and directory into this folder, under its own name; for a site, its new folder
     /// [default: the places that were backed up; for a site, the folder of `weft up`]
     #[arg(long, value_name = "FOLDER")]
@@ -39,7 +42,8 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
         (_, true) => Existing::MoveAside,
         _ => Existing::Refuse,
     };
-    let backup = CheckedBackup::open(&args.file)?;
+    let key = args.backup_key.as_deref().map(BackupKey::load).transpose()?;
+    let backup = CheckedBackup::open(&args.file, key.as_ref())?;
     let manifest = &backup.manifest;
     let places = if manifest.kind == weft_site::backup::KIND {
         vec![restore_site(&backup, args, existing, output)?]

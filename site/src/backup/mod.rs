@@ -3,6 +3,8 @@
 //! Invariant: node and gateway are in one snapshot, which equals the folder after a kill. So the
 //! ledger of a backup has each body that its gateway knows as final.
 
+mod state;
+
 use std::{io::Write as _, path::Path, time::Duration};
 
 use serde::{Deserialize, Serialize};
@@ -10,11 +12,13 @@ use tokio::time::timeout;
 use weft_gateway::GatewayFiles;
 use weft_sdk::{Error, ErrorKind, site::SiteClient};
 
+pub(crate) use self::state::BackupState;
 use crate::{
-    archive::{Backup, Draft, Manifest},
+    archive::{Backup, BackupKey, Draft, Manifest, PublicBackupKey},
     first_start::require_files,
     folder::{Folder, read_optional, write_secret},
     settings::SiteSettings,
+    site::Site,
 };
 
 /// The kind of a site's backup, in its manifest.
@@ -27,6 +31,8 @@ const SILENCE_MAX: Duration = Duration::from_secs(60);
 pub struct WrittenBackup {
     pub manifest: Manifest,
     pub bytes: u64,
+    /// False if the site has no backup key.
+    pub is_encrypted: bool,
     /// Why the site does not know of this backup, if it does not.
     pub unrecorded: Option<Error>,
 }
@@ -39,12 +45,47 @@ pub(crate) struct LastBackup {
     pub(crate) time: u64,
 }
 
-/// Writes the backup of a folder whose site this process cannot ask.
+/// Request of `POST /backup-key`.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct NewBackupKey {
+    pub key: PublicBackupKey,
+    /// Whether the key may take the place of another one.
+    #[serde(default)]
+    pub replace: bool,
+}
+
+/// Answer of `GET /backups`, and of each change of key and schedule.
+#[derive(Serialize, Deserialize)]
+pub struct BackupStatus {
+    pub key: Option<PublicBackupKey>,
+    /// The time of the newest backup, in ms since the Unix epoch, as all times here.
+    pub last_backup: Option<u64>,
+    /// The times of the newest downloads. The oldest is first.
+    pub downloads: Vec<u64>,
+}
+
+impl NewBackupKey {
+    /// The error for a second key without `replace`.
+    pub fn refusal(present: &PublicBackupKey) -> Error {
+        Error::new(ErrorKind::Refused, format!("the site has the backup key {present}"))
+            .next("if that key is lost or stolen, add --replace; nothing was changed")
+    }
+}
+
+/// Writes and checks the backup of a folder whose site this process cannot ask. The file is
+/// encrypted if the folder has a backup key. Blocks.
 pub fn copy(folder: &Folder, file: &Path) -> Result<WrittenBackup, Error> {
     let backup = folder.as_owner(|| take(folder))?;
-    let bytes = backup.write(file)?;
+    let key = folder.as_owner(|| Ok(BackupState::open(folder)?.get().key.clone()))?;
+    let bytes = backup.write_checked(file, key.as_ref())?;
     let recorded = folder.as_owner(|| record(folder, backup.manifest.time));
-    Ok(WrittenBackup { manifest: backup.manifest, bytes, unrecorded: recorded.err() })
+    Ok(WrittenBackup {
+        manifest: backup.manifest,
+        bytes,
+        is_encrypted: key.is_some(),
+        unrecorded: recorded.err(),
+    })
 }
 
 /// Writes the backup of a running site. The file gets its name only with the right digest.
@@ -54,7 +95,9 @@ pub async fn download(site: &SiteClient, file: &Path) -> Result<WrittenBackup, E
             .next("repeat the command, or check the log of the site; no file was changed")
     };
     let mut draft = Draft::create(file)?;
-    let mut answer = site.download(&["backup"], &[]).await?;
+    let check_key = BackupKey::generate();
+    let query = [("accept", "age".to_owned()), ("check_key", check_key.public().to_string())];
+    let mut answer = site.download(&["backup"], &query).await?;
     loop {
         match timeout(SILENCE_MAX, answer.next_bytes()).await {
             Ok(Ok(Some(bytes))) => draft.append(|file| file.write_all(&bytes))?,
@@ -62,7 +105,9 @@ pub async fn download(site: &SiteClient, file: &Path) -> Result<WrittenBackup, E
             _ => return Err(cut()),
         }
     }
-    let manifest = draft.check().map_err(|_| cut())?;
+    let checked = draft.check(&check_key).map_err(|_| cut())?;
+    let is_encrypted = checked.is_encrypted();
+    let manifest = checked.into_manifest();
     // The restore of another kind writes to the paths that the file names.
     if manifest.kind != KIND || manifest.places.len() != 1 {
         return Err(Error::failed("the download is not the backup of a site")
@@ -72,7 +117,7 @@ pub async fn download(site: &SiteClient, file: &Path) -> Result<WrittenBackup, E
     let bytes = draft.finish()?;
     let last = LastBackup { time: manifest.time };
     let recorded = site.post::<LastBackup>(&["last-backup"], &last).await;
-    Ok(WrittenBackup { manifest, bytes, unrecorded: recorded.err() })
+    Ok(WrittenBackup { manifest, bytes, is_encrypted, unrecorded: recorded.err() })
 }
 
 /// Takes the snapshot. Refuses a site that could not start from it. Blocks.
@@ -88,6 +133,15 @@ pub(crate) fn take(folder: &Folder) -> Result<Backup, Error> {
     let (_, _registry_lock) = GatewayFiles::of(&gateway).all().map_err(Error::usage)?;
     // Each payment changes this folder, and an id that is newer than the ledger does no harm.
     Backup::take_with_records(KIND, folder.path(), Path::new("owner.key.changes"))
+}
+
+pub(crate) fn status(site: &Site) -> BackupStatus {
+    let state = site.backups.get();
+    BackupStatus {
+        key: state.key.clone(),
+        last_backup: last_time(&site.plan.folder),
+        downloads: state.downloads.clone(),
+    }
 }
 
 pub(crate) fn record(folder: &Folder, time: u64) -> Result<(), Error> {

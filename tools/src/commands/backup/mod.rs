@@ -1,6 +1,8 @@
 //! `weft backup`: writes all files of a site, gateway, seller or buyer into one file, also while
 //! that service runs.
 
+mod key;
+
 use std::path::{Path, PathBuf};
 
 use serde_json::json;
@@ -8,7 +10,7 @@ use weft_gateway::GatewayFiles;
 use weft_keys::Location;
 use weft_site::{
     Folder, SiteClient,
-    archive::{Backup, MARKET_KIND, Manifest},
+    archive::{Backup, MARKET_KIND},
     backup::{self, WrittenBackup},
     finder,
 };
@@ -26,12 +28,14 @@ pub(crate) struct Args {
 enum Service {
     /// Back up a site: its keys, ledger, devices and readings. Also works with a remote login
     Site {
-        /// File to write; it contains secrets. An earlier backup is replaced
+        /// File to write, encrypted if the site has a backup key. An earlier backup is replaced
         file: PathBuf,
         /// Folder of the site [default: the site of the context, or the one site of this user]
         #[arg(long, value_name = "DIR")]
         dir: Option<PathBuf>,
     },
+    /// Create the key with which the site encrypts each backup. Only you keep its secret
+    Key(key::Args),
     /// Back up a gateway: its key, registry files, queue and stores. Use the flags of the gateway
     Gateway {
         /// File to write; it contains secrets. An earlier backup is replaced
@@ -56,12 +60,25 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             if let Some(error) = &written.unrecorded {
                 output.note(&format!("note: the site has not noted the backup: {}", error.cause()));
             }
-            return show(&file, &written.manifest, written.bytes, output);
+            if !written.is_encrypted {
+                output.note(
+                    "warning: the backup is not encrypted, and has the keys to your money; run \
+                     `weft backup key FILE` once, and each later backup is",
+                );
+            }
+            return show(&file, &written, output);
         }
+        Service::Key(args) => return key::run(args, &running_site()?, output).await,
         Service::Gateway { file, files } => (file, take_gateway(&files, output)?),
         Service::Market { file, dir } => (file, take_market(&dir, output)?),
     };
-    show(&file, &backup.manifest, backup.write(&file)?, output)
+    let bytes = backup.write(&file)?;
+    let manifest = backup.manifest;
+    show(&file, &WrittenBackup { manifest, bytes, is_encrypted: false, unrecorded: None }, output)
+}
+
+fn running_site() -> Result<SiteClient, Failure> {
+    SiteClient::of(&weft_sdk::Settings::default()).ok_or_else(|| finder::missing().into())
 }
 
 /// Asks a running site for its backup, and copies the folder of a stopped one.
@@ -87,13 +104,15 @@ async fn write_site(file: &Path, dir: Option<PathBuf>) -> Result<WrittenBackup, 
     }?)
 }
 
-fn show(file: &Path, manifest: &Manifest, bytes: u64, output: Output) -> Result<(), Failure> {
+fn show(file: &Path, written: &WrittenBackup, output: Output) -> Result<(), Failure> {
+    let WrittenBackup { manifest, bytes, is_encrypted, .. } = written;
     let places = Vec::from_iter(manifest.places.iter().map(|it| it.path.display().to_string()));
     let file = file.display().to_string();
     let value = json!({ "file": file, "kind": manifest.kind, "time": manifest.time,
-        "bytes": bytes, "places": places });
+        "bytes": bytes, "places": places, "encrypted": is_encrypted });
+    let advice = if *is_encrypted { "only the backup key opens it" } else { "keep it secret" };
     output.show(&value, || {
-        format!("wrote {file}, {bytes} bytes; keep it secret. It has:\n  {}", places.join("\n  "))
+        format!("wrote {file}, {bytes} bytes; {advice}. It has:\n  {}", places.join("\n  "))
     })
 }
 
