@@ -8,6 +8,7 @@
 
 #![forbid(unsafe_code)]
 
+mod by_name;
 mod clients;
 pub mod cors;
 mod deadline;
@@ -15,6 +16,7 @@ mod http;
 mod listen;
 mod open_files;
 mod records;
+mod sockets;
 
 use std::{
     fmt::Display,
@@ -32,7 +34,7 @@ use rustls::{
         CryptoProvider,
         aws_lc_rs::{default_provider, kx_group},
     },
-    pki_types::{CertificateDer, PrivateKeyDer, UnixTime, pem::PemObject as _},
+    pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject as _},
     server::{ClientHello, ParsedCertificate, ResolvesServerCert},
     sign::CertifiedKey,
     version::{TLS12, TLS13},
@@ -40,6 +42,11 @@ use rustls::{
 use tokio_rustls::TlsAcceptor;
 use weft_durable::FileStamp;
 
+#[doc(hidden)]
+pub use self::{
+    by_name::SiteCertificates,
+    sockets::{bind_tcp, bind_udp},
+};
 pub use self::{
     clients::Client,
     deadline::SendDeadline,
@@ -68,13 +75,22 @@ pub fn acceptor(certificate: &Path, key: &Path, alpn: &[&[u8]]) -> Result<TlsAcc
 
 /// A certificate chain that follows its files. All clones serve the same chain.
 #[derive(Clone, Debug)]
-pub struct ServedCertificate(Arc<Certificate>);
+pub struct ServedCertificate {
+    main: Arc<Certificate>,
+    by_name: Option<Arc<by_name::ByName>>,
+}
 
 impl ServedCertificate {
     /// Reads certificate chain and private key from two PEM files.
     pub fn open(certificate: &Path, key: &Path) -> Result<Self, TlsError> {
-        let files = Files { certificate: certificate.to_owned(), key: key.to_owned() };
-        Ok(Self(Arc::new(Certificate::open(files, Arc::new(provider()))?)))
+        let files = CertificateFiles { certificate: certificate.to_owned(), key: key.to_owned() };
+        Ok(Self { main: Arc::new(Certificate::open(files, Arc::new(provider()))?), by_name: None })
+    }
+
+    /// Whether the chain of [`Self::open`] is for `host`, a name or an IP address.
+    #[doc(hidden)]
+    pub fn covers(&self, host: &str) -> bool {
+        ServerName::try_from(host).is_ok_and(|name| self.main.current_for(&name).is_some())
     }
 
     /// Creates a TLS acceptor for the protocols `alpn`.
@@ -91,17 +107,23 @@ impl ServedCertificate {
     }
 
     fn config(&self, alpn: &[&[u8]]) -> ServerConfig {
-        let server = ServerConfig::builder_with_provider(self.0.provider.clone())
+        let server = ServerConfig::builder_with_provider(self.main.provider.clone())
             .with_protocol_versions(&[&TLS13, &TLS12])
             .expect("the provider has suites of both versions");
-        let mut server = server.with_no_client_auth().with_cert_resolver(self.0.clone());
+        let resolver: Arc<dyn ResolvesServerCert> = match &self.by_name {
+            Some(by_name) => by_name.clone(),
+            None => self.main.clone(),
+        };
+        let mut server = server.with_no_client_auth().with_cert_resolver(resolver);
         server.alpn_protocols = alpn.iter().map(|name| name.to_vec()).collect();
         server
     }
 
     /// The first expiry in the chain that the next handshake gets, in ms since the Unix epoch.
     pub fn expiry_ms(&self) -> Option<u64> {
-        let first = self.0.current().cert.iter().filter_map(not_after).min()?;
+        let supplied = self.by_name.as_ref().and_then(|by_name| by_name.supplied.as_ref());
+        let chains = [self.main.current(), supplied.and_then(Certificate::current)];
+        let first = chains.iter().flatten().flat_map(|it| &it.cert).filter_map(not_after).min()?;
         Some(first.as_secs().saturating_mul(1_000))
     }
 }
@@ -129,13 +151,16 @@ fn provider() -> CryptoProvider {
 }
 
 /// PEM files of a certificate chain and its private key.
-#[derive(Debug)]
-struct Files {
-    certificate: PathBuf,
-    key: PathBuf,
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CertificateFiles {
+    /// The chain, with the certificate of the server first.
+    pub certificate: PathBuf,
+    /// The key of that certificate.
+    pub key: PathBuf,
 }
 
-impl Files {
+impl CertificateFiles {
     fn stamps(&self) -> [Option<FileStamp>; 2] {
         [&self.certificate, &self.key].map(|file| FileStamp::of(file))
     }
@@ -160,40 +185,51 @@ impl Files {
 /// Current certificate, with the state of its files.
 #[derive(Debug)]
 struct Certificate {
-    files: Files,
+    files: CertificateFiles,
     provider: Arc<CryptoProvider>,
     current: Mutex<Current>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Current {
-    key: Arc<CertifiedKey>,
-    /// State of the files at the last load, successful or not.
-    stamps: [Option<FileStamp>; 2],
+    key: Option<Arc<CertifiedKey>>,
+    /// State of the files at the last successful load.
+    loaded: [Option<FileStamp>; 2],
+    /// State of the files at the last warning.
+    reported: [Option<FileStamp>; 2],
 }
 
 impl Certificate {
-    fn open(files: Files, provider: Arc<CryptoProvider>) -> Result<Self, TlsError> {
+    fn open(files: CertificateFiles, provider: Arc<CryptoProvider>) -> Result<Self, TlsError> {
         // Read before the content, so that a concurrent change triggers another load.
-        let stamps = files.stamps();
-        let current = Current { key: Arc::new(files.read(&provider)?), stamps };
+        let loaded = files.stamps();
+        let key = Some(Arc::new(files.read(&provider)?));
+        let current = Current { key, loaded, reported: loaded };
         Ok(Self { files, provider, current: Mutex::new(current) })
     }
 
-    fn current(&self) -> Arc<CertifiedKey> {
+    /// A certificate whose files can appear later.
+    fn unread(files: CertificateFiles, provider: Arc<CryptoProvider>) -> Self {
+        Self { files, provider, current: Mutex::default() }
+    }
+
+    /// Each call repeats a failed load, because a file can become readable without a change.
+    fn current(&self) -> Option<Arc<CertifiedKey>> {
         let stamps = self.files.stamps();
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
-        if current.stamps != stamps {
-            current.stamps = stamps;
+        if current.loaded != stamps {
             match self.files.read(&self.provider) {
                 Ok(key) => {
                     let file = self.files.certificate.display();
                     tracing::info!(%file, "certificate reloaded");
-                    current.key = Arc::new(key);
+                    current.key = Some(Arc::new(key));
+                    current.loaded = stamps;
                 }
-                Err(error) => {
-                    tracing::warn!(%error, "cannot reload the certificate; keeping the old one")
+                Err(error) if current.reported != stamps => {
+                    tracing::warn!(%error, "cannot reload the certificate; keeping the old one");
+                    current.reported = stamps;
                 }
+                Err(_) => {}
             }
         }
         current.key.clone()
@@ -202,7 +238,7 @@ impl Certificate {
 
 impl ResolvesServerCert for Certificate {
     fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        Some(self.current())
+        self.current()
     }
 }
 
@@ -250,9 +286,9 @@ mod tests {
         let (old, new) = (made("old.example"), made("a-new-name.example"));
         put(&certificate, &old.chain);
         put(&key, &old.key);
-        let files = Files { certificate: certificate.clone(), key: key.clone() };
+        let files = CertificateFiles { certificate: certificate.clone(), key: key.clone() };
         let served = Certificate::open(files, Arc::new(provider())).unwrap();
-        let first = || served.current().cert.first().cloned().unwrap();
+        let first = || served.current().unwrap().cert.first().cloned().unwrap();
         assert_eq!(first(), old.der);
         put(&certificate, &new.chain);
         assert_eq!(first(), old.der, "the new certificate does not fit the old key");

@@ -18,6 +18,7 @@ use tokio_rustls::TlsAcceptor;
 use weft_durable::out_of_files_text;
 
 use crate::{
+    by_name::REACHED,
     clients::{Client, ClientLimiter},
     deadline::{DeadlineStream, SendDeadline},
     open_files::{admit, admit_device},
@@ -230,6 +231,7 @@ fn serve<S: ConnectionHandler>(
 ) -> Pin<Box<dyn Future<Output = ()> + Send>> {
     // Responses are written as a whole, so delaying packets only adds latency.
     let _ = stream.set_nodelay(true);
+    let reached = stream.local_addr().ok().map(|address| address.ip().to_canonical());
     let mut accepted = Accepted::from(client);
     accepted.is_confidential |= tls.is_some();
     let stream = DeadlineStream::new(stream, accepted.deadline.clone());
@@ -238,7 +240,8 @@ fn serve<S: ConnectionHandler>(
     };
     Box::pin(async move {
         // The stream is large, and each future that passes it on would keep room for a copy.
-        let handshake = Box::pin(async move { records::accept(&tls, stream).await.map(Box::new) });
+        let handshake = async move { records::accept(&tls, stream).await.map(Box::new) };
+        let handshake = Box::pin(REACHED.scope(reached, handshake));
         match timeout(HANDSHAKE_TIME, handshake).await {
             Ok(Ok(stream)) => handler.handle_accepted(stream, accepted, stop).await,
             Ok(Err(error)) => tracing::debug!(%error, "TLS handshake failed"),
