@@ -17,8 +17,12 @@ use reqwest::{
     redirect::Policy,
 };
 use rustls::{
-    RootCertStore,
-    pki_types::{CertificateDer, pem::PemObject as _},
+    ClientConfig, RootCertStore,
+    crypto::aws_lc_rs::default_provider,
+    pki_types::{
+        CertificateDer,
+        pem::{self, PemObject as _},
+    },
 };
 use weft_core::epoch::PROTOCOL_NEWEST;
 
@@ -33,6 +37,10 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Maximum number of redirects per request.
 const REDIRECTS_MAX: usize = 5;
+
+/// The start of a PEM text whose authorities are the only ones for the URL in the rest of the line.
+/// Other programs ignore that line.
+const PIN_PREFIX: &str = "Only authority of ";
 
 /// A local address that only gets requests while its server holds the port.
 struct UrlGuard {
@@ -51,7 +59,17 @@ pub fn guard_url(url: String, is_held: impl Fn() -> bool + Send + Sync + 'static
 
 /// Certificate authorities that are trusted in addition to those of the system.
 #[derive(Clone, Debug, Default)]
-pub struct Authorities(Vec<Certificate>);
+pub struct Authorities {
+    certificates: Vec<Certificate>,
+    pin: Option<Arc<Pin>>,
+}
+
+/// The only authorities that count for one server.
+#[derive(Debug)]
+struct Pin {
+    server: Url,
+    roots: RootCertStore,
+}
 
 /// Error of a file without usable certificates of authorities.
 #[derive(Debug, thiserror::Error)]
@@ -64,31 +82,51 @@ pub struct AuthoritiesError {
 }
 
 impl Authorities {
+    /// For a site: the protocol (ALPN) by which a client asks for the site's own certificate.
+    #[doc(hidden)]
+    pub const PINNED_ALPN: &[u8] = b"weft-pinned";
+
     /// Reads the certificates in a PEM file.
     pub fn load(path: &Path) -> Result<Self, AuthoritiesError> {
         let wrong = |cause: String| AuthoritiesError { path: path.to_owned(), cause };
-        let found = CertificateDer::pem_file_iter(path).and_then(Iterator::collect);
-        Self::of(found.map_err(|error| wrong(error.to_string()))?).map_err(wrong)
+        let pem = std::fs::read(path).map_err(|error| wrong(pem::Error::Io(error).to_string()))?;
+        Self::from_pem(&pem).map_err(wrong)
     }
 
     /// For `weft-sdk`: reads the certificates in a PEM text.
     #[doc(hidden)]
     pub fn from_pem(pem: &[u8]) -> Result<Self, String> {
-        let found = CertificateDer::pem_slice_iter(pem).collect::<Result<_, _>>();
-        Self::of(found.map_err(|error| error.to_string())?)
-    }
-
-    fn of(found: Vec<CertificateDer<'static>>) -> Result<Self, String> {
-        if found.is_empty() {
+        let mut certificates = Vec::new();
+        let mut roots = RootCertStore::empty();
+        for der in CertificateDer::pem_slice_iter(pem) {
+            let der = der.map_err(|error| error.to_string())?;
+            certificates.push(Certificate::from_der(&der).map_err(|error| error.to_string())?);
+            roots.add(der).map_err(|error| error.to_string())?;
+        }
+        if certificates.is_empty() {
             return Err("the file contains no certificate".to_owned());
         }
-        let mut store = RootCertStore::empty();
-        let authority = |der: CertificateDer<'static>| {
-            let made = Certificate::from_der(&der).map_err(|error| error.to_string())?;
-            store.add(der).map_err(|error| error.to_string())?;
-            Ok::<_, String>(made)
-        };
-        Ok(Self(found.into_iter().map(authority).collect::<Result<_, _>>()?))
+        let text = String::from_utf8_lossy(pem);
+        let server = text.lines().next().and_then(|line| line.strip_prefix(PIN_PREFIX));
+        let server = server.map(Url::parse).transpose().map_err(|error| error.to_string())?;
+        Ok(Self { certificates, pin: server.map(|server| Arc::new(Pin { server, roots })) })
+    }
+
+    /// For `weft-sdk`: a PEM text after which the authorities of the system do not count for `url`.
+    #[doc(hidden)]
+    pub fn pinned_pem(pem: &str, url: &str) -> String {
+        format!("{PIN_PREFIX}{url}\n{pem}")
+    }
+}
+
+impl Pin {
+    fn config(&self) -> ClientConfig {
+        let config = ClientConfig::builder_with_provider(Arc::new(default_provider()))
+            .with_safe_default_protocol_versions()
+            .expect("the provider has suites of the default versions");
+        let mut config = config.with_root_certificates(self.roots.clone()).with_no_client_auth();
+        config.alpn_protocols = vec![b"http/1.1".to_vec(), Authorities::PINNED_ALPN.to_vec()];
+        config
     }
 }
 
@@ -104,7 +142,10 @@ pub(super) struct Transport {
 
 impl Transport {
     /// Creates a transport to the node at `base`.
-    pub(super) fn new(base: &Url, authorities: Authorities) -> Result<Self, reqwest::Error> {
+    pub(super) fn new(base: &Url, mut authorities: Authorities) -> Result<Self, reqwest::Error> {
+        if authorities.pin.as_ref().is_some_and(|pin| pin.server.origin() != base.origin()) {
+            authorities.pin = None;
+        }
         let is_local = is_local(base);
         let plain = builder(is_local).tls_certs_only([]).build()?;
         let transport = Self { plain, secure: Arc::default(), authorities, is_local };
@@ -160,7 +201,11 @@ impl Transport {
     }
 
     fn secure_builder(&self) -> ClientBuilder {
-        builder(self.is_local).tls_certs_merge(self.authorities.0.clone())
+        let builder = builder(self.is_local);
+        match &self.authorities.pin {
+            Some(pin) => builder.tls_backend_preconfigured(pin.config()),
+            None => builder.tls_certs_merge(self.authorities.certificates.clone()),
+        }
     }
 }
 
@@ -240,6 +285,13 @@ mod tests {
         for host in ["localhost.example", "128.0.0.1", "10.0.0.1", "[::2]", "notlocalhost"] {
             assert!(!is_local(&url(&format!("http://{host}:7/x"))), "{host}");
         }
+    }
+
+    #[test]
+    fn a_saved_pin_is_read() {
+        let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../testing/compat/files");
+        let authorities = Authorities::load(&samples.join("pinned-authority.pem")).unwrap();
+        assert_eq!(authorities.pin.unwrap().server, url("https://farm.example.org:4883"));
     }
 
     #[test]

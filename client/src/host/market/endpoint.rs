@@ -39,7 +39,12 @@ impl BuyerEndpoint {
 
     /// Looks up `HOST:PORT`. Prefers an address to which this machine has a route, and then IPv4.
     pub async fn resolve(place: &str) -> Option<SocketAddr> {
-        let found = lookup_host(place).await.ok()?;
+        Self::choose(lookup_host(place).await.ok()?)
+    }
+
+    /// The choice of [`Self::resolve`] among the addresses of one name.
+    #[doc(hidden)]
+    pub fn choose(found: impl Iterator<Item = SocketAddr>) -> Option<SocketAddr> {
         found.min_by_key(|address| (!has_route(*address), address.is_ipv6()))
     }
 
@@ -55,6 +60,10 @@ impl Dial for BuyerEndpoint {
     fn dial(&self, id: NodeId, address: SocketAddr) -> DialFuture<'_> {
         Box::pin(async move {
             let failed = |cause| DialError { address, cause };
+            // An offer can have both IP versions, and QUIC would wait for its timeout.
+            if !has_route(address) {
+                return Err(failed("this machine has no route to that address".to_owned()));
+            }
             let door = self.door_for(address).await.map_err(|error| failed(error.to_string()))?;
             door.dial(PeerAddress { id, address }).await.map_err(|error| failed(error.to_string()))
         })

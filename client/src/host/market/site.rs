@@ -16,7 +16,7 @@ use weft_core::{
 };
 use weft_market::drive::{Lapse, LapseReceiver, Ledger as _, SellerPort, SellerRouter};
 use weft_net::{AlpnEndpoint, AlpnListener};
-use weft_tls::ServedCertificate;
+use weft_tls::{ServedCertificate, bind_tcp};
 
 use super::{HttpLedger, MarketError, SellerEndpoint, lock, random_secret, web};
 
@@ -102,7 +102,8 @@ impl SellerSite {
         let certificate = tls.map(|(chain, key)| ServedCertificate::open(chain, key)).transpose();
         let certificate = certificate
             .map_err(|error| MarketError::Terms { what: "certificate", rule: error.to_string() })?;
-        let bound = TcpListener::bind(listen).await.and_then(|tcp| Ok((tcp.local_addr()?, tcp)));
+        let listener = bind_tcp(listen).and_then(TcpListener::from_std);
+        let bound = listener.and_then(|tcp| Ok((tcp.local_addr()?, tcp)));
         let (address, listener) = bound.map_err(|error| MarketError::Terms {
             what: "address for HTTP",
             rule: format!("cannot listen on {listen}: {error}"),
