@@ -59,6 +59,8 @@ pub struct Host {
     pub rewind_since: Option<Arc<RewindTest>>,
     /// Whether the points of a device without that setting merge.
     pub merges_points: bool,
+    /// Takes the place of the files in the section `tls`.
+    pub certificate: Option<weft_tls::ServedCertificate>,
     /// Wraps the HTTP routes of the gateway.
     pub front: Option<Box<Front>>,
 }

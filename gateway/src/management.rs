@@ -4,7 +4,7 @@
 
 use std::{
     io,
-    net::{Ipv4Addr, Ipv6Addr, SocketAddr},
+    net::{Ipv4Addr, SocketAddr},
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
@@ -48,13 +48,9 @@ impl Management {
     /// Creates the operator token, and tells the commands of this machine the HTTP address. In a
     /// read-only folder both fail, and commands edit the files.
     pub(crate) fn announce(&self, mut http: SocketAddr) -> Option<RunFile> {
+        // A socket on `[::]` serves IPv4 too, and a machine can lack `::1`.
         if http.ip().is_unspecified() {
-            let is_v4 = http.is_ipv4();
-            http.set_ip(if is_v4 {
-                Ipv4Addr::LOCALHOST.into()
-            } else {
-                Ipv6Addr::LOCALHOST.into()
-            });
+            http.set_ip(Ipv4Addr::LOCALHOST.into());
         }
         let token = OperatorToken::beside(&self.registry).load_or_create();
         token.inspect_err(|error| tracing::debug!(%error, "no operator token")).ok()?;

@@ -58,9 +58,13 @@ impl Tls {
         let key = &config.tls.key_file;
         let certificate = ServedCertificate::open(certificate, key)
             .map_err(|error| StartError::Tls(error.to_string()))?;
+        Ok(Some(Self::of(certificate)))
+    }
+
+    pub(crate) fn of(certificate: ServedCertificate) -> Self {
         let mqtt = certificate.device_acceptor(&[b"mqtt"]);
         let http = certificate.device_acceptor(&[b"http/1.1"]);
-        Ok(Some(Self { mqtt, http, certificate }))
+        Self { mqtt, http, certificate }
     }
 }
 

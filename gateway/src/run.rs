@@ -104,7 +104,10 @@ impl Gateway {
         let files = GatewayFiles::of(&config);
         files.check_listed().map_err(|error| not_whole(&config, error))?;
         let node = node(&config.gateway)?;
-        let tls = Tls::open(&config)?;
+        let tls = match &host.certificate {
+            Some(certificate) => Some(Tls::of(certificate.clone())),
+            None => Tls::open(&config)?,
+        };
         let key = Arc::new(GatewayAccount::open(&config, key)?);
         let account = key.signs_for();
         let reported = Arc::new(ReportedStreams::open(&config, account)?);
@@ -147,8 +150,7 @@ impl Gateway {
         let epcis = Epcis::open(&config.gateway.data_dir, context);
         let epcis = epcis.map_err(|error| not_opened(&config, &error.into()))?;
         let mut listeners = JoinSet::new();
-        let addresses =
-            shared.open_listeners(hosted, tls, &epcis, &stopping, &mut listeners).await?;
+        let addresses = shared.open_listeners(hosted, tls, &epcis, &stopping, &mut listeners)?;
         let downlink = shared.connections.clone();
         let live = shared.live.clone();
         let commands = CommandHandle(Arc::downgrade(&shared.control.commands));

@@ -16,6 +16,7 @@
 
 mod blocks;
 mod control;
+mod datagrams;
 mod options;
 
 use std::{
@@ -80,16 +81,16 @@ pub(crate) async fn serve(
     requests_max: usize,
     mut stop: watch::Receiver<bool>,
 ) {
-    let socket = Arc::new(socket);
+    let socket = Arc::new(datagrams::Datagrams::new(socket));
     let server = Arc::new(server);
     let slots = Arc::new(Semaphore::new(requests_max));
     let mut buffer = vec![0; DATAGRAM_BYTES_MAX];
     loop {
         let received = tokio::select! {
             () = wait_until_set(&mut stop) => return,
-            received = socket.recv_from(&mut buffer) => received,
+            received = socket.receive(&mut buffer) => received,
         };
-        let (length, from) = match received {
+        let (length, ends) = match received {
             Ok(received) => received,
             Err(error) => {
                 // Some systems report here that an earlier response reached no socket.
@@ -105,10 +106,10 @@ pub(crate) async fn serve(
         let socket = socket.clone();
         let server = server.clone();
         tokio::spawn(async move {
-            if let Some(answer) = answer(&server, request, from).await
+            if let Some(answer) = answer(&server, request, ends.client()).await
                 && let Ok(bytes) = answer.to_bytes_unlimited()
             {
-                let _ = socket.send_to(&bytes, from).await;
+                let _ = socket.respond(&bytes, ends).await;
             }
             drop(slot);
         });

@@ -13,7 +13,7 @@ use tokio::{
 };
 use weft_client::host::NodeClient;
 use weft_core::keys::Sign as _;
-use weft_tls::{ConnectionLimits, ConnectionSlots, listen, wait_until_set};
+use weft_tls::{ConnectionLimits, ConnectionSlots, bind_tcp, bind_udp, listen, wait_until_set};
 
 use super::{Addresses, limits, not_opened};
 use crate::{
@@ -179,7 +179,7 @@ impl Shared {
         })
     }
 
-    pub(super) async fn open_listeners(
+    pub(super) fn open_listeners(
         &self,
         HostedConfig { config, added, host }: HostedConfig<'_>,
         tls: Option<Tls>,
@@ -218,26 +218,26 @@ impl Shared {
         let for_mqtt = ConnectionLimits::new(mqtt_slots, usize::MAX, DRAIN_TIME);
         let slots = ConnectionSlots::new(config.http.connections_max);
         let for_http = ConnectionLimits::new(slots, config.http.connections_per_client, DRAIN_TIME);
-        let (mqtt, listener) = bind("MQTT", config.mqtt.listen).await?;
+        let (mqtt, listener) = bind("MQTT", config.mqtt.listen)?;
         let handler = self.mqtt.clone();
         listeners.spawn(listen(listener, None, handler, for_mqtt.clone(), stop.clone()));
-        let (http_at, listener) = bind("HTTP", config.http.listen).await?;
+        let (http_at, listener) = bind("HTTP", config.http.listen)?;
         listeners.spawn(listen(listener, None, http.clone(), for_http.clone(), stop.clone()));
         let mut mqtts = None;
         let mut https = None;
         if let Some(tls) = tls {
-            let (at, listener) = bind("MQTT over TLS", config.mqtt.tls_listen).await?;
+            let (at, listener) = bind("MQTT over TLS", config.mqtt.tls_listen)?;
             let handler = self.mqtt.clone();
             let stop_too = stop.clone();
             listeners.spawn(listen(listener, Some(tls.mqtt), handler, for_mqtt, stop_too));
             mqtts = Some(at);
-            let (at, listener) = bind("HTTPS", config.http.tls_listen).await?;
+            let (at, listener) = bind("HTTPS", config.http.tls_listen)?;
             listeners.spawn(listen(listener, Some(tls.http), http, for_http, stop.clone()));
             https = Some(at);
         }
         let address = config.coap.listen;
         let failed = |cause| StartError::Listen { what: "CoAP", address, cause };
-        let socket = UdpSocket::bind(address).await.map_err(failed)?;
+        let socket = bind_udp(address).and_then(UdpSocket::from_std).map_err(failed)?;
         let coap = socket.local_addr().map_err(failed)?;
         let most = config.coap.requests_max;
         let server = coap::Server::new(receipts(most), self.control.clone(), self.clock.clone());
@@ -253,11 +253,8 @@ impl Shared {
     }
 }
 
-async fn bind(
-    what: &'static str,
-    address: SocketAddr,
-) -> Result<(SocketAddr, TcpListener), StartError> {
+fn bind(what: &'static str, address: SocketAddr) -> Result<(SocketAddr, TcpListener), StartError> {
     let failed = |cause| StartError::Listen { what, address, cause };
-    let listener = TcpListener::bind(address).await.map_err(failed)?;
+    let listener = bind_tcp(address).and_then(TcpListener::from_std).map_err(failed)?;
     Ok((listener.local_addr().map_err(failed)?, listener))
 }
