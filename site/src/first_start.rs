@@ -27,11 +27,12 @@ use weft_sdk::{
 use crate::{
     access::AccessStore,
     folder::{Folder, cannot_use},
-    hosts::machine_name,
+    hosts::{machine_name, parse_host},
     join,
     members::Members,
-    settings::{GatewaySettings, SiteSettings, everywhere},
-    tls,
+    settings::{GatewaySettings, SiteSettings},
+    sockets::{Transport, available},
+    tls, trial,
 };
 
 /// The balances of a new network. The owner's pays a million bonds.
@@ -78,7 +79,10 @@ pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared,
     let mut notes = if is_new { settings.moved_ports() } else { Vec::new() };
     settings.name = options.name.clone().unwrap_or(settings.name);
     settings.ports.http = options.port.unwrap_or(settings.ports.http);
-    settings.host = options.host.or(settings.host).filter(|host| !host.is_empty());
+    // A unit passes the same flag at each start, and an earlier version has accepted more hosts.
+    if let Some(host) = options.host.filter(|host| settings.host.as_ref() != Some(host)) {
+        settings.host = if host.is_empty() { None } else { Some(parse_host(&host)?) };
+    }
     let mut partner_hosts = Vec::new();
     for Setting { key, value, .. } in &options.set {
         match key.strip_prefix("partners.") {
@@ -93,8 +97,7 @@ pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared,
         settings.joining = ticket.as_ref().map(SiteCode::to_string).or(settings.joining);
     }
     // A refused flag changes nothing, and creates no site.
-    settings.check(folder)?;
-    settings.check_ports(stored.as_ref())?;
+    notes.extend(trial::try_changes(folder, &settings, stored.as_ref())?);
     let access = Arc::new(AccessStore::open(folder)?);
     let moves = check_moves(folder, stored.as_ref(), &access, &partner_hosts)?;
     if stored.as_ref() != Some(&settings) {
@@ -147,10 +150,26 @@ pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared,
              or shared with it, keep the name that they had for it"
         ));
     }
-    tls::renew(folder, &Vec::from_iter(access.hosts.iter().chain(&settings.host).cloned()))?;
+    tls::renew(folder, &settings, &access)?;
     let mut node = settings.node(folder)?;
     node.added.p2p.site = Some(members.site_peers(options.accepts_rollback));
-    Ok(Prepared { gateway: settings.gateway(folder)?, node, settings, is_new, notes })
+    let mut gateway = settings.gateway(folder)?;
+    choose_sockets(&mut node, &mut gateway);
+    Ok(Prepared { settings, node, gateway, is_new, notes })
+}
+
+fn choose_sockets(node: &mut NodeSettings, gateway: &mut GatewaySettings) {
+    let gateway = &mut gateway.released;
+    for (listen, transport) in [
+        (&mut node.p2p.listen, Transport::Udp),
+        (&mut gateway.coap.listen, Transport::Udp),
+        (&mut gateway.http.listen, Transport::Tcp),
+        (&mut gateway.http.tls_listen, Transport::Tcp),
+        (&mut gateway.mqtt.listen, Transport::Tcp),
+        (&mut gateway.mqtt.tls_listen, Transport::Tcp),
+    ] {
+        *listen = available(listen.port(), &[transport]);
+    }
 }
 
 /// Returns the account of each member in `--set partners.NAME=HOST`, with its host.
@@ -238,7 +257,7 @@ pub(crate) fn open_or_create_key(path: &Path) -> Result<PublicKey, Error> {
 /// The endpoint exists before the first private device, because partners get it when they join.
 fn open_reader_endpoint(folder: &Folder, settings: &SiteSettings) -> Result<(), Error> {
     let registry = folder.registry();
-    let listen = everywhere(settings.ports.readers);
+    let listen = available(settings.ports.readers, &[Transport::Udp]);
     let stored = PrivateDevices::load(&registry)?;
     if stored.as_ref().is_some_and(|private| private.listen == listen) {
         return Ok(());

@@ -23,7 +23,7 @@ use weft_sdk::{
     devices::private,
     site::{
         api::SiteCard,
-        code::{InvitingNetwork, SiteCode, is_host},
+        code::{InvitingNetwork, SiteCode, is_host, url_host},
     },
 };
 use weft_text::labels::parse_name;
@@ -32,7 +32,7 @@ use crate::{
     access::{AccessStore, Partner},
     folder::Folder,
     hosts::lan_addresses,
-    members::{Counterpart, Members, SignedCard, Validators, bare_host, is_address, peer_host},
+    members::{Counterpart, Members, SignedCard, Validators, bare_host, is_address},
     settings::SiteSettings,
 };
 
@@ -200,7 +200,7 @@ pub(crate) fn card(
     host: &str,
 ) -> Result<SiteCard, Error> {
     let node_key = weft_keys::open(&folder.node_key())?.public_key().clone();
-    let host = peer_host(host);
+    let host = url_host(host);
     let peer = |id, port| FixedPeer { id, host: host.clone(), port };
     Ok(SiteCard {
         owner: address_of(Some(&folder.owner_key()))?.text(kind),

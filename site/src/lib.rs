@@ -41,8 +41,10 @@ mod sales;
 mod settings;
 mod signers;
 mod site;
+mod sockets;
 mod state_file;
 mod tls;
+mod trial;
 mod upkeep;
 pub mod warnings;
 

@@ -12,6 +12,7 @@ use weft_sdk::{
     Error,
     site::{
         api::{CodeRequest, IssuedCode},
+        code::url_host,
         finder,
     },
 };
@@ -91,7 +92,6 @@ impl Site {
     fn remote_url(&self, host: Option<&str>) -> Result<String, Error> {
         let Role::Lasting(settings) = &self.plan.role else { return self.local_url() };
         let host = host.map_or_else(|| self.hosts().swap_remove(0), str::to_owned);
-        let host = if host.contains(':') { format!("[{host}]") } else { host };
-        Ok(format!("https://{host}:{}", settings.ports.https))
+        Ok(format!("https://{}:{}", url_host(&host), settings.ports.https))
     }
 }

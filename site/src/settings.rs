@@ -4,7 +4,8 @@
 
 use std::{
     collections::BTreeMap,
-    net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket},
+    net::Ipv4Addr,
+    path::{self, Path},
 };
 
 use serde::{Deserialize, Serialize};
@@ -21,6 +22,7 @@ use weft_sdk::{
 
 use crate::{
     folder::{Folder, read_optional, write_secret},
+    sockets::{Transport, everywhere},
     tls,
 };
 
@@ -62,6 +64,15 @@ const FIXED: [&str; 17] = [
     "gateway.queue.seal",
 ];
 
+/// Settings that name a file outside of the site's own ones.
+const FILES: [&str; 5] = [
+    "gateway.gateway.ca_file",
+    "gateway.tls.certificate_file",
+    "gateway.tls.key_file",
+    "node.tls.certificate_file",
+    "node.tls.key_file",
+];
+
 /// All settings of a gateway.
 pub(crate) type GatewaySettings = Extended<weft_gateway::Config, AddedConfig>;
 
@@ -96,19 +107,20 @@ impl SiteSettings {
                 SitePorts { http, peers: after(1), https: after(3), readers: after(4), ..wanted };
         }
         let mut taken = Vec::new();
-        let mut choose = |wanted: u16, is_free: fn(u16) -> bool| {
-            let free = (wanted..=u16::MAX).find(|port| !taken.contains(port) && is_free(*port));
+        let mut choose = |wanted: u16, transport: Transport| {
+            let free =
+                (wanted..=u16::MAX).find(|port| !taken.contains(port) && transport.is_free(*port));
             taken.extend(free);
             free.unwrap_or(wanted)
         };
         let ports = SitePorts {
-            http: port.unwrap_or_else(|| choose(wanted.http, is_tcp_free)),
-            https: choose(wanted.https, is_tcp_free),
-            readers: choose(wanted.readers, is_udp_free),
-            peers: choose(wanted.peers, is_udp_free),
-            mqtt: choose(wanted.mqtt, is_tcp_free),
-            mqtts: choose(wanted.mqtts, is_tcp_free),
-            coap: choose(wanted.coap, is_udp_free),
+            http: port.unwrap_or_else(|| choose(wanted.http, Transport::Tcp)),
+            https: choose(wanted.https, Transport::Tcp),
+            readers: choose(wanted.readers, Transport::Udp),
+            peers: choose(wanted.peers, Transport::Udp),
+            mqtt: choose(wanted.mqtt, Transport::Tcp),
+            mqtts: choose(wanted.mqtts, Transport::Tcp),
+            coap: choose(wanted.coap, Transport::Udp),
             buyers: None,
         };
         let set = BTreeMap::new();
@@ -143,8 +155,9 @@ impl SiteSettings {
             return Ok(port);
         }
         let mut later = (settings.ports.readers..=u16::MAX).skip(1);
-        let port =
-            later.find(|port| is_tcp_free(*port) && is_udp_free(*port)).ok_or_else(|| {
+        let port = later
+            .find(|port| Transport::Tcp.is_free(*port) && Transport::Udp.is_free(*port))
+            .ok_or_else(|| {
                 Error::failed("found no free port for buyers")
                     .next("choose one with `weft up --set ports.buyers=PORT`")
             })?;
@@ -206,9 +219,28 @@ impl SiteSettings {
         }
         match value {
             "" => self.set.remove(key),
+            // The next start can have another working directory.
+            _ if FILES.contains(&key) => {
+                let path = path::absolute(value).map_err(invalid_part)?;
+                self.set.insert(key.to_owned(), path.display().to_string())
+            }
             _ => self.set.insert(key.to_owned(), value.to_owned()),
         };
         Ok(())
+    }
+
+    /// The value that `--set` has given to a setting of a part.
+    pub(crate) fn value_of(&self, key: &str) -> Option<&str> {
+        self.set.get(key).map(String::as_str)
+    }
+
+    /// Each setting that names a file, with that file.
+    pub(crate) fn files(&self) -> impl Iterator<Item = (&'static str, &Path)> {
+        FILES.into_iter().filter_map(|key| Some((key, Path::new(self.value_of(key)?))))
+    }
+
+    pub(crate) fn has_port(&self, transport: Transport, port: u16) -> bool {
+        listeners(self.ports).iter().any(|it| (it.1, it.2) == (transport, port))
     }
 
     pub(crate) fn check(&self, folder: &Folder) -> Result<(), Error> {
@@ -302,26 +334,6 @@ fn invalid_part(cause: impl std::fmt::Display) -> Error {
     Error::usage(cause).next("correct the value with --set KEY=VALUE; --set KEY= removes a setting")
 }
 
-pub(crate) fn everywhere(port: u16) -> SocketAddr {
-    (Ipv4Addr::UNSPECIFIED, port).into()
-}
-
-/// Some systems let a socket on all interfaces share its port with one on loopback.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Transport {
-    Tcp,
-    Udp,
-}
-
-impl Transport {
-    fn is_free(self, port: u16) -> bool {
-        match self {
-            Self::Tcp => is_tcp_free(port),
-            Self::Udp => is_udp_free(port),
-        }
-    }
-}
-
 fn listeners(ports: SitePorts) -> Vec<(&'static str, Transport, u16)> {
     let mut all = vec![
         ("http", Transport::Tcp, ports.http),
@@ -336,15 +348,6 @@ fn listeners(ports: SitePorts) -> Vec<(&'static str, Transport, u16)> {
         all.extend([("buyers", Transport::Udp, port), ("buyers", Transport::Tcp, port)]);
     }
     all
-}
-
-fn is_tcp_free(port: u16) -> bool {
-    let is_free = |ip| TcpListener::bind((ip, port)).is_ok();
-    is_free(Ipv4Addr::UNSPECIFIED) && is_free(Ipv4Addr::LOCALHOST)
-}
-
-fn is_udp_free(port: u16) -> bool {
-    UdpSocket::bind(everywhere(port)).is_ok()
 }
 
 #[cfg(test)]

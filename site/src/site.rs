@@ -35,7 +35,7 @@ use crate::{
     folder::{Folder, cannot_use, read_optional, write_secret},
     front,
     history::{self, History},
-    hosts::lan_addresses,
+    hosts::own_hosts,
     members::{self, Members, Network},
     owner::{self, Signer},
     restore,
@@ -44,12 +44,15 @@ use crate::{
     settings::SiteSettings,
     signers::Signers,
     state_file::StateFile,
-    upkeep,
+    tls, upkeep,
 };
 
 /// Age of the newest commit from which the ledger stands still, in ms. At rest, a network commits
 /// three times in 8 s.
 pub(crate) const STALLED_MS: u64 = 15_000;
+
+/// Hosts in a code and in the status.
+const HOSTS_MAX: usize = 4;
 
 /// Pause between two looks at a network that starts.
 const START_POLL: Duration = Duration::from_millis(50);
@@ -101,6 +104,8 @@ pub struct Site {
     pub(crate) links: tokio::sync::Semaphore,
     /// Held during an approval, so that a repeat sees its result.
     pub(crate) approvals: tokio::sync::Semaphore,
+    /// `None` at a demo.
+    certificate: Option<weft_tls::ServedCertificate>,
     parts: OnceLock<GatewayParts>,
 }
 
@@ -154,6 +159,10 @@ impl Site {
             Role::Demo => Members::of_demo(&plan.folder, access.clone())?,
         });
         let sales = Arc::new(Sales::open(&plan.folder)?);
+        let certificate = match &plan.role {
+            Role::Lasting(settings) => Some(tls::open(&plan.folder, settings)?),
+            Role::Demo => None,
+        };
         let site = Self {
             network: Network::new(members.clone(), node, client.node().clone(), listed_peers),
             members,
@@ -181,6 +190,7 @@ impl Site {
             links: tokio::sync::Semaphore::new(1),
             reports: tokio::sync::Semaphore::new(1),
             approvals: tokio::sync::Semaphore::new(1),
+            certificate,
             parts: OnceLock::new(),
             plan,
         };
@@ -217,6 +227,7 @@ impl Site {
         }));
         if let Role::Lasting(_) = self.plan.role {
             host.node_token = Some(self.node_token.clone());
+            host.certificate.clone_from(&self.certificate);
             host.opens_private = true;
             host.rights = Some(self.rights.clone());
             host.retain = RetainMode::Flagged;
@@ -317,6 +328,7 @@ impl Site {
         });
         tokio::select! {
             never = upkeep => never,
+            never = tls::follow(self) => never,
             never = Box::pin(owner::run(self)), if self.settings().is_ok() => never,
         }
     }
@@ -332,9 +344,13 @@ impl Site {
 
     /// The names and addresses for other machines, the best one first.
     pub(crate) fn hosts(&self) -> Vec<String> {
-        let chosen = self.settings().ok().and_then(|settings| settings.host.clone());
-        let own = lan_addresses().into_iter().map(|address| address.to_string());
-        let hosts = Vec::from_iter(chosen.into_iter().chain(own).take(4));
+        let hosts = match &self.plan.role {
+            Role::Lasting(settings) => own_hosts(settings.host.as_ref(), HOSTS_MAX),
+            // A demo listens only on IPv4.
+            Role::Demo => {
+                own_hosts(None, HOSTS_MAX).into_iter().filter(|host| !host.contains(':')).collect()
+            }
+        };
         if hosts.is_empty() { vec!["127.0.0.1".to_owned()] } else { hosts }
     }
 

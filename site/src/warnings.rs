@@ -28,7 +28,12 @@ pub fn of_stopped(folder: &Folder) -> Result<Vec<String>, Error> {
     let Some(settings) = settings else { return Ok(Vec::new()) };
     settings.check(folder)?;
     require_files(folder)?;
-    let warnings = [disk(folder), old_backup(folder), pruning(folder, &settings)];
+    let warnings = [
+        disk(folder),
+        old_backup(folder),
+        pruning(folder, &settings),
+        crate::tls::warning(folder, &settings),
+    ];
     Ok(warnings.into_iter().flatten().collect())
 }
 
@@ -95,6 +100,7 @@ pub(crate) async fn of_running(site: &Site) -> Result<Vec<String>, Error> {
         warnings.push(warning);
     }
     warnings.extend(pruning(folder, settings));
+    warnings.extend(crate::tls::warning(folder, settings));
     warnings.extend(only_copy(site, settings).await?);
     warnings.extend(crate::members::of_members(site).await?);
     let validators = site.node_client().network().await?.config.decoded().committee.len();

@@ -1,18 +1,17 @@
 //! Network settings of a node, with the resolved addresses of its fixed peers.
 
-use std::net::SocketAddr;
-
 use futures_util::future::join_all;
 use tokio::net::lookup_host;
+use weft_client::host::market::BuyerEndpoint;
 use weft_core::message::PeerAddress;
 use weft_net::NetConfig;
 
 use super::queue_limits;
-use crate::ops::config::{Config, FixedPeer};
+use crate::{NodeSettings, ops::config::FixedPeer};
 
-pub(super) async fn net_config(config: &Config) -> NetConfig {
+pub(super) async fn net_config(config: &NodeSettings) -> NetConfig {
     let p2p = &config.p2p;
-    let found = join_all(p2p.peers.iter().map(|peer| find(peer, p2p.listen))).await;
+    let found = join_all(p2p.peers.iter().map(|peer| find(peer, config))).await;
     NetConfig {
         listen: p2p.listen,
         fixed: found.into_iter().flatten().collect(),
@@ -26,7 +25,7 @@ pub(super) async fn net_config(config: &Config) -> NetConfig {
 
 /// Resolves the address of a fixed peer, if possible of the same IP version as the node's own
 /// socket. The node starts without a peer that cannot be resolved.
-async fn find(peer: &FixedPeer, listen: SocketAddr) -> Option<PeerAddress> {
+async fn find(peer: &FixedPeer, config: &NodeSettings) -> Option<PeerAddress> {
     let found = match lookup_host(format!("{}:{}", peer.host, peer.port)).await {
         Ok(found) => found.collect::<Vec<_>>(),
         Err(error) => {
@@ -34,8 +33,14 @@ async fn find(peer: &FixedPeer, listen: SocketAddr) -> Option<PeerAddress> {
             return None;
         }
     };
-    let reachable = found.iter().find(|address| address.is_ipv4() == listen.is_ipv4());
-    let address = reachable.or(found.first()).copied();
+    let listen = config.p2p.listen;
+    // The socket of a site has both versions, although its peer may serve only IPv4.
+    let reachable = if config.added.p2p.site.is_some() && listen.is_ipv6() {
+        BuyerEndpoint::choose(found.iter().copied())
+    } else {
+        found.iter().copied().find(|address| address.is_ipv4() == listen.is_ipv4())
+    };
+    let address = reachable.or(found.first().copied());
     if address.is_none() {
         tracing::warn!(%peer, "fixed peer has no address; skipped");
     }

@@ -157,7 +157,7 @@ const fn seed(byte: u8) -> Seed {
 async fn default_queue_limits_are_those_of_the_simulator() {
     let (shipped, simulated) = (queue_limits(&Config::default()), QueueLimits::default());
     assert_eq!(shipped, simulated);
-    let net = net_config(&Config::default()).await;
+    let net = net_config(&Config::default().into()).await;
     assert_eq!(usize::try_from(net.events_bytes), Ok(simulated.event_bytes_max));
     assert_eq!(net.events_max, simulated.events_max);
     assert_eq!(net.events_bytes, NetConfig::default().events_bytes);

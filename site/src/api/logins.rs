@@ -14,7 +14,7 @@ use weft_sdk::{
     site::{
         LOGIN_PREFIX,
         api::{CodeRequest, IssuedCode, ListedLogin, LoginRequest, NewLogin},
-        code::{InvitingNetwork, SiteCode, fingerprint, is_host},
+        code::{InvitingNetwork, SiteCode, fingerprint},
     },
 };
 use weft_text::labels::parse_name;
@@ -23,6 +23,7 @@ use super::{Answer, JsonBody, Refusal};
 use crate::{
     access::{LOGIN_CODE_MS, Login, OpenCode, take_code},
     folder::cannot_use,
+    hosts::parse_host,
     site::{Site, new_secret},
     tls,
 };
@@ -105,11 +106,8 @@ pub(super) fn new_code(
     let until = until.ok_or_else(|| Error::usage("a code must end within the next 366 days"))?;
 
     let mut hosts = site.hosts();
-    if let Some(host) = &request.host {
-        if !is_host(host) {
-            return Err(Error::usage(format!("invalid host {host:?}"))
-                .next("write a name or an IP address, without a scheme and a port"));
-        }
+    let chosen = request.host.as_deref().map(parse_host).transpose()?;
+    if let Some(host) = &chosen {
         site.access.update(|access| Ok(access.hosts.insert(host.clone())))?;
         hosts = vec![host.clone()];
     } else if network.is_none() {
@@ -117,13 +115,12 @@ pub(super) fn new_code(
         hosts.insert(0, "127.0.0.1".to_owned());
         hosts.dedup();
     }
-    let named = site.access.get().hosts.iter().chain(&settings.host).cloned().collect::<Vec<_>>();
-    tls::renew(&site.plan.folder, &named)?;
+    tls::renew(&site.plan.folder, settings, &site.access.get())?;
 
     let text = new_secret()?;
     let secret = HEXLOWER.decode(text.as_str().as_bytes()).ok().and_then(|it| it.try_into().ok());
     let links = match network {
-        None => site.console_links(text.as_str(), request.host.as_deref())?,
+        None => site.console_links(text.as_str(), chosen.as_deref())?,
         Some(_) => Vec::new(),
     };
     let code = SiteCode {
@@ -131,6 +128,7 @@ pub(super) fn new_code(
         secret: secret.expect("a token has 20 bytes in hexadecimal"),
         https_port: settings.ports.https,
         hosts: hosts.clone(),
+        is_pinned: true,
         network,
     };
     let balance = request.balance.unwrap_or(0);

@@ -121,7 +121,9 @@ pub(super) async fn feed(
         Some((line(&follower, readings), follower))
     });
     let body = Body::from_stream(stream::iter([first]).chain(later).map(Ok::<_, Infallible>));
-    Ok(([(CONTENT_TYPE, "application/x-ndjson")], body).into_response())
+    // By default, nginx would delay the lines until its buffer is full.
+    let unbuffered = [("x-accel-buffering", "no")];
+    Ok(([(CONTENT_TYPE, "application/x-ndjson")], unbuffered, body).into_response())
 }
 
 pub(super) async fn flush(State(site): State<Arc<Site>>) -> Answer<()> {

@@ -16,7 +16,10 @@ use weft_core::{
 use weft_registry::parse_address;
 use weft_sdk::{
     Error,
-    site::{api::SiteCard, code::is_host},
+    site::{
+        api::SiteCard,
+        code::{is_host, url_host},
+    },
 };
 use weft_text::labels::parse_name;
 
@@ -199,7 +202,7 @@ impl SignedCard {
 
     /// The facts of the site, as it is reached at `host`.
     pub(super) fn facts(&self, host: &str) -> SiteCard {
-        let peer = |id, port| FixedPeer { id, host: peer_host(host), port };
+        let peer = |id, port| FixedPeer { id, host: url_host(host), port };
         SiteCard {
             owner: self.owner.clone(),
             gateway: self.gateway.clone(),
@@ -276,12 +279,7 @@ pub(crate) fn is_address(text: &str) -> bool {
     parse_address(text).is_ok() && text == text.trim().to_lowercase()
 }
 
-/// `host` as a [`FixedPeer`] has it, with an IPv6 address in brackets.
-pub(crate) fn peer_host(host: &str) -> String {
-    if host.contains(':') { format!("[{host}]") } else { host.to_owned() }
-}
-
-/// The reverse of [`peer_host`].
+/// The host of `peer`, without the brackets of an IPv6 address.
 pub(crate) fn bare_host(peer: &FixedPeer) -> &str {
     peer.host.trim_matches(['[', ']'])
 }

@@ -16,6 +16,7 @@ use tokio::{
     task::{JoinSet, spawn_blocking},
     time::{Instant, sleep, timeout},
 };
+use weft_client::host::market::BuyerEndpoint;
 use weft_core::{digest::NodeId, message::PeerAddress, time::Backoff};
 use weft_node::Connection;
 
@@ -213,7 +214,9 @@ async fn contact(network: &Network, node: NodeId) -> Option<()> {
         return None;
     };
     let comparison = compare_cards(network, node, &call.connection).await?;
-    let address = call.connection.remote_address();
+    let mut address = call.connection.remote_address();
+    // Other nodes get this address, and their sockets can lack IPv6.
+    address.set_ip(address.ip().to_canonical());
     drop(call.connection);
     let other_host = call.host.filter(|host| host != bare_host(&member.card.node));
     let mut stored =
@@ -274,8 +277,7 @@ async fn resolve(network: &Network, member: &Member, host: &str) -> Option<Socke
         let _permit = permit;
         name.to_socket_addrs()
     });
-    let found = Vec::from_iter(timeout(LOOKUP_TIME, lookup).await.ok()?.ok()?.ok()?);
-    found.iter().find(|address| address.is_ipv4()).or(found.first()).copied()
+    BuyerEndpoint::choose(timeout(LOOKUP_TIME, lookup).await.ok()?.ok()?.ok()?)
 }
 
 #[cfg(test)]

@@ -41,7 +41,7 @@ use self::{
     roster::Sources,
 };
 pub(crate) use self::{
-    card::{SignedCard, bare_host, is_address, peer_host},
+    card::{SignedCard, bare_host, is_address},
     directory::{CheckedCard, Validators},
     exchange::ALPN,
     graph::MEMBERS_MAX,
@@ -53,7 +53,7 @@ pub(crate) use self::{
 use crate::{
     access::{Access, AccessStore},
     folder::Folder,
-    hosts::lan_addresses,
+    hosts::own_hosts,
     join::WelcomeLink,
     settings::SiteSettings,
     state_file::StateFile,
@@ -421,10 +421,9 @@ impl Members {
 
 impl Identity {
     fn hosts(&self, access: &Access) -> Vec<String> {
-        let own = lan_addresses().into_iter().map(|address| address.to_string());
         let mut hosts = Vec::new();
-        let of_machine = self.chosen_host.iter().cloned().chain(own).take(HOSTS_MAX - 2);
-        for host in of_machine.chain(access.hosts.iter().cloned()) {
+        let of_machine = own_hosts(self.chosen_host.as_ref(), HOSTS_MAX - 2);
+        for host in of_machine.into_iter().chain(access.hosts.iter().cloned()) {
             if !hosts.contains(&host) && hosts.len() < HOSTS_MAX {
                 hosts.push(host);
             }

@@ -8,10 +8,11 @@ use weft_core::digest::NodeId;
 use weft_sdk::{
     Error, ErrorKind,
     site::api::{SiteCard, ambiguous_name},
+    site::code::url_host,
 };
 
 use super::{
-    card::{SignedCard, SiteId, bare_host, peer_host},
+    card::{SignedCard, SiteId, bare_host},
     directory::Directory,
     graph::{Cards, membership},
 };
@@ -297,8 +298,8 @@ impl<'a> Sources<'a> {
             return Some(signed.facts(&host));
         }
         let mut card = self.partner(id)?.card.clone();
-        card.node.host = peer_host(&host);
-        card.readers.host = peer_host(&host);
+        card.node.host = url_host(&host);
+        card.readers.host = url_host(&host);
         Some(card)
     }
 

@@ -9,14 +9,25 @@ use tokio::{
     time::sleep,
 };
 use weft_core::{market::terms::REACH_MAX, time::Time};
-use weft_sdk::{Error, ErrorKind, SellOptions, Seller, market::pattern_sale::PatternSource};
+use weft_sdk::{
+    Error, ErrorKind, SellOptions, Seller, market::pattern_sale::PatternSource,
+    site::code::url_host,
+};
+use weft_tls::ServedCertificate;
 
 use super::{
     Progress, await_set,
     notes::{self, NOTES},
     stream::StreamTasks,
 };
-use crate::{api::readings::prove_waiting, settings::SiteSettings, site::Site, tls};
+use crate::{
+    api::readings::prove_waiting,
+    hosts::shorten,
+    settings::SiteSettings,
+    site::Site,
+    sockets::{Transport, available, has_ipv6},
+    tls,
+};
 
 /// Pause between two searches for new streams, and after a failure of the seller.
 const PAUSE: Duration = Duration::from_secs(10);
@@ -199,30 +210,38 @@ async fn options(site: &Site, port: u16) -> Result<SellOptions, Error> {
     options.is_site = true;
     options.restored_from = site.sales.get().restored_from.map(Time::from_millis);
     options.directory = folder.market();
-    options.listen = Some(crate::settings::everywhere(port));
+    options.listen = Some(available(port, &[Transport::Tcp, Transport::Udp]));
     options.advertise = addresses(site, port).await;
     // A page with HTTPS can only reach a seller whose certificate the browser trusts.
-    let served = settings.gateway(folder)?.tls.clone();
     if let Some(host) = &settings.host
-        && served.certificate_file != folder.tls(tls::CERTIFICATE)
+        && let Some(files) = tls::supplied(folder, settings)
+        && ServedCertificate::open(&files.certificate, &files.key).is_ok()
     {
-        options.tls = Some((served.certificate_file, served.key_file));
-        options.url = Some(format!("https://{host}:{port}"));
+        options.tls = Some((files.certificate, files.key));
+        options.url = Some(format!("https://{}:{port}", url_host(host)));
     }
     Ok(options)
 }
 
-/// One IPv4 address for each host of the site and of its tickets, because an offer has no names.
+/// The addresses of the hosts of the site and of its tickets, because an offer has no names.
 async fn addresses(site: &Site, port: u16) -> Vec<SocketAddr> {
     let mut hosts = site.hosts();
     let others = hosts.split_off(1);
     hosts.extend(site.access.get().hosts.iter().cloned().chain(others));
     let mut addresses = Vec::new();
     for host in hosts {
-        let found = lookup_host((host, port)).await.into_iter().flatten();
-        let address = found.filter(SocketAddr::is_ipv4).min();
-        addresses.extend(address.filter(|address| !addresses.contains(address)));
+        let found = Vec::from_iter(lookup_host((host, port)).await.into_iter().flatten());
+        let ipv4 = found.iter().filter(|address| address.is_ipv4()).min();
+        let ipv6 = found.iter().filter(|address| address.is_ipv6() && has_ipv6()).min();
+        for address in ipv4.into_iter().chain(ipv6) {
+            if !addresses.contains(address) {
+                addresses.push(*address);
+            }
+        }
     }
-    addresses.truncate(REACH_MAX);
-    addresses
+    // A buyer waits for each address in turn, and many routers drop IPv6 from outside.
+    if let Some((_, later)) = addresses.split_first_mut() {
+        later.sort_by_key(SocketAddr::is_ipv6);
+    }
+    shorten(addresses, REACH_MAX, |address| Some(address.ip()))
 }

@@ -6,8 +6,8 @@
 //! network      = genesis id 32 | node id 32 | kind of network 1
 //! ```
 //!
-//! Invariant: the secret goes only to a server with a certificate that the system trusts for the
-//! host, or that the authority of the code has signed.
+//! Invariant: the secret goes only to a server whose certificate the authority of the code has
+//! signed. For a code of 0.3.0, the authorities of the system count too.
 
 use std::{fmt, str::FromStr};
 
@@ -24,6 +24,9 @@ use crate::{Error, ErrorKind};
 const TICKET: &str = "weft-ticket-";
 const LOGIN: &str = "weft-login-";
 
+/// The last host of a pinned code. Programs of 0.3.0 accept it, and never reach it (RFC 6761).
+const PIN_HOST: &str = "pin.invalid";
+
 /// Maximum length of a code with its line breaks, in bytes.
 const TEXT_BYTES_MAX: usize = 4_096;
 
@@ -36,6 +39,9 @@ pub struct SiteCode {
     pub https_port: u16,
     /// Names and IP addresses, in the order in which to try them.
     pub hosts: Vec<String>,
+    /// Whether only the authority counts. A site of 0.3.0 can show nothing but a supplied
+    /// certificate, so its codes are not pinned.
+    pub is_pinned: bool,
     /// `Some` in a ticket, and `None` in a login code.
     pub network: Option<InvitingNetwork>,
 }
@@ -52,7 +58,7 @@ pub struct InvitingNetwork {
 pub struct ReachedSite {
     pub site: SiteClient,
     pub client: GatewayClient,
-    /// The certificate of the authority, as PEM.
+    /// The certificate of the authority, as PEM. It has the pin of a pinned code.
     pub authority: String,
 }
 
@@ -80,13 +86,7 @@ impl SiteCode {
     pub async fn reach(&self) -> Result<ReachedSite, Error> {
         let mut causes = Vec::new();
         for host in &self.hosts {
-            let port = self.https_port;
-            let is_v6 = host.contains(':') && !host.starts_with('[');
-            let url = if is_v6 {
-                format!("https://[{host}]:{port}")
-            } else {
-                format!("https://{host}:{port}")
-            };
+            let url = format!("https://{}:{}", url_host(host), self.https_port);
             match self.reach_at(&url).await {
                 Ok(reached) => return Ok(reached),
                 Err(error) => causes.push(error.cause().to_owned()),
@@ -103,11 +103,14 @@ impl SiteCode {
         let unknown = GatewayClient::new(url, Authorities::default())?;
         let pem = unknown.untrusted_site_authority().await;
         let pem = pem.map_err(|error| SiteClient::new(unknown.clone()).failure(error))?;
-        let authority = String::from_utf8_lossy(&pem).into_owned();
+        let mut authority = String::from_utf8_lossy(&pem).into_owned();
         if fingerprint(&authority) != self.authority {
             return Err(Error::failed(format!("another site answers at {url}")));
         }
-        let trusted = Authorities::from_pem(&pem).map_err(Error::failed)?;
+        if self.is_pinned {
+            authority = Authorities::pinned_pem(&authority, url);
+        }
+        let trusted = Authorities::from_pem(authority.as_bytes()).map_err(Error::failed)?;
         let client = GatewayClient::new(url, trusted)?;
         Ok(ReachedSite { site: SiteClient::new(client.clone()), client, authority })
     }
@@ -131,9 +134,11 @@ impl SiteCode {
             rest = after;
         }
         let hosts = str::from_utf8(rest).ok()?.split(',').map(str::to_owned);
-        let hosts = Vec::from_iter(hosts);
+        let mut hosts = Vec::from_iter(hosts);
+        let is_pinned = hosts.pop_if(|last| last == PIN_HOST).is_some();
         let https_port = u16::from_be_bytes(*port);
-        let code = Self { authority: *authority, secret: *secret, https_port, hosts, network };
+        let code =
+            Self { authority: *authority, secret: *secret, https_port, hosts, is_pinned, network };
         code.hosts.iter().all(|host| is_host(host)).then_some(code)
     }
 }
@@ -142,6 +147,11 @@ impl SiteCode {
 pub fn is_host(text: &str) -> bool {
     let is_name = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
     (is_name && (1..=253).contains(&text.len())) || text.parse::<std::net::IpAddr>().is_ok()
+}
+
+/// `host` as it precedes a port, with an IPv6 address in brackets.
+pub fn url_host(host: &str) -> String {
+    if host.parse::<std::net::Ipv6Addr>().is_ok() { format!("[{host}]") } else { host.to_owned() }
 }
 
 impl fmt::Display for SiteCode {
@@ -154,6 +164,9 @@ impl fmt::Display for SiteCode {
             bytes.push(u8::from(kind == NetworkKind::Public));
         }
         bytes.extend(self.hosts.join(",").bytes());
+        if self.is_pinned {
+            bytes.extend(format!(",{PIN_HOST}").bytes());
+        }
         bytes.extend(check_digits(&bytes));
         let prefix = if self.network.is_some() { TICKET } else { LOGIN };
         write!(f, "{prefix}{}", BASE32_NOPAD.encode(&bytes).to_ascii_lowercase())
@@ -194,11 +207,12 @@ mod tests {
             secret: [2; 20],
             https_port: 4883,
             hosts,
+            is_pinned: true,
             network: None,
         };
         let kind = NetworkKind::Public;
         let network = InvitingNetwork { genesis: GenesisId([3; 32]), node: NodeId([4; 32]), kind };
-        [SiteCode { network: Some(network), ..login.clone() }, login]
+        [SiteCode { network: Some(network), is_pinned: false, ..login.clone() }, login]
     }
 
     #[test]

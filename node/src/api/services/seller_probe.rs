@@ -97,7 +97,7 @@ impl SellerProbe {
     }
 
     fn may_dial(&self, address: SocketAddr) -> bool {
-        // The socket of a buyer has IPv4 only.
+        // An IPv6 address does not tell whether its host is in the LAN of this node.
         let IpAddr::V4(ip) = address.ip() else { return false };
         Scope::of(address) == self.scope
             && !ip.is_unspecified()

@@ -27,7 +27,8 @@ impl Reach {
 
     /// The addresses at which other machines reach the services; `None` if they cannot.
     pub(super) fn hosts(self) -> Option<Vec<IpAddr>> {
-        (self == Self::Lan).then(weft_site::lan_addresses)
+        let served = || weft_site::lan_addresses().into_iter().filter(IpAddr::is_ipv4).collect();
+        (self == Self::Lan).then(served)
     }
 }
 

@@ -17,7 +17,7 @@ use weft_sdk::{
         registry::RegistryAccess,
     },
     files::contexts::{self, Context, Contexts, VARIABLE},
-    site::rights::DeviceRights,
+    site::{code::url_host, rights::DeviceRights},
 };
 use weft_site::SiteStatus;
 
@@ -235,6 +235,7 @@ async fn print_token(
 /// The settings to enter in a sensor of a site.
 fn sensor_settings(name: &str, token: &str, readers: &str, site: &SiteStatus) -> String {
     let host = site.hosts.first().map_or("127.0.0.1", String::as_str);
+    let server = url_host(host);
     let mqtt = site.ports.mqtt;
     let http = site.ports.http;
     format!(
@@ -242,7 +243,7 @@ fn sensor_settings(name: &str, token: &str, readers: &str, site: &SiteStatus) ->
          token   {token}  (shown only once)\n\
          MQTT    host {host}, port {mqtt}, user {name}, the token as password, topic \
          up/{name}/temp\n\
-         HTTP    POST http://{host}:{http}/up/{name}/temp, with Authorization: Bearer TOKEN\n\
+         HTTP    POST http://{server}:{http}/up/{name}/temp, with Authorization: Bearer TOKEN\n\
          try     mosquitto_pub -h {host} -p {mqtt} -u {name} -P {token} -t up/{name}/temp \
          -q 1 -m 21.4\n\
          then    weft read {name}/temp"

@@ -48,6 +48,7 @@ use weft_sdk::{
         row_cursor::FileRows,
         sell_options::{DAYS_MAX, parse_unit},
     },
+    site::code::url_host,
 };
 use weft_text::{
     format::{price_unit, quote},
@@ -305,7 +306,7 @@ async fn sell_at_site(terms: &SaleTerms, client: &Client, output: Output) -> Res
     }
     let status = client.internal().site_status().await?;
     let host = status.hosts.first().map_or("127.0.0.1", String::as_str);
-    let url = format!("http://{host}:{}", status.ports.http);
+    let url = format!("http://{}:{}", url_host(host), status.ports.http);
     let partners = client.internal().partners().await.unwrap_or_default();
     let has_partners = partners.iter().any(|partner| partner.card.is_some());
     let price = terms.price;
@@ -320,7 +321,7 @@ async fn sell_at_site(terms: &SaleTerms, client: &Client, output: Output) -> Res
         let max = price.saturating_mul(10).max(1_000);
         // With `--node`, the command of a partner would not find its site and its money.
         let at_site = format!("weft market buy {offer} --max {max} --from 0");
-        let buy = format!("{at_site} --node {url}");
+        let buy = format!("{at_site} --node {}", quote(&url));
         let for_partners =
             if has_partners { format!("\npartners  {at_site}") } else { String::new() };
         let value = json!({ "event": "open", "offer": offer, "stream": stream,

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use serde_json::json;
+use weft_sdk::site::code::url_host;
 use weft_site::SiteStatus;
 
 use crate::{failure::Failure, output::Output};
@@ -35,7 +36,7 @@ impl Banner<'_> {
 
     fn text(&self) -> String {
         let SiteStatus { name, hosts, ports, warnings, .. } = self.status;
-        let host = hosts.first().map_or("127.0.0.1", String::as_str);
+        let host = url_host(hosts.first().map_or("127.0.0.1", String::as_str));
         let sudo = self.sudo;
         let verb = if self.is_new { "created" } else { "runs" };
         let console = match self.links {

@@ -5,6 +5,7 @@ mod backup;
 mod kills;
 mod owner;
 mod partners;
+mod reach;
 mod readings;
 mod reports;
 mod rights;
