@@ -24,10 +24,10 @@ services:
     build:
       context: ..
       dockerfile: deploy/Containerfile
-    # The container knows only its own address, which no other machine reaches.
-    command: [up, "--host=${WEFT_HOST:-localhost}"]
+    command: [up]
     environment:
       WEFT_SITE: /data/site
+      WEFT_HOST: ${WEFT_HOST:-}
       WEFT_JOIN: ${WEFT_JOIN:-}
     volumes: [site:/data]
     # Tickets name these numbers, so each port must be the same on both sides.

@@ -5,6 +5,13 @@
 # container that is started as another user (`--user`) keeps it, and its volume must be writable.
 set -eu
 user=65532
+# The container knows only its own address, which no other machine reaches. With an empty WEFT_HOST,
+# a site keeps the host that it has.
+if [ "${1:-}" = up ] && [ -n "${WEFT_HOST+set}" ]; then
+    if [ -n "$WEFT_HOST" ] || ! [ -e "${WEFT_SITE:-}/site.toml" ]; then
+        set -- "$@" "--host=${WEFT_HOST:-localhost}"
+    fi
+fi
 if [ "$(id -u)" -ne 0 ]; then
     exec /usr/local/bin/weft "$@"
 fi
