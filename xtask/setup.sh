@@ -146,6 +146,10 @@ has java || want "test Spark" default-jre-headless
 has mosquitto || want "test the delivery over MQTT" mosquitto
 has qemu-arm-static || want "run the programs for ARM" qemu-user-static
 has openssl || want "test the guides" openssl
+has firefox-esr || want "test certificates in Firefox" firefox-esr
+[ -f /usr/include/mbedtls/ssl.h ] || want "test certificates with Mbed TLS" libmbedtls-dev
+unpack nginx usr/sbin/nginx
+unpack caddy usr/bin/caddy
 unpack influxdb usr/bin/influxd
 unpack nats-server usr/sbin/nats-server
 unpack prometheus usr/bin/prometheus

@@ -15,6 +15,10 @@ from story import Story, step
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+WRONG_SETTINGS = {
+    "host": ["--host=0.0.0.0"],
+    "certificate": [f"--set=gateway.tls.{it}_file=missing.pem" for it in ("certificate", "key")],
+}
 SIGNALS = ("TERM", "KILL")
 # Seconds. Partners dial less often after a while.
 DOWNTIMES = (0, 20)
@@ -43,6 +47,16 @@ def restart(story: Story) -> None:
     """A site is stopped or killed, and starts again at once."""
     host = story.host(story.pick_site(story.world.running()))
     host.down(story.pick("signal", SIGNALS))
+    host.up()
+
+
+@step("outages", 0.4)
+def mistype_setting(story: Story) -> None:
+    """The owner stops a site for a setting that cannot work, and then starts it as before."""
+    host = story.host(story.pick_site(story.world.running()))
+    flags = WRONG_SETTINGS[story.pick("setting", list(WRONG_SETTINGS))]
+    host.down("TERM")
+    host.weft("up", *flags)
     host.up()
 
 

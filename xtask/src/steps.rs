@@ -225,6 +225,8 @@ pub(crate) const STEPS: &[Step] = &[
     release("all-guides", "the commands of all guides work", guides::all_step),
     release("operators", "operators, partners, members and payments", suites::operators),
     release("upgrade", "a running network of each release upgrades", suites::upgrade),
+    release("reach", "browsers, sensors and partners reach a site", suites::reach)
+        .after(&["upgrade"]),
     release("full-year", "four validators and their users run for a year", year::full_step)
         .after(&["js-tools"]),
     release("new-stories", "sites keep their promises with new seeds", stories::search_step),

@@ -94,6 +94,10 @@ pub(crate) fn python(shell: &Shell) -> Result<Passed> {
     run(shell, "python")
 }
 
+pub(crate) fn reach(shell: &Shell) -> Result<Passed> {
+    run(shell, "reach")
+}
+
 pub(crate) fn upgrade(shell: &Shell) -> Result<Passed> {
     run(shell, "compat")
 }
