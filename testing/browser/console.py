@@ -49,6 +49,7 @@ def check_site(run: Run, program: Path, folder: Path) -> None:
         jobs.invite_partner(
             tab, site, Site(program, folder / "carrier"), Site(program, folder / "depot")
         )
+        jobs.include_device(tab, site)
         jobs.save_report(tab, site)
         jobs.approve_proposal(tab, site)
         if run.is_full:

@@ -182,6 +182,25 @@ def invite_partner(tab: Tab, site: Site, partner: Site, stranger: Site) -> None:
             pay_member(tab, site, partner, stranger)
 
 
+def include_device(tab: Tab, site: Site) -> None:
+    """An earlier reader token opens a new device only after the owner's click."""
+    reader = site.weft.value("token", "new", "grafana", "--read", "*")["token"]
+    series = "/v1/series?stream=porch/temp"
+    tab.open("add")
+    tab.fill("Name", "Porch")
+    tab.click("Add device")
+    site.send(tab.copy("Password"), "porch/temp", 12)
+    expect(tab.region("Rights")).to_contain_text("Leaves this device out")
+    tab.look("rights")
+    assert site.ask(reader, "GET", series).status == 403
+    tab.click("Include")
+    tab.click("Include device")
+    expect(tab.region("Rights")).to_contain_text("Applies to this device")
+    assert site.ask(reader, "GET", series).status == 200
+    site.weft.run("token", "remove", "grafana").ok()
+    site.weft.run("device", "remove", "porch").ok()
+
+
 def approve_proposal(tab: Tab, site: Site) -> None:
     """The owner's account and the node govern together, so a proposal of the node stays open."""
     owner = site.call("GET", "keys/owner")["account"]

@@ -95,7 +95,7 @@ export class LivePage {
   /**
    * An element that shows the list at `path`.
    * @param {string} path
-   * @param {(entries: any[]) => unknown} draw
+   * @param {(answer: any) => unknown} draw
    */
   list(path, draw) {
     const { element, show } = slot(draw);

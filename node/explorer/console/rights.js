@@ -3,7 +3,7 @@
 import { untrusted } from "../shared/words.js";
 import { devicePath, post } from "./api.js";
 import { button, confirm, item, list } from "./forms.js";
-import { sentence } from "./wording.js";
+import { capitalized } from "./wording.js";
 
 /** @typedef {{kind: string, name: string, text: string, withheld: boolean}} Right */
 /** @typedef {{added: number, rights: Right[]}} Rights */
@@ -16,9 +16,9 @@ export const rightList = (name, { added, rights }) => list(rights.map((right) =>
   const include = () => confirm("Include this device?",
     `Its stored and later readings are then open to ${right.text}.`, "Include device",
     () => post(rightsPath(name), { added, rights: [right] }));
-  const effect = right.kind === "alarm" ? "Also watches this device, and reports its values"
-    : "Includes this device";
-  return item(untrusted(sentence(right.text)),
+  const effect = right.kind === "alarm" ? "Watches this device, and reports its values"
+    : "Applies to this device";
+  return item(untrusted(capitalized(right.text)),
     [right.withheld ? "Leaves this device out, because the device is newer" : effect],
     right.withheld && button("Include", include, "small"));
 }), "No sale, reader token, share or alarm reaches this device.");
