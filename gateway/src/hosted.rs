@@ -29,7 +29,7 @@ pub use crate::commands::hosted::{CommandHandle, HostedSender, LoggedAccess};
 use crate::{
     device::{Claims, DeviceName, Registry, RetainMode},
     lock::lock,
-    private::{ChunkStore, chunk_stream},
+    private::{ChunkStore, DeletionRules, chunk_stream, purge_erased},
     queue::{Backlog, CurrentStore, Store, StoreError},
 };
 
@@ -211,6 +211,24 @@ impl QueueHandle {
         self.current.problem(&self.backlog)
     }
 
+    /// Returns once no read can begin that has a reading of the present erasures.
+    pub async fn apply_erasures(&self) -> Result<(), String> {
+        if self.chunks.exists() { self.chunks.apply_rules().await } else { Ok(()) }
+    }
+
+    /// Returns once the files of the gateway have no reading that is erased now. Can take minutes.
+    pub async fn purge_erased(&self) -> Result<(), String> {
+        if !self.chunks.exists() {
+            return Ok(());
+        }
+        self.chunks.apply_rules().await?;
+        self.chunks.delete_due().await;
+        let _deleting = self.chunks.deleting.lock().await;
+        let store = self.chunks.open().await.map_err(|error| self.chunks.report(&error))?;
+        let queue = self.current.store().map_err(|error| error.to_string())?;
+        purge_erased(store, queue).await.map_err(|error| error.to_string())
+    }
+
     /// Ends the proof interval, and returns when the private readings of this moment are final.
     /// The call lasts as long as the ledger stands still.
     pub async fn flush(&self) -> Result<(), String> {
@@ -253,6 +271,21 @@ pub fn end_tokens(data_dir: &Path) -> Result<(), Box<dyn Error>> {
         PrivateStore::end_query_tokens(Arc::new(FjallStore::open_without_bill(&private)?))?;
     }
     Ok(())
+}
+
+/// As [`QueueHandle::purge_erased`], for the stopped gateway with these files.
+pub async fn purge_stopped(
+    data_dir: &Path,
+    registry: &Path,
+) -> Result<(), Box<dyn Error + Send + Sync>> {
+    let private = data_dir.join("private");
+    if !private.exists() {
+        return Ok(());
+    }
+    let queue = Arc::new(Store::open(data_dir)?);
+    let store = PrivateStore::open(Arc::new(FjallStore::open_without_bill(&private)?));
+    DeletionRules::open(registry)?.apply(&store).await?;
+    purge_erased(&store, queue).await
 }
 
 /// Extension of a request for `/query` that has the token of a device.

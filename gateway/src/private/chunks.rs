@@ -13,7 +13,7 @@ use std::{
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::{
     runtime::Handle,
-    sync::{OnceCell, watch},
+    sync::{Mutex as AsyncMutex, Notify, OnceCell, oneshot, watch},
     task::spawn_blocking,
 };
 use weft_core::{
@@ -70,6 +70,11 @@ pub(crate) struct ChunkStore {
     is_checked: watch::Sender<bool>,
     metrics: Arc<Metrics>,
     pub(crate) rules: DeletionRules,
+    /// Held during each deletion and purge, so that a purge covers each deletion that marked it.
+    pub(crate) deleting: AsyncMutex<()>,
+    /// Each caller of [`Self::delete_due`] waits for the end of a run that begins after its call.
+    pub(super) due_callers: Mutex<Vec<oneshot::Sender<()>>>,
+    pub(super) due_wanted: Notify,
     /// The streams that the seller of a site follows while it has no buyer.
     pub(crate) unbought: Mutex<BTreeSet<StreamName>>,
     /// Set once the gateway serves readers. Weak, because the service owns this store.
@@ -90,6 +95,9 @@ impl ChunkStore {
             is_checked: watch::Sender::default(),
             metrics: metrics.clone(),
             rules,
+            deleting: AsyncMutex::default(),
+            due_callers: Mutex::default(),
+            due_wanted: Notify::new(),
             unbought: Mutex::default(),
             service: OnceLock::new(),
         }
@@ -224,6 +232,18 @@ impl ChunkStore {
     pub(crate) async fn apply_rules(&self) -> Result<(), String> {
         let applied = async { self.rules.apply(self.open().await?).await };
         applied.await.map_err(|error| self.report(&error))
+    }
+
+    /// Deletes the readings of retired devices and beyond a retention now. Does nothing before the
+    /// first contact with the node, which knows the devices and the time.
+    pub(crate) async fn delete_due(&self) {
+        if self.is_checked() && self.service.get().is_some_and(|it| it.strong_count() > 0) {
+            let (done, waiting) = oneshot::channel();
+            lock(&self.due_callers).push(done);
+            self.due_wanted.notify_one();
+            // The run drops the sender at its end.
+            let _ = waiting.await;
+        }
     }
 
     /// Returns the text of an error. Stops the gateway if the store has stopped, because only a

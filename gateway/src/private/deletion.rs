@@ -1,12 +1,12 @@
 //! Deletion of private readings: sweeps erasures, applies retentions, and purges the files.
 //!
-//! Invariant: one task does all three in turn, so a purge covers each deletion that marked it.
+//! Invariant: all three run under one lock, so a purge covers each deletion that marked it.
 
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use tokio::{
     task::spawn_blocking,
-    time::{Instant, sleep, timeout},
+    time::{Instant, sleep},
 };
 use weft_core::{
     device::AccountRef,
@@ -15,7 +15,7 @@ use weft_core::{
 use weft_market::{access::Deletion, store::StoreError};
 
 use super::{ChunkConsumer, upkeep::Upkeep};
-use crate::{device::REGISTRY_POLL_PERIOD, queue::CurrentStore};
+use crate::{device::REGISTRY_POLL_PERIOD, lock::lock, queue::CurrentStore};
 
 /// Pause between two sweeps, which find the late readings of erased spans.
 const SWEEP_PERIOD: Duration = Duration::from_secs(60);
@@ -66,24 +66,35 @@ impl<'a> Deleter<'a> {
         Self { upkeep, consumer, queue, next_expiry, next_erasure_purge, next_expiry_purge }
     }
 
-    /// Runs after each period, and after each change of the rules.
+    /// Runs after each period, after each change of the rules, and for a backup.
     pub(super) async fn run(mut self) -> Infallible {
-        self.upkeep.chunks.wait_until_checked().await;
-        let mut rules = self.upkeep.chunks.rules.retentions.subscribe();
+        let chunks = self.upkeep.chunks;
+        chunks.wait_until_checked().await;
+        let mut rules = chunks.rules.retentions.subscribe();
         loop {
+            let callers = std::mem::take(&mut *lock(&chunks.due_callers));
+            if !callers.is_empty() {
+                self.next_expiry = Instant::now();
+                if let Err(error) = self.upkeep.erase_once(self.consumer).await {
+                    tracing::error!(cause = chunks.report(&error), "cannot erase chunks");
+                }
+            }
             let retentions = rules.borrow_and_update().clone();
             if let Err(error) = self.run_once(&retentions).await {
-                let cause = self.upkeep.chunks.report(&error);
-                tracing::error!(cause, "cannot delete private readings");
+                tracing::error!(cause = chunks.report(&error), "cannot delete private readings");
             }
-            if timeout(SWEEP_PERIOD, rules.changed()).await.is_ok() {
-                self.next_expiry = Instant::now();
+            drop(callers);
+            tokio::select! {
+                _ = rules.changed() => self.next_expiry = Instant::now(),
+                () = chunks.due_wanted.notified() => {}
+                () = sleep(SWEEP_PERIOD) => {}
             }
         }
     }
 
     async fn run_once(&mut self, retentions: &[(AccountRef, Span)]) -> Result<(), StoreError> {
-        let Upkeep { store, host, .. } = self.upkeep;
+        let Upkeep { store, host, chunks, .. } = self.upkeep;
+        let _deleting = chunks.deleting.lock().await;
         let now = Instant::now();
         for device in store.devices_with_erasures().await? {
             self.delete(device, None).await?;
@@ -134,7 +145,7 @@ impl<'a> Deleter<'a> {
         let store = self.upkeep.store;
         let queue = self.queue.clone();
         let is_store_purged = store.purge().await?;
-        match spawn_blocking(move || queue.purge()).await {
+        match spawn_blocking(move || queue.store()?.purge()).await {
             Ok(Ok(true)) if is_store_purged => {
                 store.mark_purged(reason).await?;
                 tracing::info!("deleted readings are purged from the files");

@@ -13,12 +13,14 @@
 
 mod chunks;
 mod deletion;
+mod purge;
 mod rules;
 pub(crate) mod series;
 mod service;
 mod upkeep;
 
 pub(crate) use chunks::{ChunkStore, PostedChunk, chunk_stream};
+pub(crate) use purge::purge_erased;
 pub(crate) use rules::DeletionRules;
 pub(crate) use series::{PrivateSeries, QueryError};
 pub(crate) use service::{NodeHost, PrivateService};

@@ -53,7 +53,7 @@ impl DeletionRules {
     }
 
     /// Reads the file, and returns after `store` has its erasures. An invalid file changes nothing.
-    pub(super) async fn apply(&self, store: &PrivateStore) -> Result<(), StoreError> {
+    pub(crate) async fn apply(&self, store: &PrivateStore) -> Result<(), StoreError> {
         let mut content = self.content.lock().await;
         let registry = self.registry.clone();
         let loaded = spawn_blocking(move || Retentions::load(&registry)).await;

@@ -131,7 +131,7 @@ impl Upkeep<'_> {
     }
 
     /// Looks at one stream of each device, so the number of streams costs nothing until a sale.
-    async fn erase_once(&self, consumer: &dyn ChunkConsumer) -> Result<(), StoreError> {
+    pub(super) async fn erase_once(&self, consumer: &dyn ChunkConsumer) -> Result<(), StoreError> {
         let fleet = PrivateStream::fleet().device;
         let mut after = None;
         while let Some(first) = self.store.next_device(after).await? {
@@ -143,7 +143,12 @@ impl Upkeep<'_> {
             let mut page = self.store.streams_of(device, None).await?;
             while !page.is_empty() {
                 for stream in page.iter().filter(|stream| !self.is_in_use(stream)) {
-                    if !consumer.needs(stream).await && self.store.erase(stream).await? {
+                    if consumer.needs(stream).await {
+                        continue;
+                    }
+                    let _deleting = self.chunks.deleting.lock().await;
+                    self.store.mark_erased().await?;
+                    if self.store.erase(stream).await? {
                         let stream = &stream.name;
                         tracing::info!(%stream, "chunks erased: device sold or retired");
                     }

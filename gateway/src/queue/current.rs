@@ -44,12 +44,6 @@ impl CurrentStore {
         self.state().as_ref().map(Arc::clone).map_err(|cause| StoreError::Closed(cause.clone()))
     }
 
-    /// Removes the messages that have left the queue from its files. Returns false if the disk
-    /// lacks the room for that. Blocks.
-    pub(crate) fn purge(&self) -> Result<bool, StoreError> {
-        Ok(self.store()?.database.purge()?)
-    }
-
     /// Closes the store because of `cause`, and returns the cause as text.
     pub(crate) fn close(&self, cause: StoreError) -> String {
         let cause = explained(cause, &self.dir).to_string();

@@ -249,6 +249,12 @@ impl Store {
         found.filter_map(Result::transpose).map(|value| decode_entry(&value?)).collect()
     }
 
+    /// Removes the messages that have left the queue from its files. Returns false if the disk
+    /// lacks the room for that. Blocks.
+    pub(crate) fn purge(&self) -> Result<bool, StoreError> {
+        Ok(self.database.purge()?)
+    }
+
     /// Returns all messages that are not final.
     pub(crate) fn messages(&self) -> impl Iterator<Item = Result<Entry, StoreError>> + use<> {
         self.records.prefix(b"w").map(entry)

@@ -65,6 +65,15 @@ impl PrivateStore {
         Ok(self.records.query(move |records| records.0.read(Table::Single, &key)).await?.is_some())
     }
 
+    /// Notes that the next deletion needs a purge, as an erasure does.
+    #[doc(hidden)]
+    pub async fn mark_erased(&self) -> Result<(), StoreError> {
+        let mut writes = WriteBatch::default();
+        Deletion::Erasure.mark(&mut writes);
+        Deletion::Expiry.mark(&mut writes);
+        self.writer.write(writes).await
+    }
+
     /// Removes all deleted keys from the files ([`Store::purge`](crate::store::Store::purge)).
     pub async fn purge(&self) -> Result<bool, StoreError> {
         self.records.query(|records| records.0.purge()).await
