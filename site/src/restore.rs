@@ -16,13 +16,16 @@ use weft_sdk::{
     Error, ErrorKind,
     market::{context::ENDPOINT_FILE, restores},
 };
-use weft_text::{files::canonical_path, format::date};
+use weft_text::{
+    files::canonical_path,
+    format::{date, quote},
+};
 
 use crate::{
     access::{Access, AccessStore, Suspension},
     alarms::AlarmStore,
     archive::{CheckedBackup, Existing, RestoredPlace, install},
-    backup,
+    backup::{self, BackupState},
     first_start::open_members,
     folder::{Folder, cannot_use, read_optional},
     later_payments,
@@ -45,12 +48,12 @@ pub struct RestoredSite {
     pub notes: Vec<String>,
 }
 
-/// Creates `folder` from the backup of a site. An existing folder passes its owner on.
-pub fn restore(
+/// Returns the place that [`restore`] would fill, or its refusal. Changes nothing.
+pub fn plan(
     backup: &CheckedBackup,
     folder: &Folder,
     existing: Existing,
-) -> Result<RestoredSite, Error> {
+) -> Result<RestoredPlace, Error> {
     if existing == Existing::Keep || backup.manifest.places.len() != 1 {
         return Err(Error::usage("the files of a site fit only together")
             .next("omit --missing; --replace moves an existing site aside"));
@@ -58,14 +61,24 @@ pub fn restore(
     // The folder behind a link is replaced, and the link stays.
     let path = canonical_path(folder.path()).unwrap_or_else(|_| folder.path().to_owned());
     let place = RestoredPlace::replacing(path);
+    if place.moved_to.is_some() && existing == Existing::Refuse {
+        return Err(Error::usage(format!("{} has other data", folder.path().display())).next(
+            "--replace moves that site aside, and --to FOLDER selects another folder; nothing was \
+             changed",
+        ));
+    }
+    Ok(place)
+}
+
+/// Creates `folder` from the backup of a site. An existing folder passes its owner on.
+pub fn restore(
+    backup: &CheckedBackup,
+    folder: &Folder,
+    existing: Existing,
+) -> Result<RestoredSite, Error> {
+    let place = plan(backup, folder, existing)?;
     let mut lock = None;
     if place.moved_to.is_some() {
-        if existing == Existing::Refuse {
-            return Err(Error::usage(format!("{} has other data", folder.path().display())).next(
-                "--replace moves a stopped site aside, and --to FOLDER selects another folder; \
-                 nothing was changed",
-            ));
-        }
         let advice = "--replace needs the folder of a stopped site; or pass --to FOLDER";
         lock = Some(folder.as_owner(|| folder.lock()).map_err(|error| error.next(advice))?);
     }
@@ -75,12 +88,14 @@ pub fn restore(
     let time = backup.manifest.time;
     let later_members =
         folder.as_owner(|| Ok(read_optional(&folder.members()).unwrap_or_default()))?;
+    let later_backups = folder.as_owner(|| Ok(BackupState::open(folder).ok()))?.map(|it| it.get());
     let mut notes = Vec::new();
     let mut roster = Arc::default();
     install(backup, std::slice::from_ref(&place), |draft| {
         let draft = Folder::at(draft)?;
         notes = end_access(&draft, time)?;
         roster = restore_members(&draft, later_members.as_deref(), &mut notes)?;
+        notes.extend(restore_backups(&draft, later_backups.as_deref())?);
         if AlarmStore::open(&draft).is_ok_and(|alarms| alarms.has_rules()) {
             notes.push(
                 "note: the alarm rules of the backup apply at once, also those that you have \
@@ -136,8 +151,8 @@ fn notes(access: &Access, settings: &SiteSettings, time: u64) -> Vec<String> {
         "note: tickets, logins, links and reader tokens have ended. Devices are as in the backup, \
          with their tokens: repeat each later `weft device` command, above all an erasure"
             .to_owned(),
-        "note: all shares are suspended; check `weft invite` and `weft share`, then run \
-         `weft share --confirm`"
+        "note: if the site has shares, they are suspended; check `weft invite` and `weft share`, \
+         then run `weft share --confirm`"
             .to_owned(),
     ];
     for (name, _) in access.partners.iter().filter(|(_, partner)| !partner.is_paid) {
@@ -186,6 +201,20 @@ fn restore_members(
         ));
     }
     Ok(roster)
+}
+
+/// Takes over the `later` key and schedule of the replaced folder. Returns a note for the owner.
+fn restore_backups(folder: &Folder, later: Option<&BackupState>) -> Result<Option<String>, Error> {
+    BackupState::open(folder)?.update(|state| {
+        state.restore(later, machine_time().as_millis());
+        Ok(state.schedule.as_ref().map(|schedule| {
+            format!(
+                "note: the daily backups continue, and delete none of the present files. On \
+                 another machine, run `weft backup schedule {}` again",
+                quote(schedule.folder.display())
+            )
+        }))
+    })
 }
 
 fn remove(path: &Path) -> Result<(), Error> {

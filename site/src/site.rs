@@ -30,7 +30,7 @@ use crate::{
     access::AccessStore,
     alarms::{self, AlarmStore},
     api,
-    backup::BackupState,
+    backup::{self, Backups},
     counter::Counter,
     folder::{Folder, cannot_use, read_optional, write_secret},
     front,
@@ -43,7 +43,6 @@ use crate::{
     sales::{self, Sales},
     settings::SiteSettings,
     signers::Signers,
-    state_file::StateFile,
     tls, upkeep,
 };
 
@@ -83,7 +82,7 @@ pub struct Site {
     pub(crate) members: Arc<Members>,
     pub(crate) network: Arc<Network>,
     pub(crate) alarms: Arc<AlarmStore>,
-    pub(crate) backups: StateFile<BackupState>,
+    pub(crate) backups: Arc<Backups>,
     /// The client of the owner's account, with full access to the node.
     pub(crate) client: Client,
     pub(crate) owner: String,
@@ -169,7 +168,7 @@ impl Site {
             signer: Signer::open(&plan.folder, access.get().is_behind)?,
             access,
             alarms: AlarmStore::open(&plan.folder)?,
-            backups: BackupState::open(&plan.folder)?,
+            backups: Backups::open(&plan.folder)?,
             counter: Arc::new(Counter::new(
                 client.clone(),
                 node.handle(),
@@ -319,7 +318,8 @@ impl Site {
         api::status::of(self).await
     }
 
-    /// Pays starting balances and revokes ended shares, until the future is dropped.
+    /// Pays starting balances, revokes ended shares and writes the daily backups, until
+    /// the future is dropped.
     pub async fn maintain(&self) -> std::convert::Infallible {
         let upkeep = Box::pin(async {
             restore::await_ledger(self).await;
@@ -329,6 +329,7 @@ impl Site {
         tokio::select! {
             never = upkeep => never,
             never = tls::follow(self) => never,
+            never = Box::pin(backup::schedule::run(self)) => never,
             never = Box::pin(owner::run(self)), if self.settings().is_ok() => never,
         }
     }

@@ -8,7 +8,12 @@ use weft_sdk::Error;
 use weft_text::format::span;
 
 use crate::{
-    backup, committee, first_start::require_files, folder::Folder, settings::SiteSettings,
+    api::shares::has_suspended,
+    backup::{self, BackupHealth, BackupState},
+    committee,
+    first_start::require_files,
+    folder::Folder,
+    settings::SiteSettings,
     site::Site,
 };
 
@@ -28,9 +33,11 @@ pub fn of_stopped(folder: &Folder) -> Result<Vec<String>, Error> {
     let Some(settings) = settings else { return Ok(Vec::new()) };
     settings.check(folder)?;
     require_files(folder)?;
+    let backups = BackupState::open(folder)?.get();
+    let missed = backups.schedule.as_ref().and_then(backup::schedule::missed_warning);
     let warnings = [
         disk(folder),
-        old_backup(folder),
+        missed.or_else(|| old_backup(folder)),
         pruning(folder, &settings),
         crate::tls::warning(folder, &settings),
     ];
@@ -51,8 +58,7 @@ pub(crate) fn of_queue(site: &Site) -> Option<String> {
 }
 
 /// The warnings after a restore. They explain a standstill, so they precede all others.
-pub(crate) fn of_restore(site: &Site) -> Vec<String> {
-    let access = site.access.get();
+pub(crate) async fn of_restore(site: &Site) -> Vec<String> {
     let invited = site.members.roster().link_names().join(", ");
     let mut warnings = Vec::new();
     if !invited.is_empty() && weft_node::copy::is_unchecked(&site.plan.folder.node()) {
@@ -64,7 +70,7 @@ pub(crate) fn of_restore(site: &Site) -> Vec<String> {
             site.name()
         ));
     }
-    if access.suspension.is_some() {
+    if has_suspended(site).await.unwrap_or(true) {
         warnings.push(
             "shares and other Grants are suspended since the restore; end those in `weft share` \
              and `weft invite` that you ended after the backup, then run `weft share --confirm`"
@@ -94,7 +100,9 @@ pub(crate) async fn of_running(site: &Site) -> Result<Vec<String>, Error> {
     let Ok(settings) = site.settings() else { return Ok(Vec::new()) };
     let folder = &site.plan.folder;
     let mut warnings = Vec::from_iter(disk(folder));
-    if let Some(warning) = old_backup(folder)
+    if let BackupHealth::Problem(warning) = site.backups.health() {
+        warnings.push(warning);
+    } else if let Some(warning) = old_backup(folder)
         && site.parts()?.live.streams("").await.is_ok_and(|streams| !streams.is_empty())
     {
         warnings.push(warning);

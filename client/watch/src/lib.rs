@@ -29,7 +29,7 @@ pub mod webhook;
 pub use self::{
     alarms::{Alarms, Input},
     clock::{Clock, LedgerTime},
-    monitor::Monitor,
+    monitor::{Erasures, Monitor},
     report::{Event, Finding, OpenAlarm, Report, Sensor, Side, subject},
     rules::Rules,
     sample::{Sample, selectors_per_field},

@@ -24,6 +24,14 @@ pub struct Monitor {
     skipped: BTreeMap<String, bool>,
 }
 
+/// The readings that their owner has erased.
+pub trait Erasures {
+    fn contains(&self, stream: &str, time: u64) -> bool;
+
+    /// Whether any reading can be erased of the series whose name begins with its stream.
+    fn can_contain(&self, series: &str) -> bool;
+}
+
 impl Monitor {
     /// Takes readings that arrive now. The first call has the newest reading of each series.
     pub fn take(&mut self, samples: &[Sample], clock: &Clock, rules: &Rules) -> Vec<Report> {
@@ -68,6 +76,15 @@ impl Monitor {
     /// whose readings need the ledger.
     pub fn excuse_standstill(&mut self, ms: u64) {
         self.sensors.excuse_standstill(ms);
+    }
+
+    /// Forgets the values and tags of erased readings, and their alarms without a recovery.
+    /// Returns whether a series is no longer watched.
+    pub fn erase(&mut self, erased: &dyn Erasures) -> bool {
+        self.skipped.retain(|series, _| !erased.can_contain(series));
+        let before = self.checks();
+        self.sensors.erase(erased);
+        self.checks() < before
     }
 
     /// Number of the watched silences, limits and states, which each take memory.

@@ -70,6 +70,11 @@ impl Presence {
         reports
     }
 
+    /// The rank of the newest reading.
+    pub(crate) const fn newest(&self) -> u64 {
+        self.whole.newest
+    }
+
     /// The observed time after which the next alarm is due.
     pub(crate) fn deadline(&self, silence_ms: u64) -> Option<u64> {
         let behind = self.fields.values().filter(|field| field.heard < self.whole.heard);

@@ -6,6 +6,7 @@ use weft_formats::{foreign, series::Tags};
 use weft_text::format::date;
 
 use crate::{
+    monitor::Erasures,
     sensors::{NAME_BYTES_MAX, SERIES_MAX},
     webhook::Content,
 };
@@ -79,6 +80,8 @@ pub enum Finding {
     Refused { refused: Event },
     /// The rules of a site get no private readings.
     Feed,
+    /// The daily backup of a site has failed, or was missed.
+    Backup { cause: String },
     /// The owner of a site tests a rule.
     Test,
 }
@@ -183,6 +186,21 @@ impl Report {
         Content { kind: self.event.webhook_type(), time_ms: self.time, data }
     }
 
+    /// Whether the report has a value or a tag of an erased reading.
+    pub fn is_erased(&self, erased: &dyn Erasures) -> bool {
+        match &self.finding {
+            Finding::Limit { sensor, .. } | Finding::State { sensor, .. } => {
+                erased.contains(&sensor.stream, self.time)
+            }
+            Finding::Silence { sensor, last_reading, .. } => {
+                !sensor.tags.is_empty() && erased.contains(&sensor.stream, *last_reading)
+            }
+            // The notice lacks the time of its reading.
+            Finding::Skipped { sensor, .. } => erased.can_contain(&sensor.stream),
+            _ => false,
+        }
+    }
+
     /// The line for a terminal. `subject` names the selection of the watch.
     pub fn line(&self, subject: &str) -> String {
         format!("{}  {:<8}  {}", date(self.time), self.event.name(), self.message(subject))
@@ -283,6 +301,10 @@ impl Report {
             Finding::Feed => {
                 (subject.into(), "private readings are not watched; run `weft doctor`".into())
             }
+            Finding::Backup { .. } if is_recovery => {
+                (subject.into(), "no daily backup is missing any more".into())
+            }
+            Finding::Backup { cause } => (subject.into(), cause.clone()),
             Finding::Test => (subject.into(), "this is a test; alarms will arrive here".into()),
         };
         foreign::line(&format!("{name}: {text}")).into()

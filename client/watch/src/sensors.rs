@@ -6,6 +6,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::{
     clock::Clock,
+    monitor::Erasures,
     presence::Presence,
     report::{Event, Finding, OpenAlarm, Report, Sensor, Side},
     rules::{Rules, STATE_BYTES_MAX},
@@ -108,6 +109,17 @@ impl Sensors {
         self.next_deadline = next;
         due.sort_by_key(|(deadline, _)| *deadline);
         due.into_iter().map(|(_, report)| report).collect()
+    }
+
+    /// A series stays if its newest reading does, because that reading has the same tags.
+    pub(crate) fn erase(&mut self, erased: &dyn Erasures) {
+        // Without tags, a presence has nothing of a reading but its time, which the ledger keeps.
+        self.presence.retain(|sensor, presence| {
+            sensor.tags.is_empty() || !erased.contains(&sensor.stream, presence.newest())
+        });
+        self.triggers.retain(|check, trigger| {
+            !trigger.rests_on(|time| erased.contains(&check.sensor.stream, time))
+        });
     }
 
     pub(crate) fn excuse_standstill(&mut self, ms: u64) {

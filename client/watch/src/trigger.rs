@@ -79,6 +79,12 @@ impl Trigger {
         changes
     }
 
+    /// Whether the state rests on a reading whose time `is_erased`.
+    pub(crate) fn rests_on(&self, is_erased: impl Fn(u64) -> bool) -> bool {
+        let has_erased_value = self.pending.as_ref().is_some_and(|it| is_erased(it.first.time));
+        has_erased_value || is_erased(self.newest)
+    }
+
     /// The observed time after which the pending change holds.
     pub(crate) fn deadline(&self) -> Option<u64> {
         self.pending.as_ref().map(|pending| pending.deadline)

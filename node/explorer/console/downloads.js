@@ -1,8 +1,7 @@
-// Downloads: the readings of a chart as CSV, a report for an auditor, and a backup of the site.
+// Downloads: the readings of a chart as CSV, and a report for an auditor.
 
 import { el } from "../shared/dom.js";
 import { saveFile } from "../shared/download.js";
-import { bytes } from "../shared/words.js";
 import { isoTime, localTime } from "../streams/range.js";
 import { post, request } from "./api.js";
 import {
@@ -75,18 +74,4 @@ export function askForReport(title, { selection, plot, isNewest, limits }) {
 function enteredTime(text, proposed) {
   if (!text) return undefined;
   return isoTime(proposed && localTime(proposed) === text ? proposed : Date.parse(text));
-}
-
-/** A page cannot see whether its download reached a disk, so the owner confirms that. */
-export async function saveBackup(/** @type {string} */ site) {
-  const time = Date.now();
-  const file = await (await request("GET", "backup")).blob();
-  const name = `${site}-${isoTime(time).slice(0, 10)}.backup`;
-  saveFile(name, file);
-  ask("Keep the backup safe", {
-    fields: [el("p", {}, `${name} (${bytes(file.size)}) has all readings, and the keys to your`
-      + " money. Keep it on another disk than the site, and give it to nobody.")],
-    action: "I have stored it",
-    submit: () => post("last-backup", { time }),
-  });
 }

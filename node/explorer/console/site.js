@@ -6,8 +6,8 @@ import { storeLogin, storedLogin } from "../shared/token.js";
 import { age, amount, pill } from "../shared/words.js";
 import { ruleList } from "./alarms.js";
 import { get, post, remove } from "./api.js";
+import { backupSection, downloadBackup } from "./backups.js";
 import { committeeSections } from "./committee.js";
-import { saveBackup } from "./downloads.js";
 import { ask, button, confirm, item, linkToPass, list, nameField, note, section } from "./forms.js";
 import { slot } from "./page.js";
 import { askToInvite, partnerList } from "./partners.js";
@@ -25,7 +25,7 @@ export function showSite({ page, status }) {
   const isDemo = status.demo_node !== null;
   page.show(
     el("div", { class: "title" }, el("h1", {}, "Site"), el("div", { class: "row" },
-      !isDemo && button("Download backup", () => saveBackup(status.name)),
+      !isDemo && button("Download backup", () => downloadBackup(status.name)),
       el("a", { class: "button", href: status.demo_node ?? "./" }, "Open explorer"))),
     isDemo && el("p", { class: "notice" }, sentence("this is a demo. For partners, sales, backups"
       + " and logins from other machines, start a site with `weft up`")),
@@ -37,6 +37,7 @@ export function showSite({ page, status }) {
         ...committeeSections(page),
         section("Logins", button("Log in another browser", () => askForLogin(status), "small"),
           page.list("logins", loginList)),
+        backupSection(page, status.name),
         section("For sale", null,
           page.list("sales", (all) => [saleList(all), resume("sales", all)])),
       ],
@@ -55,8 +56,7 @@ function health(page, { demo_node }) {
   page.poll(POLL_MS, async () => {
     /** @type {Status} */
     const status = await get("status");
-    warnings.show(status.warnings
-      .map((text) => text.replace("run `weft backup site FILE`", "press Download backup")));
+    warnings.show(status.warnings.map(withButtons));
     if (status.balance !== null) balance.set(amount(status.balance), currencyName);
     disk.set(gigabytes(status.disk_free), `of ${gigabytes(status.disk_total)}`);
     backup.set(status.last_backup ? age(Math.max(0, status.now - status.last_backup)) : "None");
@@ -71,6 +71,14 @@ function health(page, { demo_node }) {
   return [warnings.element,
     el("dl", { class: "figures amounts" }, figures.map(({ element }) => element))];
 }
+
+/** Names the parts of this page in place of commands. @param {string} warning */
+const withButtons = (warning) => warning
+  .replace("run `weft backup site FILE`", "press Download backup")
+  .replace("in `weft share` and `weft invite`", "under Shared and Partners")
+  .replace("run `weft share --confirm`", "press Resume all shares")
+  .replace("check `weft market sales`", "check For sale")
+  .replace("run `weft market sales --confirm`", "press Resume all sales");
 
 /** In the unit of the warnings. @param {number | null} bytes */
 const gigabytes = (bytes) => (bytes === null ? "–" : `${(bytes / 1e9).toFixed(1)} GB`);

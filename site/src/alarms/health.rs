@@ -1,9 +1,9 @@
-//! Health of a site: the alarms about its ledger, queue and feed, which go to each receiver.
+//! Health of a site: the alarms about its ledger, queue, feed and backups, for each receiver.
 
 use serde::{Deserialize, Serialize};
 use weft_watch::{Event, Finding, Report};
 
-use crate::site::STALLED_MS;
+use crate::{backup::BackupHealth, site::STALLED_MS};
 
 /// Length of a standstill that is an alarm. The restart of a validator takes less.
 const STANDSTILL_ALARM_MS: u64 = 300_000;
@@ -27,6 +27,9 @@ pub(super) struct Health {
     queue: Option<QueueAlarm>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     feed: Option<FeedFailure>,
+    /// The reported problem of the daily backup.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    backup: Option<String>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -56,6 +59,7 @@ impl Health {
             has_second_history: false,
             queue: None,
             feed: None,
+            backup: None,
         }
     }
 
@@ -87,6 +91,18 @@ impl Health {
             time: now,
             finding,
         })
+    }
+
+    pub(super) fn check_backups(&mut self, now: u64, backups: BackupHealth) -> Option<Report> {
+        let report = |event, cause| Report { event, time: now, finding: Finding::Backup { cause } };
+        match backups {
+            BackupHealth::Problem(cause) => {
+                let earlier = self.backup.replace(cause.clone());
+                earlier.is_none().then(|| report(Event::Alarm, cause))
+            }
+            BackupHealth::Pending => None,
+            BackupHealth::Fine => self.backup.take().map(|cause| report(Event::Recovery, cause)),
+        }
     }
 
     pub(super) fn handle_feed_failure(&mut self, cause: &str) {

@@ -7,6 +7,7 @@
 
 mod definition;
 mod delivery;
+mod erasures;
 mod feed;
 mod health;
 mod index;
@@ -35,6 +36,7 @@ pub use self::{
     receiver::Receiver,
 };
 pub(crate) use self::{
+    erasures::{forget_erased, forget_erased_in},
     feed::rewind,
     store::AlarmStore,
     tasks::{run, stop},

@@ -10,7 +10,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
-use weft_watch::{Event, Finding, Report, webhook::Content};
+use weft_watch::{Erasures, Event, Finding, Report, webhook::Content};
 
 use super::{definition::ListedReceiver, receiver::Receiver};
 
@@ -89,6 +89,13 @@ impl Outboxes {
             outbox.entries.retain(|entry| !is_of_rule(entry));
         }
         longest
+    }
+
+    /// Drops the reports about erased readings.
+    pub(super) fn erase(&mut self, erased: &dyn Erasures) {
+        for outbox in &mut self.all {
+            outbox.entries.retain(|entry| !entry.report.is_erased(erased));
+        }
     }
 
     pub(super) fn new_entry(&mut self, rule: Option<&str>, subject: &str, report: Report) -> Entry {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use weft_sdk::{Decoded, Error, ErrorKind};
-use weft_watch::{Clock, LedgerTime, Monitor, Report, SERIES_MAX, Sample};
+use weft_watch::{Clock, Erasures, LedgerTime, Monitor, Report, SERIES_MAX, Sample};
 
 use super::{
     definition::{Definition, ListedRule, NewRule},
@@ -16,6 +16,7 @@ use super::{
     outbox::{Outboxes, SITE_SUBJECT},
     receiver::Receiver,
 };
+use crate::backup::BackupHealth;
 
 /// Maximum numbers of rules, and of different receivers. A further rule is refused.
 const RULES_MAX: usize = 5_000;
@@ -201,6 +202,23 @@ impl State {
         if let Some(report) = self.health.check_history(now, has_second) {
             self.report_to_all(report);
         }
+    }
+
+    pub(super) fn handle_backups(&mut self, now: u64, backups: BackupHealth) {
+        if let Some(report) = self.health.check_backups(now, backups) {
+            self.report_to_all(report);
+        }
+    }
+
+    /// Forgets all that erased readings have supplied. A rule that loses a series begins again
+    /// with the newest remaining readings, so that a sensor which then falls silent is reported.
+    pub(super) fn erase(&mut self, erased: &dyn Erasures) {
+        for rule in &mut self.rules {
+            if rule.monitor.erase(erased) {
+                rule.is_started = false;
+            }
+        }
+        self.outboxes.erase(erased);
     }
 
     pub(super) fn report_to_all(&mut self, report: Report) {

@@ -8,7 +8,11 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use tokio::{sync::watch, task::spawn_blocking};
+use tokio::{
+    sync::{Mutex as AsyncMutex, watch},
+    task::spawn_blocking,
+};
+use weft_registry::Retentions;
 use weft_sdk::Error;
 
 use super::{
@@ -16,6 +20,7 @@ use super::{
     state::{Rule, State},
 };
 use crate::{
+    backup::BackupHealth,
     folder::{Folder, read_optional, write_secret},
     site::new_secret,
 };
@@ -27,6 +32,8 @@ pub(crate) struct AlarmStore {
     writing: Mutex<()>,
     /// Without a rule, no task of the alarms runs.
     pub(super) has_rules: watch::Sender<bool>,
+    /// The erasures of which the file has nothing any more.
+    pub(super) erasures: AsyncMutex<Retentions>,
 }
 
 impl AlarmStore {
@@ -44,7 +51,13 @@ impl AlarmStore {
         };
         state.outboxes.run = format!("{:.16}", String::from(new_secret()?.hash()));
         let has_rules = watch::Sender::new(!state.rules().is_empty());
-        Ok(Arc::new(Self { path, state: state.into(), writing: Mutex::default(), has_rules }))
+        Ok(Arc::new(Self {
+            path,
+            state: state.into(),
+            writing: Mutex::default(),
+            has_rules,
+            erasures: AsyncMutex::default(),
+        }))
     }
 
     pub(crate) fn has_rules(&self) -> bool {
@@ -53,6 +66,12 @@ impl AlarmStore {
 
     pub(crate) fn warnings(&self) -> Vec<String> {
         self.state().warnings()
+    }
+
+    pub(crate) fn report_backups(&self, backups: BackupHealth) {
+        if self.has_rules() {
+            self.state().handle_backups(now(), backups);
+        }
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {

@@ -8,7 +8,7 @@ use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 use weft_sdk::Error;
 
-use super::{delivery::Delivery, feed, now, receiver::Receiver};
+use super::{delivery::Delivery, erasures, feed, now, receiver::Receiver};
 use crate::{site::Site, warnings};
 
 /// Interval at which deadlines pass, and new reports are stored and released.
@@ -40,6 +40,7 @@ pub(crate) async fn run(site: &Site) -> Infallible {
             never = repeat("private", || follow_private(site)) => match never {},
             never = repeat("public", || feed::follow_public(site)) => match never {},
             never = start_rules(site) => match never {},
+            never = erasures::follow(site) => match never {},
             never = keep_time(site) => match never {},
         }
     }
@@ -111,6 +112,7 @@ async fn keep_time(site: &Site) -> Infallible {
         site.alarms.state().handle_tick(now(), queue_problem);
         let has_second = site.history.second().is_some() || site.history.is_rejoining();
         site.alarms.state().handle_history(now(), has_second);
+        site.alarms.report_backups(site.backups.health());
         if has_delivered || is_save_due(site, saved_at) {
             let saved = site.alarms.save().await;
             if is_stored && let Err(error) = &saved {

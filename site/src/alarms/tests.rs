@@ -248,3 +248,60 @@ async fn the_sample_opens_whole_and_a_failed_write_changes_nothing() {
     store.change("thaw".to_owned(), |_| Ok(None)).await.unwrap_err();
     assert_eq!(json!(*store.state()), serde_json::from_str::<Value>(&sample).unwrap());
 }
+
+/// The erasure of `since..until` in all streams of the device `office`.
+struct Erasure(std::ops::Range<u64>);
+
+impl weft_watch::Erasures for Erasure {
+    fn contains(&self, stream: &str, time: u64) -> bool {
+        self.can_contain(stream) && self.0.contains(&time)
+    }
+
+    fn can_contain(&self, series: &str) -> bool {
+        series.starts_with("office/")
+    }
+}
+
+#[test]
+fn an_erasure_leaves_no_tag_or_value_of_its_readings_and_keeps_the_other_alarms() {
+    let mut site = VirtualSite::new(&json!({ "above": 1000, "silence_ms": 20_000 }));
+    let late = json!({ "above": 1000, "raise_after_ms": HOUR });
+    site.add(new_rule("pending", "#", &late));
+    site.add(new_rule("state", "#", &json!({ "is": ["Secret"] })));
+    site.send("office/air", "air,person=Earlier co2=1500");
+    site.pass(10);
+    let since = site.now;
+    for stream in ["office/air", "hall/air"] {
+        let person = if stream == "hall/air" { "Other" } else { "Secret" };
+        site.send(stream, &format!("air,person={person} co2=1{}", person.len() * 111));
+    }
+    site.send("office/air", "air,person=SecretWord co2=\"Secret\"");
+    site.pass(30);
+    let stored = |site: &VirtualSite| serde_json::to_string(&site.state).unwrap();
+    assert!(stored(&site).contains("SecretWord") && stored(&site).contains("1666.0"));
+    for definition in site.state.unstarted() {
+        site.state.start(&definition, &[]);
+    }
+    site.state.erase(&Erasure(since..since + 1));
+    let text = stored(&site).replace("[\"Secret\"]", "the rule");
+    assert!(!text.contains("Secret") && !text.contains("1666.0"), "{text}");
+    let open = site.state.listed(site.state.rule("m").unwrap()).open;
+    assert_eq!(open.len(), 4, "limit and silence of Earlier and of Other: {open:?}");
+    assert!(site.state.unstarted().iter().any(|rule| rule.name == "m"));
+}
+
+#[test]
+fn a_failed_backup_is_one_alarm_until_a_backup_succeeds() {
+    use crate::backup::BackupHealth::{Fine, Pending, Problem};
+
+    let mut site = VirtualSite::new(&json!({ "above": 1 }));
+    let failed = || Problem("full".to_owned());
+    for health in [Fine, Pending, failed(), Pending, failed(), Fine, Fine] {
+        site.state.handle_backups(site.now, health);
+        site.state = serde_json::from_str(&serde_json::to_string(&site.state).unwrap()).unwrap();
+    }
+    let stored = serde_json::to_value(&site.state.outboxes).unwrap();
+    let entries = stored[0]["entries"].as_array().unwrap().iter();
+    let events = Vec::from_iter(entries.map(|entry| entry["report"]["event"].clone()));
+    assert_eq!(events, ["alarm", "recovery"]);
+}

@@ -3,7 +3,6 @@
 use std::{
     io::{self, Write},
     sync::Arc,
-    time::Duration,
 };
 
 use axum::{
@@ -15,26 +14,16 @@ use axum::{
 };
 use futures_util::stream;
 use serde::{Deserialize, Serialize};
-use tokio::{
-    sync::mpsc,
-    task::spawn_blocking,
-    time::{sleep, timeout},
-};
+use tokio::{sync::mpsc, task::spawn_blocking};
 use weft_client::host::machine_time;
 use weft_sdk::Error;
 
-use super::{Answer, JsonBody, Refusal, readings::prove_waiting};
+use super::{Answer, JsonBody, Refusal};
 use crate::{
     archive::{BackupKey, PublicBackupKey},
-    backup::{self, BackupStatus, LastBackup, NewBackupKey},
+    backup::{self, BackupStatus, Erased, LastBackup, NewBackupKey, NewSchedule, schedule},
     site::Site,
 };
-
-/// Longest wait for the proof of the waiting readings. The backup has them in any case.
-const FLUSH_TIME: Duration = Duration::from_secs(5);
-
-/// Time for the seller to seal these readings. A restored site does not sell the unsealed ones.
-const SEAL_TIME: Duration = Duration::from_secs(3);
 
 /// Pieces of the archive that wait for a slow client.
 const PIECES_MAX: usize = 16;
@@ -48,6 +37,8 @@ pub(super) struct DownloadParams {
     accept: Option<Format>,
     /// A second key that opens the file, with which the caller checks its copy.
     check_key: Option<PublicBackupKey>,
+    #[serde(default)]
+    erased: Erased,
 }
 
 #[derive(Deserialize)]
@@ -79,13 +70,30 @@ pub(super) async fn set_key(
     JsonBody(NewBackupKey { key, replace }): JsonBody<NewBackupKey>,
 ) -> Answer<BackupStatus> {
     require_lasting(&site)?;
-    let earlier = site.backups.update(|state| match &state.key {
+    let earlier = site.backups.state.update(|state| match &state.key {
         Some(present) if *present != key && !replace => Err(NewBackupKey::refusal(present)),
-        _ => Ok(state.key.replace(key.clone())),
+        _ => Ok(state.set_key(&key, machine_time().as_millis())),
     })?;
+    site.backups.retry();
     if earlier.is_some_and(|earlier| earlier != key) {
         tracing::warn!("the backup key was replaced");
     }
+    Ok(Json(backup::status(&site)))
+}
+
+pub(super) async fn set_schedule(
+    State(site): State<Arc<Site>>,
+    JsonBody(new): JsonBody<NewSchedule>,
+) -> Answer<BackupStatus> {
+    require_lasting(&site)?;
+    let notes = schedule::set(&site, new).await?;
+    Ok(Json(BackupStatus { notes, ..backup::status(&site) }))
+}
+
+pub(super) async fn end_schedule(State(site): State<Arc<Site>>) -> Answer<BackupStatus> {
+    require_lasting(&site)?;
+    site.backups.state.update(|state| Ok(state.schedule.take()))?;
+    site.backups.retry();
     Ok(Json(backup::status(&site)))
 }
 
@@ -95,7 +103,7 @@ pub(super) async fn download(
 ) -> Result<Response, Refusal> {
     let Query(params) = params.map_err(Error::usage)?;
     require_lasting(&site)?;
-    let keys = match site.backups.get().key.clone() {
+    let keys = match site.backups.state.get().key.clone() {
         None => Vec::new(),
         // The command of 0.3.0 would take the file for a cut download.
         Some(_) if params.accept.is_none() => {
@@ -106,16 +114,10 @@ pub(super) async fn download(
     };
     let content_type =
         if keys.is_empty() { "application/x-tar" } else { "application/octet-stream" };
-    let folder = site.plan.folder.clone();
-    if !matches!(timeout(FLUSH_TIME, prove_waiting(&site)).await, Ok(Ok(()))) {
-        tracing::info!("the backup has readings that are not proved yet");
-    }
-    if !site.sales.get().offered.is_empty() {
-        sleep(SEAL_TIME).await;
-    }
-    let pause = site.sales.pause();
-    let backup = spawn_blocking(move || backup::take(&folder)).await.map_err(Error::failed)??;
-    drop(pause);
+    // A task of its own, because a purge must not end halfway when the caller leaves.
+    let own = site.clone();
+    let taken = tokio::spawn(async move { backup::take_running(&own, params.erased).await });
+    let backup = taken.await.map_err(Error::failed)??;
     log_download(&site, !keys.is_empty());
     let (sender, mut pieces) = mpsc::channel(PIECES_MAX);
     spawn_blocking(move || {
@@ -146,7 +148,7 @@ fn require_lasting(site: &Site) -> Result<(), Error> {
 /// A warning, because the default log has no lower level. A full disk must not prevent a backup.
 fn log_download(site: &Site, is_encrypted: bool) {
     tracing::warn!(is_encrypted, "a login downloads a backup");
-    let stored = site.backups.update(|state| {
+    let stored = site.backups.state.update(|state| {
         state.add_download(machine_time().as_millis());
         Ok(())
     });

@@ -156,6 +156,8 @@ fn table() -> Vec<Route> {
         Route::new(Method::GET, "/backups", Owner, backups::show),
         Route::new(Method::POST, "/backup-keys", Owner, backups::generate_key),
         Route::new(Method::POST, "/backup-key", Owner, backups::set_key),
+        Route::new(Method::POST, "/backup-schedule", Owner, backups::set_schedule),
+        Route::new(Method::DELETE, "/backup-schedule", Owner, backups::end_schedule),
         Route::new(Method::POST, "/last-backup", Owner, backups::record),
         Route::new(Method::GET, "/bill", Owner, bill::show),
     ]

@@ -241,6 +241,19 @@ async fn given(site: &Site) -> Result<Vec<ListedShare>, Error> {
     Ok(shares)
 }
 
+/// Whether a restore has suspended a Grant that the ledger has.
+pub(crate) async fn has_suspended(site: &Site) -> Result<bool, Error> {
+    let access = site.access.get();
+    if access.suspension.is_none() {
+        return Ok(false);
+    }
+    let node = site.node_client();
+    let page =
+        async |after: Option<String>| node.grants_by(&site.owner, after.as_deref(), PAGE).await;
+    let grants = in_force(site, page).await?;
+    Ok(grants.iter().any(|grant| access.is_suspended(&grant.id.to_string())))
+}
+
 /// The shares of the site's devices with one partner.
 pub(crate) async fn given_to(
     site: &Site,

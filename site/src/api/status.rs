@@ -45,7 +45,7 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
     let mut warnings = Vec::from_iter(site.history.warning());
     let unexplained = stalled_since.filter(|_| site.history.require_one().is_ok());
     warnings.extend(of_queue(site));
-    warnings.extend(of_restore(site));
+    warnings.extend(of_restore(site).await);
     warnings.extend(unexplained.map(|since| {
         format!(
             "the ledger stands still since {}: readings are stored, but not proved or shared; \

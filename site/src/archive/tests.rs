@@ -149,6 +149,15 @@ fn only_its_key_opens_an_encrypted_backup() {
     assert!(CheckedBackup::open(&dir.path().join("file"), Some(&key)).is_ok(), "a plain file");
 }
 
+/// The programs `age-keygen` and `age` have written both files.
+#[test]
+fn the_released_sample_of_an_encrypted_backup_opens() {
+    let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../testing/compat/files");
+    let key = BackupKey::load(&samples.join("backup-key.txt")).unwrap();
+    let backup = CheckedBackup::open(&samples.join("encrypted.backup"), Some(&key)).unwrap();
+    assert_eq!(backup.manifest.kind, MARKET_KIND);
+}
+
 #[test]
 fn a_cut_changed_or_extended_encrypted_file_is_refused() {
     let dir = service();

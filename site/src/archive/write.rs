@@ -89,6 +89,13 @@ impl Backup {
         Ok(Self { manifest, entries, records: Some(records) })
     }
 
+    /// The size of the files together, in bytes.
+    pub(crate) fn bytes(&self) -> u64 {
+        let files = self.entries.iter().filter_map(|entry| Some(entry.content().ok()??.0));
+        let records = self.records.iter().flat_map(|records| &records.entries);
+        files.chain(records.filter_map(|(_, length)| *length)).sum()
+    }
+
     /// Marks the places at `paths` as the files of the registry.
     pub fn mark_registry(&mut self, paths: &[PathBuf]) {
         let paths = Vec::from_iter(paths.iter().filter_map(|path| resolve(path).ok()));
@@ -221,8 +228,20 @@ impl Draft {
             return Err(Error::usage(format!("{} exists, and is no backup", file.display()))
                 .next("select another name"));
         }
-        let draft = NamedTempFile::new_in(path.parent().unwrap_or(&path));
+        let folder = path.parent().unwrap_or(&path);
+        let draft = tempfile::Builder::new().prefix(&draft_prefix(&path)).tempfile_in(folder);
         Ok(Self { file: draft.map_err(|error| unwritable(file, &error))?, path })
+    }
+
+    /// Removes the drafts of `file` that a kill has left. A failure only costs space.
+    pub(crate) fn remove_abandoned(file: &Path) {
+        let prefix = draft_prefix(file);
+        let entries = file.parent().and_then(|folder| fs::read_dir(folder).ok());
+        for entry in entries.into_iter().flatten().flatten() {
+            if entry.file_name().to_string_lossy().starts_with(&prefix) {
+                let _ = fs::remove_file(entry.path());
+            }
+        }
     }
 
     /// Refuses a file that would be in the next backup, and be lost with the service.
@@ -293,6 +312,10 @@ fn children(folder: &Path) -> io::Result<Vec<PathBuf>> {
     }
     names.sort();
     Ok(names)
+}
+
+fn draft_prefix(file: &Path) -> String {
+    format!(".{}.draft-", file.file_name().unwrap_or_default().display())
 }
 
 fn unreadable(error: io::Error) -> Error {

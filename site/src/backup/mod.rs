@@ -2,18 +2,33 @@
 //!
 //! Invariant: node and gateway are in one snapshot, which equals the folder after a kill. So the
 //! ledger of a backup has each body that its gateway knows as final.
+//!
+//! Invariant: erased readings leave the files before the snapshot, unless the owner waives that.
 
+mod rotation;
+pub(crate) mod schedule;
 mod state;
 
 use std::{io::Write as _, path::Path, time::Duration};
 
 use serde::{Deserialize, Serialize};
-use tokio::time::timeout;
-use weft_gateway::GatewayFiles;
+use tokio::{
+    runtime,
+    task::spawn_blocking,
+    time::{sleep, timeout},
+};
+use weft_gateway::{GatewayFiles, hosted::purge_stopped};
+use weft_registry::Retentions;
 use weft_sdk::{Error, ErrorKind, site::SiteClient};
 
-pub(crate) use self::state::BackupState;
+pub use self::schedule::{FOLDER_NOT_ALLOWED, ListedSchedule, NewSchedule};
+pub(crate) use self::{
+    schedule::{BackupHealth, Backups},
+    state::BackupState,
+};
 use crate::{
+    alarms,
+    api::readings::prove_waiting,
     archive::{Backup, BackupKey, Draft, Manifest, PublicBackupKey},
     first_start::require_files,
     folder::{Folder, read_optional, write_secret},
@@ -26,6 +41,23 @@ pub const KIND: &str = "site";
 
 /// Silence after which a download counts as cut.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
+
+/// Longest wait for the proof of the waiting readings. The backup has them in any case.
+const FLUSH_TIME: Duration = Duration::from_secs(5);
+
+/// Time for the seller to seal these readings. A restored site does not sell the unsealed ones.
+const SEAL_TIME: Duration = Duration::from_secs(3);
+
+/// Treatment of erased readings that are still in the files.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Erased {
+    /// Removes them first, and writes no backup if that fails.
+    #[default]
+    Purge,
+    /// For a site that cannot remove them now, and needs a backup all the more.
+    Keep,
+}
 
 /// A complete backup file.
 pub struct WrittenBackup {
@@ -59,10 +91,14 @@ pub struct NewBackupKey {
 #[derive(Serialize, Deserialize)]
 pub struct BackupStatus {
     pub key: Option<PublicBackupKey>,
+    pub schedule: Option<ListedSchedule>,
     /// The time of the newest backup, in ms since the Unix epoch, as all times here.
     pub last_backup: Option<u64>,
     /// The times of the newest downloads. The oldest is first.
     pub downloads: Vec<u64>,
+    /// Notes on the backups, and on the change that this answers.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
 }
 
 impl NewBackupKey {
@@ -76,6 +112,12 @@ impl NewBackupKey {
 /// Writes and checks the backup of a folder whose site this process cannot ask. The file is
 /// encrypted if the folder has a backup key. Blocks.
 pub fn copy(folder: &Folder, file: &Path) -> Result<WrittenBackup, Error> {
+    folder.as_owner(|| purge(folder))?;
+    copy_with_erased(folder, file)
+}
+
+/// As [`copy`], but leaves erased readings in the files.
+pub fn copy_with_erased(folder: &Folder, file: &Path) -> Result<WrittenBackup, Error> {
     let backup = folder.as_owner(|| take(folder))?;
     let key = folder.as_owner(|| Ok(BackupState::open(folder)?.get().key.clone()))?;
     let bytes = backup.write_checked(file, key.as_ref())?;
@@ -89,14 +131,21 @@ pub fn copy(folder: &Folder, file: &Path) -> Result<WrittenBackup, Error> {
 }
 
 /// Writes the backup of a running site. The file gets its name only with the right digest.
-pub async fn download(site: &SiteClient, file: &Path) -> Result<WrittenBackup, Error> {
+pub async fn download(
+    site: &SiteClient,
+    file: &Path,
+    erased: Erased,
+) -> Result<WrittenBackup, Error> {
     let cut = || {
         Error::new(ErrorKind::Unreachable, "the download of the backup was cut")
             .next("repeat the command, or check the log of the site; no file was changed")
     };
     let mut draft = Draft::create(file)?;
     let check_key = BackupKey::generate();
-    let query = [("accept", "age".to_owned()), ("check_key", check_key.public().to_string())];
+    let mut query = vec![("accept", "age".to_owned()), ("check_key", check_key.public().into())];
+    if erased == Erased::Keep {
+        query.push(("erased", "keep".to_owned()));
+    }
     let mut answer = site.download(&["backup"], &query).await?;
     loop {
         match timeout(SILENCE_MAX, answer.next_bytes()).await {
@@ -120,6 +169,66 @@ pub async fn download(site: &SiteClient, file: &Path) -> Result<WrittenBackup, E
     Ok(WrittenBackup { manifest, bytes, is_encrypted, unrecorded: recorded.err() })
 }
 
+/// Takes the snapshot of the site of this process.
+pub(crate) async fn take_running(site: &Site, erased: Erased) -> Result<Backup, Error> {
+    if !matches!(timeout(FLUSH_TIME, prove_waiting(site)).await, Ok(Ok(()))) {
+        tracing::info!("the backup has readings that are not proved yet");
+    }
+    if erased == Erased::Purge {
+        site.parts()?.queue.purge_erased().await.map_err(not_purged)?;
+        alarms::forget_erased(site).await.map_err(|error| not_purged(error.cause()))?;
+    }
+    if !site.sales.get().offered.is_empty() {
+        sleep(SEAL_TIME).await;
+    }
+    let folder = site.plan.folder.clone();
+    let _pause = site.sales.pause();
+    spawn_blocking(move || take(&folder)).await.map_err(Error::failed)?
+}
+
+/// Removes the erased readings from the files of a stopped site. Opens no store of a site without
+/// erasures, whose folder can be that of an earlier release. Blocks.
+fn purge(folder: &Folder) -> Result<(), Error> {
+    let erasures = Retentions::load(&folder.registry())?;
+    if !has_spans(&erasures) {
+        return Ok(());
+    }
+    let purge = async {
+        purge_stopped(&folder.gateway(), &folder.registry()).await.map_err(not_purged)?;
+        alarms::forget_erased_in(folder, &erasures).await.map_err(|it| not_purged(it.cause()))
+    };
+    // A thread and a runtime of its own, whose further threads inherit the rights of this one.
+    let run = || {
+        let runtime = runtime::Builder::new_current_thread().enable_all().build();
+        runtime.map_err(Error::failed)?.block_on(purge)
+    };
+    std::thread::scope(|scope| scope.spawn(run).join())
+        .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+/// The warning about a seller, whose files keep deleted chunks until a compaction.
+pub fn sold_copies_warning(folder: &Folder) -> Option<String> {
+    let mut entries = folder.market().read_dir().ok()?.flatten();
+    let has_sold = entries.any(|entry| entry.file_name().to_string_lossy().starts_with("sell-"));
+    (has_sold && has_spans(&Retentions::load(&folder.registry()).ok()?)).then(|| {
+        "warning: if you have erased readings of a stream that was for sale, a backup can still \
+         have the seller's copy of them"
+            .to_owned()
+    })
+}
+
+fn has_spans(erasures: &Retentions) -> bool {
+    erasures.devices.values().any(|rules| !rules.erased.is_empty())
+}
+
+fn not_purged(cause: impl std::fmt::Display) -> Error {
+    let cause = format!("the backup would have erased readings: {cause}");
+    Error::new(ErrorKind::Refused, cause).next(
+        "retry once the site runs without warnings of `weft doctor`, or accept them with \
+         `weft backup site FILE --with-erased`",
+    )
+}
+
 /// Takes the snapshot. Refuses a site that could not start from it. Blocks.
 pub(crate) fn take(folder: &Folder) -> Result<Backup, Error> {
     let settings = SiteSettings::load(folder)?.filter(|settings| settings.is_created);
@@ -136,9 +245,11 @@ pub(crate) fn take(folder: &Folder) -> Result<Backup, Error> {
 }
 
 pub(crate) fn status(site: &Site) -> BackupStatus {
-    let state = site.backups.get();
+    let state = site.backups.state.get();
     BackupStatus {
         key: state.key.clone(),
+        schedule: site.backups.listed(),
+        notes: Vec::from_iter(sold_copies_warning(&site.plan.folder)),
         last_backup: last_time(&site.plan.folder),
         downloads: state.downloads.clone(),
     }

@@ -9,10 +9,11 @@ use weft_site::{
     archive::{self, BackupKey, CheckedBackup, Existing, RestoredPlace},
     copies,
     finder::{self, SERVICE_FOLDER},
+    restore::{self, RestoredSite},
 };
 use weft_text::format::quote;
 
-use crate::{failure::Failure, output::Output};
+use crate::{failure::Failure, output::Output, service::system};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -25,9 +26,13 @@ pub(crate) struct Args {
     /// [default: the places that were backed up; for a site, the folder of `weft up`]
     #[arg(long, value_name = "FOLDER")]
     to: Option<PathBuf>,
-    /// As root: restore a site for the system service, in /var/lib/weft-site
+    /// As root: restore a site for the system service, in /var/lib/weft-site. Stops the service,
+    /// and starts it again
     #[arg(long, conflicts_with = "to")]
     service: bool,
+    /// Leave the system service stopped after the restore
+    #[arg(long, requires = "service")]
+    no_start: bool,
     /// Restore only the missing files and directories, and keep the existing ones
     #[arg(long, conflicts_with = "replace")]
     missing: bool,
@@ -36,7 +41,7 @@ pub(crate) struct Args {
     replace: bool,
 }
 
-pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
+pub(crate) async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let existing = match (args.missing, args.replace) {
         (true, _) => Existing::Keep,
         (_, true) => Existing::MoveAside,
@@ -46,7 +51,7 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let backup = CheckedBackup::open(&args.file, key.as_ref())?;
     let manifest = &backup.manifest;
     let places = if manifest.kind == weft_site::backup::KIND {
-        vec![restore_site(&backup, args, existing, output)?]
+        vec![restore_site(&backup, args, existing, output).await?]
     } else if args.service {
         return Err(Failure::usage("--service needs the backup of a site").next("omit the flag"));
     } else {
@@ -74,7 +79,7 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
     })
 }
 
-fn restore_site(
+async fn restore_site(
     backup: &CheckedBackup,
     args: &Args,
     existing: Existing,
@@ -88,13 +93,48 @@ fn restore_site(
         Folder::of_service()?;
         "sudo weft up --service".clone_into(&mut start);
     }
-    let restored = weft_site::restore::restore(backup, &folder, existing)?;
+    let controls_service = args.service && system::is_installed();
+    let restored = if controls_service {
+        restore_service(backup, &folder, existing)?
+    } else {
+        restore::restore(backup, &folder, existing)?
+    };
     // So that commands tell of the stopped site, and make no second account.
     finder::remember(folder.path());
     restored.notes.iter().for_each(|note| output.note(note));
     copies::warnings(&folder).iter().for_each(|warning| output.note(warning));
-    output.note(&format!("note: start the site with `{start}`"));
+    if controls_service && !args.no_start {
+        start_service(&folder).await.inspect_err(|_| {
+            output.note(&format!("note: the files are restored; start the site with `{start}`"));
+        })?;
+        output.note("note: the service runs; `sudo weft doctor` shows what it waits for");
+    } else {
+        output.note(&format!("note: start the site with `{start}`"));
+    }
     Ok(restored.place)
+}
+
+/// Stops the service only for a restore that is not refused, and starts it again after a failure.
+fn restore_service(
+    backup: &CheckedBackup,
+    folder: &Folder,
+    existing: Existing,
+) -> Result<RestoredSite, Failure> {
+    restore::plan(backup, folder, existing)?;
+    let was_active = system::is_active();
+    system::stop()?;
+    let restored = restore::restore(backup, folder, existing);
+    // In an empty folder, the service would found a new site.
+    if restored.is_err() && was_active && folder.settings().exists() {
+        system::start()?;
+    }
+    Ok(restored?)
+}
+
+async fn start_service(folder: &Folder) -> Result<(), Failure> {
+    copies::refuse_running(folder)?;
+    system::start()?;
+    system::await_status(|_| true).await.map(drop)
 }
 
 /// The default folder, unless the user has a site elsewhere. Only the user knows whether the backup

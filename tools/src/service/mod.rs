@@ -1,6 +1,7 @@
-//! Start and end of the nodes and gateways that run in this process.
+//! Start and end of the nodes and gateways that run in this process, and of the system service.
 
 pub(crate) mod chain_start;
 pub(crate) mod gateway;
 pub(crate) mod logs;
 pub(crate) mod node;
+pub(crate) mod system;

@@ -84,6 +84,7 @@ static ASSETS: &[Asset] = &assets![
     "console/alarms.js" SCRIPT,
     "console/api.js" SCRIPT,
     "console/app.js" SCRIPT,
+    "console/backups.js" SCRIPT,
     "console/committee.js" SCRIPT,
     "console/connection.js" SCRIPT,
     "console/console.css" STYLES,

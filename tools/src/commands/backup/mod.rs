@@ -2,6 +2,7 @@
 //! that service runs.
 
 mod key;
+mod schedule;
 
 use std::path::{Path, PathBuf};
 
@@ -11,7 +12,7 @@ use weft_keys::Location;
 use weft_site::{
     Folder, SiteClient,
     archive::{Backup, MARKET_KIND},
-    backup::{self, WrittenBackup},
+    backup::{self, BackupStatus, Erased, WrittenBackup},
     finder,
 };
 use weft_text::files::beside;
@@ -33,9 +34,16 @@ enum Service {
         /// Folder of the site [default: the site of the context, or the one site of this user]
         #[arg(long, value_name = "DIR")]
         dir: Option<PathBuf>,
+        /// Write the backup although the site cannot remove erased readings from its files now
+        #[arg(long)]
+        with_erased: bool,
     },
     /// Create the key with which the site encrypts each backup. Only you keep its secret
     Key(key::Args),
+    /// Let the site write an encrypted backup each day, and delete the oldest ones
+    Schedule(schedule::Args),
+    /// Show the site's backup key, its schedule, and the times of the newest downloads
+    Status,
     /// Back up a gateway: its key, registry files, queue and stores. Use the flags of the gateway
     Gateway {
         /// File to write; it contains secrets. An earlier backup is replaced
@@ -55,8 +63,9 @@ enum Service {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let (file, backup) = match args.service {
-        Service::Site { file, dir } => {
-            let written = write_site(&file, dir).await?;
+        Service::Site { file, dir, with_erased } => {
+            let erased = if with_erased { Erased::Keep } else { Erased::Purge };
+            let written = write_site(&file, dir, erased, output).await?;
             if let Some(error) = &written.unrecorded {
                 output.note(&format!("note: the site has not noted the backup: {}", error.cause()));
             }
@@ -69,6 +78,11 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             return show(&file, &written, output);
         }
         Service::Key(args) => return key::run(args, &running_site()?, output).await,
+        Service::Schedule(args) => return schedule::run(args, &running_site()?, output).await,
+        Service::Status => {
+            let status = running_site()?.get::<BackupStatus>(&["backups"]).await?;
+            return schedule::show(&status, output);
+        }
         Service::Gateway { file, files } => (file, take_gateway(&files, output)?),
         Service::Market { file, dir } => (file, take_market(&dir, output)?),
     };
@@ -82,11 +96,16 @@ fn running_site() -> Result<SiteClient, Failure> {
 }
 
 /// Asks a running site for its backup, and copies the folder of a stopped one.
-async fn write_site(file: &Path, dir: Option<PathBuf>) -> Result<WrittenBackup, Failure> {
+async fn write_site(
+    file: &Path,
+    dir: Option<PathBuf>,
+    erased: Erased,
+    output: Output,
+) -> Result<WrittenBackup, Failure> {
     if dir.is_none()
         && let Some(site) = SiteClient::of(&weft_sdk::Settings::default())
     {
-        return Ok(backup::download(&site, file).await?);
+        return download(&site, file, erased, output).await;
     }
     let folders = dir.map_or_else(finder::folders, |dir| vec![dir]);
     let folder = match folders.as_slice() {
@@ -98,10 +117,29 @@ async fn write_site(file: &Path, dir: Option<PathBuf>) -> Result<WrittenBackup, 
                 .next("select one with --dir DIR"));
         }
     };
-    Ok(match finder::client_of(folder.path()) {
-        Ok(site) => backup::download(&site, file).await,
-        Err(_) => backup::copy(&folder, file),
-    }?)
+    if let Ok(site) = finder::client_of(folder.path()) {
+        return download(&site, file, erased, output).await;
+    }
+    let written = match erased {
+        Erased::Purge => backup::copy(&folder, file)?,
+        Erased::Keep => backup::copy_with_erased(&folder, file)?,
+    };
+    backup::sold_copies_warning(&folder).iter().for_each(|warning| output.note(warning));
+    Ok(written)
+}
+
+async fn download(
+    site: &SiteClient,
+    file: &Path,
+    erased: Erased,
+    output: Output,
+) -> Result<WrittenBackup, Failure> {
+    let written = backup::download(site, file, erased).await?;
+    // A site of 0.3.0 lacks this route.
+    if let Ok(status) = site.get::<BackupStatus>(&["backups"]).await {
+        status.notes.iter().for_each(|note| output.note(note));
+    }
+    Ok(written)
 }
 
 fn show(file: &Path, written: &WrittenBackup, output: Output) -> Result<(), Failure> {

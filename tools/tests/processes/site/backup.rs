@@ -106,6 +106,33 @@ fn a_restore_lists_the_payments_that_it_undoes() {
 }
 
 #[test]
+#[ignore = "long"]
+fn a_backup_has_no_erased_reading_whether_the_site_runs_or_not() {
+    let mut site = TestSite::start("");
+    let sensor = site.add_sensor("freezer");
+    site.run("alarm add warm freezer/temp --above 0").ok();
+    // The gateway purges by itself after the first erasure, and then only after an hour.
+    for (number, is_running) in [(1, true), (2, true), (3, false)] {
+        let person = format!("Person{number}");
+        site.publish(&sensor, &format!("temp,person={person} value=7"));
+        site.await_output("alarm list", &person);
+        site.flush();
+        let has_person = |file: &str| {
+            let bytes = std::fs::read(site.home.path().join(file)).unwrap();
+            bytes.windows(person.len()).any(|window| window == person.as_bytes())
+        };
+        site.run("backup site before.backup").ok();
+        assert!(has_person("before.backup"));
+        site.run("device erase freezer --since 1h --yes").ok();
+        if !is_running {
+            site.kill();
+        }
+        site.run("backup site after.backup").ok();
+        assert!(!has_person("after.backup"), "{person}");
+    }
+}
+
+#[test]
 fn a_restored_validator_says_that_it_waits_for_its_partner() {
     let mut lost = TestSite::start("--name acme");
     lost.add_partner("carrier", "").kill();

@@ -1,0 +1,358 @@
+//! Schedule: writes one encrypted backup per day into a folder, and deletes the oldest ones.
+//!
+//! Invariant: a file is deleted only after a newer one is on disk, checked and recorded.
+
+use std::{
+    convert::Infallible,
+    fs, io,
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, PoisonError},
+    thread,
+    time::Duration,
+};
+
+use serde::{Deserialize, Serialize};
+use tokio::{
+    sync::{Notify, oneshot},
+    task::spawn_blocking,
+    time::{Instant, timeout},
+};
+use weft_client::host::machine_time;
+use weft_durable::DiskSpace;
+use weft_node::config::ByteSize;
+use weft_sdk::{Error, site::finder::SERVICE_FOLDER};
+use weft_text::{files::canonical_path, format::date};
+
+use super::{
+    Erased,
+    rotation::{self, KEEP_MAX, WrittenFile},
+    state::{BackupState, Schedule},
+};
+use crate::{
+    archive::{Backup, Draft, PublicBackupKey},
+    folder::Folder,
+    site::Site,
+    state_file::StateFile,
+};
+
+/// Code of the refusal of a folder that the unit of the system service must allow first.
+pub const FOLDER_NOT_ALLOWED: &str = "folder_not_allowed";
+
+/// The folders that the unit replaces or hides. A backup in its `/tmp` would end with the process.
+const HIDDEN_FROM_SERVICE: [&str; 6] = ["/tmp", "/var/tmp", "/dev", "/run", "/home", "/root"];
+
+/// Pause between two looks at the clock, which can jump.
+const POLL: Duration = Duration::from_secs(5);
+
+/// Pause after a failure.
+const RETRY_PAUSE: Duration = Duration::from_secs(3_600);
+
+/// Share of the site's own disk that a backup leaves free. The node prunes below 10 %.
+const FREE_PERCENT_MIN: u64 = 12;
+
+/// Request of `POST /backup-schedule`.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct NewSchedule {
+    /// An absolute path on the machine of the site.
+    pub folder: PathBuf,
+    pub keep: u16,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct ListedSchedule {
+    pub folder: PathBuf,
+    pub keep: u16,
+    /// The time of its newest backup; `None` until the first one for this folder and key.
+    pub last: Option<u64>,
+    /// Whether the backup of today is still to come.
+    pub due: bool,
+    /// Why the last attempt failed.
+    pub failure: Option<String>,
+}
+
+/// The backups of a running site.
+pub(crate) struct Backups {
+    pub(crate) state: StateFile<BackupState>,
+    /// Not in the file, because a full disk is one of the causes. A start tries again anyway.
+    failure: Mutex<Option<Failure>>,
+    wakeup: Notify,
+}
+
+#[derive(Clone)]
+struct Failure {
+    text: String,
+    retry_at: Instant,
+}
+
+/// The state of the schedule for the alarms.
+pub(crate) enum BackupHealth {
+    /// No backup is missing, or none is scheduled.
+    Fine,
+    /// An attempt is about to tell.
+    Pending,
+    /// A cause, a semicolon and a next step.
+    Problem(String),
+}
+
+impl Backups {
+    pub(crate) fn open(folder: &Folder) -> Result<Arc<Self>, Error> {
+        let state = BackupState::open(folder)?;
+        Ok(Arc::new(Self { state, failure: Mutex::default(), wakeup: Notify::new() }))
+    }
+
+    pub(crate) fn health(&self) -> BackupHealth {
+        let state = self.state.get();
+        let Some(schedule) = &state.schedule else { return BackupHealth::Fine };
+        if let Some(Failure { text, .. }) = self.failure() {
+            return BackupHealth::Problem(format!("the daily backup has failed: {text}"));
+        }
+        match missed_warning(schedule) {
+            Some(warning) => BackupHealth::Problem(warning),
+            None if schedule.is_due(now()) => BackupHealth::Pending,
+            None => BackupHealth::Fine,
+        }
+    }
+
+    pub(super) fn listed(&self) -> Option<ListedSchedule> {
+        let schedule = self.state.get().schedule.clone()?;
+        Some(ListedSchedule {
+            due: schedule.is_due(now()),
+            failure: self.failure().map(|failure| failure.text),
+            folder: schedule.folder,
+            keep: schedule.keep,
+            last: schedule.last,
+        })
+    }
+
+    /// Ends the pause after a failure, because the owner has changed something.
+    pub(crate) fn retry(&self) {
+        self.set_failure(None);
+        self.wakeup.notify_one();
+    }
+
+    fn failure(&self) -> Option<Failure> {
+        self.failure.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn set_failure(&self, failure: Option<Failure>) {
+        *self.failure.lock().unwrap_or_else(PoisonError::into_inner) = failure;
+    }
+
+    /// Writes `backup`, and then deletes the files that it makes dispensable. Blocks.
+    fn write(&self, site: &Folder, backup: &Backup, target: &Target) -> Result<(), Error> {
+        let Target { file, folder, key } = target;
+        let earlier = self.state.update(|state| Ok(state.begun.replace(file.clone())))?;
+        earlier.iter().for_each(|earlier| Draft::remove_abandoned(earlier));
+        require_room(site, folder, backup.bytes())?;
+        if file.symlink_metadata().is_ok() {
+            return Err(Error::failed(format!("{} exists", file.display())).next("check the clock"));
+        }
+        backup.write_checked(file, Some(key))?;
+        let written = WrittenFile::of(file).map_err(|error| unusable(site, folder, &error))?;
+        let time = backup.manifest.time;
+        super::record(site, time)?;
+        let keep = self.state.update(|state| {
+            rotation::remember(&mut state.written, written);
+            // The owner can have changed key or folder meanwhile.
+            let is_current = state.key.as_ref() == Some(key);
+            let schedule = state.schedule.as_mut().filter(|it| is_current && it.folder == *folder);
+            Ok(schedule.map(|schedule| {
+                schedule.last = Some(time);
+                schedule.keep
+            }))
+        })?;
+        let Some(keep) = keep else { return Ok(()) };
+        for old in rotation::dispensable(&self.state.get().written, folder, keep) {
+            fs::remove_file(&old.path).map_err(|error| {
+                Error::failed(format!("cannot delete {}: {error}", old.path.display()))
+                    .next("the new backup is complete; check the permissions of the folder")
+            })?;
+            self.state.update(|state| {
+                state.written.retain(|other| *other != old);
+                Ok(())
+            })?;
+        }
+        Ok(())
+    }
+}
+
+/// The place and the key of one backup.
+struct Target {
+    file: PathBuf,
+    folder: PathBuf,
+    key: PublicBackupKey,
+}
+
+/// Runs until the future is dropped.
+pub(crate) async fn run(site: &Site) -> Infallible {
+    let backups = &site.backups;
+    loop {
+        let state = backups.state.get();
+        let is_paused = backups.failure().is_some_and(|it| Instant::now() < it.retry_at);
+        if let (Some(key), Some(schedule)) = (&state.key, &state.schedule)
+            && schedule.is_due(now())
+            && !is_paused
+        {
+            // The receivers hear of a missed backup, however fast it is made up.
+            site.alarms.report_backups(backups.health());
+            let failure = attempt(site, schedule, key).await.err().map(|error| {
+                tracing::warn!(%error, "the daily backup has failed");
+                Failure { text: error.to_string(), retry_at: Instant::now() + RETRY_PAUSE }
+            });
+            // A failure says nothing about a folder that the owner has chosen meanwhile.
+            let present = backups.state.get().schedule.clone();
+            let is_current = present.is_some_and(|it| it.folder == schedule.folder);
+            backups.set_failure(if is_current { failure } else { None });
+        }
+        // A timeout begins the next look, too.
+        let _ = timeout(POLL, backups.wakeup.notified()).await;
+    }
+}
+
+/// Stores a schedule whose folder the site can write to. Returns warnings for the owner.
+pub(crate) async fn set(site: &Site, new: NewSchedule) -> Result<Vec<String>, Error> {
+    let NewSchedule { folder, keep } = new;
+    if site.backups.state.get().key.is_none() {
+        return Err(Error::usage("the schedule needs a backup key")
+            .next("run `weft backup key FILE` first"));
+    }
+    if !(1..=KEEP_MAX).contains(&keep) {
+        return Err(Error::usage(format!("cannot keep {keep} backups"))
+            .next(format!("select a number from 1 to {KEEP_MAX}")));
+    }
+    let own = site.plan.folder.clone();
+    let prepared = spawn_blocking(move || prepare_folder(&own, &folder));
+    let folder = prepared.await.map_err(Error::failed)??;
+    let mut notes = Vec::from_iter(super::sold_copies_warning(&site.plan.folder));
+    if is_same_disk(site.plan.folder.path(), &folder) {
+        notes.push(format!(
+            "warning: {} is on the disk of the site; copy its files to another disk regularly",
+            folder.display()
+        ));
+    }
+    if !site.alarms.has_rules() {
+        let note = "note: the receivers of alarm rules hear of a failed backup, and the site has \
+                    none; add a rule with `weft alarm add`";
+        notes.push(note.to_owned());
+    }
+    site.backups.state.update(|state| {
+        state.set_schedule(folder, keep, now());
+        Ok(())
+    })?;
+    site.backups.retry();
+    Ok(notes)
+}
+
+pub(crate) fn missed_warning(schedule: &Schedule) -> Option<String> {
+    let since = date(schedule.missed_since(now())?);
+    Some(format!(
+        "the daily backup was missed, there is none since {since}; a running site makes it up, \
+         and `weft backup status` shows the result"
+    ))
+}
+
+async fn attempt(site: &Site, schedule: &Schedule, key: &PublicBackupKey) -> Result<(), Error> {
+    let backup = super::take_running(site, Erased::Purge).await?;
+    let file = schedule.folder.join(file_name(site.name(), backup.manifest.time));
+    let target = Target { file, folder: schedule.folder.clone(), key: key.clone() };
+    let backups = site.backups.clone();
+    let folder = site.plan.folder.clone();
+    let (sender, written) = oneshot::channel();
+    // Not a task of the runtime, for which the stop of the site would wait.
+    let write = move || drop(sender.send(backups.write(&folder, &backup, &target)));
+    thread::Builder::new().name("backup".into()).spawn(write).map_err(Error::failed)?;
+    written.await.map_err(Error::failed)?
+}
+
+/// `farm-2027-01-04-020000.backup`, with the time in UTC.
+fn file_name(site: &str, time: u64) -> String {
+    let second = String::from_iter(date(time).chars().take("2027-01-04 02:00:00".len()));
+    format!("{site}-{}.backup", second.replace(' ', "-").replace(':', ""))
+}
+
+/// Creates a missing folder, but not its parent, which can be a disk that is not mounted.
+/// Returns the path without links.
+fn prepare_folder(site: &Folder, folder: &Path) -> Result<PathBuf, Error> {
+    if !folder.is_absolute() {
+        return Err(Error::usage(format!("{} is no absolute path", folder.display()))
+            .next("name the whole path on the machine of the site"));
+    }
+    let failed = |error| unusable(site, folder, &error);
+    let resolved = match (canonical_path(folder), folder.parent().zip(folder.file_name())) {
+        (Ok(resolved), _) => resolved,
+        (Err(_), Some((parent, name))) => match canonical_path(parent) {
+            Ok(parent) => parent.join(name),
+            Err(_) => folder.to_owned(),
+        },
+        (Err(error), None) => return Err(failed(error)),
+    };
+    let refuse = |cause: &str| {
+        Error::usage(format!("{} is {cause}", folder.display()))
+            .next("select a folder on another disk, such as /mnt/backups/weft")
+    };
+    if canonical_path(site.path()).is_ok_and(|own| resolved.starts_with(own)) {
+        return Err(refuse("a part of the site"));
+    }
+    if is_service(site) && HIDDEN_FROM_SERVICE.iter().any(|it| resolved.starts_with(it)) {
+        return Err(refuse("hidden from the system service"));
+    }
+    if !resolved.is_dir() {
+        fs::create_dir(&resolved).map_err(failed)?;
+        weft_durable::sync_parent(&resolved).map_err(failed)?;
+    }
+    tempfile::NamedTempFile::new_in(&resolved).map_err(failed)?;
+    Ok(resolved)
+}
+
+/// Refuses a folder that is gone, and a backup for which the node would delete its proofs.
+fn require_room(site: &Folder, folder: &Path, bytes: u64) -> Result<(), Error> {
+    tempfile::NamedTempFile::new_in(folder).map_err(|error| unusable(site, folder, &error))?;
+    let Some(DiskSpace { free, total, .. }) = DiskSpace::of(folder) else { return Ok(()) };
+    // A small file changes nothing for the node, and a site with a full disk needs its backups.
+    let can_cause_pruning = is_same_disk(site.path(), folder) && bytes > total / 1_000;
+    let reserve = if can_cause_pruning { total / 100 * FREE_PERCENT_MIN } else { 0 };
+    let needed = bytes.saturating_add(reserve);
+    if free < needed {
+        let cause = format!(
+            "{} has {} free, and needs {}",
+            folder.display(),
+            ByteSize(free).rounded(),
+            ByteSize(needed).rounded()
+        );
+        return Err(Error::failed(cause).next("free space, or select a folder on another disk"));
+    }
+    Ok(())
+}
+
+fn unusable(site: &Folder, folder: &Path, error: &io::Error) -> Error {
+    let folder = folder.display();
+    let error = Error::usage(format!("cannot write to {folder}: {error}"));
+    if !is_service(site) {
+        return error.next("check that its disk is mounted, or run `weft backup schedule FOLDER`");
+    }
+    error.with_code(FOLDER_NOT_ALLOWED).next(format!(
+        "check that its disk is mounted, and run `sudo weft backup schedule {folder}` on the \
+         machine of the site"
+    ))
+}
+
+fn is_service(site: &Folder) -> bool {
+    site.path() == Path::new(SERVICE_FOLDER)
+}
+
+fn is_same_disk(one: &Path, other: &Path) -> bool {
+    cfg_select! {
+        unix => {
+            use std::os::unix::fs::MetadataExt as _;
+
+            let device = |path: &Path| path.metadata().ok().map(|found| found.dev());
+            device(one) == device(other)
+        }
+        _ => one.components().next() == other.components().next(),
+    }
+}
+
+fn now() -> u64 {
+    machine_time().as_millis()
+}
