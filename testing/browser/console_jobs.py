@@ -271,11 +271,23 @@ def manage_device(tab: Tab, site: Site, token: str) -> None:
 
 
 def save_backup(tab: Tab, site: Site) -> None:
-    """The program restores the saved file."""
+    """The program restores the saved file with the saved key, and the schedule writes another."""
     tab.open("site")
-    with tab.page.expect_download() as download:
+    with tab.page.expect_download() as key:
         tab.click("Download backup")
-    site.weft.run("restore", str(download.value.path()), "--to", "restored").ok()
+    assert site.call("GET", "backups")["key"] is None
+    with tab.page.expect_download() as download:
+        tab.click("I have stored the key")
+    flags = ("--to=restored", f"--backup-key={key.value.path()}")
+    site.weft.run("restore", str(download.value.path()), *flags).ok()
     assert site.call("GET", "status")["last_backup"] is None
     tab.click("I have stored it")
     poll("the time of the backup", lambda: site.call("GET", "status")["last_backup"])
+    folder = site.weft.folder / "daily"
+    tab.click("Back up daily")
+    tab.fill("Folder", str(folder))
+    tab.click("Save")
+    tab.sees("is on the disk of the site")
+    tab.click("Done")
+    tab.sees(f"Daily into {folder}")
+    poll("the first daily backup", lambda: list(folder.glob("*.backup")))

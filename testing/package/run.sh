@@ -29,6 +29,11 @@ python3 -B testing/package/contents.py target/package
 python3 -B testing/package/container.py target/package/weft
 dpkg-deb --extract target/package/weft_*.deb "$work/debian"
 python3 -B testing/package/installed.py "$work/debian/usr"
+if [ -n "${DEBIAN_ROOT:-}" ]; then
+    python3 -B testing/package/service.py "$DEBIAN_ROOT" target/package/weft
+else
+    echo "not run: backup and restore under systemd, which needs DEBIAN_ROOT; see service.py"
+fi
 sh testing/package/names.sh target/package/weft
 sh testing/package/python.sh target/package
 

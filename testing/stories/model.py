@@ -158,6 +158,8 @@ class Folder:
     blocked: set[str] = field(default_factory=set)
     # The companies with which a ticket has linked the site.
     tickets: set[str] = field(default_factory=set)
+    # The file with the secret of the key for which the site encrypts its backups.
+    backup_key: str | None = None
 
     def reserve(self, company: str, name: str) -> None:
         """Lets a name select one company, whatever names the others claim."""
@@ -472,6 +474,7 @@ class World:
         folder = replace(
             backup.folder, names=kept.names, first_claims=kept.first_claims, blocked=kept.blocked
         )
+        folder.backup_key = kept.backup_key or folder.backup_key
         return replace(backup, folder=folder, members=self.admitted())
 
     def can_catch_up(self, company: Company, copy: Copy) -> bool:

@@ -14,6 +14,7 @@ class Rule(Enum):
     ENDED = "access: an ended credential opens nothing"
     NO_STRANGERS = "access: only members and their logins change a site or its ledger"
     OFFERS = "access: only the streams that the owner sells are on offer"
+    ENCRYPTED = "access: only its key opens the backup of a site that has one"
     COMPLETE = "readings: each way of reading has each acknowledged reading"
     ONCE = "readings: no reading appears twice"
     TIME = "readings: a reading has its own time, but none over an hour after its arrival"

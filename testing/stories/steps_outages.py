@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from check_network import check_witness, settle
 from clock import HOUR
-from lab import SITE
+from lab import FOLDER, SITE
 from model import Company, Copy, Kind
 from rules import Rule, Violation
 from story import Story, step
@@ -22,6 +22,8 @@ WRONG_SETTINGS = {
 SIGNALS = ("TERM", "KILL")
 # Seconds. Partners dial less often after a while.
 DOWNTIMES = (0, 20)
+# Exit code of a refused input.
+USAGE = 2
 RSYNC = ("rsync", "--archive", "--sparse", "--delete")
 
 
@@ -134,6 +136,44 @@ def back_up(story: Story) -> None:
     company.backup = story.world.copy(company)
 
 
+@step("backups", 1)
+def set_backup_key(story: Story) -> None:
+    """The owner or a login gives the site its first backup key, or another one."""
+    company = story.pick_site(story.world.running())
+    user = story.pick("by", story.users(company))
+    file = f"../{company.name}-{story.number()}.key"
+    user.weft("backup", "key", file, *(["--replace"] if company.folder.backup_key else [])).ok()
+    company.folder.backup_key = file
+
+
+@step("backups", 1)
+def back_up_daily(story: Story) -> None:
+    """The schedule writes its first backup, which the owner takes away."""
+    company = story.pick_site(
+        it for it in _settled(story, story.world.live()) if it.folder.backup_key
+    )
+    user = story.pick("by", story.users(company))
+    folder = FOLDER / f"daily-{story.number()}"
+    user.weft("backup", "schedule", str(folder)).ok()
+    user.weft("backup", "schedule", "--off").ok()
+    story.lab.shell("sh", "-c", f'cp "$(ls {folder}/*.backup | tail -1)" {company.name}.backup')
+    company.backup = story.world.copy(company)
+
+
+@step("backups", 1)
+def restore_with_wrong_key(story: Story) -> None:
+    """Neither the file alone nor a later key restores an encrypted backup."""
+    running = story.world.running()
+    company = story.pick_site(it for it in running if it.backup and it.backup.folder.backup_key)
+    assert company.backup
+    later = {company.folder.backup_key} - {company.backup.folder.backup_key, None}
+    for flags in [[], *([f"--backup-key={key}"] for key in later)]:
+        file = f"../{company.name}.backup"
+        ended = story.host(company).weft("restore", file, "--to=opened", *flags)
+        if ended.code != USAGE or "key" not in ended.err:
+            story.report(Violation(Rule.ENCRYPTED, f"{ended.command} ended with {ended.code}"))
+
+
 def _is_alone(story: Story, company: Company) -> bool:
     """Whether the only validator has members, but reaches none."""
     world = story.world
@@ -173,7 +213,9 @@ def restore(story: Story) -> None:
     host.down("KILL")
     if is_new:
         story.lab.shell("rm", "-r", f"{company.name}/home")
-    host.weft("restore", f"../{company.name}.backup", "--replace").ok()
+    key = company.backup.folder.backup_key
+    flags = [f"--backup-key={key}"] if key else []
+    host.weft("restore", f"../{company.name}.backup", "--replace", *flags).ok()
     _return(story, company, abandons=not waits)
 
     world.go_back(company, copy, _others(story, company) if waits else [])

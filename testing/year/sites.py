@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 import bills
 from checks import compare
 from clock import DAY, Clock
+from daily_backups import DailyBackups
 from network import CLOCK_TOLERANCE
 from plant import PATIENCE
 from ports import reserve_ports
@@ -259,11 +260,13 @@ def run(program: Path, folder: Path) -> None:
     def check(name: str, days: float) -> None:
         year.pass_days(days, secrets)
         year.check(secrets)
+        backups.check(days)
         seconds = time.monotonic() - start
         print(f"day {year.day():3.0f}  {name:<18} ok  {seconds:4.0f} s", flush=True)
 
     try:
         secrets = year.set_up()
+        backups = DailyBackups(year.farm.weft, STREAM)
         for day in CHECK_DAYS:
             check("sites", max(day - year.day(), 0))
         for site in sites:
@@ -272,6 +275,9 @@ def run(program: Path, folder: Path) -> None:
             site.start()
         check("restart", 1)
         year.check_retained()
+        backups.remove_disk()
+        year.pass_days(1, secrets)
+        backups.check_failure()
         print(bills.run(year), flush=True)
     finally:
         for site in sites:

@@ -1,0 +1,161 @@
+"""Backs up the system service by its schedule, and restores it on another host, under systemd.
+
+    debootstrap --variant=minbase --include=systemd,systemd-sysv,dbus,curl bookworm ROOT
+    PYTHONPATH=testing/compat python3 testing/package/service.py ROOT PROGRAM
+
+Needs root and systemd-nspawn. Each host is a copy of ROOT without a network.
+"""
+
+from __future__ import annotations
+
+import json
+import shutil
+import subprocess
+import sys
+import tempfile
+from contextlib import contextmanager
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from program import Ended, StepError, poll
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+UNIT = Path(__file__).resolve().parents[2] / "deploy/weft-site.service"
+SITE = "/var/lib/weft-site"
+# Both hosts have this disk.
+DISK = "/mnt/disk"
+FOLDER = f"{DISK}/weft 100%"
+KEY = f"{DISK}/backup.key"
+USAGE = 2
+
+
+class Host:
+    """A container in which systemd is the first process."""
+
+    def __init__(self, first_process: str) -> None:
+        self.enter = ("nsenter", "--all", "--root", "--wd", "--target", first_process)
+
+    def run(self, *words: str) -> Ended:
+        """Runs a command as root."""
+        environment = ("env", "-i", "HOME=/root", "PATH=/usr/local/bin:/usr/bin:/usr/sbin")
+        command = [*self.enter, *environment, *words]
+        ended = subprocess.run(command, capture_output=True, timeout=300, check=False)
+        return Ended(" ".join(words), ended.returncode, ended.stdout, ended.stderr.decode())
+
+    def refuses(self, cause: str, *words: str) -> None:
+        """Requires that a command fails for this cause, and leaves the service running."""
+        before = self.service()
+        ended = self.run(*words)
+        if ended.code != USAGE or cause not in ended.err or self.service() != before:
+            raise StepError(f"{ended}, and the service went from {before} to {self.service()}")
+
+    def service(self) -> bytes:
+        """Returns the state and the process of the service."""
+        return self.run("systemctl", "show", "--property=MainPID,ActiveState", "weft-site").out
+
+    def send(self, token: str, value: str) -> None:
+        """Sends a reading of the sensor."""
+        header = f"Authorization: Bearer {token}"
+        self.run("curl", "-fsS", "-H", header, "-d", value, "127.0.0.1:4880/up/cellar/temp").ok()
+
+    def values(self) -> list[str]:
+        """Returns the readings of the sensor."""
+        rows = self.run("weft", "--json", "read", "cellar/temp", "--since=1h", "--live").lines()
+        return [row["text"] for row in rows if "text" in row]
+
+
+@contextmanager
+def boot(root: Path, program: Path, copy: Path, disk: Path) -> Iterator[Host]:
+    """Starts a host with what the Debian package installs."""
+    subprocess.run(["cp", "--archive", root, copy], check=True)
+    shutil.copy(UNIT, copy / "etc/systemd/system")
+    binds = (f"--bind-ro={program}:/usr/local/bin/weft", f"--bind={disk}:{DISK}")
+    flags = ("--boot", "--private-network", "--register=no", "--keep-unit", "--console=read-only")
+    command = ["systemd-nspawn", "--quiet", *flags, *binds, f"--directory={copy}"]
+    with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL) as nspawn:
+        children = Path(f"/proc/{nspawn.pid}/task/{nspawn.pid}/children")
+
+        def find_systemd() -> str | None:
+            names = {Path(f"/proc/{it}/comm"): it for it in children.read_text().split()}
+            found = (it for name, it in names.items() if name.read_text() == "systemd\n")
+            return next(found, None)
+
+        try:
+            poll("systemd", lambda: (copy / "etc/machine-id").exists() and find_systemd())
+            host = Host(find_systemd() or "")
+            poll("the boot", lambda: host.run("systemctl", "is-active", "basic.target").code == 0)
+            host.run("useradd", "--system", "--home-dir", SITE, "weft").ok()
+            host.run("install", "--directory", "--owner=weft", "--group=weft", "-m700", SITE).ok()
+            yield host
+        finally:
+            nspawn.terminate()
+
+
+def back_up(host: Host, disk: Path) -> tuple[str, Path]:
+    """Returns the token of a sensor, and the file that the schedule has written."""
+    host.run("weft", "up", "--service", "--name=acme").ok()
+    token = host.run("weft", "--json", "device", "new", "cellar").ok().lines()[0]["token"]
+    host.send(token, "backed up")
+    host.run("weft", "backup", "key", KEY).ok()
+    for hidden in ("/tmp/backups", "/home/backups"):
+        host.refuses("hidden from the system service", "weft", "backup", "schedule", hidden)
+    host.run("weft", "backup", "schedule", FOLDER).ok()
+    [file] = (disk / Path(FOLDER).name).iterdir()
+    print(f"service: the schedule has written {file.name}", flush=True)
+    return token, file
+
+
+def refuse_bad_restores(host: Host, disk: Path, file: Path) -> None:
+    """No refusal stops the service."""
+    whole = file.read_bytes()
+    middle = len(whole) // 2
+    (disk / "cut").write_bytes(whole[:-1])
+    (disk / "changed").write_bytes(
+        whole[:middle] + bytes([whole[middle] ^ 1]) + whole[middle + 1 :]
+    )
+    host.run("weft", "backup", "key", f"{DISK}/other.key", "--replace").ok()
+    restore = ("weft", "restore", "--service")
+    good = f"{FOLDER}/{file.name}"
+    host.refuses("is encrypted", *restore, good, "--replace")
+    host.refuses("does not open", *restore, good, "--replace", f"--backup-key={DISK}/other.key")
+    host.refuses("has other data", *restore, good, f"--backup-key={KEY}")
+    for name in ("cut", "changed"):
+        bad = f"{DISK}/{name}"
+        host.refuses("truncated, changed", *restore, bad, "--replace", f"--backup-key={KEY}")
+    print("service: a wrong key, a changed byte and a cut file leave it running", flush=True)
+
+
+def restore(host: Host, token: str, file: Path, *flags: str) -> None:
+    """One command brings the service back, with its reading and its sensor."""
+    backup = f"{FOLDER}/{file.name}"
+    host.run("weft", "restore", backup, "--service", f"--backup-key={KEY}", *flags).ok()
+    host.send(token, "restored")
+    poll("both readings", lambda: host.values() == ["backed up", "restored"])
+    host.run("systemctl", "is-enabled", "weft-site").ok()
+
+
+def main(root: Path, program: Path) -> None:
+    """The second host begins after the end of the first."""
+    with tempfile.TemporaryDirectory() as name:
+        disk = Path(name, "disk")
+        disk.mkdir()
+        with boot(root, program, Path(name, "first"), disk) as host:
+            token, file = back_up(host, disk)
+            refuse_bad_restores(host, disk, file)
+            host.send(token, "lost")
+            restore(host, token, file, "--replace")
+            print("service: one command restores it while it runs", flush=True)
+        with boot(root, program, Path(name, "second"), disk) as host:
+            restore(host, token, file)
+            print("service: the scheduled backup restores on another host", flush=True)
+            poll("the warning", lambda: b"backup has failed" in host.run("weft", "doctor").out)
+            status = json.loads(host.run("weft", "--json", "backup", "schedule", FOLDER).ok().out)
+            if not status["schedule"]["last"] or not file.exists():
+                raise StepError(f"the schedule does not continue: {status}")
+            print("service: the schedule continues there", flush=True)
+
+
+if __name__ == "__main__":
+    main(Path(sys.argv[1]).resolve(), Path(sys.argv[2]).resolve())
