@@ -58,7 +58,8 @@ def add_device(story: Story) -> None:
         story.host(company).weft("device", "name", name).ok()
     flags = ["--inherit"] if inherits else []
     ended = story.host(company).weft("device", "new", name, f"--{kind}", *flags, "--json")
-    if ended.code == REFUSED and _is_shared(story, company, name):
+    may_be_offered = removed and company.folder.has_lost_sales
+    if ended.code == REFUSED and (may_be_offered or _is_shared(story, company, name)):
         return
     if not is_lost:
         claimed[company.name, name] = story.number()

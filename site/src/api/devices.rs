@@ -46,6 +46,7 @@ pub(super) async fn add(
             .into());
     }
     site.require_progress()?;
+    super::rights::check_name(&site, &device.name).await?;
     device.claim = true;
     device.private = !device.public;
     device.input.keep_levels.get_or_insert(true);

@@ -11,7 +11,7 @@ use weft_core::device::Receiver;
 use weft_gateway::hosted::DeviceRights as _;
 use weft_registry::{DeviceRecord, parse_address};
 use weft_sdk::{
-    Error,
+    Error, ErrorKind,
     devices::{PAGE, for_each},
     grants::{is_in_force, is_share},
     site::{
@@ -19,7 +19,10 @@ use weft_sdk::{
         sales::device_of,
     },
 };
-use weft_text::ids::short;
+use weft_text::{
+    format::{quote, span},
+    ids::short,
+};
 
 use super::{Answer, JsonBody, devices::find_record, links::guest_account};
 use crate::{alarms, rights::reaches, site::Site};
@@ -50,6 +53,26 @@ pub(super) async fn inherit(
     list(State(site), Path(name)).await
 }
 
+/// Refuses the name of a removed device if the site could not leave its successor out of a right.
+pub(super) async fn check_name(site: &Site, name: &str) -> Result<(), Error> {
+    if !find_record(site, name).await.is_ok_and(|record| record.removed) {
+        return Ok(());
+    }
+    for ListedRight { kind, name: right, text, .. } in rights_of(site, name).await?.rights {
+        let end = match kind {
+            RightKind::Offer => format!("`weft market end {}`", quote(&right)),
+            RightKind::Agreement => format!("`weft agree settle {}`", short(&right)),
+            _ => continue,
+        };
+        let cause =
+            format!("a new device with the name of the removed {name} would be open to {text}");
+        return Err(Error::new(ErrorKind::Refused, cause).next(format!(
+            "choose another name, or first run {end}; `weft device on {name}` brings the device back"
+        )));
+    }
+    Ok(())
+}
+
 async fn rights_of(site: &Site, name: &str) -> Result<DeviceRights, Error> {
     let record = find_record(site, name).await?;
     let added = site.rights.added(name);
@@ -75,6 +98,14 @@ async fn rights_of(site: &Site, name: &str) -> Result<DeviceRights, Error> {
     {
         let text = format!("the alarm rule {} for {:?}", rule.name, rule.stream);
         add(RightKind::Alarm, &rule.name, text, false);
+    }
+    for (stream, report) in record.reports.iter().filter(|(_, it)| it.is_running(machine_time())) {
+        let text = format!("the agreement {} on {stream:?}", short(&report.agreement));
+        add(RightKind::Agreement, &report.agreement, text, false);
+    }
+    if let Some(keep_ms) = record.retention.as_ref().and_then(|retention| retention.keep_ms) {
+        let text = format!("the retention of {}", span(keep_ms));
+        add(RightKind::Retention, name, text, false);
     }
     rights.extend(grants(site, &record).await?);
     Ok(DeviceRights { added, rights })

@@ -36,6 +36,9 @@ pub(super) struct KnownDevice {
     /// Whether it has taken over the claim of a removed device.
     is_successor: bool,
     is_removed: bool,
+    /// Whether the owner has announced its return, for the next version of the registry.
+    #[serde(skip)]
+    is_expected: bool,
     /// The names of the reader tokens that leave it out.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     withheld_tokens: BTreeSet<String>,
@@ -85,14 +88,16 @@ impl Record {
         let mut gone = std::mem::take(&mut self.devices);
         for (name, entry) in &registry.devices {
             let known = gone.remove(name.as_str());
-            let is_new = known.as_ref().is_none_or(|known| known.is_removed && entry.enabled);
+            let is_new =
+                known.as_ref().is_none_or(|it| it.is_removed && entry.enabled && !it.is_expected);
             let mut device = known.unwrap_or_default();
             if is_new {
                 device.is_successor |= device.claim.is_some();
-                device.is_removed = false;
                 new.push(name.to_string());
             }
-            device.is_removed |= !entry.enabled && entry.token == TokenHash::UNKNOWN;
+            device.is_expected = false;
+            device.is_removed =
+                !entry.enabled && (device.is_removed || entry.token == TokenHash::UNKNOWN);
             self.devices.insert(name.to_string(), device);
         }
         // A device with a claim can log in with its key, so it needs no entry.
@@ -135,7 +140,7 @@ impl Record {
     /// Lets a removed device return as the same one.
     pub(super) fn expect_return(&mut self, name: &str) {
         if let Some(device) = self.devices.get_mut(name) {
-            device.is_removed = false;
+            device.is_expected = device.is_removed;
         }
     }
 
@@ -152,7 +157,8 @@ impl Record {
                     named.inherited_grants.insert(right.to_owned());
                 }
             }
-            RightKind::Sale | RightKind::Offer | RightKind::Alarm => {}
+            // The sales keep their own exceptions, and nothing else is withheld.
+            _ => {}
         }
     }
 

@@ -18,6 +18,8 @@ enum Step {
     Remove,
     /// The owner brings a removed device back.
     Restore,
+    /// The owner asks for that, but the change fails.
+    FailToRestore,
     /// Links the name to another device on the ledger.
     Relink,
     /// Gives a reader token, a query token and a Grant, each for all devices.
@@ -60,6 +62,7 @@ impl World {
                 self.record.expect_return(name.as_str());
                 self.registry.devices.insert(name, entry);
             }
+            (Step::FailToRestore, _) => self.record.expect_return(name.as_str()),
             (Step::Relink, Some(_)) => {
                 self.claims.devices.insert(name.clone(), claim);
                 self.replace(&name);
@@ -108,7 +111,7 @@ proptest! {
             (
                 prop::sample::select(&[
                     Step::Add, Step::Remove, Step::Restore, Step::Relink, Step::Give,
-                    Step::Inherit, Step::Restart,
+                    Step::Inherit, Step::Restart, Step::FailToRestore,
                 ]),
                 prop::sample::select(&NAMES),
             ),

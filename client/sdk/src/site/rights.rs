@@ -14,7 +14,7 @@ pub struct DeviceRights {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ListedRight {
     pub kind: RightKind,
-    /// The pattern of a sale, the stream of an offer, the id of a Grant, or else a name.
+    /// The pattern of a sale, the stream of an offer, the id of a Grant or an agreement, or else a name.
     pub name: String,
     /// The right for people, such as `the reader token grafana`.
     #[serde(default)]
@@ -32,7 +32,11 @@ pub enum RightKind {
     Offer,
     Token,
     Grant,
+    /// An agreement to which the gateway reports readings.
+    Agreement,
     Alarm,
+    /// The time after which the gateway deletes readings.
+    Retention,
 }
 
 impl DeviceRights {
@@ -43,8 +47,9 @@ impl DeviceRights {
         self
     }
 
-    /// The rights that open the device to others. An alarm rule only reports to the owner's receivers.
+    /// The rights that open the device to others.
     pub fn in_force(&self) -> impl Iterator<Item = &ListedRight> {
-        self.rights.iter().filter(|right| !right.withheld && right.kind != RightKind::Alarm)
+        let is_rule = |kind| matches!(kind, RightKind::Alarm | RightKind::Retention);
+        self.rights.iter().filter(move |right| !right.withheld && !is_rule(right.kind))
     }
 }

@@ -63,6 +63,9 @@ pub(super) fn tell(name: &str, all: &DeviceRights, output: Output) {
         output
             .note(&format!("note: {name} is watched by {alarms}, whose receivers get its values"));
     }
+    if let Some(retention) = all.rights.iter().find(|right| right.kind == RightKind::Retention) {
+        output.note(&format!("note: {name} has {}; see `weft device retention`", retention.text));
+    }
     let withheld = join(all.rights.iter().filter(|right| right.withheld));
     if !withheld.is_empty() {
         output.note(&format!(

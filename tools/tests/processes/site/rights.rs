@@ -70,6 +70,12 @@ fn a_link_leaves_out_a_sensor_that_the_management_route_adds_under_its_name() {
     let link = site.value("share door --link");
     let (_, secret) = link["url"].as_str().unwrap().split_once('#').unwrap();
     let guest = || site.http("GET", "/site/v1/guest/series?stream=door/temp", secret, "").unwrap();
+    // The gateway begins to serve readers a moment after it has got its first private device.
+    let start = Instant::now();
+    while guest().0 != 200 {
+        assert!(start.elapsed() < DEADLINE, "{:?}", guest());
+        sleep(Duration::from_millis(200));
+    }
     site.run("device remove door").ok();
     let sensor = Sensor {
         name: "door".to_owned(),
@@ -83,4 +89,11 @@ fn a_link_leaves_out_a_sensor_that_the_management_route_adds_under_its_name() {
     assert!(!guest().1.contains("44.125"));
     site.run("device rights door --inherit").ok();
     assert!(guest().1.contains("44.125"), "{:?}", guest());
+
+    // The site cannot narrow the offer of another program, so it refuses the name.
+    let sale = "market sell door/# --price 1 --listen 127.0.0.1:0 --no-http --json";
+    let seller = Process::start(site.home.path(), "seller", &Vec::from_iter(sale.split(' ')));
+    seller.json();
+    site.run("device remove door").ok();
+    site.run("device new door").fails(4, &["outside of the site", "weft market end"]);
 }
