@@ -124,8 +124,7 @@ impl Shared {
         let opened = host.opens_private.then(|| live.clone());
         let retain = RetainPolicy::new(devices.clone(), host.retain, &current);
         let admitted = config.mqtt.anonymous_readers;
-        let readers = Readers::new(anonymous, own, opened, retain, admitted, metrics.clone())
-            .with_rights(host.rights.clone());
+        let readers = Readers::new(anonymous, own, opened, retain, admitted, metrics.clone());
         let issuer = key.signs_for();
         let management = Management::new(
             registry,
@@ -148,8 +147,8 @@ impl Shared {
         let commands = Arc::new(commands.with_ended_grants(host.ended_grants()));
         let control =
             Arc::new(Control::new(commands, devices.clone(), metrics.clone(), clock.clone()));
-        let mqtt =
-            Arc::new(Mqtt::new(ingest.clone(), control.clone(), connections.clone(), readers));
+        let readers = readers.with_rights(host.rights.clone());
+        let mqtt = Mqtt::new(ingest.clone(), control.clone(), connections.clone(), readers).into();
         let context = LoginContext {
             key: key.clone(),
             node: node.clone(),

@@ -67,7 +67,7 @@ pub(super) async fn check_name(site: &Site, name: &str) -> Result<(), Error> {
         let cause =
             format!("a new device with the name of the removed {name} would be open to {text}");
         return Err(Error::new(ErrorKind::Refused, cause).next(format!(
-            "choose another name, or first run {end}; `weft device on {name}` brings the device back"
+            "choose another name, or first run {end}; `weft device on {name}` brings it back"
         )));
     }
     Ok(())

@@ -1,4 +1,4 @@
-//! Rights follow the device: keeps each sale, token and Grant from the devices that are added later.
+//! Rights follow the device: keeps each sale, token and Grant from later devices.
 //!
 //! ```text
 //! any command, route or editor -> device files -> gateway -> Rights -> sales.toml, rights.toml
@@ -6,7 +6,7 @@
 //! ```
 //!
 //! Invariant: the gateway shows each version of its files here before it applies that version. So a
-//! new device is left out before its first reading, whoever has added it, also at a stopped site.
+//! new device is left out before its first reading, even if it was added to a stopped site.
 
 mod record;
 #[cfg(test)]

@@ -3,7 +3,7 @@
 //! A name gets a *new* device when it first appears, when its claim passes to another device or
 //! owner, and when a removed device returns without the owner's request.
 //!
-//! Invariant: a right from before the addition of a device covers it only after [`Record::inherit`].
+//! Invariant: a right that is older than a device covers it only after [`Record::inherit`].
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -65,7 +65,7 @@ enum Action {
         /// Name of the device
         name: String,
     },
-    /// At a site: list the sales, tokens and shares that reach a device, or extend earlier ones to it
+    /// At a site: list the sales, tokens and shares of a device, or extend earlier ones to it
     Rights(rights::Args),
     /// Show or change the endpoint at which the gateway serves the readers of private devices
     Endpoint(private::EndpointArgs),

@@ -14,7 +14,7 @@ pub struct DeviceRights {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ListedRight {
     pub kind: RightKind,
-    /// The pattern of a sale, the stream of an offer, the id of a Grant or an agreement, or else a name.
+    /// The pattern of a sale, the stream of an offer, or else an id or a name.
     pub name: String,
     /// The right for people, such as `the reader token grafana`.
     #[serde(default)]
