@@ -241,7 +241,7 @@ async fn given(site: &Site) -> Result<Vec<ListedShare>, Error> {
     Ok(shares)
 }
 
-/// Whether a restore has suspended a Grant that the ledger has.
+/// Whether a restore has suspended a Grant that opens readings or commands.
 pub(crate) async fn has_suspended(site: &Site) -> Result<bool, Error> {
     let access = site.access.get();
     if access.suspension.is_none() {
@@ -251,7 +251,7 @@ pub(crate) async fn has_suspended(site: &Site) -> Result<bool, Error> {
     let page =
         async |after: Option<String>| node.grants_by(&site.owner, after.as_deref(), PAGE).await;
     let grants = in_force(site, page).await?;
-    Ok(grants.iter().any(|grant| access.is_suspended(&grant.id.to_string())))
+    Ok(grants.iter().any(|grant| is_share(grant) && access.is_suspended(&grant.id.to_string())))
 }
 
 /// The shares of the site's devices with one partner.

@@ -46,6 +46,7 @@ fn a_restore_keeps_readings_and_sensors_and_ends_logins_and_tickets() {
     site.run(&format!("restore {file}")).fails(2, &["--replace"]);
     site.up("");
     site.publish(&freezer, "3");
+    assert!(!site.run("doctor").out.contains("suspended"), "the site has no share");
     site.run("share --confirm").ok();
     site.flush_after_restore();
     assert_eq!(values(&site), ["1", "2", "3"]);
