@@ -46,7 +46,7 @@ use crate::{
         services::{
             authenticator::Authenticator, body_locks::BodyLocks, market::MarketServices,
             operator::OperatorAuth, private_series::PrivateSeries, proof_of_work::WorkPool,
-            purchases::Purchases, quota::Quota,
+            purchases::Purchases, quota::Quota, visitors::VisitorBudget,
         },
     },
     clock::{Clock, WallClock},
@@ -359,6 +359,7 @@ impl Components {
             started: Instant::now(),
             lost: self.lost,
             quota: Quota::new(config.work_per_second, config.work_burst, config.clients_max),
+            visitor_budget: VisitorBudget::default(),
             work_pool: WorkPool::new(config.work_queue),
             body_locks: BodyLocks::default(),
             lists: Arc::default(),

@@ -6,16 +6,40 @@ use std::{
     sync::{Arc, OnceLock, Weak},
 };
 
-use axum::Router;
+use axum::{
+    Router,
+    extract::Request,
+    response::{IntoResponse as _, Response},
+};
 use weft_core::{
+    address::Address,
     digest::NodeId,
+    machine::Archive,
     message::PeerAddress,
     time::{Span, Time},
 };
 use weft_net::Net;
 pub use weft_net::{AlpnConnection, AlpnListener, Connection};
 
-use crate::api::context::Api;
+pub use crate::api::services::visitors::Visitor;
+use crate::{
+    api::{
+        context::Api,
+        http::problem::Problem,
+        middleware::access::{identify, presented_token},
+        services::visitors,
+    },
+    lock::lock,
+};
+
+/// The content that a valid token opens.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TokenReach {
+    /// Some streams.
+    Streams,
+    /// All content of the ledger.
+    All,
+}
 
 /// Access to a running node that does not keep its store or its socket open.
 #[derive(Clone, Debug)]
@@ -39,6 +63,35 @@ impl NodeHandle {
         let api = self.api.get()?.upgrade()?;
         let time = api.status.borrow().committed.1;
         Some((time, api.clock.now().since(api.activity.committed_at())))
+    }
+
+    /// Checks the reader token or the grant token of a request; `None` if the request has none.
+    /// The error is the node's answer to that token.
+    pub fn check_token(
+        &self,
+        request: &Request,
+    ) -> Option<impl Future<Output = Result<TokenReach, Response>> + use<>> {
+        let token = presented_token(request)?;
+        let api = self.api.get().and_then(Weak::upgrade);
+        Some(async move {
+            let api = api.ok_or_else(|| Problem::stopping().into_response())?;
+            let reader = identify(&api, Some(&token)).await;
+            reader.require_token().map_err(Problem::into_response)?;
+            Ok(if reader.reads_all() { TokenReach::All } else { TokenReach::Streams })
+        })
+    }
+
+    /// Returns the last use of each reader token that was used since the previous call.
+    pub fn take_token_uses(&self) -> BTreeMap<String, Time> {
+        let Some(api) = self.api.get().and_then(Weak::upgrade) else { return BTreeMap::new() };
+        std::mem::take(&mut lock(&api.authenticator.uses))
+    }
+
+    /// Whether `account` has an offer on the ledger, or a buyer with an open channel.
+    pub async fn sells(&self, account: Address) -> bool {
+        let Some(api) = self.api.get().and_then(Weak::upgrade) else { return false };
+        let found = api.read(move |store| visitors::sells(Archive::new(store), &account));
+        found.await.unwrap_or(false)
     }
 
     /// Admits only `nodes` as peers, and disconnects all others. No limit and no ban keeps the

@@ -33,7 +33,7 @@ pub use api::routes::explorer::report_verifier;
 pub use api::services::market::FaucetRequest;
 pub use clock::Clock;
 #[doc(hidden)]
-pub use handle::{AlpnConnection, AlpnListener, Connection, NodeHandle};
+pub use handle::{AlpnConnection, AlpnListener, Connection, NodeHandle, TokenReach, Visitor};
 pub use node::{Node, StartError};
 pub use ops::{
     chain_marker::ChainMarker,

@@ -23,6 +23,11 @@ impl Client {
         })
     }
 
+    /// The IPv4 address, or the first address of the IPv6 /64.
+    pub const fn address(self) -> IpAddr {
+        self.0
+    }
+
     /// Whether the client has a loopback address.
     pub const fn is_this_machine(self) -> bool {
         self.0.is_loopback()

@@ -45,6 +45,8 @@ pub struct Accepted {
     pub client: Client,
     /// Whether the connection has TLS, or stays on this machine.
     pub is_confidential: bool,
+    /// Whether the connection has TLS.
+    pub has_tls: bool,
     /// Limits the time in which written data can arrive.
     pub deadline: SendDeadline,
 }
@@ -55,6 +57,7 @@ impl From<Client> for Accepted {
         Self {
             client,
             is_confidential: client.is_this_machine(),
+            has_tls: false,
             deadline: SendDeadline::default(),
         }
     }
@@ -233,7 +236,8 @@ fn serve<S: ConnectionHandler>(
     let _ = stream.set_nodelay(true);
     let reached = stream.local_addr().ok().map(|address| address.ip().to_canonical());
     let mut accepted = Accepted::from(client);
-    accepted.is_confidential |= tls.is_some();
+    accepted.has_tls = tls.is_some();
+    accepted.is_confidential |= accepted.has_tls;
     let stream = DeadlineStream::new(stream, accepted.deadline.clone());
     let Some(tls) = tls else {
         return Box::pin(async move { handler.handle_accepted(stream, accepted, stop).await });

@@ -35,7 +35,7 @@ use crate::{
             authenticator::Authenticator, authenticity::ListFilter, body_locks::BodyLocks,
             final_bodies::FinalBodies, market::MarketServices, operator::OperatorAuth,
             private_series::PrivateSeries, proof_of_work::WorkPool, purchases::Purchases,
-            quota::Quota,
+            quota::Quota, visitors::VisitorBudget,
         },
         views::tx_status::AsOf,
     },
@@ -87,6 +87,7 @@ pub(crate) struct Api {
     pub(crate) authenticator: Authenticator,
     pub(crate) operator: OperatorAuth,
     pub(crate) quota: Quota,
+    pub(crate) visitor_budget: VisitorBudget,
     pub(crate) work_pool: WorkPool,
     pub(crate) body_locks: BodyLocks,
     pub(crate) lists: Arc<ListFilter>,
@@ -182,7 +183,7 @@ impl Api {
     }
 
     /// Reads the store on a blocking thread. A failed read ends this request alone.
-    pub(super) async fn read<T: Send + 'static>(
+    pub(crate) async fn read<T: Send + 'static>(
         &self,
         read: impl FnOnce(&dyn Store) -> T + Send + 'static,
     ) -> ApiResult<T> {

@@ -13,7 +13,7 @@ pub(crate) mod context;
 #[cfg(test)]
 mod document;
 pub(crate) mod http;
-mod middleware;
+pub(crate) mod middleware;
 pub(crate) mod routes;
 pub(crate) mod services;
 pub(crate) mod tasks;

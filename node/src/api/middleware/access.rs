@@ -49,15 +49,7 @@ pub(crate) async fn authorize(
         RouteClass::Content => Reader::require_all,
     };
     let token = presented_token(&request);
-    let reader = match token.as_deref() {
-        Some(token) if token.starts_with(grant_token::PREFIX) => {
-            match api.verify_grant_token(token).await {
-                Ok(access) => Reader::Grant(Arc::new(access)),
-                Err(problem) => Reader::Unknown(Arc::new(problem)),
-            }
-        }
-        other => api.authenticator.identify(other, api.wall.now()).await,
-    };
+    let reader = identify(&api, token.as_deref()).await;
     request.extensions_mut().insert(reader.clone());
     let mut response = match check(&reader) {
         Ok(()) => next.run(request).await,
@@ -76,13 +68,26 @@ pub(crate) async fn authorize(
     response.map(|body| Body::from_stream(body.into_data_stream().take_until(revoked)))
 }
 
+/// Identifies the holder of a reader token or of a grant token.
+pub(crate) async fn identify(api: &SharedApi, token: Option<&str>) -> Reader {
+    match token {
+        Some(token) if token.starts_with(grant_token::PREFIX) => {
+            match api.verify_grant_token(token).await {
+                Ok(access) => Reader::Grant(Arc::new(access)),
+                Err(problem) => Reader::Unknown(Arc::new(problem)),
+            }
+        }
+        other => api.authenticator.identify(other, api.wall.now()).await,
+    }
+}
+
 fn is_proof(request: &Request) -> bool {
     let route = request.extensions().get::<MatchedPath>();
     route.is_some_and(|route| route.as_str() == "/v1/proofs/{id}")
 }
 
 /// Returns the token of the header, or else of the query: `EventSource` cannot set headers.
-fn presented_token(request: &Request) -> Option<String> {
+pub(crate) fn presented_token(request: &Request) -> Option<String> {
     #[derive(Deserialize)]
     struct TokenParam {
         access_token: String,

@@ -25,7 +25,7 @@ use crate::api::{
     context::{SharedApi, ledger_state::LedgerState},
     http::{params::Segment, problem::ApiResult},
     routes::table::{Routes, routes},
-    services::reader::Reader,
+    services::{reader::Reader, visitors::Visitor},
 };
 
 /// Objects that one request reads from each index. With more, the answer is not `complete`.
@@ -48,6 +48,7 @@ pub(super) fn routes() -> Routes {
 async fn locks(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,
+    visitor: Option<Extension<Visitor>>,
     Segment(address): Segment<String>,
 ) -> ApiResult<Json<AccountLocks>> {
     let account = api.address(&address)?;
@@ -56,10 +57,15 @@ async fn locks(
         let issuers = BTreeSet::from([account]);
         let locks = Vec::new();
         let mut search = LockSearch { ledger, account, publications, issuers, locks, is_complete };
-        search.add_devices();
-        search.add_grants();
+        // The other locks name devices, and tell when guests come and go.
+        if visitor.is_none() {
+            search.add_devices();
+            search.add_grants();
+        }
         search.add_market();
-        search.add_counts(&reader);
+        if visitor.is_none() {
+            search.add_counts(&reader);
+        }
         if reader.reads_all() {
             search.add_agreements();
         } else {

@@ -21,7 +21,7 @@ use weft_core::{
     codec::{Decode as _, Encode as _},
     digest::{BodyId, TxId},
     machine::{Archive, LogEntry, SubmitRefusal},
-    tx::{Attachment, SealedBody, choose_parents},
+    tx::{Attachment, SealedBody, Transaction, choose_parents},
 };
 use weft_storage::Store;
 use weft_tls::Client;
@@ -40,6 +40,7 @@ use crate::{
         services::{
             proof_of_work::{PoolFull, random},
             pruned::{is_body_pruned, is_consumer_pruned},
+            visitors::Visitor,
         },
         views::Submitted,
     },
@@ -97,6 +98,7 @@ pub(super) fn routes() -> Routes {
 ))]
 async fn post_transaction(
     State(api): State<SharedApi>,
+    visitor: Option<Extension<Visitor>>,
     Params(WaitParams { wait }): Params<WaitParams>,
     Octets(bytes): Octets,
 ) -> Acknowledged {
@@ -109,6 +111,10 @@ async fn post_transaction(
     let body = candidate.body_id();
     api.require_one_history()?;
     api.submitter.joined().await?;
+    if visitor.is_some() {
+        let tx = Transaction::from_bytes(candidate.bytes()).map_err(Refusal::from)?;
+        api.check_visitor(&SealedBody { body: tx.body, seal: tx.seal }).await?;
+    }
     let kept = api.read(move |store| store.entry(&id).filter(|entry| is_kept(store, entry)));
     if let Some(entry) = kept.await?
         && api.activity.is_synced(entry.position)
@@ -144,11 +150,15 @@ async fn post_transaction(
 async fn post_body(
     State(api): State<SharedApi>,
     Extension(client): Extension<Client>,
+    visitor: Option<Extension<Visitor>>,
     Params(WaitParams { wait }): Params<WaitParams>,
     Octets(bytes): Octets,
 ) -> Acknowledged {
     let finality = FinalityWait::begin(&api, wait);
     let sealed = SealedBody::from_bytes(&bytes).map_err(Refusal::from)?;
+    if visitor.is_some() {
+        api.check_visitor(&sealed).await?;
+    }
     let slot = api.post_slot()?;
     let acknowledged = api.post_body(client, &sealed).await;
     drop(slot);

@@ -1,6 +1,9 @@
 //! Authentication: finds the reader that a token identifies.
 
-use std::sync::Arc;
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+};
 
 use axum::http::StatusCode;
 use tokio::task::spawn_blocking;
@@ -14,6 +17,7 @@ use super::{
 };
 use crate::{
     api::http::problem::{ApiResult, Problem},
+    lock::lock,
     node::StartError,
     ops::{
         config::Config,
@@ -30,6 +34,8 @@ pub(crate) struct Authenticator {
     pub(crate) internal: ReaderToken,
     pub(crate) grants: TokenKey,
     pub(crate) filter: TokenFilter,
+    /// The last use of each stored token since a site has asked, by its name.
+    pub(crate) uses: Arc<Mutex<BTreeMap<String, Time>>>,
 }
 
 impl Authenticator {
@@ -45,7 +51,7 @@ impl Authenticator {
             cause: error.to_string(),
         })?;
         let grants = TokenKey::derive(seed, &salt);
-        Ok(Self { store, internal, grants, filter: TokenFilter::default() })
+        Ok(Self { store, internal, grants, filter: TokenFilter::default(), uses: Arc::default() })
     }
 
     /// Identifies the client that sent `token` at the wall time `now`.
@@ -76,6 +82,7 @@ impl Authenticator {
         if scope.is_expired(now) {
             return Err(unauthorized(&format!("reader token {name} has expired")));
         }
+        lock(&self.uses).insert(name.to_string(), now);
         Ok(Reader::Token { name, scope: Arc::new(scope), filter: self.filter.clone() })
     }
 }

@@ -18,3 +18,4 @@ pub(crate) mod quota;
 pub(crate) mod reader;
 pub(crate) mod resolution;
 pub(crate) mod seller_probe;
+pub(crate) mod visitors;

@@ -1,10 +1,11 @@
-//! Quota of proof of work: one token bucket per client, counted in hashes.
+//! Quota: one token bucket per client, such as for the hashes of its proofs of work.
 //!
 //! Invariant: no client exceeds the burst at once or the rate in the long run. A client with a full
 //! bucket gets at least one body done, whatever its cost.
 
 use std::{
     collections::HashMap,
+    hash::Hash,
     sync::Mutex,
     time::{Duration, Instant},
 };
@@ -21,24 +22,23 @@ struct Bucket {
 
 /// The buckets of all clients.
 #[derive(Debug)]
-pub(crate) struct Quota {
-    buckets: Mutex<HashMap<Client, Bucket>>,
+pub(crate) struct Quota<K = Client> {
+    buckets: Mutex<HashMap<K, Bucket>>,
     per_second: u64,
     burst: u64,
     clients_max: usize,
 }
 
-impl Quota {
-    /// Creates buckets of `burst` hashes that refill at `per_second`, for at most `clients_max`
+impl<K: Copy + Eq + Hash> Quota<K> {
+    /// Creates buckets of `burst` tokens that refill at `per_second`, for at most `clients_max`
     /// clients.
     pub(crate) fn new(per_second: u64, burst: u64, clients_max: usize) -> Self {
         Self { buckets: Mutex::default(), per_second, burst, clients_max }
     }
 
-    /// Takes `tries` hashes from the bucket of `client`, or returns the time until that is
-    /// possible.
-    pub(crate) fn take(&self, client: Client, tries: u64, now: Instant) -> Result<(), Duration> {
-        let tries = tries.min(self.burst);
+    /// Takes `cost` tokens from the bucket of `client`, or returns the time until that is possible.
+    pub(crate) fn take(&self, client: K, cost: u64, now: Instant) -> Result<(), Duration> {
+        let cost = cost.min(self.burst);
         let mut buckets = lock(&self.buckets);
         if buckets.len() >= self.clients_max && !buckets.contains_key(&client) {
             self.make_room(&mut buckets, now);
@@ -46,8 +46,8 @@ impl Quota {
         let bucket = buckets.entry(client).or_insert(Bucket { level: self.burst, at: now });
         let level = self.level(bucket, now);
         *bucket = Bucket { level, at: now };
-        let Some(left) = level.checked_sub(tries) else {
-            let lacking = u128::from(tries - level) * 1_000;
+        let Some(left) = level.checked_sub(cost) else {
+            let lacking = u128::from(cost - level) * 1_000;
             let ms = lacking.div_ceil(u128::from(self.per_second));
             return Err(Duration::from_millis(u64::try_from(ms).unwrap_or(u64::MAX)));
         };
@@ -63,7 +63,7 @@ impl Quota {
     }
 
     /// Evicts full buckets, which equal new ones. If there is none, evicts the fullest.
-    fn make_room(&self, buckets: &mut HashMap<Client, Bucket>, now: Instant) {
+    fn make_room(&self, buckets: &mut HashMap<K, Bucket>, now: Instant) {
         buckets.retain(|_, bucket| self.level(bucket, now) < self.burst);
         if buckets.len() >= self.clients_max {
             let fullest = buckets.iter().max_by_key(|(_, bucket)| self.level(bucket, now));

@@ -1,7 +1,7 @@
 //! Payment channels: deposits, claims and results.
 
-use axum::{Json, extract::State};
-use weft_client::host::{ChannelEnd, ChannelPage, ChannelState, LedgerChannel};
+use axum::{Extension, Json, extract::State, http::StatusCode};
+use weft_client::host::{ChannelEnd, ChannelPage, ChannelState, LedgerChannel, codes};
 use weft_core::{
     address::NetworkKind,
     digest::BodyId,
@@ -10,15 +10,14 @@ use weft_core::{
 };
 
 use super::Now;
-#[cfg(test)]
-use crate::api::http::problem::Problem;
 use crate::api::{
     context::SharedApi,
     http::{
         params::{Paging, Params, Segment, page},
-        problem::ApiResult,
+        problem::{ApiResult, Problem},
     },
     routes::table::{Routes, routes},
+    services::visitors::Visitor,
     views::market::channel_terms,
 };
 
@@ -91,10 +90,15 @@ async fn channel(
 ))]
 async fn of_account(
     State(api): State<SharedApi>,
+    visitor: Option<Extension<Visitor>>,
     Segment(text): Segment<String>,
     Params(paging): Params<Paging>,
 ) -> ApiResult<Json<ChannelPage>> {
     let address = api.address(&text)?;
+    if visitor.is_some() && api.site_owner.get() == Some(&address) {
+        let detail = "a site does not show its customers to visitors; ask for your own address";
+        return Err(Problem::new(StatusCode::FORBIDDEN, codes::FORBIDDEN, detail));
+    }
     api.whole_ledger()?;
     let (after, limit) = paging.read_ids::<32>()?;
     let after = after.map(BodyId);

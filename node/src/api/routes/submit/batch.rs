@@ -15,7 +15,8 @@ use weft_core::{
 };
 
 use super::{
-    Api, ApiResult, Attachable, Client, Octets, Problem, SharedApi, Submitted, issuers::Charged,
+    Api, ApiResult, Attachable, Client, Octets, Problem, SharedApi, Submitted, Visitor,
+    issuers::Charged,
 };
 use crate::pipeline::submit::Pending;
 
@@ -60,9 +61,15 @@ enum Queued {
 pub(super) async fn post_bodies(
     State(api): State<SharedApi>,
     Extension(client): Extension<Client>,
+    visitor: Option<Extension<Visitor>>,
     Octets(bytes): Octets<BYTES_MAX>,
 ) -> ApiResult<Json<SubmittedBodies>> {
     let bodies: Vec<SealedBody> = parse(&bytes, "bodies")?;
+    if visitor.is_some() {
+        for sealed in &bodies {
+            api.check_visitor(sealed).await?;
+        }
+    }
     let mut ids: Vec<BodyId> = bodies.iter().map(|sealed| sealed.body.id()).collect();
     // Sorted, so that two requests with the same bodies cannot deadlock.
     ids.sort_unstable();
@@ -110,11 +117,17 @@ pub(super) async fn post_bodies(
 ))]
 pub(super) async fn post_transactions(
     State(api): State<SharedApi>,
+    visitor: Option<Extension<Visitor>>,
     Octets(bytes): Octets<BYTES_MAX>,
 ) -> ApiResult<Json<SubmittedBodies>> {
     let transactions: Vec<Transaction> = parse(&bytes, "transactions")?;
     api.require_one_history()?;
     api.submitter.joined().await?;
+    if visitor.is_some() {
+        for Transaction { body, seal, .. } in transactions.clone() {
+            api.check_visitor(&SealedBody { body, seal }).await?;
+        }
+    }
     let keyless = transactions.iter().filter(|tx| tx.seal.key.is_none());
     let fetched = join_all(keyless.map(|tx| api.fetch_key(tx.body.signing_key()))).await;
     fetched.into_iter().collect::<ApiResult<()>>()?;

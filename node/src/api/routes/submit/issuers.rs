@@ -20,7 +20,10 @@ use weft_core::{
 };
 
 use super::{Api, ApiResult, Problem};
-use crate::ops::retention::share::{EXEMPT_FILE, FUNDED_MIN, ShareCharge};
+use crate::{
+    api::services::visitors::is_of_purchase,
+    ops::retention::share::{EXEMPT_FILE, FUNDED_MIN, ShareCharge},
+};
 
 /// Largest content of an outsider that passes unless it is a reading, in bytes. The ledger refuses
 /// such a payment or proposal finally, which a refusal of one node could not do.
@@ -62,6 +65,53 @@ impl Api {
         self.check_member(&sealed.body).await?;
         let payer = self.payer(&sealed.body).await?;
         payer.map(|payer| self.charge_share(payer, sealed)).transpose()
+    }
+
+    /// Admits the body of a site's visitor, if a purchase needs it and the budget has room.
+    pub(super) async fn check_visitor(&self, sealed: &SealedBody) -> ApiResult<()> {
+        let refuse = |detail: String| {
+            self.count_refusal(Problem::new(StatusCode::FORBIDDEN, codes::FORBIDDEN, detail))
+        };
+        if !is_of_purchase(&sealed.body.payload) {
+            let detail = "this site takes only purchases from visitors; post at your own site, \
+                          or ask the owner of this one for a login";
+            return Err(refuse(detail.to_owned()));
+        }
+        if self.is_stored(sealed).await? {
+            return Ok(());
+        }
+        self.whole_ledger()?;
+        let issuer = sealed.body.issuer;
+        if !self.is_of_funded_account(sealed.body.clone()).await? {
+            return Err(refuse(format!(
+                "{} has no money, or the key is not its own; ask the seller to send it some units",
+                issuer.text(self.genesis.kind)
+            )));
+        }
+        if sealed.seal.key.is_none() {
+            self.fetch_key(sealed.body.signing_key()).await?;
+        }
+        // A forged body must not use up the budget of its issuer.
+        self.check_body(sealed).await?;
+        let bytes = sealed.to_bytes().len() as u64;
+        self.visitor_budget.take(issuer, bytes, Instant::now().into_std()).map_err(|pause| {
+            let seconds = pause.as_secs() + 1;
+            let detail = format!("visitors have used up their budget; retry in {seconds} s");
+            let problem = Problem::new(StatusCode::TOO_MANY_REQUESTS, "quota", detail);
+            self.count_refusal(problem.retry_after(pause))
+        })
+    }
+
+    /// Whether the issuer has a balance or a deposit, and the body names a key of that account.
+    async fn is_of_funded_account(&self, body: Body) -> ApiResult<bool> {
+        self.read(move |store| {
+            let archive = Archive::new(store);
+            let Some(account) = archive.account(&body.issuer) else { return false };
+            let has_deposit = || !archive.channels(&body.issuer, None, 1).is_empty();
+            Authentic::under(&body, Some(&account)).is_some()
+                && (account.balance.0 > 0 || has_deposit())
+        })
+        .await
     }
 
     /// Passes on the result of a later step with a body, and refunds its charge after a refusal.
