@@ -100,6 +100,17 @@ impl AccessClient {
         request: Request,
         key: &dyn Sign,
     ) -> Result<Self, AccessClientError> {
+        Self::connect_with(dial, gateway, request, |it, exporter| it.sign(key, exporter)).await
+    }
+
+    /// As [`Self::connect`], for a signer that must see the request.
+    #[doc(hidden)]
+    pub async fn connect_with(
+        dial: &dyn Dial,
+        gateway: PeerAddress,
+        request: Request,
+        sign: impl FnOnce(Request, &Exporter) -> Result<super::SignedRequest, KeyError> + Send,
+    ) -> Result<Self, AccessClientError> {
         let quic = dial.dial(gateway.id, gateway.address).await;
         let quic = quic.map_err(|error| AccessClientError::Unreachable(error.cause))?;
         let mut exporter = Exporter::default();
@@ -109,7 +120,7 @@ impl AccessClient {
             Query::Chunks(query) | Query::Readings(query) => query.next,
             Query::Receipts | Query::Token(_) => 0,
         };
-        let frame = request.sign(key, &exporter)?.to_bytes();
+        let frame = sign(request, &exporter)?.to_bytes();
         let (mut sender, receiver) = quic.open_bi().await.map_err(LinkError::from)?;
         sender.write_chunk(frame.into()).await.map_err(LinkError::from)?;
         let mut receiver = Receiver::new(receiver);

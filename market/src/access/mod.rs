@@ -61,7 +61,7 @@ pub use self::{
         CommandPage, Deletion, LocalChunk, PendingChunk, PrivateStore, PrivateStream,
         RemainingPage, StoredCommand,
     },
-    token::{QueryToken, TokenQuery},
+    token::{QueryToken, TokenGroup, TokenQuery},
     token_session::{ReadableStream, TokenSession},
 };
 use crate::seal::random;

@@ -41,6 +41,17 @@ pub trait AccessHost: Send + Sync {
     /// Reads the state that decides `request`.
     fn view<'a>(&'a self, request: &'a Request) -> LedgerFuture<'a, LedgerView>;
 
+    /// Decides whether an authentic request may be served. A session asks again with each new view.
+    /// Returns the [login](super::TokenGroup::login) behind the request.
+    #[doc(hidden)]
+    fn admit(&self, _request: &SignedRequest) -> Result<String, Denial> {
+        Ok(String::new())
+    }
+
+    /// Learns that a token of this group was used.
+    #[doc(hidden)]
+    fn note_use(&self, _group: &super::TokenGroup) {}
+
     /// The rules of a site for query tokens. Without them, only the ledger decides.
     #[doc(hidden)]
     fn token_rules(&self) -> Option<&dyn TokenRules> {

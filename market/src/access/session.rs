@@ -55,6 +55,7 @@ impl<'a> Session<'a> {
         signed: &'a SignedRequest,
         out: &'a mpsc::Sender<Response>,
     ) -> Result<Self, Denial> {
+        service.host.admit(signed)?;
         let view = service.view(&signed.request).await?;
         Ok(Self { service, signed, out, view, expiry: Instant::now() + VIEW_AGE_MAX })
     }
@@ -181,7 +182,14 @@ impl<'a> Session<'a> {
         {
             return Err(Denial::NoStream);
         }
-        let secret = store.issuing_secret(account, device, query.replaces).await?;
+        let group =
+            super::TokenGroup { account, device, login: self.service.host.admit(self.signed)? };
+        let secret = store.issuing_secret(&group, query.replaces).await?;
+        // The login may have ended, with its tokens, before this secret existed.
+        if let Err(denial) = self.service.host.admit(self.signed) {
+            store.end_tokens(&group).await?;
+            return Err(denial);
+        }
         let secret = self.service.token_key(secret, device.address);
         if claims.is_wide()
             && let Some(rules) = self.service.host.token_rules()

@@ -42,6 +42,18 @@ pub struct QueryToken {
     tag: [u8; 32],
 }
 
+/// The tokens that share one secret, and so end together.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TokenGroup {
+    /// The account that has asked for the tokens.
+    pub account: Address,
+    /// The device of that request.
+    pub device: AccountRef,
+    /// At a site, the login that has signed the request with the owner's key. Otherwise empty.
+    pub login: String,
+}
+
 /// The content of a token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Claims {

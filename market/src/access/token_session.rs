@@ -41,11 +41,12 @@ impl TokenSession {
     /// Checks a token and the rights of its account. [`Denial::BadSignature`] means that this
     /// gateway has not issued the token, that the token was replaced, or that the key has changed.
     pub async fn open(service: Arc<AccessService>, token: QueryToken) -> Result<Self, Denial> {
-        let secret = service.store.token_secret(token.claims.account, token.claims.device).await?;
-        let key = secret.map(|secret| service.token_key(secret, token.claims.device.address));
-        if !key.is_some_and(|key| token.is_sealed_with(&key)) {
-            return Err(Denial::BadSignature);
-        }
+        let Claims { account, device, .. } = token.claims;
+        let mut groups = service.store.token_secrets(account, device).await?.into_iter();
+        let is_sealed = |secret| token.is_sealed_with(&service.token_key(secret, device.address));
+        let (group, _) =
+            groups.find(|(_, secret)| is_sealed(*secret)).ok_or(Denial::BadSignature)?;
+        service.host.note_use(&group);
         Self::with_claims(service, token.claims).await
     }
 

@@ -76,6 +76,7 @@ pub use self::{
     sample::sample,
     sell::StreamSale,
     site::SellerSite,
+    web::ShopRoutes,
 };
 
 #[doc(hidden)]

@@ -31,6 +31,7 @@ pub struct SellerSite {
     door: Option<AlpnEndpoint>,
     /// The HTTP server, which stops with the sender.
     web: Option<(watch::Sender<bool>, JoinHandle<()>)>,
+    shop: Option<web::ShopRoutes>,
     lapses: OnceLock<StreamLapseReceiver>,
 }
 
@@ -71,6 +72,7 @@ impl SellerSite {
             acceptor,
             door,
             web: None,
+            shop: None,
             lapses: OnceLock::new(),
         }
     }
@@ -85,6 +87,12 @@ impl SellerSite {
         let receiver = self.lapses.get()?.clone();
         let stream = stream.clone();
         Some(Arc::new(move |lapse| receiver(&stream, lapse)))
+    }
+
+    /// Lets a later [`Self::listen_http`] pass all paths but those of the offers to `shop`.
+    #[doc(hidden)]
+    pub fn set_shop(&mut self, shop: Option<web::ShopRoutes>) {
+        self.shop = shop;
     }
 
     /// The address of the QUIC socket; `None` if that belongs to a node.
@@ -110,7 +118,14 @@ impl SellerSite {
         })?;
         let (stop, stopping) = watch::channel(false);
         let offers = self.offers.clone();
-        let server = web::serve(listener, certificate, offers, random_secret()?, stopping);
+        let server = web::serve(
+            listener,
+            certificate,
+            offers,
+            self.shop.clone(),
+            random_secret()?,
+            stopping,
+        );
         self.web = Some((stop, tokio::spawn(server)));
         Ok(address)
     }

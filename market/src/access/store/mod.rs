@@ -19,7 +19,7 @@
 //! Single      z | stream 68 | chunks 16 | erasures | number   piece of a segment
 //! Single      d | reason 1                  1, while the files hold deleted readings
 //! Single      e | stream 68                 sequence 8 after the fleet chunks that were read
-//! Single      k | device 36 | account 32    secret 32 of the query tokens
+//! Single      k | device 36 | account 32 | login   secret 32 of the query tokens
 //! Single      l | log 32                    number of receipts 8
 //! Single      r | log 32 | number           receipt 179
 //! Single      n | log 32 | number           length 4 | command | its result, once it has one
@@ -180,13 +180,18 @@ impl Records {
 
     /// Reads all records of a kind. The keys are returned without the kind.
     fn all(&self, kind: u8) -> Result<Vec<(Vec<u8>, Bytes)>, StoreError> {
+        self.below(&[kind])
+    }
+
+    /// Reads all records whose keys begin with `prefix`, and returns the rest of each key.
+    fn below(&self, prefix: &[u8]) -> Result<Vec<(Vec<u8>, Bytes)>, StoreError> {
         let mut all = Vec::new();
-        let mut from = vec![kind];
+        let mut from = prefix.to_vec();
         loop {
             let page = self.0.list(Table::Single, &from, PAGE)?;
             let is_last = page.len() < PAGE;
             for (key, value) in page {
-                let Some(rest) = key.strip_prefix(&[kind]) else { return Ok(all) };
+                let Some(rest) = key.strip_prefix(prefix) else { return Ok(all) };
                 all.push((rest.to_vec(), value));
                 from = [key.as_slice(), &[0]].concat();
             }

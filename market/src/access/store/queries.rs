@@ -7,12 +7,18 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use bytes::Bytes;
 use futures_util::future::try_join_all;
-use weft_core::{address::Address, codec::Encode as _, device::AccountRef, time::Time};
+use weft_core::{
+    address::Address,
+    codec::{Decode as _, Encode as _},
+    device::AccountRef,
+    time::Time,
+};
 
 use super::{PrivateStore, Records, single, split_array};
 use crate::{
-    access::{Receipt, permit::Permit, random},
+    access::{Receipt, TokenGroup, permit::Permit, random},
     store::{Store, StoreError, Table, WriteBatch},
 };
 
@@ -37,31 +43,58 @@ impl PrivateStore {
         records.0.write(&writes)
     }
 
-    /// Returns the secret of the tokens of `account` for `device`, if there are any.
-    pub(in crate::access) async fn token_secret(
-        &self,
-        account: Address,
-        device: AccountRef,
-    ) -> Result<Option<[u8; 32]>, StoreError> {
-        let key = secret_key(account, device);
-        let found = self.records.query(move |records| records.0.read(Table::Single, &key)).await?;
-        found.map(|value| Ok(split_array(&value, "the secret of a token")?.0)).transpose()
+    /// The groups of query tokens that `account` has.
+    #[doc(hidden)]
+    pub async fn token_groups(&self, account: Address) -> Result<Vec<TokenGroup>, StoreError> {
+        let secrets = self.records.query(|records| records.all(SECRET)).await?;
+        let groups = secrets.iter().filter_map(|(key, _)| TokenGroup::of_key(key));
+        Ok(groups.filter(|group| group.account == account).collect())
     }
 
-    /// Returns the secret for a new token. A secret that `replaces` the old one ends its tokens.
-    pub(in crate::access) async fn issuing_secret(
+    /// Ends the query tokens of a group.
+    #[doc(hidden)]
+    pub async fn end_tokens(&self, group: &TokenGroup) -> Result<(), StoreError> {
+        let _issuing = self.issuing.lock().await;
+        let mut writes = WriteBatch::default();
+        writes.remove(Table::Single, &group.key());
+        self.writer.write(writes).await
+    }
+
+    /// Returns each group of the tokens of `account` for `device`, with its secret.
+    pub(in crate::access) async fn token_secrets(
         &self,
         account: Address,
         device: AccountRef,
+    ) -> Result<Vec<(TokenGroup, [u8; 32])>, StoreError> {
+        let prefix = TokenGroup { account, device, login: String::new() }.key();
+        let found = self.records.query(move |records| records.below(&prefix)).await?;
+        let decode = |(login, value): (Vec<u8>, Bytes)| {
+            let login = String::from_utf8_lossy(&login).into_owned();
+            let secret = split_array(&value, "the secret of a token")?.0;
+            Ok((TokenGroup { account, device, login }, secret))
+        };
+        found.into_iter().map(decode).collect()
+    }
+
+    /// Returns the secret for a new token. One that `replaces` ends all tokens of the account for
+    /// that device.
+    pub(in crate::access) async fn issuing_secret(
+        &self,
+        group: &TokenGroup,
         replaces: bool,
     ) -> Result<[u8; 32], StoreError> {
         let _issuing = self.issuing.lock().await;
-        if !replaces && let Some(secret) = self.token_secret(account, device).await? {
-            return Ok(secret);
+        let mut writes = WriteBatch::default();
+        for (earlier, secret) in self.token_secrets(group.account, group.device).await? {
+            if !replaces && earlier == *group {
+                return Ok(secret);
+            }
+            if replaces && earlier != *group {
+                writes.remove(Table::Single, &earlier.key());
+            }
         }
         let secret = random::<32>();
-        let mut writes = WriteBatch::default();
-        writes.put(Table::Single, &secret_key(account, device), secret.to_vec());
+        writes.put(Table::Single, &group.key(), secret.to_vec());
         self.writer.write(writes).await.map(|()| secret)
     }
 
@@ -106,6 +139,22 @@ fn reader_key(permit: &Permit) -> Vec<u8> {
     [permit.stream().key(), reader.to_bytes(), grant].concat()
 }
 
-fn secret_key(account: Address, device: AccountRef) -> Vec<u8> {
-    single(SECRET, &[device.to_bytes(), account.to_bytes()].concat())
+impl TokenGroup {
+    fn key(&self) -> Vec<u8> {
+        let Self { account, device, login } = self;
+        single(
+            SECRET,
+            &[device.to_bytes(), account.to_bytes(), login.clone().into_bytes()].concat(),
+        )
+    }
+
+    fn of_key(key: &[u8]) -> Option<Self> {
+        let (device, rest) = key.split_first_chunk::<36>()?;
+        let (account, login) = rest.split_first_chunk::<32>()?;
+        Some(Self {
+            account: Address::from_bytes(account).ok()?,
+            device: AccountRef::from_bytes(device).ok()?,
+            login: String::from_utf8(login.to_vec()).ok()?,
+        })
+    }
 }

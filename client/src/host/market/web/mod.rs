@@ -80,6 +80,11 @@ struct WebSeller {
 
 struct Handler(Router);
 
+/// The routes that a site adds to the port of its seller.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+pub struct ShopRoutes(pub Router);
+
 /// Status, code and detail of a problem document.
 struct Problem(StatusCode, &'static str, &'static str);
 
@@ -95,19 +100,23 @@ pub(super) async fn serve(
     listener: TcpListener,
     certificate: Option<ServedCertificate>,
     offers: Arc<Offers>,
+    shop: Option<ShopRoutes>,
     secret: [u8; 32],
     stop: watch::Receiver<bool>,
 ) {
     let challenges = Mutex::new(Challenges::new(secret));
     let seller = Arc::new(WebSeller { offers, challenges, sessions: Sessions::default() });
     tokio::spawn(end_idle_sessions(Arc::downgrade(&seller)));
-    let router = Router::new()
+    let mut router = Router::new()
         .route("/v1/offers/{id}/sample", get(sample))
         .route("/v1/offers/{id}/period", get(period))
         .route("/v1/offers/{id}/proofs/{chunk}", get(proof))
         .route("/v1/offers/{id}/chunks", get(chunks).post(chunks))
         .layer(from_fn(add_headers))
         .with_state(seller);
+    if let Some(ShopRoutes(shop)) = shop {
+        router = router.fallback_service(shop);
+    }
     let slots = ConnectionSlots::new(CONNECTIONS_MAX);
     let limits = ConnectionLimits::new(slots, CLIENT_CONNECTIONS_MAX, Duration::from_secs(1));
     let tls = certificate.map(|certificate| certificate.acceptor(&[b"http/1.1"]));
