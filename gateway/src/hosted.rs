@@ -1,5 +1,7 @@
 //! Hosted gateway: the interface for a site, which runs a gateway and its node in one process.
 
+pub(crate) mod access;
+
 use std::{
     error::Error,
     io,
@@ -8,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use axum::{Router, extract::Request, http::header::AUTHORIZATION};
+use axum::Router;
 use futures_util::future::BoxFuture;
 use tokio::{sync::Notify, task::spawn_blocking, time::sleep};
 use weft_client::host::NodeClient;
@@ -18,13 +20,15 @@ use weft_core::{
     digest::{BodyId, NodeId},
     tx::StreamName,
 };
-use weft_market::{
-    access::{PrivateStore, QueryToken},
-    store::FjallStore,
-};
+use weft_market::{access::PrivateStore, store::FjallStore};
 
 pub use weft_market::access::TokenRules;
 
+use self::access::HostRules;
+pub use self::access::{
+    AccessHandle, AccessRules, ReaderRequest, TokenGroup, device_routes, has_gateway_token,
+    presented_token,
+};
 pub use crate::commands::hosted::{CommandHandle, HostedSender, LoggedAccess};
 use crate::{
     device::{Claims, DeviceName, Registry, RetainMode},
@@ -61,6 +65,8 @@ pub struct Host {
     pub merges_points: bool,
     /// Takes the place of the files in the section `tls`.
     pub certificate: Option<weft_tls::ServedCertificate>,
+    /// Decides about MQTT, CoAP and the readers of private streams.
+    pub rules: Option<Arc<dyn AccessRules>>,
     /// Wraps the HTTP routes of the gateway.
     pub front: Option<Box<Front>>,
 }
@@ -107,6 +113,10 @@ impl Host {
     /// The client for the gateway's own requests.
     pub(crate) fn node_client(&self, node: &NodeClient) -> NodeClient {
         self.node_token.as_deref().into_iter().fold(node.clone(), NodeClient::with_token)
+    }
+
+    pub(crate) fn rules(&self) -> HostRules {
+        HostRules(self.rules.clone())
     }
 
     pub(crate) fn ended_grants(&self) -> EndedGrants {
@@ -286,16 +296,4 @@ pub async fn purge_stopped(
     let store = PrivateStore::open(Arc::new(FjallStore::open_without_bill(&private)?));
     DeletionRules::open(registry)?.apply(&store).await?;
     purge_erased(&store, queue).await
-}
-
-/// Extension of a request for `/query` that has the token of a device.
-#[derive(Clone, Copy)]
-pub(crate) struct WriterQuery;
-
-/// Whether a request has a query token, or is the query of a device. Only the gateway checks these.
-pub fn has_gateway_token(request: &Request) -> bool {
-    let header = request.headers().get(AUTHORIZATION).and_then(|value| value.to_str().ok());
-    let token = weft_influxql::token(header, request.uri().query().unwrap_or_default());
-    token.as_deref().and_then(QueryToken::parse).is_some()
-        || request.extensions().get::<WriterQuery>().is_some()
 }

@@ -21,7 +21,7 @@ use crate::{
     config::{AddedConfig, Config},
     epcis::{Context, Epcis},
     files::GatewayFiles,
-    hosted::{CommandHandle, Host, QueueHandle},
+    hosted::{AccessHandle, CommandHandle, Host, QueueHandle},
     live::LiveReadings,
     preflight::{Tls, check_data_dir, node, not_whole},
     private::{NodeHost, PrivateService, series::maintain_index},
@@ -40,6 +40,7 @@ pub struct Gateway {
     queue: QueueHandle,
     live: LiveReadings,
     commands: CommandHandle,
+    access: AccessHandle,
     stop: watch::Sender<bool>,
     listeners: JoinSet<()>,
     watcher: tokio::task::JoinHandle<()>,
@@ -158,8 +159,13 @@ impl Gateway {
         let queue = QueueHandle::new(&current, &backlog, &engine.wakeup, &engine.chunks);
         let keep = config.queue.fleet_keep.span();
         let chunks = engine.chunks.clone();
+        let access = AccessHandle {
+            current: current.clone(),
+            chunks: chunks.clone(),
+            reported: reported.clone(),
+        };
         let files = files.watch(metrics.clone(), stuck.clone());
-        let ledger = NodeHost::new(node.clone(), chunks, clock.clone(), host.ended_grants());
+        let ledger = NodeHost::new(node.clone(), chunks, clock.clone(), &host);
         let private = PrivateService::new(account, ledger, ingest, metrics, keep);
         listeners.spawn(private.run(epcis.clone(), current.clone(), stopping.clone()));
         if host.opens_private {
@@ -187,6 +193,7 @@ impl Gateway {
             queue,
             live,
             commands,
+            access,
             stop,
             listeners,
             watcher,
@@ -221,6 +228,12 @@ impl Gateway {
     #[doc(hidden)]
     pub fn commands(&self) -> CommandHandle {
         self.commands.clone()
+    }
+
+    /// Returns the state behind the credentials, for a site.
+    #[doc(hidden)]
+    pub fn access(&self) -> AccessHandle {
+        self.access.clone()
     }
 
     /// Returns the cause once the gateway cannot store or deliver readings and must stop. A full

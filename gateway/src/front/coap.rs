@@ -43,6 +43,7 @@ use crate::{
     decode::{Declared, FormatError, PAYLOAD_BYTES_MAX},
     device::DeviceName,
     final_wait::{FinalWait, UNKNOWN_MESSAGE},
+    hosted::access::{HostRules, coap_route},
     ingest::Ingest,
     lock::lock,
     receipt::{Receipt, Stage},
@@ -61,12 +62,16 @@ const BUSY_PAUSE: Duration = Duration::from_secs(10);
 /// Content format of JSON.
 const JSON: u32 = 50;
 
+/// The first segment of each path.
+pub(crate) const ROOTS: [&str; 5] = ["up", "ctl", "dn", "receipts", "time"];
+
 /// State shared by all requests.
 pub(crate) struct Server {
     ingest: Arc<Ingest>,
     control: Arc<Control>,
     receipts: FinalWait,
     clock: Clock,
+    rules: HostRules,
     bodies: Mutex<Bodies>,
     /// Key of the last control message of each device, which identifies a retransmission.
     last_sent: Mutex<HashMap<DeviceName, [u8; 32]>>,
@@ -255,6 +260,9 @@ async fn handle_request(
     let Some((root, name, stream)) = options::target(request) else {
         return refuse(ResponseType::NotFound, "POST to /up/DEVICE/STREAM?token=TOKEN");
     };
+    if !server.rules.is_open(&coap_route(&root)) {
+        return refuse(ResponseType::Forbidden, "the site has closed this path");
+    }
     // Authenticates before storing blocks, so that strangers cannot use memory.
     let token = options::token(request).into_bytes();
     let authenticate = || server.ingest.authenticate(&name, &token);
@@ -327,12 +335,18 @@ async fn handle_request(
 }
 
 impl Server {
-    pub(crate) fn new(receipts: FinalWait, control: Arc<Control>, clock: Clock) -> Self {
+    pub(crate) fn new(
+        receipts: FinalWait,
+        control: Arc<Control>,
+        clock: Clock,
+        rules: HostRules,
+    ) -> Self {
         Self {
             ingest: receipts.ingest.clone(),
             control,
             receipts,
             clock,
+            rules,
             bodies: Mutex::default(),
             last_sent: Mutex::default(),
             last_taken: Mutex::default(),

@@ -16,7 +16,10 @@ use weft_core::{
     time::{Span, Time},
 };
 use weft_market::{
-    access::{AccessHost, AccessService, LedgerView, Request, TokenRules},
+    access::{
+        AccessHost, AccessService, Denial, LedgerView, Request, SignedRequest, TokenGroup,
+        TokenRules,
+    },
     drive::{LedgerError, LedgerFuture},
 };
 use weft_tls::wait_until_set;
@@ -25,7 +28,7 @@ use super::{ChunkConsumer, ChunkStore, deletion::Deleter, upkeep::Upkeep};
 use crate::{
     clock::Clock,
     device::{EndpointSeed, REGISTRY_POLL_PERIOD},
-    hosted::EndedGrants,
+    hosted::{EndedGrants, Host, access::HostRules},
     ingest::Ingest,
     metrics::Metrics,
     queue::CurrentStore,
@@ -54,6 +57,7 @@ pub(crate) struct NodeHost {
     chunks: Arc<ChunkStore>,
     clock: Clock,
     ended: EndedGrants,
+    rules: HostRules,
 }
 
 impl PrivateService {
@@ -178,9 +182,9 @@ impl NodeHost {
         node: NodeClient,
         chunks: Arc<ChunkStore>,
         clock: Clock,
-        ended: EndedGrants,
+        host: &Host,
     ) -> Self {
-        Self { node, chunks, clock, ended }
+        Self { node, chunks, clock, ended: host.ended_grants(), rules: host.rules() }
     }
 
     /// The time before which data is older than `age`. [`Time::ZERO`] until the clock was compared
@@ -197,6 +201,14 @@ impl NodeHost {
 impl AccessHost for NodeHost {
     fn now(&self) -> Time {
         self.clock.date(self.clock.now())
+    }
+
+    fn note_use(&self, group: &TokenGroup) {
+        self.rules.note_use(group);
+    }
+
+    fn admit(&self, request: &SignedRequest) -> Result<String, Denial> {
+        self.rules.admit(request)
     }
 
     fn view<'a>(&'a self, request: &'a Request) -> LedgerFuture<'a, LedgerView> {

@@ -148,7 +148,8 @@ impl Shared {
         let control =
             Arc::new(Control::new(commands, devices.clone(), metrics.clone(), clock.clone()));
         let readers = readers.with_rights(host.rights.clone());
-        let mqtt = Mqtt::new(ingest.clone(), control.clone(), connections.clone(), readers).into();
+        let rules = host.rules();
+        let mqtt = Mqtt::new(ingest.clone(), control.clone(), connections.clone(), readers, rules);
         let context = LoginContext {
             key: key.clone(),
             node: node.clone(),
@@ -172,7 +173,7 @@ impl Shared {
             metrics,
             connections,
             live,
-            mqtt,
+            mqtt: mqtt.into(),
             clock,
             incoming,
         })
@@ -239,7 +240,12 @@ impl Shared {
         let socket = bind_udp(address).and_then(UdpSocket::from_std).map_err(failed)?;
         let coap = socket.local_addr().map_err(failed)?;
         let most = config.coap.requests_max;
-        let server = coap::Server::new(receipts(most), self.control.clone(), self.clock.clone());
+        let server = coap::Server::new(
+            receipts(most),
+            self.control.clone(),
+            self.clock.clone(),
+            host.rules(),
+        );
         listeners.spawn(coap::serve(socket, server, most, stop.clone()));
         listeners.spawn(self.control.commands.clone().run(stop.clone()));
         let run_file = self.management.announce(http_at);

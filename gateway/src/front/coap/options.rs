@@ -52,11 +52,8 @@ pub(super) fn unknown_option(request: &Packet) -> Option<u16> {
 pub(super) fn target(request: &Packet) -> Option<(String, String, String)> {
     let path = texts(request, CoapOption::UriPath)?;
     let [root, device, rest @ ..] = path.as_slice() else { return None };
-    let is_known = match root.as_str() {
-        "up" | "ctl" | "dn" | "receipts" => !rest.is_empty(),
-        "time" => rest.is_empty(),
-        _ => false,
-    };
+    // Only the time has no further segment.
+    let is_known = super::ROOTS.contains(&root.as_str()) && rest.is_empty() == (root == "time");
     is_known.then(|| (root.clone(), device.clone(), rest.join("/")))
 }
 

@@ -21,7 +21,7 @@ use weft_influxql::{Answer, OTHER_LANGUAGE, OTHER_LANGUAGE_PATHS, REQUEST_BYTES_
 
 use super::{Http, influx::find_writer, problem_text, read_body};
 use crate::{
-    hosted::{HostedReader, WriterQuery},
+    hosted::{HostedReader, access::WriterQuery},
     ingest::Ingest,
     private::{PrivateSeries, QueryError},
 };

@@ -51,8 +51,16 @@ use weft_tls::{Accepted, Client, ConnectionHandler};
 pub(crate) use self::readers::{OwnDevices, Readers, RetainPolicy};
 use self::{login_log::LoginLog, wills::Wills};
 use crate::{
-    clock::Clock, control::Control, device::DeviceName, hosted::RewindTest, ingest::Ingest,
-    lock::lock, metrics::Metrics, queue::CurrentStore, receipt::Downlink, upload::delivery_key,
+    clock::Clock,
+    control::Control,
+    device::DeviceName,
+    hosted::{RewindTest, access::HostRules},
+    ingest::Ingest,
+    lock::lock,
+    metrics::Metrics,
+    queue::CurrentStore,
+    receipt::Downlink,
+    upload::delivery_key,
 };
 
 /// Maximum unanswered messages per connection. Above it, the connection is not read.
@@ -108,6 +116,7 @@ pub(crate) struct Mqtt {
     readers: Readers,
     wills: Arc<Wills>,
     login_log: LoginLog,
+    rules: HostRules,
 }
 
 impl Mqtt {
@@ -116,9 +125,10 @@ impl Mqtt {
         control: Arc<Control>,
         connections: Arc<Connections>,
         readers: Readers,
+        rules: HostRules,
     ) -> Self {
         let wills = Arc::new(Wills::new(ingest.clone()));
-        Self { ingest, control, connections, readers, wills, login_log: LoginLog::default() }
+        Self { ingest, control, connections, readers, wills, login_log: LoginLog::default(), rules }
     }
 }
 

@@ -37,8 +37,9 @@ use crate::{
     commands::TOKEN_PREFIX,
     control::{Control, ControlMessage, Inbox},
     device::{DeviceName, TokenHash},
+    hosted::access::{MQTT_DEVICE, MQTT_READER, MQTT_SENDER},
     ingest::Ingest,
-    upload::UploadKind,
+    upload::{Refusal, UploadKind},
 };
 
 /// Timeout for CONNECT.
@@ -80,14 +81,19 @@ pub(super) async fn run<Io: AsyncRead + AsyncWrite + Unpin + Send>(
 ) -> Result<(), CloseReason> {
     let opened = timeout(CONNECT_TIME, Box::pin(Link::open(io))).await;
     let (mut link, connect) = opened.map_err(|_| "CONNECT timeout")??;
-    if connect.password.starts_with(TOKEN_PREFIX.as_bytes()) {
+    if connect.password.starts_with(TOKEN_PREFIX.as_bytes()) && mqtt.rules.is_open(MQTT_SENDER) {
         return Box::pin(sender::run(mqtt, link, connect, accepted.is_confidential, stop)).await;
     }
     if !mqtt.ingest.devices.is_registered(&connect.user)
+        && mqtt.rules.is_open(MQTT_READER)
         && let Some(credential) =
             mqtt.readers.credential(&connect, accepted.client.is_this_machine())
     {
         return Box::pin(readers::session::run(mqtt, link, connect, credential, stop)).await;
+    }
+    if !mqtt.rules.is_open(MQTT_DEVICE) {
+        link.send(Outbound::ConnectRefused(Refusal::Login)).await?;
+        return Err("the site has closed this kind of session");
     }
     let changes = mqtt.ingest.devices.changes();
     let device = match mqtt.ingest.authenticate(&connect.user, &connect.password) {

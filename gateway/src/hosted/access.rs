@@ -1,0 +1,128 @@
+//! Access at a site: the decisions that a gateway leaves to the site, and the facts that it supplies.
+
+use std::sync::Arc;
+
+use axum::{extract::Request, http::header::AUTHORIZATION};
+use weft_core::{address::Address, time::Time};
+pub use weft_market::access::TokenGroup;
+use weft_market::access::{Denial, PrivateStore, Query, QueryToken, SignedRequest};
+
+use crate::{
+    agreements::ReportedStreams, device::DeviceName, private::ChunkStore, queue::CurrentStore,
+};
+
+/// The kinds of MQTT session, as routes of a site's table.
+pub(crate) const MQTT_DEVICE: &str = "MQTT up/…";
+pub(crate) const MQTT_READER: &str = "MQTT weft/…";
+pub(crate) const MQTT_SENDER: &str = "MQTT command/…";
+
+/// The decisions of a site.
+pub trait AccessRules: Send + Sync {
+    /// Whether a route of MQTT or CoAP is open. The gateway still checks the token.
+    fn is_open(&self, route: &str) -> bool;
+
+    /// Returns the login that has signed a request for private readings, which is empty for any
+    /// other signer; `None` refuses the request. An open session asks repeatedly.
+    fn admit(&self, request: &ReaderRequest<'_>) -> Option<String>;
+
+    /// Learns that a query token of this group was used.
+    fn note_use(&self, group: &TokenGroup);
+}
+
+/// An authentic request at the endpoint for readers.
+pub struct ReaderRequest<'a> {
+    pub signature: &'a [u8],
+    /// The device, if the request asks for a query token.
+    pub token_for: Option<Address>,
+}
+
+/// The rules of the host. The default is those of a plain gateway, which refuse nothing.
+#[derive(Clone, Default)]
+pub(crate) struct HostRules(pub(super) Option<Arc<dyn AccessRules>>);
+
+/// Extension of a request for `/query` that has the token of a device.
+#[derive(Clone, Copy)]
+pub(crate) struct WriterQuery;
+
+/// The state behind a site's list of credentials.
+#[derive(Clone)]
+pub struct AccessHandle {
+    pub(crate) current: Arc<CurrentStore>,
+    pub(crate) chunks: Arc<ChunkStore>,
+    pub(crate) reported: Arc<ReportedStreams>,
+}
+
+/// The routes of MQTT and CoAP about which a gateway asks [`AccessRules::is_open`].
+pub fn device_routes() -> Vec<String> {
+    let mqtt = [MQTT_DEVICE, MQTT_READER, MQTT_SENDER].map(str::to_owned);
+    mqtt.into_iter().chain(crate::front::coap::ROOTS.map(coap_route)).collect()
+}
+
+pub(crate) fn coap_route(root: &str) -> String {
+    format!("CoAP /{root}/…")
+}
+
+impl HostRules {
+    pub(crate) fn is_open(&self, route: &str) -> bool {
+        self.0.as_ref().is_none_or(|rules| rules.is_open(route))
+    }
+
+    pub(crate) fn admit(&self, signed: &SignedRequest) -> Result<String, Denial> {
+        let Some(rules) = &self.0 else { return Ok(String::new()) };
+        let request = &signed.request;
+        let token_for = matches!(request.query, Query::Token(_)).then_some(request.device);
+        let request = ReaderRequest { signature: signed.signature.as_bytes(), token_for };
+        rules.admit(&request).ok_or(Denial::BadSignature)
+    }
+
+    pub(crate) fn note_use(&self, group: &TokenGroup) {
+        if let Some(rules) = &self.0 {
+            rules.note_use(group);
+        }
+    }
+}
+
+/// Whether a request has a query token, or is the query of a device. Only the gateway checks these.
+pub fn has_gateway_token(request: &Request) -> bool {
+    presented_token(request).as_deref().and_then(QueryToken::parse).is_some()
+        || request.extensions().get::<WriterQuery>().is_some()
+}
+
+/// The token of a request, in each form that the clients of InfluxDB use.
+pub fn presented_token(request: &Request) -> Option<String> {
+    let header = request.headers().get(AUTHORIZATION).and_then(|value| value.to_str().ok());
+    weft_influxql::token(header, request.uri().query().unwrap_or_default())
+}
+
+impl AccessHandle {
+    /// The time of the last message of a device. Blocks.
+    pub fn last_message(&self, device: &DeviceName) -> Option<Time> {
+        let last = self.current.store().ok()?.usage(device).last;
+        (last != Time::ZERO).then_some(last)
+    }
+
+    /// Whether an agreement gets readings of the device.
+    pub fn has_agreement(&self, device: &DeviceName) -> bool {
+        !self.reported.agreements_of(device).is_empty()
+    }
+
+    /// The groups of query tokens that `account` has.
+    pub async fn query_tokens(&self, account: Address) -> Result<Vec<TokenGroup>, String> {
+        let Some(store) = self.store().await? else { return Ok(Vec::new()) };
+        store.token_groups(account).await.map_err(|error| error.to_string())
+    }
+
+    /// Ends the query tokens of a group.
+    pub async fn end_query_tokens(&self, group: &TokenGroup) -> Result<(), String> {
+        let Some(store) = self.store().await? else { return Ok(()) };
+        store.end_tokens(group).await.map_err(|error| error.to_string())
+    }
+
+    /// `None` before the first private reading.
+    async fn store(&self) -> Result<Option<&PrivateStore>, String> {
+        if !self.chunks.exists() {
+            return Ok(None);
+        }
+        self.chunks.open().await.map(Some).map_err(|error| error.to_string())
+    }
+}
