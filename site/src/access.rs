@@ -2,6 +2,16 @@
 //!
 //! Invariants: the file has hashes, and no secret. A change is on disk before anybody sees it.
 
+pub(crate) mod caller;
+pub(crate) mod last_use;
+pub(crate) mod local;
+mod operators;
+mod origins;
+pub(crate) mod readers;
+pub(crate) mod table;
+#[cfg(test)]
+mod table_tests;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, PoisonError},
@@ -11,8 +21,12 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use weft_client::host::machine_time;
 use weft_registry::TokenHash;
-use weft_sdk::{Error, ErrorKind, site::api::SiteCard};
+use weft_sdk::{
+    Error, ErrorKind,
+    site::{api::SiteCard, credentials::LoginRole},
+};
 
+use self::{caller::LoggedIn, origins::Origin};
 use crate::{
     folder::Folder,
     state_file::{State, StateFile},
@@ -47,6 +61,8 @@ pub(crate) struct Access {
     pub(crate) guests: Vec<Guest>,
     /// Set from a restore until the owner confirms the Grants.
     pub(crate) suspension: Option<Suspension>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) origins: Vec<Origin>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,6 +70,9 @@ pub(crate) struct Access {
 pub(crate) struct Login {
     pub(crate) token: TokenHash,
     pub(crate) created: u64,
+    /// A program that knows no roles refuses a file with this key, and so makes nobody an owner.
+    #[serde(default, skip_serializing_if = "LoginRole::is_owner")]
+    pub(crate) role: LoginRole,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,6 +87,8 @@ pub(crate) struct Link {
 #[serde(deny_unknown_fields)]
 pub(crate) struct Guest {
     pub(crate) name: Option<String>,
+    /// The name of the device, for lists.
+    pub(crate) device: Option<String>,
     /// The Grant to read, which is the key of the link.
     pub(crate) reading: String,
     /// The Grant to send commands.
@@ -84,6 +105,9 @@ pub(crate) struct OpenCode {
     /// The account of the only site that can use this ticket.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) member: Option<String>,
+    /// The role that a login code gives.
+    #[serde(default, skip_serializing_if = "LoginRole::is_owner")]
+    pub(crate) role: LoginRole,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -151,6 +175,7 @@ impl AccessStore {
             access.links.retain(|_, link| link.until.is_none_or(|until| until > now));
             let result = change(access)?;
             access.links.retain(|grant, _| !access.ending.contains(grant));
+            access.prune_origins();
             access.check_size().map(|()| result)
         })
     }
@@ -160,6 +185,12 @@ impl Access {
     /// Whether `token` is that of a login from a code.
     pub(crate) fn has_login(&self, token: &TokenHash) -> bool {
         self.logins.values().any(|login| login.token.equals(token))
+    }
+
+    /// The login from a code that has this token.
+    pub(crate) fn find_login(&self, token: &TokenHash) -> Option<LoggedIn> {
+        let (name, login) = self.logins.iter().find(|(_, login)| login.token.equals(token))?;
+        Some(LoggedIn { name: Some(name.clone()), role: login.role, token: *token })
     }
 
     pub(crate) fn is_suspended(&self, grant: &str) -> bool {
@@ -208,6 +239,13 @@ impl Access {
     }
 }
 
+impl OpenCode {
+    /// A code for an owner, without a balance.
+    pub(crate) const fn new(secret: TokenHash, until: u64) -> Self {
+        Self { secret, until, balance: 0, member: None, role: LoginRole::Owner }
+    }
+}
+
 /// Removes and returns the code with `secret`, and its name.
 pub(crate) fn take_code(
     codes: &mut BTreeMap<String, OpenCode>,
@@ -241,11 +279,23 @@ mod tests {
     }
 
     #[test]
+    fn the_sample_with_roles_is_read() {
+        let text = include_str!("../../testing/compat/files/access-roles.toml");
+        let access: Access = toml::from_str(text).unwrap();
+        assert_eq!(access.logins["laptop"].role, LoginRole::Owner);
+        assert_eq!(access.logins["night"].role, LoginRole::Viewer);
+        assert_eq!(access.login_codes["fitter"].role, LoginRole::Operator);
+        assert_eq!(Vec::from_iter(access.descendants("laptop")), ["laptop", "night"]);
+        assert!(access.origins[1].is_ended);
+    }
+
+    #[test]
     fn only_guests_without_a_link_are_forgotten() {
         let mut access = Access::default();
         for number in 0..2 * GUESTS_MAX {
             let commands = Some(format!("switch-{number}"));
-            let guest = Guest { name: None, reading: format!("read-{number}"), commands };
+            let reading = format!("read-{number}");
+            let guest = Guest { name: None, device: None, reading, commands };
             access.add_link(Link { secret: TokenHash::of(b"secret"), until: None }, guest);
             access.links.retain(|grant, _| grant == "read-0");
         }

@@ -23,13 +23,13 @@ use weft_sdk::{ChangeResult, Client, CountOptions, Error, ErrorKind};
 use crate::site::stalled_since;
 
 /// Maximum streams of a device that get a count by themselves.
-const STREAMS_PER_DEVICE: usize = 32;
+pub(crate) const STREAMS_PER_DEVICE: usize = 32;
 
 /// Balance that counts leave to the owner, for the bonds of devices and shares.
 const BALANCE_KEPT: u64 = 1_000_000;
 
 /// The bond of a count, in multiples of the network's dust.
-const BOND_IN_DUST: u64 = 10;
+pub(crate) const BOND_IN_DUST: u64 = 10;
 
 /// Pause while the node or the ledger cannot start a count.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);

@@ -224,6 +224,10 @@ impl Folder {
         self.0.join("access.toml")
     }
 
+    pub(crate) fn last_uses(&self) -> PathBuf {
+        self.0.join("last-use.toml")
+    }
+
     pub(crate) fn members(&self) -> PathBuf {
         self.0.join("members.toml")
     }

@@ -1,32 +1,38 @@
-//! Front: one HTTP port for the site's API, its node and its gateway.
+//! Front: one HTTP port for the site's API, its node and its gateway, and the shop on another one.
 //!
-//! A login stands for the reader token of the node and for the operator token of the gateway. The
-//! front checks the login, and passes the request on with that token.
+//! A request passes only if the [table](crate::access::table) opens its route to the caller. A login
+//! then stands for the reader token of the node, or for the operator token of the gateway.
 //!
-//! Invariants: only a header authenticates, so loopback, a cookie or a page of another origin gains
-//! nothing. A login counts only over TLS or from this machine. An open answer ends with its login.
+//! Invariants: only a header authenticates, so a cookie or a page of another origin gains nothing.
+//! A login counts only over TLS or from this machine. An open answer ends with its login.
 
-use std::sync::Arc;
+mod admission;
+mod devices;
+
+use std::sync::{Arc, Weak};
 
 use axum::{
     Router,
-    body::{Body, HttpBody as _, to_bytes},
+    body::{Body, Bytes, HttpBody as _, to_bytes},
     extract::{Request, State},
     http::{
-        HeaderMap, HeaderValue, Method,
+        HeaderMap, HeaderValue, Method, Uri,
         header::{AUTHORIZATION, CONTENT_LENGTH},
     },
-    response::{IntoResponse as _, Response},
+    response::{IntoResponse as _, Redirect, Response},
 };
 use futures_util::StreamExt as _;
 use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
+use weft_client::host::market::ShopRoutes;
 use weft_gateway::hosted::has_gateway_token;
-use weft_registry::{OperatorToken, TokenHash};
-use weft_sdk::{Error, ErrorKind, site::LOGIN_PREFIX};
+use weft_node::Visitor;
+use weft_registry::OperatorToken;
+use weft_sdk::{Error, ErrorKind};
 use weft_tls::Accepted;
 
 use crate::{
+    access::caller::{Admission, LoggedIn},
     api::{self, Refusal},
     pages,
     site::{Role, Site},
@@ -35,9 +41,8 @@ use crate::{
 /// Maximum length of the node's metrics, in bytes. Longer ones are left out.
 const NODE_METRICS_BYTES_MAX: usize = 4 << 20;
 
-/// Marks a request with a valid login.
-#[derive(Clone, Copy)]
-pub(crate) struct LoggedIn;
+/// Tells the explorer that its node has a console (`1`), or shows only the market (`shop`).
+const SITE_HEADER: &str = "weft-site";
 
 /// The routes of the gateway, for a route of the site that passes its request on.
 #[derive(Clone)]
@@ -45,7 +50,7 @@ pub(crate) struct GatewayRoutes(Router);
 
 impl GatewayRoutes {
     pub(crate) async fn call(self, request: Request) -> Response {
-        TowerToHyperService::new(self.0).call(request).await.into_response()
+        call(self.0, request).await
     }
 }
 
@@ -67,71 +72,139 @@ pub(crate) fn router(site: Arc<Site>, gateway: Router) -> Router {
     Router::new().fallback(handle).with_state(Arc::new(front))
 }
 
+/// The market page and its routes, for the buyers' port. The site itself keeps the result.
+pub(crate) fn shop(site: Weak<Site>) -> ShopRoutes {
+    ShopRoutes(Router::new().fallback(handle_buyer).with_state(site))
+}
+
 async fn handle(
     State(front): State<Arc<Front>>,
     mut request: Request,
-) -> Result<Response, Refusal> {
+) -> Result<Response, Response> {
     let site = &front.site;
-    if let Some(file) = pages::file_of(request.uri().path()) {
+    let login = admission::authenticate(site, &request).map_err(refusal)?;
+    let admission = admission::admit(site, &mut request, login.as_ref()).await?;
+    if admission == Admission::AsVisitor {
+        request.extensions_mut().insert(Visitor);
+    }
+    let is_status = request.uri().path() == "/v1/status";
+    let acting = login.as_ref().filter(|_| admission == Admission::AsLogin);
+    let mut response = dispatch(&front, request, acting).await.map_err(refusal)?;
+    if is_status {
+        response.headers_mut().insert(SITE_HEADER, HeaderValue::from_static("1"));
+    }
+    Ok(match login.filter(|login| login.name.is_some()) {
+        Some(LoggedIn { token, .. }) if response.body().size_hint().exact().is_none() => {
+            let mut changes = site.access.changes();
+            let ended = async move { changes.wait_for(|it| !it.has_login(&token)).await.is_ok() };
+            response.map(|body| Body::from_stream(body.into_data_stream().take_until(ended)))
+        }
+        _ => response,
+    })
+}
+
+/// On this port, each caller is a buyer and nothing else, whatever token it sends.
+async fn handle_buyer(
+    State(site): State<Weak<Site>>,
+    mut request: Request,
+) -> Result<Response, Response> {
+    if request.uri().path() == "/" {
+        return Ok(Redirect::temporary("market#/market").into_response());
+    }
+    admission::admit_buyer(&request)?;
+    request.headers_mut().remove(AUTHORIZATION);
+    request.extensions_mut().insert(Visitor);
+    let site = site.upgrade().ok_or_else(node_stopped).map_err(refusal)?;
+    let mut response = call_node(&site, request).await.map_err(refusal)?;
+    response.headers_mut().insert(SITE_HEADER, HeaderValue::from_static("shop"));
+    Ok(response)
+}
+
+/// Passes an admitted request to its part. `login` is set if the request has its rights.
+async fn dispatch(
+    front: &Front,
+    mut request: Request,
+    login: Option<&LoggedIn>,
+) -> Result<Response, Error> {
+    let site = &front.site;
+    let is_lasting = matches!(site.plan.role, Role::Lasting(_));
+    let is_get = request.method() == Method::GET;
+    let uri = request.uri().clone();
+    if let Some(file) = pages::file_of(uri.path()) {
         if require_confidential(&request).is_err() {
             return Ok(pages::redirect_to_https(site, &request)?.into_response());
         }
         *request.uri_mut() = file;
     }
-    let login = authenticate(site, &request)?;
-    let is_lasting = matches!(site.plan.role, Role::Lasting(_));
-    let is_get = request.method() == Method::GET;
-    if is_lasting && is_get && request.uri().path() == "/metrics" {
-        return Ok(metrics(&front, request).await);
-    }
-    if is_lasting && is_get && login.is_some() && request.uri().path() == "/v1/readings.csv" {
-        let uri = request.uri().clone();
-        if let Some(table) = Box::pin(api::export::private_table(site, uri)).await? {
-            return Ok(table);
+    match uri.path() {
+        // Relative, because a proxy can put the site below a path.
+        "/" if is_lasting => return Ok(Redirect::temporary("console").into_response()),
+        "/explorer" => *request.uri_mut() = Uri::from_static("/"),
+        "/metrics" if is_lasting && is_get => return Ok(metrics(front, request).await),
+        "/v1/readings.csv" if is_lasting && is_get && login.is_some() => {
+            if let Some(table) = Box::pin(api::export::private_table(site, uri.clone())).await? {
+                return Ok(table);
+            }
         }
+        _ => {}
     }
-    let is_status = request.uri().path() == "/v1/status";
-    let is_file = request.uri().path().starts_with("/explorer/");
-    let serves_node = login.is_some() || is_file || is_lasting;
-    let router = match part_of(request.uri().path()) {
+    // The gateway of `weft dev` keeps its port for everybody without a login.
+    let serves_node =
+        is_lasting || login.is_some() || request.uri().path().starts_with("/explorer/");
+    match part_of(request.uri().path()) {
         Part::Api => {
-            if login.is_some() {
-                request.extensions_mut().insert(LoggedIn);
+            if let Some(login) = login {
+                let body = std::mem::take(request.body_mut());
+                *request.body_mut() = read_while_logged_in(site, login, body).await?.into();
+                request.extensions_mut().insert(login.clone());
             }
             request.extensions_mut().insert(GatewayRoutes(front.gateway.clone()));
-            front.api.clone()
+            Ok(call(front.api.clone(), request).await)
         }
         Part::Node if serves_node && !has_gateway_token(&request) => {
             if login.is_some() {
                 replace_token(&mut request, &site.node_token)?;
             }
-            if let Some(client) = request.extensions().get::<Accepted>().map(|it| it.client) {
-                request.extensions_mut().insert(client);
-            }
-            let stopped = || Error::new(ErrorKind::Unreachable, "the node of the site has stopped");
-            site.node.router().ok_or_else(stopped)?
+            call_node(site, request).await
         }
         Part::Node | Part::Gateway => {
-            if login.is_some() {
-                let operator = OperatorToken::beside(&site.plan.registry).load_or_create();
-                replace_token(&mut request, &operator.map_err(Error::from)?)?;
-            }
-            front.gateway.clone()
+            let Some(login) = login else { return Ok(call(front.gateway.clone(), request).await) };
+            let operator = OperatorToken::beside(&site.plan.registry).load_or_create()?;
+            replace_token(&mut request, &operator)?;
+            let gateway = GatewayRoutes(front.gateway.clone());
+            let site = site.clone();
+            let login = login.clone();
+            // A new token must get its origin also if the caller leaves.
+            let passed = async move { devices::pass_on(&site, &login, gateway, request).await };
+            let passed = tokio::spawn(passed).await.map_err(Error::failed)?;
+            Ok(passed.unwrap_or_else(|error| admission::for_part(Part::Gateway, error)))
         }
-    };
-    let mut response = TowerToHyperService::new(router).call(request).await.into_response();
-    if is_status {
-        // Tells the explorer that its node has a console.
-        response.headers_mut().insert("weft-site", HeaderValue::from_static("1"));
     }
-    Ok(match login.filter(|login| !login.equals(&site.local_login)) {
-        Some(login) if response.body().size_hint().exact().is_none() => {
-            let mut changes = site.access.changes();
-            let ended = async move { changes.wait_for(|it| !it.has_login(&login)).await.is_ok() };
-            response.map(|body| Body::from_stream(body.into_data_stream().take_until(ended)))
-        }
-        _ => response,
-    })
+}
+
+/// A slow body must not carry a request past the end of its login.
+async fn read_while_logged_in(site: &Site, login: &LoggedIn, body: Body) -> Result<Bytes, Error> {
+    let bytes = api::read_body(body).await?;
+    site.access.get().require_login(login).map(|()| bytes)
+}
+
+async fn call(router: Router, request: Request) -> Response {
+    TowerToHyperService::new(router).call(request).await.into_response()
+}
+
+async fn call_node(site: &Site, mut request: Request) -> Result<Response, Error> {
+    if let Some(client) = request.extensions().get::<Accepted>().map(|it| it.client) {
+        request.extensions_mut().insert(client);
+    }
+    Ok(call(site.node.router().ok_or_else(node_stopped)?, request).await)
+}
+
+fn node_stopped() -> Error {
+    Error::new(ErrorKind::Unreachable, "the node of the site has stopped")
+}
+
+fn refusal(error: Error) -> Response {
+    Refusal::from(error).into_response()
 }
 
 /// The metrics of the node, and then those of the gateway, which remain if the node fails.
@@ -141,7 +214,7 @@ async fn metrics(front: &Front, request: Request) -> Response {
     if let Some(accepted) = request.extensions().get::<Accepted>() {
         for_node.extensions_mut().insert(accepted.client);
     }
-    let of_gateway = GatewayRoutes(front.gateway.clone()).call(request).await;
+    let of_gateway = call(front.gateway.clone(), request).await;
     if !of_gateway.status().is_success() {
         return of_gateway;
     }
@@ -154,8 +227,7 @@ async fn metrics(front: &Front, request: Request) -> Response {
 
 /// The node's metrics without their end mark; `None` for any other answer.
 async fn node_metrics(site: &Site, request: Request) -> Option<Body> {
-    let router = site.node.router()?;
-    let response = TowerToHyperService::new(router).call(request).await.into_response();
+    let response = call_node(site, request).await.ok()?;
     let text = to_bytes(response.into_body(), NODE_METRICS_BYTES_MAX).await.ok()?;
     Some(Body::from(text.strip_suffix(b"# EOF\n")?.to_vec()))
 }
@@ -168,30 +240,13 @@ fn part_of(path: &str) -> Part {
     }
 }
 
-/// Returns the valid login of a request; `None` if it has no login.
-fn authenticate(site: &Site, request: &Request) -> Result<Option<TokenHash>, Error> {
-    let Some(token) =
-        bearer_token(request.headers()).filter(|token| token.starts_with(LOGIN_PREFIX))
-    else {
-        return Ok(None);
-    };
-    require_confidential(request)?;
-    let token = TokenHash::of(token.as_bytes());
-    let accepted = request.extensions().get::<Accepted>();
-    let is_local = accepted.is_some_and(|accepted| accepted.client.is_this_machine());
-    if (is_local && token.equals(&site.local_login)) || site.access.get().has_login(&token) {
-        return Ok(Some(token));
-    }
-    Err(api::no_login("the login has ended, or is that of another site"))
-}
-
 pub(crate) fn bearer_token(headers: &HeaderMap) -> Option<&str> {
     let (scheme, token) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
     scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
 }
 
 /// Refuses a request whose secret others could read on the way.
-pub(crate) fn require_confidential(request: &Request) -> Result<(), Error> {
+fn require_confidential(request: &Request) -> Result<(), Error> {
     if request.extensions().get::<Accepted>().is_some_and(|it| it.is_confidential) {
         return Ok(());
     }

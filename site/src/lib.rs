@@ -23,6 +23,7 @@ pub mod backup;
 mod committee;
 pub mod copies;
 mod counter;
+mod credentials;
 mod first_start;
 mod folder;
 mod front;

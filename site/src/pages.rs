@@ -13,6 +13,7 @@ use weft_sdk::{
     site::{
         api::{CodeRequest, IssuedCode},
         code::url_host,
+        credentials::CredentialKind,
         finder,
     },
 };
@@ -62,10 +63,11 @@ impl Site {
         }
         let secret = new_secret()?;
         let until = machine_time().as_millis() + LOGIN_CODE_MS;
-        let code = OpenCode { secret: secret.hash(), until, balance: 0, member: None };
+        let code = OpenCode::new(secret.hash(), until);
         self.access.update(|access| {
             let mut names = (1..).map(|number| format!("browser-{number}"));
-            let name = names.find(|name| !access.logins.contains_key(name)).unwrap_or_default();
+            let name = names.find(|name| !access.knows_login(name)).unwrap_or_default();
+            access.forget_origins(CredentialKind::Code, &name);
             Ok(access.login_codes.insert(name, code))
         })?;
         self.console_links(secret.as_str(), None)

@@ -11,7 +11,6 @@ use std::{fs, io, path::Path, sync::Arc, time::Duration};
 use tokio::time::{sleep, timeout};
 use weft_client::host::machine_time;
 use weft_core::time::Time;
-use weft_registry::OperatorToken;
 use weft_sdk::{
     Error, ErrorKind,
     market::{context::ENDPOINT_FILE, restores},
@@ -115,7 +114,6 @@ fn end_access(folder: &Folder, time: u64) -> Result<Vec<String>, Error> {
     let settings = SiteSettings::load(folder)?;
     let settings = settings.ok_or_else(|| Error::usage("the backup has no site"))?;
     remove(&folder.local_login())?;
-    remove(&OperatorToken::beside(&folder.registry()).path())?;
     weft_node::copy::renew(&folder.node()).map_err(|error| cannot_use(&folder.node(), &error))?;
     weft_gateway::hosted::end_tokens(&folder.gateway()).map_err(Error::failed)?;
     backup::record(folder, time)?;
@@ -136,6 +134,7 @@ fn end_access(folder: &Folder, time: u64) -> Result<Vec<String>, Error> {
             guests: access.guests.clone(),
             hosts: access.hosts.clone(),
             partners: access.partners.clone(),
+            origins: access.origins.iter().filter(|it| it.kind.outlasts_login()).cloned().collect(),
             suspension: Some(Suspension::default()),
             ..Access::default()
         };
@@ -217,7 +216,7 @@ fn restore_backups(folder: &Folder, later: Option<&BackupState>) -> Result<Optio
     })
 }
 
-fn remove(path: &Path) -> Result<(), Error> {
+pub(crate) fn remove(path: &Path) -> Result<(), Error> {
     let removed = fs::remove_file(path).and_then(|()| weft_durable::sync_parent(path));
     match removed {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(cannot_use(path, &error)),

@@ -21,6 +21,7 @@ use weft_sdk::{
 };
 
 use crate::{
+    access::local::{self, LocalNetwork},
     folder::{Folder, read_optional, write_secret},
     sockets::{Transport, everywhere},
     tls,
@@ -211,10 +212,10 @@ impl SiteSettings {
 
     fn change_part(&mut self, key: &str, value: &str) -> Result<(), Error> {
         let is_of_part = key.starts_with("node.") || key.starts_with("gateway.");
-        if !is_of_part || FIXED.contains(&key) {
+        if !(is_of_part || key == local::SETTING) || FIXED.contains(&key) {
             return Err(Error::usage(format!("a site has no setting {key} to change")).next(
                 "write ports.NAME with http, https, mqtt, mqtts, coap, peers, readers or buyers, \
-                 or a setting of a part, such as gateway.queue.proof_interval",
+                 access.local, or a setting of a part, such as gateway.queue.proof_interval",
             ));
         }
         match value {
@@ -254,8 +255,13 @@ impl SiteSettings {
             return Err(Error::usage(format!("a site chooses {key} by itself"))
                 .next(format!("remove it from {}", folder.settings().display())));
         }
+        self.local_network()?;
         self.node(folder)?;
         self.gateway(folder).map(drop)
+    }
+
+    pub(crate) fn local_network(&self) -> Result<LocalNetwork, Error> {
+        self.set.get(local::SETTING).map_or(Ok(LocalNetwork::private()), |text| text.parse())
     }
 
     /// Refuses a port that differs from `before`, unless this stopped site can listen on it.

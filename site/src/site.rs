@@ -7,15 +7,15 @@ use std::{
 };
 
 use tokio::{task::JoinSet, time::sleep};
-use weft_client::host::NodeClient;
+use weft_client::host::{NodeClient, market::ShopRoutes};
 use weft_core::{address::NetworkKind, digest::NodeId, epoch::PROTOCOL_BUNDLES};
 use weft_gateway::{
     Gateway,
-    hosted::{CommandHandle, Host, QueueHandle},
+    hosted::{AccessHandle, CommandHandle, Host, QueueHandle},
     live::LiveReadings,
 };
 use weft_node::{Node, NodeHandle};
-use weft_registry::{RetainMode, RunFile, Token, TokenHash};
+use weft_registry::{OperatorToken, RetainMode, RunFile, Token, TokenHash};
 use weft_sdk::{
     Client, Error, ErrorKind, Notes, Settings,
     account::address_of,
@@ -27,11 +27,17 @@ use weft_sdk::{
 };
 
 use crate::{
-    access::AccessStore,
+    access::{
+        AccessStore,
+        last_use::LastUses,
+        local::LocalNetwork,
+        readers::{GatewayRules, RecentSignatures},
+    },
     alarms::{self, AlarmStore},
     api,
     backup::{self, Backups},
     counter::Counter,
+    credentials,
     folder::{Folder, cannot_use, read_optional, write_secret},
     front,
     history::{self, History},
@@ -79,6 +85,11 @@ pub enum Role {
 pub struct Site {
     pub(crate) plan: SitePlan,
     pub(crate) access: Arc<AccessStore>,
+    pub(crate) local_network: LocalNetwork,
+    pub(crate) last_uses: LastUses,
+    pub(crate) signatures: RecentSignatures,
+    /// The routes of the buyers' port, apart from those of the seller.
+    pub(crate) shop: OnceLock<ShopRoutes>,
     pub(crate) members: Arc<Members>,
     pub(crate) network: Arc<Network>,
     pub(crate) alarms: Arc<AlarmStore>,
@@ -113,6 +124,7 @@ pub(crate) struct GatewayParts {
     pub(crate) live: LiveReadings,
     pub(crate) queue: QueueHandle,
     pub(crate) commands: CommandHandle,
+    pub(crate) access: AccessHandle,
     pub(crate) ports: SitePorts,
 }
 
@@ -148,9 +160,13 @@ impl Site {
         let owner = address_of(Some(&plan.owner_key))?;
         let access = Arc::new(AccessStore::open(&plan.folder)?);
         let mut listed_peers = Vec::new();
+        let mut local_network = LocalNetwork::private();
         let members = Arc::new(match &plan.role {
             Role::Lasting(settings) => {
                 node.set_site_owner(owner);
+                local_network = settings.local_network()?;
+                // The gateway creates a new one, so that no copy of the folder has a valid token.
+                restore::remove(&OperatorToken::beside(&plan.registry).path())?;
                 listed_peers.extend(settings.node(&plan.folder)?.p2p.peers.iter().map(|it| it.id));
                 let genesis = weft_keys::genesis_file::load(&plan.folder.genesis())?;
                 Members::open(&plan.folder, settings, &genesis, access.clone())?
@@ -167,6 +183,10 @@ impl Site {
             members,
             signer: Signer::open(&plan.folder, access.get().is_behind)?,
             access,
+            local_network,
+            last_uses: LastUses::open(&plan.folder)?,
+            signatures: RecentSignatures::default(),
+            shop: OnceLock::new(),
             alarms: AlarmStore::open(&plan.folder)?,
             backups: Backups::open(&plan.folder)?,
             counter: Arc::new(Counter::new(
@@ -196,6 +216,7 @@ impl Site {
         let site = Arc::new(site);
         if let Role::Lasting(_) = site.plan.role {
             let signer: Arc<dyn OwnerSigner> = site.clone();
+            site.shop.get_or_init(|| front::shop(Arc::downgrade(&site)));
             host(&site.plan.owner_key, Arc::downgrade(&signer));
         }
         Ok(site)
@@ -227,6 +248,7 @@ impl Site {
         if let Role::Lasting(_) = self.plan.role {
             host.node_token = Some(self.node_token.clone());
             host.certificate.clone_from(&self.certificate);
+            host.rules = Some(Arc::new(GatewayRules(self.clone())));
             host.opens_private = true;
             host.rights = Some(self.rights.clone());
             host.retain = RetainMode::Flagged;
@@ -270,6 +292,7 @@ impl Site {
             live: gateway.live(),
             queue: gateway.queue(),
             commands: gateway.commands(),
+            access: gateway.access(),
             ports,
         });
     }
@@ -330,6 +353,7 @@ impl Site {
             never = upkeep => never,
             never = tls::follow(self) => never,
             never = Box::pin(backup::schedule::run(self)) => never,
+            never = Box::pin(credentials::run(self)) => never,
             never = Box::pin(owner::run(self)), if self.settings().is_ok() => never,
         }
     }

@@ -11,10 +11,10 @@ use crate::{
     args::{environment, once::Once},
     commands::{
         address, agree, alarm, backup, balance, bench, clock, command, committee, completions,
-        config, context, count, dev, device, doctor, export, faucet, firmware, forward, gateway,
-        get, grant, history, init, invite, key, label, login, market, network, node, org, peer,
-        post, proof, read, recovery, restore, rotate, send, share, sql, statement, status, streams,
-        tail, token, trace, up, verify, watch,
+        config, context, count, credentials, dev, device, doctor, export, faucet, firmware,
+        forward, gateway, get, grant, history, init, invite, key, label, login, market, network,
+        node, org, peer, post, proof, read, recovery, restore, rotate, send, share, sql, statement,
+        status, streams, tail, token, trace, up, verify, watch,
     },
     failure::Failure,
     help,
@@ -47,6 +47,8 @@ pub(crate) enum Command {
     Up(up::Args),
     /// Log in to a site from another machine or user
     Login(login::Args),
+    /// List all logins, links and tokens of your site, with creator and last use, or end one
+    Credentials(credentials::Args),
     /// Add a partner to your site with one ticket, list the partners, or remove one
     Invite(invite::Args),
     /// Let a partner read a device, list the shares, or end one

@@ -109,6 +109,7 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
     let output = if command.is_for_its_output() { output } else { output.of_change() };
     match command {
         Command::Up(args) => commands::up::run(args, output).await,
+        Command::Credentials(args) => commands::credentials::run(args, output).await,
         Command::Login(args) => commands::login::run(args, output).await,
         Command::Invite(args) => commands::invite::run(args, output).await,
         Command::Share(args) => commands::share::run(args, output).await,

@@ -20,11 +20,11 @@ fn run(shell: &Shell, option: &str) -> Result<()> {
     shell.run(&python(&format!("{PAGES} {option}")))
 }
 
-/// Writes the OpenAPI document of the node, and then the pages.
+/// Writes the OpenAPI document of the node and the table of a site's routes, and then the pages.
 pub(crate) fn write() -> Result<()> {
     let shell = Shell::streaming()?;
     let openapi = format!(
-        "{} --lib --ignore-default-filter --run-ignored only write_openapi",
+        "{} --lib --ignore-default-filter --run-ignored only write_openapi write_routes_page",
         nextest::WORKSPACE
     );
     shell.run(&nextest::command(&shell, &openapi)?)?;

@@ -5,15 +5,17 @@
 
 use std::{path::PathBuf, time::Duration};
 
+use data_encoding::HEXLOWER;
 use serde::de::DeserializeOwned;
 use tokio::time::{Instant, sleep};
 use weft_client::host::{
     ClientError, GatewayClient, codes,
     commands::{
         Challenge, Command, CommandQuery, CommandReport, CommandRequest, CommandResult, EXPIRY_MIN,
+        SignedCommandRequest,
     },
 };
-use weft_core::{address::Address, keys::Sign};
+use weft_core::{address::Address, codec::Decode as _, keys::Sign};
 
 use crate::{
     Error, ErrorKind, Notes, Settings,
@@ -21,6 +23,7 @@ use crate::{
         names::is_url,
         registry::{remote, running},
     },
+    site::{SiteClient, api::HexBytes},
 };
 
 /// Timeout of a request, in addition to the expiry of its command.
@@ -36,7 +39,11 @@ const OPEN: &str = "open";
 pub type Signer<'a> = (Address, &'a dyn Sign);
 
 /// The HTTP port of a gateway.
-pub struct CommandGateway(GatewayClient);
+pub struct CommandGateway {
+    client: GatewayClient,
+    /// Signs in place of the key, for a login that gets no signature of arbitrary bytes.
+    site: Option<SiteClient>,
+}
 
 impl CommandGateway {
     /// Selects `url`, or else the gateway of the registry of `settings`. Sends no request.
@@ -54,11 +61,15 @@ impl CommandGateway {
         })?;
         let url = url.replacen(remote::INSECURE, "http://", 1);
         let client = GatewayClient::new(&url, settings.authorities()?);
-        client.map(Self).map_err(|error| remote::failure(&url, error))
+        Ok(Self { client: client.map_err(|error| remote::failure(&url, error))?, site: None })
+    }
+
+    pub(crate) fn signed_by(self, site: Option<SiteClient>) -> Self {
+        Self { site, ..self }
     }
 
     pub const fn client(&self) -> &GatewayClient {
-        &self.0
+        &self.client
     }
 
     /// Sends a command, and returns its result. After an error, the command has not left.
@@ -114,7 +125,7 @@ impl CommandGateway {
     }
 
     async fn challenge(&self) -> Result<Challenge, Error> {
-        self.0.command_challenge(ANSWER_TIME).await.map_err(|error| self.failure(error))
+        self.client.command_challenge(ANSWER_TIME).await.map_err(|error| self.failure(error))
     }
 
     /// The outer error is that of the key, before the request.
@@ -126,13 +137,19 @@ impl CommandGateway {
         timeout: Duration,
     ) -> Result<Result<T, ClientError>, Error> {
         let request = CommandRequest::new(challenge.challenge, account.first_key(), query);
-        let signed =
-            request.sign(key).map_err(|error| Error::failed(error).next("check the key"))?;
-        Ok(self.0.command_request(&signed, timeout).await)
+        let signed = match &self.site {
+            Some(site) => {
+                let signed: HexBytes = site.post(&["commands", "signatures"], &request).await?;
+                let bytes = HEXLOWER.decode(signed.bytes.as_bytes()).map_err(Error::failed)?;
+                SignedCommandRequest::from_bytes(&bytes).map_err(Error::failed)?
+            }
+            None => request.sign(key).map_err(|it| Error::failed(it).next("check the key"))?,
+        };
+        Ok(self.client.command_request(&signed, timeout).await)
     }
 
     fn failure(&self, error: ClientError) -> Error {
-        let url = self.0.url();
+        let url = self.client.url();
         match error {
             ClientError::Refused(problem) if problem.code == codes::NOT_FOUND => {
                 Error::new(ErrorKind::Refused, format!("{url} has no routes for commands"))

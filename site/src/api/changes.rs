@@ -3,10 +3,11 @@
 use std::{sync::Arc, time::Duration};
 
 use axum::{
-    Json,
+    Extension, Json,
     extract::{Query, State, rejection::QueryRejection},
 };
 use serde::{Deserialize, Serialize};
+use weft_core::tx::Payload;
 use weft_registry::parse_address;
 use weft_sdk::{
     Error, Notes,
@@ -19,10 +20,11 @@ use weft_sdk::{
         },
         payment::Payment,
     },
+    site::credentials::CredentialKind,
 };
 
 use super::{Answer, JsonBody};
-use crate::site::Site;
+use crate::{access::caller::LoggedIn, credentials, site::Site};
 
 /// Default and longest wait for the outcome of a payment, in ms.
 const TIMEOUT_MS: u64 = 20_000;
@@ -108,9 +110,15 @@ pub(super) async fn pay(
 
 pub(super) async fn sign(
     State(site): State<Arc<Site>>,
+    Extension(login): Extension<LoggedIn>,
     JsonBody(order): JsonBody<Order>,
 ) -> Answer<Signed> {
-    Ok(Json(signer(&site)?.sign(order).await?))
+    let signed = signer(&site)?.sign(order).await?;
+    let body = &signed.sealed.body;
+    if matches!(body.payload, Payload::GrantIssuance(_)) && !signed.repeat {
+        credentials::record(&site, &login, CredentialKind::Share, &body.id().to_string())?;
+    }
+    Ok(Json(signed))
 }
 
 pub(super) async fn deliver(

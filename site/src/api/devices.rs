@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use axum::{
-    Json,
+    Extension, Json,
     extract::{Path, State},
 };
 use serde::Deserialize;
@@ -12,11 +12,12 @@ use weft_core::device::DeviceState;
 use weft_registry::{CommandChange, CommandDefinition, CommandName, DeviceFiles, DeviceRecord};
 use weft_sdk::{
     Command, CommandReport, CountOptions, DeviceToken, DisableReason, Error, ErrorKind,
-    ListedDevice, NewDevice, StreamCount, site::api::CountRequest,
+    ListedDevice, NewDevice, StreamCount,
+    site::{api::CountRequest, credentials::CredentialKind},
 };
 
 use super::{Answer, JsonBody};
-use crate::site::Site;
+use crate::{access::caller::LoggedIn, credentials, site::Site};
 
 /// Request of `PATCH /devices/{name}`: an object with one member.
 #[derive(Deserialize)]
@@ -35,6 +36,7 @@ pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedDevi
 /// A device of a site has an owner, and is private unless the request says otherwise.
 pub(super) async fn add(
     State(site): State<Arc<Site>>,
+    Extension(login): Extension<LoggedIn>,
     JsonBody(mut device): JsonBody<NewDevice>,
 ) -> Answer<DeviceToken> {
     if device.private && device.public {
@@ -46,11 +48,12 @@ pub(super) async fn add(
             .into());
     }
     site.require_progress()?;
+    login.may_add(&site, &device).await?;
     super::rights::check_name(&site, &device.name).await?;
     device.claim = true;
     device.private = !device.public;
     device.input.keep_levels.get_or_insert(true);
-    Ok(Json(site.client.add_device(&device).await?))
+    hand_over(&site, &login, site.client.add_device(&device).await?)
 }
 
 pub(super) async fn count(
@@ -67,9 +70,11 @@ pub(super) async fn count(
 pub(super) async fn change(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
+    Extension(login): Extension<LoggedIn>,
     JsonBody(update): JsonBody<DeviceUpdate>,
 ) -> Answer<()> {
     let record = find_record(&site, &name).await?;
+    login.may_change(&site, &record)?;
     match update {
         DeviceUpdate::Enabled(true) => enable(&site, &record).await?,
         DeviceUpdate::Enabled(false) => disable(&site, &record).await?,
@@ -109,8 +114,13 @@ async fn disable(site: &Site, record: &DeviceRecord) -> Result<(), Error> {
 }
 
 /// Disables and hides the device. Its readings and shares stay.
-pub(super) async fn remove(State(site): State<Arc<Site>>, Path(name): Path<String>) -> Answer<()> {
+pub(super) async fn remove(
+    State(site): State<Arc<Site>>,
+    Path(name): Path<String>,
+    Extension(login): Extension<LoggedIn>,
+) -> Answer<()> {
     let record = find_record(&site, &name).await?;
+    login.may_change(&site, &record)?;
     site.client.internal().remove_device(&record.name).await?;
     Ok(Json(()))
 }
@@ -119,14 +129,23 @@ pub(super) async fn remove(State(site): State<Arc<Site>>, Path(name): Path<Strin
 pub(super) async fn replace_token(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
+    Extension(login): Extension<LoggedIn>,
 ) -> Answer<DeviceToken> {
-    if find_record(&site, &name).await?.removed {
+    let record = find_record(&site, &name).await?;
+    login.may_change(&site, &record)?;
+    if record.removed {
         site.history.require_one()?;
         if let Some(token) = site.client.internal().restore_device(&name, None).await? {
-            return Ok(Json(token));
+            return hand_over(&site, &login, token);
         }
     }
-    Ok(Json(site.client.replace_device_token(&name).await?))
+    hand_over(&site, &login, site.client.replace_device_token(&name).await?)
+}
+
+/// A login that has ended meanwhile does not learn the token.
+fn hand_over(site: &Site, login: &LoggedIn, token: DeviceToken) -> Answer<DeviceToken> {
+    credentials::record(site, login, CredentialKind::Device, &token.name)?;
+    Ok(Json(token))
 }
 
 pub(super) async fn send_command(
@@ -136,11 +155,19 @@ pub(super) async fn send_command(
     Ok(Json(site.client.command(&command, Some(&site.local_url()?)).await?))
 }
 
-/// The record of the device with exactly this name.
-pub(super) async fn find_record(site: &Site, name: &str) -> Result<DeviceRecord, Error> {
+/// All devices, also the removed ones.
+pub(crate) async fn records(site: &Site) -> Result<Vec<DeviceRecord>, Error> {
+    Ok(load_files(site).await?.page(None, usize::MAX).devices)
+}
+
+async fn load_files(site: &Site) -> Result<DeviceFiles, Error> {
     let registry = site.plan.registry.clone();
-    let files = spawn_blocking(move || DeviceFiles::load(&registry)).await;
-    let files = files.map_err(Error::failed)??;
+    Ok(spawn_blocking(move || DeviceFiles::load(&registry)).await.map_err(Error::failed)??)
+}
+
+/// The record of the device with exactly this name.
+pub(crate) async fn find_record(site: &Site, name: &str) -> Result<DeviceRecord, Error> {
+    let files = load_files(site).await?;
     name.parse().ok().and_then(|name| files.record(&name)).ok_or_else(|| {
         Error::new(ErrorKind::NotFound, format!("the site has no device {name:?}"))
             .next("check the name in the list of devices")

@@ -22,7 +22,7 @@ use weft_sdk::{
     Command, CommandReport, Error, ErrorKind,
     commands::require_success,
     grants::{start_of, streams_of},
-    site::api::GuestShare,
+    site::{api::GuestShare, credentials::CredentialKind},
 };
 
 use super::{Answer, JsonBody, Refusal, devices::find_record, links::guest_account};
@@ -123,7 +123,9 @@ async fn find_grant(site: &Site, headers: &HeaderMap) -> Result<Grant, Error> {
     let secret = bearer_token(headers).unwrap_or_default();
     let access = site.access.get();
     let found = access.links.iter().find(|(_, link)| link.secret.matches(secret.as_bytes()));
-    let id = found.ok_or_else(ended)?.0.parse().map_err(Error::failed)?;
+    let (grant, _) = found.ok_or_else(ended)?;
+    site.last_uses.note(CredentialKind::Link, grant, machine_time().as_millis());
+    let id = grant.parse().map_err(Error::failed)?;
     if stalled_since(&site.node).is_some() {
         let cause = "the site cannot check this link now, because its ledger stands still";
         return Err(Error::new(ErrorKind::Unreachable, cause)

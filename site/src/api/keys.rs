@@ -3,19 +3,24 @@
 use std::sync::Arc;
 
 use axum::{
-    Json,
+    Extension, Json,
     extract::{Path, State},
 };
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
+use weft_client::host::commands::{CommandQuery, CommandRequest};
 use weft_core::{codec::Encode as _, keys::Sign as _};
 use weft_keys::{Key, genesis_file};
 use weft_sdk::{
     Error, ErrorKind,
-    site::api::{HexBytes, SiteKey, SiteProblem},
+    site::{
+        api::{HexBytes, SiteKey, SiteProblem},
+        credentials::LoginRole,
+        reader::ReaderOrder,
+    },
 };
 
 use super::{Answer, JsonBody};
-use crate::site::Site;
+use crate::{access::caller::LoggedIn, site::Site};
 
 pub(super) async fn show(
     State(site): State<Arc<Site>>,
@@ -35,6 +40,7 @@ pub(super) async fn show(
 pub(super) async fn sign(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
+    Extension(login): Extension<LoggedIn>,
     JsonBody(message): JsonBody<HexBytes>,
 ) -> Answer<HexBytes> {
     let message = HEXLOWER_PERMISSIVE.decode(message.bytes.as_bytes());
@@ -43,8 +49,33 @@ pub(super) async fn sign(
     let signature = open(&site, &name)?.sign(&message).map_err(Error::failed)?;
     if name == "owner" {
         site.signer.note_message(&message);
+        site.signatures.add(signature.as_bytes(), &login);
     }
     Ok(Json(HexBytes { bytes: HEXLOWER.encode(signature.as_bytes()) }))
+}
+
+/// Signs a request about commands. The site sees its content, so an operator can be allowed this.
+pub(super) async fn sign_command(
+    State(site): State<Arc<Site>>,
+    Extension(login): Extension<LoggedIn>,
+    JsonBody(request): JsonBody<CommandRequest>,
+) -> Answer<HexBytes> {
+    if !matches!(request.query, CommandQuery::Send(_) | CommandQuery::List { .. }) {
+        login.require(LoginRole::Owner, "command tokens and the log of commands")?;
+    }
+    let signed = request.sign(&open(&site, "owner")?).map_err(Error::failed)?;
+    Ok(Json(HexBytes { bytes: HEXLOWER.encode(&signed.to_bytes()) }))
+}
+
+/// Signs a request for private readings, of this site or of a partner's share.
+pub(super) async fn sign_reader(
+    State(site): State<Arc<Site>>,
+    Extension(login): Extension<LoggedIn>,
+    JsonBody(order): JsonBody<ReaderOrder>,
+) -> Answer<HexBytes> {
+    let (signed, signature) = order.sign(&open(&site, "owner")?)?;
+    site.signatures.add(&signature, &login);
+    Ok(Json(signed))
 }
 
 fn require_signing(site: &Site, name: &str) -> Result<(), Error> {

@@ -4,13 +4,16 @@
 
 use std::sync::Arc;
 
-use axum::{Json, extract::State};
+use axum::{Extension, Json, extract::State};
 use weft_client::host::machine_time;
 use weft_core::address::Address;
 use weft_sdk::{
     Error,
     account::address_of,
-    site::api::{LinkRequest, ListedShare, NewLink},
+    site::{
+        api::{LinkRequest, ListedShare, NewLink},
+        credentials::CredentialKind,
+    },
 };
 
 use super::{
@@ -20,7 +23,7 @@ use super::{
     shares::{end_grants, find_device},
 };
 use crate::{
-    access::{Access, Guest, Link},
+    access::{Access, Guest, Link, caller::LoggedIn},
     first_start::open_or_create_key,
     site::{Site, new_secret},
 };
@@ -32,6 +35,7 @@ const GUEST_CHARS_MAX: usize = 64;
 
 pub(super) async fn give(
     State(site): State<Arc<Site>>,
+    Extension(login): Extension<LoggedIn>,
     JsonBody(request): JsonBody<LinkRequest>,
 ) -> Answer<NewLink> {
     request.guest.as_deref().map(check_guest_name).transpose()?;
@@ -55,8 +59,14 @@ pub(super) async fn give(
     let grants = terms.give(&site, &address, Address::of(key.id())).await?;
     let reading = grants.first().cloned().unwrap_or_default();
     let partner = name_of(&site.access.get(), &reading);
-    let guest = Guest { name: request.guest.clone(), reading, commands: grants.get(1).cloned() };
+    let guest = Guest {
+        name: request.guest.clone(),
+        device: Some(device.clone()),
+        reading,
+        commands: grants.get(1).cloned(),
+    };
     let stored = site.access.update(|access| {
+        access.record(&login, CredentialKind::Link, &guest.reading, machine_time().as_millis())?;
         access.add_link(Link { secret: secret.hash(), until }, guest);
         Ok(())
     });
@@ -90,7 +100,12 @@ pub(super) fn guest_account(site: &Site) -> Result<Option<Address>, Error> {
 
 /// A link has a name also if a crash has lost the hash of its secret.
 pub(super) fn name_of(access: &Access, grant: &str) -> String {
-    format!("{NAME_PREFIX}{:.8}", access.guest(grant).map_or(grant, |guest| &guest.reading))
+    format!("{NAME_PREFIX}{}", short_id(access.guest(grant).map_or(grant, |guest| &guest.reading)))
+}
+
+/// The digits of a Grant by which lists name its link or its share.
+pub(crate) fn short_id(grant: &str) -> &str {
+    grant.get(..8).unwrap_or(grant)
 }
 
 fn check_guest_name(name: &str) -> Result<(), Error> {

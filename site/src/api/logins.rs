@@ -1,27 +1,30 @@
-//! Logins of the owner, and the codes that lead to a login or to a partnership.
+//! Logins, and the codes that lead to a login or to a partnership.
 
 use std::sync::Arc;
 
 use axum::{
-    Json,
-    extract::{Path, State},
+    Extension, Json,
+    extract::{Path, Query, State, rejection::QueryRejection},
 };
 use data_encoding::HEXLOWER;
+use serde::Deserialize;
 use weft_client::host::machine_time;
 use weft_registry::TokenHash;
 use weft_sdk::{
-    Error, ErrorKind,
+    Error,
     site::{
         LOGIN_PREFIX,
         api::{CodeRequest, IssuedCode, ListedLogin, LoginRequest, NewLogin},
         code::{InvitingNetwork, SiteCode, fingerprint},
+        credentials::{CredentialKind, EndedCredential},
     },
 };
 use weft_text::labels::parse_name;
 
 use super::{Answer, JsonBody, Refusal};
 use crate::{
-    access::{LOGIN_CODE_MS, Login, OpenCode, take_code},
+    access::{LOGIN_CODE_MS, Login, OpenCode, caller::LoggedIn, take_code},
+    credentials,
     folder::cannot_use,
     hosts::parse_host,
     site::{Site, new_secret},
@@ -31,25 +34,36 @@ use crate::{
 /// Longest validity of any code, in ms.
 const CODE_MS_MAX: u64 = 366 * 86_400_000;
 
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct EndParams {
+    /// Whether the credentials that the login has created stay valid.
+    #[serde(default)]
+    keep: bool,
+}
+
 pub(super) async fn authority(State(site): State<Arc<Site>>) -> Result<String, Refusal> {
     Ok(read_authority(&site)?)
 }
 
 pub(super) async fn issue_code(
     State(site): State<Arc<Site>>,
+    Extension(login): Extension<LoggedIn>,
     JsonBody(mut request): JsonBody<CodeRequest>,
 ) -> Answer<IssuedCode> {
     let known = site.access.get();
     if request.name.is_empty() {
-        let is_free = |name: &String| {
-            !known.logins.contains_key(name) && !known.login_codes.contains_key(name)
-        };
+        let is_free =
+            |name: &String| !known.knows_login(name) && !known.login_codes.contains_key(name);
         request.name = (1..).map(|it| format!("login-{it}")).find(is_free).unwrap_or_default();
     }
     request.until.get_or_insert(machine_time().as_millis() + LOGIN_CODE_MS);
     request.balance = Some(0);
     let (issued, code) = new_code(&site, &request, None)?;
-    site.access.update(|access| Ok(access.login_codes.insert(request.name, code)))?;
+    site.access.update(|access| {
+        access.record(&login, CredentialKind::Code, &request.name, machine_time().as_millis())?;
+        Ok(access.login_codes.insert(request.name, code))
+    })?;
     Ok(Json(issued))
 }
 
@@ -59,21 +73,26 @@ pub(super) async fn log_in(
     JsonBody(request): JsonBody<LoginRequest>,
 ) -> Answer<NewLogin> {
     let token = format!("{LOGIN_PREFIX}{}", new_secret()?.as_str());
-    let login =
-        Login { token: TokenHash::of(token.as_bytes()), created: machine_time().as_millis() };
-    let name = site.access.update(|access| {
-        let (name, _) = take_code(&mut access.login_codes, &request.secret)?;
-        tracing::info!(login = name, "the owner has logged in");
-        access.logins.insert(name.clone(), login);
-        Ok(name)
+    let created = machine_time().as_millis();
+    let (name, role) = site.access.update(|access| {
+        let (name, OpenCode { role, .. }) = take_code(&mut access.login_codes, &request.secret)?;
+        access.add_login(&name, Login { token: TokenHash::of(token.as_bytes()), created, role });
+        Ok((name, role))
     })?;
-    Ok(Json(NewLogin { site: site.name().to_owned(), name, token }))
+    tracing::info!(login = name, %role, "a login has begun");
+    site.last_uses.forget(CredentialKind::Login, &name);
+    // The code is used up, so the token must reach its holder. The upkeep tries again.
+    if let Err(error) = credentials::remove_ended_tokens(&site).await {
+        tracing::warn!(%error, "tokens of the replaced login are still valid");
+    }
+    Ok(Json(NewLogin { site: site.name().to_owned(), name, token, role }))
 }
 
 pub(super) async fn list(State(site): State<Arc<Site>>) -> Json<Vec<ListedLogin>> {
     let listed = |(name, login): (&String, &Login)| ListedLogin {
         name: name.clone(),
         created: login.created,
+        role: login.role,
     };
     Json(site.access.get().logins.iter().map(listed).collect())
 }
@@ -81,15 +100,12 @@ pub(super) async fn list(State(site): State<Arc<Site>>) -> Json<Vec<ListedLogin>
 pub(super) async fn end(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
-) -> Answer<ListedLogin> {
-    let created = site.access.update(|access| {
-        let code = access.login_codes.remove(&name).map(|_| 0);
-        access.logins.remove(&name).map(|login| login.created).or(code).ok_or_else(|| {
-            Error::new(ErrorKind::NotFound, format!("the site has no login {name:?}"))
-                .next("`weft login --list` shows the names")
-        })
-    })?;
-    Ok(Json(ListedLogin { name, created }))
+    params: Result<Query<EndParams>, QueryRejection>,
+) -> Answer<EndedCredential> {
+    if params.map_err(Error::usage)?.keep {
+        return Ok(Json(credentials::log_out(&site, &name)?));
+    }
+    Ok(Json(credentials::end_login(&site, &name).await?))
 }
 
 /// Creates a code for its receiver, and the entry for the site. A ticket has a `network`.
@@ -142,7 +158,7 @@ pub(super) fn new_code(
         ports: settings.ports,
         links,
     };
-    Ok((issued, OpenCode { secret: text.hash(), until, balance, member: None }))
+    Ok((issued, OpenCode { balance, role: request.role, ..OpenCode::new(text.hash(), until) }))
 }
 
 fn read_authority(site: &Site) -> Result<String, Error> {

@@ -9,10 +9,9 @@ use axum::{
     extract::{Path, Query, State, rejection::QueryRejection},
 };
 use serde::{Deserialize, Serialize};
-use tokio::task::spawn_blocking;
 use weft_client::host::{NameScope, StreamPattern, content::NamedValue, machine_time};
 use weft_gateway::live::LiveQuery;
-use weft_registry::{CommandDefinition, CommandName, DeviceFiles, DeviceRecord};
+use weft_registry::{CommandDefinition, CommandName, DeviceRecord};
 use weft_sdk::{Decoded, Error, Tags, query::is_sealed};
 
 use super::{Answer, devices::find_record, readings::failure};
@@ -99,9 +98,7 @@ pub(super) async fn list(
     selection: Result<Query<Selection>, QueryRejection>,
 ) -> Answer<Overview> {
     let Query(selection) = selection.map_err(Error::usage)?;
-    let registry = site.plan.registry.clone();
-    let files = spawn_blocking(move || DeviceFiles::load(&registry)).await;
-    let mut records = files.map_err(Error::failed)??.page(None, usize::MAX).devices;
+    let mut records = super::devices::records(&site).await?;
     records.retain(|record| {
         let is_listed = !record.removed && (record.entry.is_some() || record.claim.is_some());
         let mut names = record.shown_name.as_deref().into_iter().chain([record.name.as_str()]);

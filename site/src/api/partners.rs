@@ -5,7 +5,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use axum::{
-    Json,
+    Extension, Json,
     extract::{Path, Query, State, rejection::QueryRejection},
 };
 use serde::Deserialize;
@@ -18,13 +18,14 @@ use weft_sdk::{
             Changed, CodeRequest, EndedShares, IssuedCode, ListedPartner, MemberChange, SiteCard,
         },
         code::InvitingNetwork,
+        credentials::CredentialKind,
     },
 };
 use weft_text::labels::parse_name;
 
 use super::{Answer, JsonBody, logins::new_code, shares};
 use crate::{
-    access::{Access, Partner, take_code},
+    access::{Access, Partner, caller::LoggedIn, take_code},
     join::{JoinRequest, Welcome, WelcomeLink, card, check_card},
     members::{CheckedCard, Counterpart, Member, Roster},
     site::Site,
@@ -48,8 +49,12 @@ pub(super) struct RemoveParams {
 /// is for programs that expect one, and only that member can use it.
 pub(super) async fn invite(
     State(site): State<Arc<Site>>,
+    Extension(login): Extension<LoggedIn>,
     JsonBody(mut request): JsonBody<CodeRequest>,
 ) -> Answer<IssuedCode> {
+    if !request.role.is_owner() {
+        return Err(Error::usage("a ticket has no role").next("omit `role`").into());
+    }
     let roster = roster(&site)?;
     let member = roster.others().find(|member| member.name == request.name);
     request.balance = Some(match member {
@@ -67,6 +72,7 @@ pub(super) async fn invite(
         if access.partners.contains_key(&request.name) {
             return Err(partner_already(&request.name));
         }
+        access.record(&login, CredentialKind::Ticket, &request.name, machine_time().as_millis())?;
         Ok(access.tickets.insert(request.name, code))
     })?;
     Ok(Json(issued))

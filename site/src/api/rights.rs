@@ -54,7 +54,7 @@ pub(super) async fn inherit(
 }
 
 /// Refuses the name of a removed device if the site could not leave its successor out of a right.
-pub(super) async fn check_name(site: &Site, name: &str) -> Result<(), Error> {
+pub(crate) async fn check_name(site: &Site, name: &str) -> Result<(), Error> {
     if !find_record(site, name).await.is_ok_and(|record| record.removed) {
         return Ok(());
     }

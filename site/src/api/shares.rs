@@ -5,7 +5,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use axum::{
-    Json,
+    Extension, Json,
     extract::{Query, State, rejection::QueryRejection},
 };
 use serde::Deserialize;
@@ -20,11 +20,16 @@ use weft_sdk::{
     Error, ErrorKind,
     devices::{PAGE, for_each},
     grants::{is_in_force, is_share, start_of},
-    site::api::{Changed, EndedShares, ListedShare, ShareRequest},
+    site::{
+        api::{Changed, EndedShares, ListedShare, ShareRequest},
+        credentials::CredentialKind,
+    },
 };
 
 use super::{Answer, JsonBody, grants::ShareTerms, links, partners, readings::prove_waiting};
-use crate::{members::Member, restore::require_caught_up, site::Site};
+use crate::{
+    access::caller::LoggedIn, credentials, members::Member, restore::require_caught_up, site::Site,
+};
 
 /// Name and address of the device in a Grant for all devices, which `weft grant create` can give.
 const ALL_DEVICES: &str = "*";
@@ -46,6 +51,7 @@ pub(super) struct EndParams {
 /// A further share of the same device with the same partner replaces the earlier one.
 pub(super) async fn give(
     State(site): State<Arc<Site>>,
+    Extension(login): Extension<LoggedIn>,
     JsonBody(request): JsonBody<ShareRequest>,
 ) -> Answer<Changed<ListedShare>> {
     let roster = partners::roster(&site)?;
@@ -93,6 +99,12 @@ pub(super) async fn give(
 
     let receiver = parse_address(&partner.card.owner).map_err(Error::failed)?;
     let grants = terms.give(&site, &address, receiver).await?;
+    let mut recorded =
+        grants.iter().map(|id| credentials::record(&site, &login, CredentialKind::Share, id));
+    if let Some(error) = recorded.find_map(Result::err) {
+        end_grants(&site, &grants)?;
+        return Err(error.into());
+    }
     notes.extend(end_all(&site, earlier).await?.notes);
 
     let ShareRequest { until, commands, .. } = request;
@@ -112,10 +124,14 @@ pub(super) async fn give(
     Ok(Json(Changed { value, notes }))
 }
 
-pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedShare>> {
+/// Staff gets only the received shares, which it needs to read them.
+pub(super) async fn list(
+    State(site): State<Arc<Site>>,
+    Extension(login): Extension<LoggedIn>,
+) -> Answer<Vec<ListedShare>> {
     let roster = partners::roster(&site)?;
     let received = grants_to(&site, &site.owner).await?;
-    let mut shares = given(&site).await?;
+    let mut shares = if login.role.is_owner() { given(&site).await? } else { Vec::new() };
     for member in roster.admitted() {
         shares.extend(group(&site, &received, &member.card.owner, &member.name).await?);
     }
@@ -146,7 +162,10 @@ pub(super) async fn end(
 }
 
 /// Ends the suspension of all Grants after a restore. Returns the shares.
-pub(super) async fn confirm(State(site): State<Arc<Site>>) -> Answer<Vec<ListedShare>> {
+pub(super) async fn confirm(
+    State(site): State<Arc<Site>>,
+    login: Extension<LoggedIn>,
+) -> Answer<Vec<ListedShare>> {
     let access = site.access.get();
     if access.suspension.is_some() && access.is_behind {
         let listed = given(&site).await.unwrap_or_default();
@@ -166,7 +185,7 @@ pub(super) async fn confirm(State(site): State<Arc<Site>>) -> Answer<Vec<ListedS
         end_grants(&site, &lost.grants)?;
     }
     site.access.update(|access| Ok(access.suspension.take()))?;
-    list(State(site.clone())).await
+    list(State(site.clone()), login).await
 }
 
 /// Ends shares at the site at once. The upkeep then revokes their Grants.
@@ -185,6 +204,14 @@ pub(super) async fn end_all(
         notes.push("note: the end applies at this site; the ledger gets it when it can".to_owned());
     }
     Ok(Changed { value: EndedShares { ended }, notes })
+}
+
+/// Ends the share to which a Grant belongs.
+pub(crate) async fn end_with_grant(site: &Site, grant: &String) -> Result<(), Error> {
+    site.history.require_rejoined()?;
+    let mut shares = given(site).await?;
+    shares.retain(|share| share.grants.contains(grant));
+    end_all(site, shares).await.map(drop)
 }
 
 pub(crate) fn end_grants(site: &Site, grants: &[String]) -> Result<(), Error> {
@@ -210,7 +237,7 @@ pub(super) async fn end_partner(
 
 /// All shares of the site's devices. A receiver without a name appears with its address, such as a
 /// partner that has joined after the backup from which the site was restored.
-async fn given(site: &Site) -> Result<Vec<ListedShare>, Error> {
+pub(crate) async fn given(site: &Site) -> Result<Vec<ListedShare>, Error> {
     let node = site.node_client();
     let page =
         async |after: Option<String>| node.grants_by(&site.owner, after.as_deref(), PAGE).await;

@@ -13,7 +13,7 @@ use weft_text::format::date;
 
 use super::Answer;
 use crate::{
-    backup,
+    backup, sales,
     site::{Role, Site, stalled_since},
     warnings::{of_owner_key, of_queue, of_restore, of_running},
 };
@@ -73,6 +73,7 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
         balance: site.client.balance().await.ok(),
         gateway: site.gateway.clone(),
         hosts: site.hosts(),
+        shop: ports.buyers.map(|port| sales::shop_url(site, port)).transpose()?,
         ports,
         usable: site.is_usable().await,
         waiting: waiting as u64,

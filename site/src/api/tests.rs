@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::{OPENAPI, ROOT, table};
+use super::{OPENAPI, Route, routes};
+use crate::access::table::{self, Principal};
 
 fn document() -> Value {
     serde_json::from_str(OPENAPI).unwrap()
@@ -21,15 +22,34 @@ fn operations(document: &Value) -> Vec<(String, &Value)> {
     found
 }
 
+/// The values of `x-callers` and `x-role` that follow from the table of access.
+fn callers(route: &str) -> String {
+    let row = table::row_of(route);
+    let row = row.unwrap_or_else(|| panic!("{route} is closed; give it a row in access/table.rs"));
+    match row.role() {
+        Some(role) => format!("Owner {role}"),
+        None if row.has(Principal::Outsider) => "Anybody".to_owned(),
+        None => "CodeHolder".to_owned(),
+    }
+}
+
 #[test]
-fn the_document_has_the_routes_and_callers_of_the_table() {
-    let served = table().into_iter().map(|route| {
-        format!("{} {ROOT}{} for {:?}", route.method, route.path.replace("{*", "{"), route.callers)
-    });
-    let served = BTreeSet::from_iter(served);
+fn routes_table_and_document_agree() {
+    let served = Vec::from_iter(routes().iter().map(Route::name));
+    let listed = table::http_routes().filter(|(_, path, _)| path.starts_with("/site/"));
+    let listed = listed.map(|(method, path, _)| format!("{method} {path}"));
+    let unserved = Vec::from_iter(listed.filter(|route| !served.contains(route)));
+    assert!(unserved.is_empty(), "only in the table of access: {unserved:?}");
+
+    let served = BTreeSet::from_iter(served.iter().map(|it| format!("{it} for {}", callers(it))));
     let document = document();
     let described = operations(&document).into_iter().map(|(route, operation)| {
-        format!("{route} for {}", operation["x-callers"].as_str().unwrap_or("no x-callers"))
+        match operation["x-callers"].as_str().unwrap_or("no x-callers") {
+            "Owner" => {
+                format!("{route} for Owner {}", operation["x-role"].as_str().unwrap_or("owner"))
+            }
+            callers => format!("{route} for {callers}"),
+        }
     });
     let described = BTreeSet::from_iter(described);
 
@@ -38,7 +58,7 @@ fn the_document_has_the_routes_and_callers_of_the_table() {
 }
 
 #[test]
-fn exactly_the_routes_of_the_owner_need_a_login() {
+fn exactly_the_routes_for_logins_state_that_security() {
     for (route, operation) in operations(&document()) {
         let is_of_owner = operation["x-callers"] == "Owner";
         let expected = if is_of_owner { json!([{ "login": [] }]) } else { json!([]) };

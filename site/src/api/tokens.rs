@@ -3,7 +3,7 @@
 use std::{io, sync::Arc};
 
 use axum::{
-    Json,
+    Extension, Json,
     extract::{Path, State},
 };
 use weft_client::host::machine_time;
@@ -13,14 +13,20 @@ use weft_sdk::{
     site::{
         LOGIN_PREFIX,
         api::{IssuedToken, ListedToken},
+        credentials::CredentialKind,
     },
 };
 
 use super::{Answer, JsonBody};
-use crate::site::{Role, Site};
+use crate::{
+    access::caller::LoggedIn,
+    credentials,
+    site::{Role, Site},
+};
 
 pub(super) async fn create(
     State(site): State<Arc<Site>>,
+    Extension(login): Extension<LoggedIn>,
     JsonBody(request): JsonBody<ListedToken>,
 ) -> Answer<IssuedToken> {
     let ListedToken { name, read, all, until } = request;
@@ -43,26 +49,44 @@ pub(super) async fn create(
         _ => failure(error),
     })?;
     site.rights.note_token(&name)?;
+    // The token first, so that the end of its login cannot miss it.
+    if let Err(error) = credentials::record(&site, &login, CredentialKind::Reader, &name) {
+        remove_file(&site, &name)?;
+        return Err(error.into());
+    }
     Ok(Json(IssuedToken { token: token.as_str().to_owned() }))
 }
 
 pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedToken>> {
-    let store = store(&site)?;
+    Ok(Json(stored(&site)?))
+}
+
+pub(crate) fn stored(site: &Site) -> Result<Vec<ListedToken>, Error> {
+    let store = store(site)?;
     let mut tokens = Vec::new();
     for name in store.names().map_err(failure)? {
         if let Some(Scope { read, all, until }) = store.scope(&name).map_err(failure)? {
             tokens.push(ListedToken { name: name.to_string(), read, all, until });
         }
     }
-    Ok(Json(tokens))
+    Ok(tokens)
 }
 
 pub(super) async fn remove(State(site): State<Arc<Site>>, Path(name): Path<String>) -> Answer<()> {
-    if store(&site)?.remove(&parse_name(&name)?).map_err(failure)? {
+    if remove_file(&site, &name)? {
+        site.access.update(|access| {
+            access.forget_origins(CredentialKind::Reader, &name);
+            Ok(())
+        })?;
         return Ok(Json(()));
     }
     let error = Error::new(ErrorKind::NotFound, format!("no token with the name {name}"));
     Err(error.next("list the tokens with `weft token list`").into())
+}
+
+/// Returns whether the token existed.
+pub(crate) fn remove_file(site: &Site, name: &str) -> Result<bool, Error> {
+    store(site)?.remove(&parse_name(name)?).map_err(failure)
 }
 
 fn store(site: &Site) -> Result<TokenStore, Error> {

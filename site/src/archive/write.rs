@@ -89,6 +89,11 @@ impl Backup {
         Ok(Self { manifest, entries, records: Some(records) })
     }
 
+    /// Omits the file `name` below the folder.
+    pub(crate) fn leave_out(&mut self, name: &Path) {
+        self.entries.retain(|entry| entry.name != name);
+    }
+
     /// The size of the files together, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
         let files = self.entries.iter().filter_map(|entry| Some(entry.content().ok()??.0));

@@ -18,6 +18,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 use weft_gateway::{GatewayFiles, hosted::purge_stopped};
+use weft_registry::OperatorToken;
 use weft_registry::Retentions;
 use weft_sdk::{Error, ErrorKind, site::SiteClient};
 
@@ -241,7 +242,13 @@ pub(crate) fn take(folder: &Folder) -> Result<Backup, Error> {
     let gateway = settings.gateway(folder)?;
     let (_, _registry_lock) = GatewayFiles::of(&gateway).all().map_err(Error::usage)?;
     // Each payment changes this folder, and an id that is newer than the ledger does no harm.
-    Backup::take_with_records(KIND, folder.path(), Path::new("owner.key.changes"))
+    let mut backup =
+        Backup::take_with_records(KIND, folder.path(), Path::new("owner.key.changes"))?;
+    // These open the running site, and a restored one creates its own.
+    for token in [folder.local_login(), OperatorToken::beside(&folder.registry()).path()] {
+        backup.leave_out(token.strip_prefix(folder.path()).unwrap_or(&token));
+    }
+    Ok(backup)
 }
 
 pub(crate) fn status(site: &Site) -> BackupStatus {

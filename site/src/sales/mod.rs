@@ -23,7 +23,10 @@ use weft_sdk::{
 };
 use weft_text::format::date;
 
-pub(crate) use self::{seller::run, stored::StoredSales};
+pub(crate) use self::{
+    seller::{run, shop_url},
+    stored::StoredSales,
+};
 use crate::{folder::Folder, state_file::StateFile};
 
 pub(crate) const SUSPENDED: &str = "sales are suspended since the restore; check `weft market \

@@ -1,6 +1,8 @@
 //! Seller of a site: opens port and store, runs a task per stream, and starts anew after a failure.
 
-use std::{collections::BTreeSet, convert::Infallible, net::SocketAddr, time::Duration};
+use std::{
+    collections::BTreeSet, convert::Infallible, net::SocketAddr, path::PathBuf, time::Duration,
+};
 
 use futures_util::{FutureExt as _, StreamExt as _, stream::FuturesUnordered};
 use tokio::{
@@ -205,22 +207,32 @@ async fn await_outdated(
 /// The options that all sales share. Each sale replaces the terms.
 async fn options(site: &Site, port: u16) -> Result<SellOptions, Error> {
     let folder = &site.plan.folder;
-    let settings = site.settings()?;
     let mut options = SellOptions::new(1);
     options.is_site = true;
+    options.shop = site.shop.get().cloned();
     options.restored_from = site.sales.get().restored_from.map(Time::from_millis);
     options.directory = folder.market();
     options.listen = Some(available(port, &[Transport::Tcp, Transport::Udp]));
     options.advertise = addresses(site, port).await;
-    // A page with HTTPS can only reach a seller whose certificate the browser trusts.
-    if let Some(host) = &settings.host
-        && let Some(files) = tls::supplied(folder, settings)
-        && ServedCertificate::open(&files.certificate, &files.key).is_ok()
-    {
-        options.tls = Some((files.certificate, files.key));
-        options.url = Some(format!("https://{}:{port}", url_host(host)));
+    options.tls = trusted_certificate(site)?;
+    if options.tls.is_some() {
+        options.url = Some(shop_url(site, port)?);
     }
     Ok(options)
+}
+
+/// The URL of the buyers' port.
+pub(crate) fn shop_url(site: &Site, port: u16) -> Result<String, Error> {
+    let scheme = if trusted_certificate(site)?.is_some() { "https" } else { "http" };
+    Ok(format!("{scheme}://{}:{port}", url_host(&site.hosts().swap_remove(0))))
+}
+
+/// The files of a supplied certificate. The site's own one would keep the browsers of buyers out.
+fn trusted_certificate(site: &Site) -> Result<Option<(PathBuf, PathBuf)>, Error> {
+    let settings = site.settings()?;
+    let Some(files) = tls::supplied(&site.plan.folder, settings) else { return Ok(None) };
+    let is_usable = ServedCertificate::open(&files.certificate, &files.key).is_ok();
+    Ok((is_usable && settings.host.is_some()).then_some((files.certificate, files.key)))
 }
 
 /// The addresses of the hosts of the site and of its tickets, because an offer has no names.

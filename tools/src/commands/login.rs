@@ -1,15 +1,23 @@
-//! `weft login`: gives another user or machine the owner's access to a site.
+//! `weft login`: gives another user or machine access to a site, with a role.
 
 use serde_json::json;
-use weft_sdk::{Client, Settings};
+use weft_sdk::{
+    Client, Settings,
+    site::credentials::{CredentialKind, LoginRole},
+};
 use weft_text::format::date;
 
-use crate::{failure::Failure, output::Output, print::list::List, target::open_client};
+use crate::{
+    failure::Failure,
+    output::Output,
+    print::{credentials::show_ended, list::List},
+    target::open_client,
+};
 
 #[derive(Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("action").required(true))]
 pub(crate) struct Args {
-    /// Code of `weft login --new`; saves and selects a context for all commands of the owner
+    /// Code of `weft login --new`; saves and selects a context for all commands
     #[arg(group = "action")]
     code: Option<String>,
     /// Print a code that works once, within 15 minutes. NAME tells the login from others
@@ -20,15 +28,25 @@ pub(crate) struct Args {
     #[arg(long, group = "action", value_name = "NAME", num_args = 0..=1)]
     #[arg(default_missing_value = "")]
     browser: Option<String>,
+    /// With --new or --browser: viewer (readings, alarms, reports), operator (also commands,
+    /// devices and alarm rules) or owner (also money, shares and logins) [default: owner]
+    #[arg(long, conflicts_with_all = ["code", "list", "end"])]
+    role: Option<LoginRole>,
     /// With --new or --browser: name or IP address at which the other machine reaches the site
     #[arg(long, value_name = "NAME", conflicts_with_all = ["code", "list", "end"])]
     host: Option<String>,
     /// List the logins of the site
     #[arg(long, group = "action")]
     list: bool,
-    /// End a login at once
+    /// End a login at once, with the logins, codes, links and tokens that it has created
     #[arg(long, group = "action", value_name = "NAME")]
     end: Option<String>,
+    /// With --end: keep what the login has created
+    #[arg(long, conflicts_with_all = ["code", "list", "new", "browser"])]
+    keep: bool,
+    /// With --end: also replace the device tokens that the login has created, and print new ones
+    #[arg(long, conflicts_with_all = ["code", "list", "new", "browser", "keep"])]
+    replace_tokens: bool,
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
@@ -37,44 +55,59 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         if !saved.is_active {
             output.note("note: WEFT_CONTEXT selects another context in this terminal");
         }
-        let text =
-            || format!("logged in at {}; the context {} is in use", saved.url, saved.context);
-        return output.show(&json!({ "context": saved.context, "url": saved.url }), text);
+        let value = json!({ "context": saved.context, "url": saved.url, "role": saved.role });
+        return output.show(&value, || {
+            let context = &saved.context;
+            format!("logged in at {} as {}; the context {context} is in use", saved.url, saved.role)
+        });
     }
     let client = open_client(Settings::default(), output)?;
+    let role = args.role.unwrap_or_default();
+    let rights = role.rights();
     if let Some(name) = args.browser {
-        let issued = client.internal().new_login_code(name, args.host).await?;
+        let issued = client.internal().new_login_code(name, args.host, role).await?;
         output.show(&issued, || issued.links.join("\n"))?;
         output.note(&format!(
             "note: the first link is for the machine of the site, and the second for others; one \
-             browser gets full access to the site and its money, as {}; open it before {}",
+             browser gets {rights}, as {}; open it before {}",
             issued.name,
             date(issued.until)
         ));
         return Ok(());
     }
     if let Some(name) = args.new {
-        let issued = client.internal().new_login_code(name, args.host).await?;
+        let issued = client.internal().new_login_code(name, args.host, role).await?;
         output.show(&issued, || issued.code.clone())?;
         output.note(&format!(
-            "note: `weft login CODE` with this code gives full access to the site and its money, \
-             as {}; it works once, until {}",
+            "note: `weft login CODE` with this code gives {rights}, as {}; it works once, \
+             until {}",
             issued.name,
             date(issued.until)
         ));
         return Ok(());
     }
     if let Some(name) = &args.end {
-        let ended = client.internal().end_login(name).await?;
-        return output.show(&ended, || format!("ended the login {name}"));
+        let ended = client.internal().end_login(name, args.keep).await?;
+        let mut tokens = Vec::new();
+        let devices = ended.kept.iter().filter(|it| it.kind == CredentialKind::Device);
+        let mut replaced = Ok(());
+        for device in devices.filter(|_| args.replace_tokens) {
+            // No failure may hide a token that is in force already.
+            match client.replace_device_token(&device.name).await {
+                Ok(token) => tokens.push(token),
+                Err(error) => replaced = Err(error.during(format!("the token of {}", device.name))),
+            }
+        }
+        show_ended(&format!("the login {name}"), &ended, &tokens, output)?;
+        return Ok(replaced?);
     }
     let logins = client.internal().logins().await?;
     if logins.is_empty() {
-        output.note("note: no logins; only users who can read the folder of the site have access");
+        output.note("note: no logins; `weft credentials` lists codes, links and tokens too");
     }
-    let mut list = List::new(["LOGIN", "SINCE"], output);
+    let mut list = List::new(["LOGIN", "SINCE", "ROLE"], output);
     for login in &logins {
-        list.add(login, || [login.name.clone(), date(login.created)])?;
+        list.add(login, || [login.name.clone(), date(login.created), login.role.to_string()])?;
     }
     list.finish()
 }

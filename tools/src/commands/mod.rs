@@ -13,6 +13,7 @@ pub(crate) mod completions;
 pub(crate) mod config;
 pub(crate) mod context;
 pub(crate) mod count;
+pub(crate) mod credentials;
 pub(crate) mod dev;
 pub(crate) mod device;
 pub(crate) mod doctor;

@@ -53,7 +53,7 @@ const GROUPS: [(&str, Groups); 2] = [
     (
         "weft",
         &[
-            ("Start", "up login dev faucet context completions"),
+            ("Start", "up login credentials dev faucet context completions"),
             ("Readings", "post streams read tail watch alarm export forward sql"),
             ("Devices", "device command gateway peer firmware"),
             ("Sharing, sale and payment", "invite share grant token market agree"),

@@ -1,6 +1,7 @@
 //! Texts that several commands print.
 
 mod applied;
+pub(crate) mod credentials;
 pub(crate) mod describe;
 pub(crate) mod intervals;
 pub(crate) mod list;

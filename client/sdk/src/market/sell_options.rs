@@ -101,6 +101,9 @@ pub struct SellOptions {
     /// Whether this is the seller of a site, which ends the other offers of its streams.
     #[doc(hidden)]
     pub is_site: bool,
+    /// The market page of that site and its routes, for the port of the seller.
+    #[doc(hidden)]
+    pub shop: Option<weft_client::host::market::ShopRoutes>,
     /// The time of the backup from which that site was last restored.
     #[doc(hidden)]
     pub restored_from: Option<Time>,
@@ -137,6 +140,7 @@ impl SellOptions {
             url: None,
             sold_until: None,
             is_site: false,
+            shop: None,
             restored_from: None,
         }
     }

@@ -20,6 +20,7 @@ use crate::{
     argument::{GATEWAY, GRANT},
     devices::names::is_url,
     files::committee_file,
+    site::reader::sign_at_site,
 };
 
 /// A gateway, with the account that asks it and the node that proves its answers.
@@ -95,7 +96,13 @@ impl RemoteGateway {
         query: Query,
     ) -> Result<AccessClient, AccessClientError> {
         let request = Request { account: self.account, device, query };
-        AccessClient::connect(&*self.socket, self.endpoint, request, &*self.key).await
+        let key = &*self.key;
+        // A site signs arbitrary bytes only for an owner.
+        let sign = |request: Request, exporter: &_| {
+            let signed = request.clone().sign(key, exporter);
+            signed.or_else(|error| sign_at_site(&request, exporter, key).ok_or(error))
+        };
+        AccessClient::connect_with(&*self.socket, self.endpoint, request, sign).await
     }
 
     /// Opens a session with erased spans and cut chunks, or without them at an earlier gateway.

@@ -12,6 +12,7 @@ use weft_client::host::{
 use weft_registry::CommandDefinition;
 use weft_text::format::date;
 
+use super::credentials::{LoginRole, ROLE_CODE};
 use crate::{ChangeResult, Error, ErrorKind};
 
 /// A refusal: a problem document (RFC 9457) with the parts of an [`Error`].
@@ -65,6 +66,8 @@ pub struct SiteStatus {
     pub warnings: Vec<String>,
     /// The time of the site.
     pub now: u64,
+    /// The URL of the buyers' port, once the first sale has chosen that port.
+    pub shop: Option<String>,
     /// Time of the newest backup.
     pub last_backup: Option<u64>,
     /// Free bytes and all bytes of the disk.
@@ -239,6 +242,9 @@ pub struct CodeRequest {
     pub balance: Option<u64>,
     /// The name or IP address at which the receiver reaches the site.
     pub host: Option<String>,
+    /// For a login code. A site that knows no roles refuses the field, and so makes no owner.
+    #[serde(skip_serializing_if = "LoginRole::is_owner")]
+    pub role: LoginRole,
 }
 
 /// A new ticket or login code. Nobody can show it again.
@@ -272,6 +278,8 @@ pub struct NewLogin {
     /// Name of the login.
     pub name: String,
     pub token: String,
+    #[serde(default)]
+    pub role: LoginRole,
 }
 
 /// An entry of `GET /logins`.
@@ -279,6 +287,8 @@ pub struct NewLogin {
 pub struct ListedLogin {
     pub name: String,
     pub created: u64,
+    #[serde(default)]
+    pub role: LoginRole,
 }
 
 /// The public facts of a site, which two partners exchange.
@@ -475,6 +485,7 @@ impl From<&Error> for SiteProblem {
             ErrorKind::Usage => (400, "parameter"),
             ErrorKind::NotFound => (404, "not_found"),
             ErrorKind::Refused if error.code() == Some("login") => (401, "login"),
+            ErrorKind::Refused if error.code() == Some(ROLE_CODE) => (403, ROLE_CODE),
             ErrorKind::Refused | ErrorKind::NotProven => (409, "refused"),
             ErrorKind::Unreachable => (503, "unavailable"),
             ErrorKind::Failed => (500, "failed"),

@@ -9,7 +9,10 @@ use tokio::time::{sleep, timeout};
 use weft_client::host::{ClientError, GatewayClient, SiteAnswer, SiteRequest};
 use weft_core::{epoch::Trust, tx::NetworkId};
 
-use super::api::{Changed, FeedLine, ListedPartner, MemberChange, SiteProblem, SiteReading};
+use super::{
+    api::{Changed, FeedLine, ListedPartner, MemberChange, SiteProblem, SiteReading},
+    credentials::{LoginRole, Session},
+};
 use crate::{Bill, Error, ErrorKind, Notes, Settings, devices::registry::remote, files::contexts};
 
 /// Limit of a request. A change waits up to a minute for each of its transactions.
@@ -93,6 +96,21 @@ impl SiteClient {
     ) -> Result<T, Error> {
         let body = serde_json::to_vec(body).map_err(Error::usage)?;
         self.call("POST", path, &[], Some(body)).await
+    }
+
+    /// The role of the login.
+    pub async fn role(&self) -> Result<LoginRole, Error> {
+        match self.get::<Session>(&["session"]).await {
+            // A site of an older version has only owners.
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(LoginRole::Owner),
+            session => Ok(session?.role),
+        }
+    }
+
+    /// Enables or disables a device as the console does. An operator cannot sign that change.
+    pub(crate) async fn switch_device(&self, name: &str, enabled: bool) -> Result<(), Error> {
+        let body = serde_json::json!({ "enabled": enabled }).to_string();
+        self.call("PATCH", &["devices", name], &[], Some(body.into_bytes())).await
     }
 
     /// All other sites of the network, and the open tickets.

@@ -6,8 +6,10 @@
 pub mod api;
 mod client;
 pub mod code;
+pub mod credentials;
 pub mod finder;
 pub(crate) mod key;
+pub mod reader;
 pub mod rights;
 pub mod sales;
 

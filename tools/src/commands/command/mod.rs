@@ -114,7 +114,7 @@ pub(crate) async fn run(Args { registry, action }: Args, output: Output) -> Resu
         Action::Remove(args) => define::remove(&registry, args, output).await,
         Action::Set(args) => define::set(&registry, args, output).await,
         Action::List { device, sender } => {
-            list(&sender.open(devices, output)?, &device, output).await
+            list(&sender.open(devices, output).await?, &device, output).await
         }
         Action::Send(args) => send(devices, args, output).await,
         Action::Token(args) => token(devices, args, output).await,
@@ -130,10 +130,9 @@ impl SenderArgs {
         Ok(Client::of_gateway(settings)?.with_notes(output.notes()))
     }
 
-    fn open(&self, devices: Option<PathBuf>, output: Output) -> Result<Sender, Failure> {
+    async fn open(&self, devices: Option<PathBuf>, output: Output) -> Result<Sender, Failure> {
         let client = self.client(devices, output)?;
-        let gateway =
-            CommandGateway::select(self.gateway.as_deref(), client.settings(), output.notes())?;
+        let gateway = client.internal().command_gateway(self.gateway.as_deref()).await?;
         let (account, key) = open_unlocked(self.signer.key.as_deref(), output.notes())?;
         Ok(Sender { gateway, account, key })
     }
@@ -179,7 +178,7 @@ struct TokenArgs {
 }
 
 async fn token(devices: Option<PathBuf>, args: TokenArgs, output: Output) -> Result<(), Failure> {
-    let sender = args.sender.open(devices, output)?;
+    let sender = args.sender.open(devices, output).await?;
     let url = sender.gateway.client().url();
     if !sender.gateway.client().is_confidential() {
         return Err(Failure::usage(format!("{url} would send the token without encryption"))
@@ -220,7 +219,7 @@ struct LogArgs {
 
 async fn log(devices: Option<PathBuf>, args: LogArgs, output: Output) -> Result<(), Failure> {
     let registry = devices.clone().unwrap_or_else(default_registry);
-    let sender = args.sender.open(devices, output)?;
+    let sender = args.sender.open(devices, output).await?;
     let ledger = args.sender.signer.read(Some(&registry), output).await?;
     let device = ledger.account(&args.device).await?;
     let prover = BodyProver::open(&ledger.node, args.committee.as_deref()).await?;

@@ -306,7 +306,9 @@ async fn sell_at_site(terms: &SaleTerms, client: &Client, output: Output) -> Res
     }
     let status = client.internal().site_status().await?;
     let host = status.hosts.first().map_or("127.0.0.1", String::as_str);
-    let url = format!("http://{}:{}", url_host(host), status.ports.http);
+    // The buyers' port exists from the first offered stream on.
+    let plain = format!("http://{}:{}", url_host(host), status.ports.http);
+    let url = status.shop.clone().unwrap_or(plain);
     let partners = client.internal().partners().await.unwrap_or_default();
     let has_partners = partners.iter().any(|partner| partner.card.is_some());
     let price = terms.price;
@@ -342,12 +344,11 @@ async fn sell_at_site(terms: &SaleTerms, client: &Client, output: Output) -> Res
         let count = ended.len() + terms.except.len();
         output.note(&format!("left out  {count}, such as {first:?}; --relist NAME sells it again"));
     }
-    output.note(&format!("offers    {url}/market; partners use `weft market list` at their site"));
     if let Some(port) = status.ports.buyers {
         output.note(&format!(
-            "needs     UDP and TCP port {port} of this site, and TCP port {} for visitors, \
-             forwarded for buyers outside of your network",
-            status.ports.http
+            "offers    {url}/market; partners use `weft market list` at their site\n\
+             needs     UDP and TCP port {port} of this site, forwarded for buyers outside of your \
+             network"
         ));
     }
     output.note(&format!("end it    weft market end {}", quote(&terms.stream)));

@@ -118,8 +118,9 @@ fn a_backup_has_no_erased_reading_whether_the_site_runs_or_not() {
         site.publish(&sensor, &format!("temp,person={person} value=7"));
         site.await_output("alarm list", &person);
         site.flush();
+        let home = site.home.path().to_owned();
         let has_person = |file: &str| {
-            let bytes = std::fs::read(site.home.path().join(file)).unwrap();
+            let bytes = std::fs::read(home.join(file)).unwrap();
             bytes.windows(person.len()).any(|window| window == person.as_bytes())
         };
         site.run("backup site before.backup").ok();

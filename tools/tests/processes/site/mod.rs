@@ -1,5 +1,6 @@
 //! Sites: `weft up` with its owner, its sensors and its partners, each site with a home of its own.
 
+mod access;
 mod alarms;
 mod backup;
 mod kills;

@@ -130,6 +130,9 @@ impl Internal<'_> {
         device: &str,
         grant: Option<&ShortId>,
     ) -> Result<Option<ChangedDevice>, Error> {
+        if let Some(site) = self.site_of_staff().await? {
+            return site.switch_device(device, true).await.map(|()| None);
+        }
         let _turn = self.client.posts.lock().await;
         self.manager()?.enable(device, grant).await
     }
@@ -140,6 +143,11 @@ impl Internal<'_> {
         reason: DisableReason,
         grant: Option<&ShortId>,
     ) -> Result<Option<ChangedDevice>, Error> {
+        if reason == DisableReason::Unspecified
+            && let Some(site) = self.site_of_staff().await?
+        {
+            return site.switch_device(device, false).await.map(|()| None);
+        }
         let _turn = self.client.posts.lock().await;
         self.manager()?.disable(device, reason, grant).await
     }
@@ -277,6 +285,12 @@ impl Internal<'_> {
         self.registry()?.send(name, Request::Commands(change)).await
     }
 
+    /// Selects the gateway for the commands of this client's key.
+    pub async fn command_gateway(&self, url: Option<&str>) -> Result<CommandGateway, Error> {
+        let gateway = CommandGateway::select(url, &self.client.settings, self.client.notes)?;
+        Ok(gateway.signed_by(self.site_of_staff().await?))
+    }
+
     /// Sends a command, and also returns the report of one that has not arrived.
     pub async fn command(
         &self,
@@ -284,7 +298,7 @@ impl Internal<'_> {
         gateway: Option<&str>,
     ) -> Result<CommandReport, Error> {
         let client = self.client;
-        let gateway = CommandGateway::select(gateway, &client.settings, client.notes)?;
+        let gateway = self.command_gateway(gateway).await?;
         let (account, key) = open_unlocked(client.key(), client.notes)?;
         gateway.send((account, &*key), command).await
     }

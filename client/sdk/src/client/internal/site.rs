@@ -18,13 +18,14 @@ use crate::{
     argument::parse_optional,
     files::contexts::{Context, Contexts},
     site::{
-        SiteClient,
+        OWNER_KEY, SiteClient,
         api::{
             Changed, CodeRequest, EndedShares, IssuedCode, IssuedToken, LinkRequest, ListedLogin,
             ListedPartner, ListedShare, ListedToken, LoginRequest, MemberChange, NamedPorts,
             NewLink, NewLogin, ShareRequest, SiteStatus, ambiguous_name,
         },
         code::SiteCode,
+        credentials::{CredentialKind, EndedCredential, ListedCredential, LoginRole},
         finder,
     },
 };
@@ -34,6 +35,7 @@ pub struct SavedLogin {
     /// Name of the context.
     pub context: String,
     pub url: String,
+    pub role: LoginRole,
     /// False if a variable selects another context in this terminal.
     pub is_active: bool,
 }
@@ -67,8 +69,9 @@ impl Internal<'_> {
         &self,
         name: String,
         host: Option<String>,
+        role: LoginRole,
     ) -> Result<IssuedCode, Error> {
-        let request = CodeRequest { name, host, ..CodeRequest::default() };
+        let request = CodeRequest { name, host, role, ..CodeRequest::default() };
         self.require_site()?.post(&["login-codes"], &request).await
     }
 
@@ -92,7 +95,7 @@ impl Internal<'_> {
         let ca = folder.join(format!("{id}.pem"));
         replace_file(&ca, &reached.authority)?;
         let url = reached.site.url().to_owned();
-        let network = reached.client.site_node().kind().await.ok();
+        let network = reached.client.clone().with_token(&login.token).site_node().kind().await.ok();
         let context =
             Context { ca: Some(ca.clone()), network, ..Context::of_site(&url, &login.token) };
         let site = parse_name(&login.site)?;
@@ -100,7 +103,8 @@ impl Internal<'_> {
             let name = free_name(all, site, &ca, &id);
             all.contexts.insert(name.clone(), context);
             all.selected = Some(name.clone());
-            Ok(SavedLogin { context: name, url, is_active: all.active_name() == all.selected })
+            let is_active = all.active_name() == all.selected;
+            Ok(SavedLogin { context: name, url, role: login.role, is_active })
         })
     }
 
@@ -108,8 +112,32 @@ impl Internal<'_> {
         self.require_site()?.get(&["logins"]).await
     }
 
-    pub async fn end_login(&self, name: &str) -> Result<ListedLogin, Error> {
-        self.require_site()?.delete(&["logins", &parse_name(name)?], &[]).await
+    /// Also ends the credentials that the login has created, unless `keep` is set.
+    pub async fn end_login(&self, name: &str, keep: bool) -> Result<EndedCredential, Error> {
+        let query = keep.then(|| ("keep", keep.to_string()));
+        self.require_site()?.delete(&["logins", &parse_name(name)?], query.as_slice()).await
+    }
+
+    pub async fn credentials(&self) -> Result<Vec<ListedCredential>, Error> {
+        self.require_site()?.get(&["credentials"]).await
+    }
+
+    /// `id` is `KIND/NAME`.
+    pub async fn end_credential(&self, id: &str) -> Result<EndedCredential, Error> {
+        let invalid = |cause: String| {
+            Error::usage(format!("invalid credential {id:?}: {cause}"))
+                .next("copy the first column of `weft credentials`")
+        };
+        let (kind, name) = id.split_once('/').ok_or_else(|| invalid("write KIND/NAME".into()))?;
+        let kind: CredentialKind = kind.parse().map_err(invalid)?;
+        self.require_site()?.delete(&["credentials", kind.name(), name], &[]).await
+    }
+
+    /// The site of the context, if the login there cannot sign with the owner's key.
+    pub(super) async fn site_of_staff(&self) -> Result<Option<SiteClient>, Error> {
+        let is_of_site = self.client.key().is_none_or(|key| key == Path::new(OWNER_KEY));
+        let Some(site) = self.site().filter(|_| is_of_site) else { return Ok(None) };
+        Ok(if site.role().await?.is_owner() { None } else { Some(site) })
     }
 
     pub async fn invite(
@@ -120,7 +148,8 @@ impl Internal<'_> {
         balance: Option<u64>,
     ) -> Result<IssuedCode, Error> {
         self.refuse_name_of_label(&name).await?;
-        let request = CodeRequest { name, host, until: until.map(Time::as_millis), balance };
+        let until = until.map(Time::as_millis);
+        let request = CodeRequest { name, host, until, balance, ..CodeRequest::default() };
         self.require_site()?.post(&["tickets"], &request).await
     }
 

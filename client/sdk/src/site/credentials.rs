@@ -1,0 +1,163 @@
+//! JSON types of a site's roles and credentials. Times are in ms since the Unix epoch.
+
+use std::{fmt, str::FromStr};
+
+use serde::{Deserialize, Serialize};
+
+/// The code of an error whose login has too low a role.
+pub const ROLE_CODE: &str = "role";
+
+/// The rights of a login. Each role has those of the earlier ones.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum LoginRole {
+    Viewer,
+    Operator,
+    /// The role of each login from before there were roles.
+    #[default]
+    Owner,
+}
+
+/// Answer of `GET /session`: the login of the request.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Session {
+    /// `None` for a user who can read the folder of the site.
+    pub name: Option<String>,
+    pub role: LoginRole,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CredentialKind {
+    Login,
+    /// A login code that nobody has used.
+    Code,
+    Ticket,
+    Link,
+    /// A Grant of the owner to another account, with the tokens that this account has for it.
+    Share,
+    /// A reader token.
+    Reader,
+    /// The query tokens that one login has created for one device, which have one secret.
+    Query,
+    /// A device token.
+    Device,
+}
+
+/// An entry of `GET /credentials`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ListedCredential {
+    pub kind: CredentialKind,
+    /// Unique within its kind.
+    pub name: String,
+    /// For a login or a code.
+    pub role: Option<LoginRole>,
+    /// The rights, for people.
+    pub opens: String,
+    /// The login that has created it. `None` for a user of the site's folder, and if unknown.
+    pub creator: Option<String>,
+    pub created: Option<u64>,
+    pub until: Option<u64>,
+    pub last_use: Option<u64>,
+}
+
+/// Answer of `DELETE /logins/{name}` and of `DELETE /credentials/{kind}/{name}`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct EndedCredential {
+    pub name: String,
+    /// 0 if unknown.
+    pub created: u64,
+    pub role: Option<LoginRole>,
+    /// The credentials that have ended with this login.
+    pub ended: Vec<ListedCredential>,
+    /// The credentials of this login that stay valid.
+    pub kept: Vec<ListedCredential>,
+}
+
+impl LoginRole {
+    pub const ALL: [Self; 3] = [Self::Viewer, Self::Operator, Self::Owner];
+
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Viewer => "viewer",
+            Self::Operator => "operator",
+            Self::Owner => "owner",
+        }
+    }
+
+    /// The rights, for people.
+    pub const fn rights(self) -> &'static str {
+        match self {
+            Self::Viewer => "readings, alarms and reports",
+            Self::Operator => "readings, commands, devices and alarm rules",
+            Self::Owner => "full access to the site and its money",
+        }
+    }
+
+    pub fn is_owner(&self) -> bool {
+        *self == Self::Owner
+    }
+}
+
+impl CredentialKind {
+    const ALL: [Self; 8] = [
+        Self::Login,
+        Self::Code,
+        Self::Ticket,
+        Self::Link,
+        Self::Share,
+        Self::Reader,
+        Self::Query,
+        Self::Device,
+    ];
+
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Login => "login",
+            Self::Code => "code",
+            Self::Ticket => "ticket",
+            Self::Link => "link",
+            Self::Share => "share",
+            Self::Reader => "reader",
+            Self::Query => "query",
+            Self::Device => "device",
+        }
+    }
+
+    /// Device tokens and shares stay valid after the end of their login, and after a restore.
+    pub const fn outlasts_login(self) -> bool {
+        matches!(self, Self::Device | Self::Share)
+    }
+}
+
+impl ListedCredential {
+    /// `KIND/NAME`, which selects the credential in a command.
+    pub fn id(&self) -> String {
+        format!("{}/{}", self.kind.name(), self.name)
+    }
+}
+
+impl fmt::Display for LoginRole {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+impl FromStr for LoginRole {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let found = Self::ALL.into_iter().find(|it| it.name().eq_ignore_ascii_case(text.trim()));
+        found.ok_or("the roles are viewer, operator and owner")
+    }
+}
+
+impl FromStr for CredentialKind {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let found = Self::ALL.into_iter().find(|it| it.name().eq_ignore_ascii_case(text));
+        found.ok_or_else(|| format!("the kinds are {}", Self::ALL.map(Self::name).join(", ")))
+    }
+}

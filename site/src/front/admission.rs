@@ -1,0 +1,229 @@
+//! Admission: gathers the facts about a caller that its route needs, and words the refusals.
+
+use axum::{
+    Json,
+    extract::Request,
+    http::{
+        HeaderValue, Method, StatusCode,
+        header::{ALLOW, CONTENT_TYPE, WWW_AUTHENTICATE},
+    },
+    response::{IntoResponse as _, Response},
+};
+use serde_json::json;
+use weft_client::host::{codes, machine_time};
+use weft_gateway::hosted::presented_token;
+use weft_registry::{OperatorToken, TokenHash, parse_address};
+use weft_sdk::{
+    Error,
+    site::{
+        LOGIN_PREFIX,
+        api::SiteProblem,
+        credentials::{CredentialKind, LoginRole},
+    },
+};
+use weft_tls::Accepted;
+
+use super::{Part, bearer_token, part_of, refusal, require_confidential};
+use crate::{
+    access::{
+        caller::{Admission, Caller, LoggedIn},
+        local::{self, Arrival},
+        table::{self, Principal, Row, Unlisted},
+    },
+    api,
+    site::{Role, Site},
+};
+
+/// Returns the valid login of a request; `None` if it has no login.
+pub(super) fn authenticate(site: &Site, request: &Request) -> Result<Option<LoggedIn>, Error> {
+    let Some(token) =
+        bearer_token(request.headers()).filter(|token| token.starts_with(LOGIN_PREFIX))
+    else {
+        return Ok(None);
+    };
+    require_confidential(request)?;
+    let token = TokenHash::of(token.as_bytes());
+    if is_from_this_machine(request) && token.equals(&site.local_login) {
+        return Ok(Some(LoggedIn { name: None, role: LoginRole::Owner, token }));
+    }
+    let login = site.access.get().find_login(&token);
+    let login =
+        login.ok_or_else(|| api::no_login("the login has ended, or is that of another site"))?;
+    if let Some(name) = &login.name {
+        site.last_uses.note(CredentialKind::Login, name, machine_time().as_millis());
+    }
+    Ok(Some(login))
+}
+
+/// Decides about a request at the HTTP or the HTTPS port.
+pub(super) async fn admit(
+    site: &Site,
+    request: &mut Request,
+    login: Option<&LoggedIn>,
+) -> Result<Admission, Response> {
+    let part = part_of(request.uri().path());
+    if matches!(site.plan.role, Role::Demo) && part != Part::Api {
+        return Ok(if login.is_some() { Admission::AsLogin } else { Admission::AsSent });
+    }
+    let row = match table::find(request.method(), request.uri().path()) {
+        Ok(row) => row,
+        // The preflight of a browser has no token, and reaches no handler.
+        Err(Unlisted::Method(_)) if request.method() == Method::OPTIONS && part != Part::Api => {
+            return Ok(Admission::AsVisitor);
+        }
+        Err(unlisted) => return Err(not_served(part, &unlisted)),
+    };
+    if row.has(Principal::CodeHolder) || row.has(Principal::Guest) {
+        require_confidential(request).map_err(refusal)?;
+    }
+    let mut caller = Caller { role: login.map(|login| login.role), ..Caller::default() };
+    if row.has(Principal::Inside) && has_operator_token(site, request) {
+        caller.is_inside = is_from_this_machine(request);
+        if !caller.is_inside {
+            let detail = "the operator token of a site works only inside the site; use a login";
+            return Err(problem(StatusCode::UNAUTHORIZED, "login", detail));
+        }
+    }
+    caller.is_local = row.has(Principal::Local) && is_local(site, request);
+    if let Some(admission) = caller.admission(row) {
+        return Ok(admission);
+    }
+
+    // The remaining facts cost a read of the store.
+    let mut invalid_token = None;
+    if login.is_none()
+        && (row.has(Principal::Reader) || row.has(Principal::FullReader))
+        && let Some(check) = site.node.check_token(request)
+    {
+        match check.await {
+            Ok(reach) => caller.reader = Some(reach),
+            Err(answer) => invalid_token = Some(answer),
+        }
+    }
+    caller.finds_shop_open = row.has(Principal::Buyer) && sells(site).await;
+    let closed = || invalid_token.unwrap_or_else(|| closed(part, row, &caller, login));
+    caller.admission(row).ok_or_else(closed)
+}
+
+/// Decides about a request at the buyers' port.
+pub(super) fn admit_buyer(request: &Request) -> Result<(), Response> {
+    let method = if request.method() == Method::OPTIONS { &Method::GET } else { request.method() };
+    match table::find(method, request.uri().path()) {
+        Ok(row) if row.has(Principal::Buyer) => Ok(()),
+        Ok(_) => {
+            let detail = "this port of the site serves only purchases; its market page is /market";
+            Err(problem(StatusCode::UNAUTHORIZED, codes::UNAUTHORIZED, detail))
+        }
+        Err(unlisted) => Err(not_served(Part::Node, &unlisted)),
+    }
+}
+
+async fn sells(site: &Site) -> bool {
+    if !site.sales.get().sales.is_empty() {
+        return true;
+    }
+    // A seller in the foreground, or an ended sale whose buyers still have deposits.
+    match parse_address(&site.owner) {
+        Ok(owner) => site.node.sells(owner).await,
+        Err(_) => false,
+    }
+}
+
+fn is_from_this_machine(request: &Request) -> bool {
+    arrival(request).is_some_and(|it| it.from.is_loopback() && !it.is_forwarded())
+}
+
+fn is_local(site: &Site, request: &Request) -> bool {
+    let is_own_host = |host: &str| {
+        let is_it = |own: &String| own.eq_ignore_ascii_case(host);
+        site.access.get().hosts.iter().any(is_it) || site.hosts().iter().any(is_it)
+    };
+    arrival(request).is_some_and(|arrival| site.local_network.contains(&arrival, is_own_host))
+}
+
+fn arrival(request: &Request) -> Option<Arrival<'_>> {
+    let Accepted { client, has_tls, .. } = request.extensions().get()?;
+    Some(Arrival { from: client.address(), has_tls: *has_tls, headers: request.headers() })
+}
+
+/// Looks in each place in which the gateway accepts that token.
+fn has_operator_token(site: &Site, request: &Request) -> bool {
+    let key = request.headers().get("x-api-key").map(|key| key.as_bytes().to_vec());
+    let tokens = presented_token(request).map(String::into_bytes).into_iter().chain(key);
+    let operator = OperatorToken::beside(&site.plan.registry);
+    // The user name of Basic can contain colons, so the password is only the end of the rest.
+    let ends = tokens.filter_map(|it| Some(it.rsplit(|byte| *byte == b':').next()?.to_vec()));
+    ends.into_iter().any(|token| operator.matches(&token))
+}
+
+fn closed(part: Part, row: &Row, caller: &Caller, login: Option<&LoggedIn>) -> Response {
+    if let Some((login, needed)) = login.zip(row.role())
+        && let Err(error) = login.require(needed, row.subject)
+    {
+        return for_part(part, error);
+    }
+    if part == Part::Api {
+        return refusal(api::no_login("this route needs a login"));
+    }
+    let token = if row.has(Principal::Reader) {
+        " or a reader token"
+    } else if row.has(Principal::FullReader) {
+        " or a reader token with --all"
+    } else {
+        ""
+    };
+    let mut detail = format!("this route of a site needs a login{token}; ask its owner for one");
+    if row.has(Principal::Local) {
+        detail += &format!(
+            ". The local network needs none on the plain port, and the owner can open it to others \
+             with `weft up --set {}=NETWORK,HOST` or `=all`",
+            local::SETTING
+        );
+    }
+    match part {
+        _ if caller.reader.is_some() => problem(StatusCode::FORBIDDEN, codes::FORBIDDEN, &detail),
+        Part::Gateway => problem(StatusCode::UNAUTHORIZED, "login", &detail),
+        Part::Api | Part::Node => problem(StatusCode::UNAUTHORIZED, codes::UNAUTHORIZED, &detail),
+    }
+}
+
+/// An error in the form that the clients of `part` expect.
+pub(super) fn for_part(part: Part, error: Error) -> Response {
+    if part == Part::Api {
+        return refusal(error);
+    }
+    let SiteProblem { status, code, .. } = SiteProblem::from(&error);
+    problem(StatusCode::from_u16(status).expect("a valid status"), &code, &error.to_string())
+}
+
+fn not_served(part: Part, unlisted: &Unlisted) -> Response {
+    let missing = |detail| problem(StatusCode::NOT_FOUND, codes::NOT_FOUND, detail);
+    match (part, unlisted) {
+        (Part::Api, _) => refusal(api::unknown_route()),
+        (Part::Node, Unlisted::Path) => missing("unknown path; GET /openapi.json lists the API"),
+        (Part::Gateway, Unlisted::Path) => {
+            missing("path not found; send readings with POST to /up/DEVICE/STREAM")
+        }
+        (_, Unlisted::Method(methods)) => {
+            let methods = methods.join(", ");
+            let detail = format!("method not allowed; this path takes {methods}");
+            let response = problem(StatusCode::METHOD_NOT_ALLOWED, "method", &detail);
+            ([(ALLOW, methods)], response).into_response()
+        }
+    }
+}
+
+/// A refusal in the form of node and gateway, whose clients show only the detail.
+fn problem(status: StatusCode, code: &str, detail: &str) -> Response {
+    let body = json!({
+        "type": format!("/problems/{code}"), "title": code.replace('_', " "),
+        "status": status.as_u16(), "code": code, "detail": detail,
+    });
+    let mut response = (status, Json(body)).into_response();
+    let headers = response.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/problem+json"));
+    if status == StatusCode::UNAUTHORIZED {
+        headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer realm=\"weft site\""));
+    }
+    response
+}

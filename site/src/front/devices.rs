@@ -1,0 +1,48 @@
+//! Changes of devices that a login sends to the management routes of the gateway.
+
+use axum::{body::Body, extract::Request, http::Method, response::Response};
+use percent_encoding::percent_decode_str;
+use serde::{Deserialize, de::IgnoredAny};
+use weft_sdk::{Error, site::credentials::CredentialKind};
+
+use super::{GatewayRoutes, read_while_logged_in};
+use crate::{
+    access::caller::LoggedIn,
+    api::{devices::find_record, rights},
+    credentials,
+    site::Site,
+};
+
+#[derive(Deserialize)]
+struct TokenMember {
+    token: Option<IgnoredAny>,
+}
+
+/// Passes a request to the gateway. Applies the limits of an operator to a change of a device, and
+/// notes the creator of a new token.
+pub(super) async fn pass_on(
+    site: &Site,
+    login: &LoggedIn,
+    gateway: GatewayRoutes,
+    request: Request,
+) -> Result<Response, Error> {
+    let is_change = [Method::PUT, Method::PATCH].contains(request.method());
+    let name = request.uri().path().strip_prefix("/admin/devices/");
+    let Some(name) = name.filter(|_| is_change) else { return Ok(gateway.call(request).await) };
+    let name = percent_decode_str(name).decode_utf8_lossy().into_owned();
+    let (head, body) = request.into_parts();
+    let body = read_while_logged_in(site, login, body).await?;
+    if !login.role.is_owner() {
+        login.may_send_change(&body)?;
+        login.may_change(site, &find_record(site, &name).await?)?;
+    }
+    if head.method == Method::PUT {
+        rights::check_name(site, &name).await?;
+    }
+    let has_token = serde_json::from_slice(&body).is_ok_and(|it: TokenMember| it.token.is_some());
+    let response = gateway.call(Request::from_parts(head, Body::from(body))).await;
+    if has_token && response.status().is_success() {
+        credentials::record(site, login, CredentialKind::Device, &name)?;
+    }
+    Ok(response)
+}
