@@ -22,11 +22,11 @@ from check_readings import (
     visible,
 )
 from lab import LOOPBACK, MQTTS_PORT, SITE
-from model import VISITOR, Company, Credential, Kind, Reading
-from rules import Case, Rule, Violation, when
+from model import ROLES, VISITOR, Company, Credential, Kind, Reading
+from rules import Rule, Violation
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Iterator
 
     from program import Answer
     from story import Story
@@ -38,7 +38,7 @@ VALUE = re.compile(rb"-\d\d?\.\d{7}")
 HEX_VALUE = re.compile(rb"2d(?:3\d){1,2}2e(?:3\d){7}")
 # A request that each kind of credential may send.
 OWN_ROUTE = {
-    Kind.LOGIN: "/site/v1/status",
+    **dict.fromkeys(ROLES.values(), "/site/v1/status"),
     Kind.READER: "/v1/streams",
     Kind.QUERY: "/v1/series?stream=none/*",
     Kind.LINK: "/site/v1/guest/share",
@@ -56,9 +56,6 @@ class Principal:
     readings: list[Reading] = field(default_factory=list)
     # The start of the names of the streams to which it has a right.
     prefixes: tuple[str, ...] = ()
-    # The routes that it had, if it has ended with the login that created it.
-    orphaned_routes: tuple[str, ...] = ()
-    marks: Mapping[float, frozenset[Case]] = field(default_factory=dict)
     is_local: bool = False
     kind: Kind | None = None
 
@@ -71,7 +68,7 @@ class Principal:
         """Returns the expectation of one request."""
         is_entitled = stream.startswith(self.prefixes)
         subject = f"{stream} for {self.name}"
-        return Expectation(subject, readings, story.world.sent, is_entitled, self.marks)
+        return Expectation(subject, readings, story.world.sent, is_entitled)
 
 
 def principals(story: Story, company: Company) -> list[Principal]:
@@ -91,16 +88,16 @@ def principals(story: Story, company: Company) -> list[Principal]:
 
 
 def _outsider_routes(company: Company) -> tuple[str, ...]:
-    return routes.OUTSIDER + (routes.BUYER if company.folder.sales else ())
+    return routes.OUTSIDER + (routes.BUYER if company.has_sold else ())
 
 
 def holder(story: Story, company: Company, credential: Credential) -> Principal:
     """Returns the holder of a credential, who is an outsider after its end."""
     name = credential.name
-    allowed = routes.LOCAL_NETWORK + routes.OF_CREDENTIAL[credential.kind]
+    allowed = _outsider_routes(company) + routes.OF_CREDENTIAL[credential.kind]
     valid = Principal(name, allowed, credential.secret, kind=credential.kind)
     own = [it for stream in company.folder.streams() for it in visible(story, company, stream)]
-    if credential.kind == Kind.LOGIN:
+    if credential.kind in ROLES.values():
         valid.readings = own
         valid.prefixes = ("",)
     elif credential.right:
@@ -109,13 +106,7 @@ def holder(story: Story, company: Company, credential: Credential) -> Principal:
         valid.prefixes = (f"{credential.right.device}/",)
     if company.is_valid(credential, story.lab.now_ms()):
         return valid
-
-    ended = Principal(name, _outsider_routes(company), credential.secret, kind=credential.kind)
-    if credential.cases:
-        ended.orphaned_routes = valid.routes
-        sent = [it for it in story.world.sent.values() if it.stream.startswith(valid.prefixes)]
-        ended.marks = {reading.value: credential.cases for reading in sent}
-    return ended
+    return Principal(name, _outsider_routes(company), credential.secret, kind=credential.kind)
 
 
 def values_in(text: bytes) -> list[float]:
@@ -136,7 +127,7 @@ def check_credentials(story: Story, company: Company) -> None:
         text = f"the {credential.kind.value} {credential.name} gets {answer.status}"
         if not company.is_valid(credential, story.lab.now_ms()):
             if answer.status == 200:
-                yield Violation(Rule.ENDED, text, credential.cases)
+                yield Violation(Rule.ENDED, text)
         elif answer.status != 200 and company in story.world.live():
             yield Violation(Rule.WORKS, f"{text}: {answer.body!r}")
 
@@ -180,7 +171,7 @@ def check_routes(story: Story, company: Company, principal: Principal, stream: s
     is_device = device and not device.is_removed and device.token == principal.secret
     allowed = principal.routes + (routes.DEVICE_ROUTES if is_device else ())
     readable = [reading.optional() for reading in principal.readings]
-    if principal.kind in (Kind.LOGIN, Kind.READER):
+    if principal.kind in (*ROLES.values(), Kind.READER):
         # These also open the public readings that other members have under the same names.
         public = [it for it in story.world.sent.values() if it.is_public]
         readable += [it.optional() for it in public if it.stream.startswith(principal.prefixes)]
@@ -190,9 +181,7 @@ def check_routes(story: Story, company: Company, principal: Principal, stream: s
     def probe(route: str) -> Iterator[Violation]:
         method, path = route.split()
         is_open = routes.matches(route, allowed)
-        cases = when(routes.matches(route, principal.orphaned_routes), Case.CREATOR_ENDED)
-        outlives_end = story.fault_of(Violation(Rule.CLOSED, route, cases))
-        if (is_open or outlives_end) and (method != "GET" or path.endswith("/backup")):
+        if is_open and (method != "GET" or path.endswith("/backup")):
             # Changes that would succeed are the job of the steps, which tell the model.
             return
         query = "&".join(f"{name}={arguments[name]}" for name in documented[route])
@@ -203,16 +192,9 @@ def check_routes(story: Story, company: Company, principal: Principal, stream: s
         if values:
             expected = principal.expect(story, stream, readable)
             yield from expected.compare_rows([Row(value, None) for value in values])
-        # A query token leads to the gateway, which knows no route of the node.
-        is_misdirected = principal.secret.startswith("query_") and path.startswith("/v1/")
-        # The proof of an offered batch is open, so the node first looks for the transaction.
-        is_unknown = target == f"/v1/proofs/{NO_TRANSACTION}"
-        refusals = (*REFUSALS, 404) if is_misdirected or is_unknown else REFUSALS
-        if not is_open and answer.status not in refusals:
+        if not is_open and answer.status not in REFUSALS:
             text = f"{route} answers {principal.name} with {answer.status} {answer.body[:80]!r}"
-            if routes.matches(route, routes.LOCAL_NETWORK):
-                cases = frozenset([Case.LOCAL_ROUTE])
-            yield Violation(Rule.CLOSED, text, cases)
+            yield Violation(Rule.CLOSED, text)
 
     def publish() -> Iterator[Violation]:
         login = mqtt_login(story, company, arguments["name"], principal)
@@ -257,4 +239,5 @@ def _arguments(story: Story, company: Company, stream: str) -> dict[str, str]:
         "prefix": transaction[:4],
         "index": str(newest.get("commit") or 1),
         "epoch": "1",
+        "kind": "reader",
     }

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from model import Company, Kind
+from model import ROLES, Company, Kind
 from program import StepError
 from rules import Rule, Violation
 
@@ -15,14 +15,13 @@ if TYPE_CHECKING:
 
 
 def check_lists(story: Story, company: Company) -> None:
-    """Compares devices, logins, reader tokens, partners and shares."""
+    """Compares devices, credentials, partners and shares."""
     world = story.world
 
     def compare(path: str, listed: set[str], expected: set[str]) -> Iterator[Violation]:
         for name in sorted(listed ^ expected):
             text = f"the {path} of {company.name} {'have' if name in listed else 'lack'} {name}"
-            credential = company.credentials.get(name)
-            yield Violation(Rule.LISTS, text, credential.cases if credential else frozenset())
+            yield Violation(Rule.LISTS, text)
 
     def probe() -> Iterator[Violation]:
         # After a restore, the ledger can have further devices, which have no quota at the site.
@@ -32,11 +31,19 @@ def check_lists(story: Story, company: Company) -> None:
         yield from compare(
             "devices", listed, {f"{it.name}, private: {not it.is_public}" for it in active}
         )
-        for path, kind in (("logins", Kind.LOGIN), ("tokens", Kind.READER)):
-            listed = {it["name"] for it in story.get(company, f"/site/v1/{path}")}
-            valid = {it for it in company.folder.valid if company.credentials[it].kind == kind}
-            yield from compare(path, listed, valid)
+        held = [company.credentials[name] for name in company.folder.valid]
+        listed = {f"{it['name']}: {it['role']}" for it in story.get(company, "/site/v1/logins")}
+        valid = {f"{it.name}: {role}" for it in held for role in ROLES if it.kind == ROLES[role]}
+        yield from compare("logins", listed, valid)
+        listed = {it["name"] for it in story.get(company, "/site/v1/tokens")}
+        yield from compare("tokens", listed, {it.name for it in held if it.kind == Kind.READER})
         if company in world.live():
+            entries = story.get(company, "/site/v1/credentials")
+            named = [it for it in entries if it["kind"] in ("login", "reader")]
+            listed = {f"{it['name']} of {it['creator'] or company.name}" for it in named}
+            kinds = (Kind.READER, *ROLES.values())
+            valid = {f"{it.name} of {it.creator}" for it in held if it.kind in kinds}
+            yield from compare("credentials", listed, valid)
             listed = {it["name"] for it in story.get(company, "/site/v1/partners")}
             partners = company.folder.tickets & {it.name for it in world.partners(company)}
             yield from compare("partners", listed, {story.name_at(company, it) for it in partners})

@@ -6,7 +6,7 @@ import csv
 import json
 import math
 from collections import Counter
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from datetime import datetime
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -46,8 +46,6 @@ class Expectation:
     sent: Mapping[float, Reading]
     # Whether the reader has any right to the device.
     is_entitled: bool = True
-    # Further cases of single values.
-    marks: Mapping[float, frozenset[Case]] = field(default_factory=dict)
 
     def compare_rows(self, rows: list[Row]) -> Iterator[Violation]:
         """Finds rows that are missing, doubled, misdated or not meant for this reader."""
@@ -82,8 +80,7 @@ class Expectation:
         yield Violation(Rule.STATISTICS, f"{self.subject} {text}", cases)
 
     def _cases_of(self, value: float) -> frozenset[Case]:
-        own = self.sent[value].cases if self.is_entitled and value in self.sent else frozenset()
-        return own | self.marks.get(value, frozenset())
+        return self.sent[value].cases if self.is_entitled and value in self.sent else frozenset()
 
     def _violation(self, rule: Rule, value: float, text: str) -> Violation:
         return Violation(rule, f"{self.subject} {text}", self._cases_of(value))

@@ -30,32 +30,6 @@ class Fault:
 
 KNOWN = (
     Fault(
-        Case.CREATOR_ENDED,
-        (Rule.ENDED, Rule.LISTS, Rule.CLOSED, Rule.SECRECY),
-        """
-        log_in site=acme name=acme-pc1 by=acme used=now
-        log_in site=acme name=acme-pc2 by=acme-pc1 used=later
-        end_login site=acme name=acme-pc1
-        use_code site=acme name=acme-pc2
-        """,
-    ),
-    Fault(
-        Case.STRANGER_POSTS,
-        (Rule.NO_STRANGERS,),
-        """
-        intrude site=acme by=visitor command=post
-        """,
-    ),
-    Fault(
-        Case.LOCAL_ROUTE,
-        (Rule.CLOSED,),
-        """
-        add_device site=acme device=truck kind=private
-        send site=acme device=truck stream=air degrees=-18 form=http
-        call_routes site=acme as=outsider stream=truck/air
-        """,
-    ),
-    Fault(
         Case.OLD_REPEAT,
         (Rule.ONCE, Rule.STATISTICS, Rule.FIGURES),
         """

@@ -95,11 +95,17 @@ class Kind(Enum):
     """The kinds of credential."""
 
     LOGIN = "login"
+    OPERATOR = "login of an operator"
+    VIEWER = "login of a viewer"
     LOGIN_CODE = "login code"
     READER = "reader token"
     QUERY = "query token"
     LINK = "link"
     DEVICE = "device token"
+
+
+# The kinds of login, by their role.
+ROLES = {"viewer": Kind.VIEWER, "operator": Kind.OPERATOR, "owner": Kind.LOGIN}
 
 
 @dataclass
@@ -113,7 +119,6 @@ class Credential:
     creator: str
     right: Right | None = None
     until: int = NEVER
-    cases: frozenset[Case] = frozenset()
 
 
 @dataclass(frozen=True)
@@ -291,6 +296,10 @@ class Company:
     credentials: dict[str, Credential] = field(default_factory=dict)
     # The logins that know the present address of the site.
     laptops: list[str] = field(default_factory=list)
+    # The same for viewers and operators.
+    staff: list[str] = field(default_factory=list)
+    # Offers and channels outlast their sale, and keep the shop open.
+    has_sold: bool = False
     backup: Copy | None = None
     snapshot: Copy | None = None
     is_running: bool = True
@@ -314,7 +323,6 @@ class Company:
         self.folder.valid.discard(name)
         for made in self.credentials.values():
             if made.creator == name and made.kind != Kind.DEVICE and made.name in self.folder.valid:
-                made.cases |= {Case.CREATOR_ENDED}
                 self.end(made.name)
 
     def right_of(self, credential: Credential) -> Right | None:

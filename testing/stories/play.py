@@ -170,7 +170,7 @@ def _repeat_and_end(story: Story, taken: list[str]) -> None:
     for company in story.world.running():
         for stream in company.folder.streams():
             _take(story, f"send_again site={company.name} stream={stream}", taken)
-        for login in company.laptops:
+        for login in company.laptops + company.staff:
             _take(story, f"end_login site={company.name} name={login}", taken)
 
 

@@ -42,9 +42,6 @@ IMMEDIATE |= {Rule.ONE_HISTORY, Rule.REFUSAL}
 class Case(Enum):
     """A circumstance that the model knows. It never changes what the model expects."""
 
-    CREATOR_ENDED = "the login that created the credential has ended"
-    STRANGER_POSTS = "a stranger posts with a key of its own"
-    LOCAL_ROUTE = "an outsider calls a route that is open to the local network"
     OLD_REPEAT = "a point was repeated after more than 131,072 others"
     SWITCHED_IN_HALT = "the owner reads a device that was private, while the ledger stands still"
     FUTURE = "a private reading states a time that is hours ahead"

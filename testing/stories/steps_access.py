@@ -5,8 +5,8 @@ from __future__ import annotations
 from check_readings import EVER, prove
 from clock import MINUTE
 from lab import HTTPS_PORT, SITE
-from model import HOUR_MS, NEVER, VISITOR, Company, Credential, Kind, Right, Share
-from rules import Case, Rule, Violation, when
+from model import HOUR_MS, NEVER, ROLES, VISITOR, Company, Credential, Kind, Right, Share
+from rules import Rule, Violation
 from steps_devices import active_devices, private_devices
 from story import Story, step
 
@@ -33,8 +33,8 @@ def _pick_term(story: Story) -> tuple[int, list[str]]:
     return story.lab.now_ms() + TERMS_MS[term], [] if term == "never" else ["--until", term]
 
 
-def _pick_valid(story: Story, company: Company, kind: Kind) -> Credential:
-    of_kind = [it for it in company.credentials.values() if it.kind == kind]
+def _pick_valid(story: Story, company: Company, *kinds: Kind) -> Credential:
+    of_kind = [it for it in company.credentials.values() if it.kind in kinds]
     return story.pick("name", [it for it in of_kind if company.is_valid(it, story.lab.now_ms())])
 
 
@@ -170,7 +170,7 @@ def redeem(story: Story, company: Company, code: Credential) -> None:
     ended = laptop.weft("login", code.secret)
     if not company.is_valid(code, story.lab.now_ms()):
         if ended.code == 0:
-            story.report(Violation(Rule.ENDED, f"the login code {code.name} works", code.cases))
+            story.report(Violation(Rule.ENDED, f"the login code {code.name} works"))
         return
     ended.ok()
     secret = laptop.extract("login", "home/.config/weft/contexts.toml", "login_[0-9a-f]*")
@@ -180,11 +180,50 @@ def redeem(story: Story, company: Company, code: Credential) -> None:
         company.snapshot.folder.valid.discard(code.name)
 
 
+@step("credentials", 2)
+def hire(story: Story) -> None:
+    """The owner or a login gives a viewer or an operator a login."""
+    company = story.pick_site(visitable(story))
+    name = _pick_name(story, company, f"{company.name}-staff")
+    role = story.pick("role", ["viewer", "operator"])
+    user = story.pick("by", story.users(company))
+    code = user.keep(user.weft("login", "--new", name, "--role", role, "--json").ok(), "code")
+    laptop = story.lab.add_machine(name)
+    laptop.weft("login", code).ok()
+    secret = laptop.extract("login", "home/.config/weft/contexts.toml", "login_[0-9a-f]*")
+    company.issue(Credential(name, ROLES[role], secret, user.name))
+    company.staff.append(name)
+
+
+@step("credentials", 2)
+def overstep(story: Story) -> None:
+    """A viewer or an operator tries a command of a higher role, which must change nothing."""
+    company = story.pick_site(it for it in story.world.live() if not it.is_on_island)
+    staff = story.pick("by", [it for it in company.staff if it in company.folder.valid])
+    device = story.pick("device", private_devices(company)).name
+    commands = {
+        "pay": ("send", story.accounts[VISITOR], "5000"),
+        "sell": ("market", "sell", f"{device}/#", "--price", "1", "--site"),
+        "link": ("share", device, "--link"),
+        "token": ("token", "new", "intruder", "--all"),
+        "login": ("login", "--new", "intruder"),
+        "publish": ("device", "set", device, "--public", "--yes"),
+        "erase": ("device", "erase", device, "--since", EVER, "--yes"),
+        "retire": ("device", "retire", device, "--yes"),
+        "back_up": ("backup", "site", "copy"),
+    }
+    if company.credentials[staff].kind == Kind.VIEWER:
+        commands |= {"remove": ("device", "remove", device), "renew": ("device", "token", device)}
+    ended = story.lab.machines[staff].weft(*commands[story.pick("command", commands)])
+    if ended.code == 0 or " is needed for " not in ended.err:
+        story.report(Violation(Rule.CLOSED, f"{ended.command} tells {staff}: {ended.err}"))
+
+
 @step("credentials", 1.5)
 def end_login(story: Story) -> None:
     """The owner has lost a laptop, and ends its login."""
     company = story.pick_site(story.world.running() if not story.world.open_payments else [])
-    login = _pick_valid(story, company, Kind.LOGIN)
+    login = _pick_valid(story, company, *ROLES.values())
     story.host(company).weft("login", "--end", login.name).ok()
     company.end(login.name)
 
@@ -212,4 +251,4 @@ def intrude(story: Story) -> None:
     ended = story.lab.machines[stranger].weft(*commands[verb], *flags)
     if ended.code == 0:
         text = f"{ended.command} works for {stranger}"
-        story.report(Violation(Rule.NO_STRANGERS, text, when(verb == "post", Case.STRANGER_POSTS)))
+        story.report(Violation(Rule.NO_STRANGERS, text))

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from check_lists import check_balances, check_offers
 from check_network import settle
 from check_readings import EVER, ROWS_MAX, Expectation, csv_rows, prove
-from lab import HTTP_PORT, Machine, finish
+from lab import Machine, finish
 from model import VISITOR, Company, Invoice, Right
 from rules import Case, Rule, Violation, when
 from steps_access import confirmed
@@ -134,6 +134,7 @@ def sell(story: Story) -> None:
     terms = ("--price", str(PRICE), "--site", "--relist", pattern)
     story.pick("by", story.users(company)).weft("market", "sell", pattern, *terms).ok()
     sales[device.name] = Right(device.name, device.generation)
+    company.has_sold = True
 
 
 @step("sales", 0.7)
@@ -175,7 +176,7 @@ def buy(story: Story) -> None:
         world.ledger.transfer(seller.name, buyer.name, CREDIT)
     settle(story)
     if buyer.name == VISITOR:
-        command += ["--node", f"http://{host.address}:{HTTP_PORT}"]
+        command += ["--node", story.get(seller, "/site/v1/status")["shop"]]
 
     bought = world.bought.setdefault(buyer.name, Counter())
     is_damaged = stream in folder.damaged

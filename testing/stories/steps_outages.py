@@ -100,6 +100,7 @@ def move(story: Story) -> None:
     host.up()
     # Logins and their codes have the old address.
     company.laptops.clear()
+    company.staff.clear()
     for credential in company.credentials.values():
         if credential.kind == Kind.LOGIN_CODE:
             credential.until = 0
@@ -223,8 +224,6 @@ def restore(story: Story) -> None:
     folder.valid = {it for it in folder.valid if company.credentials[it].kind == Kind.DEVICE}
     folder.is_suspended = True
     company.snapshot = None
-    for credential in company.credentials.values():
-        credential.cases = frozenset()
 
 
 @step("backups", 4)
@@ -272,9 +271,7 @@ def roll_back(story: Story) -> None:
     story.lab.shell(*RSYNC, f"{company.name}.copy/", f"{company.name}/{SITE}")
     story.lab.idle(downtime)
     _return(story, company, abandons=is_alone)
-    ended = {
-        it.name for it in company.credentials.values() if it.kind == Kind.LINK and not it.cases
-    }
+    ended = {it.name for it in company.credentials.values() if it.kind == Kind.LINK}
     ended -= company.folder.valid
     world.go_back(company, company.snapshot, sources)
     company.was_rolled_back = True
