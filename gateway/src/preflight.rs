@@ -9,6 +9,7 @@ use crate::{
     Clock, Config, FilesError, Gateway, GatewayFiles, StartError,
     config::GatewayConfig,
     device::{DeviceDirectory, Reports},
+    hosted::Host,
 };
 
 impl Gateway {
@@ -61,7 +62,15 @@ impl Tls {
         Ok(Some(Self::of(certificate)))
     }
 
-    pub(crate) fn of(certificate: ServedCertificate) -> Self {
+    /// Prefers the certificates of a site.
+    pub(crate) fn open_hosted(config: &Config, host: &Host) -> Result<Option<Self>, StartError> {
+        match &host.certificate {
+            Some(certificate) => Ok(Some(Self::of(certificate.clone()))),
+            None => Self::open(config),
+        }
+    }
+
+    fn of(certificate: ServedCertificate) -> Self {
         let mqtt = certificate.device_acceptor(&[b"mqtt"]);
         let http = certificate.device_acceptor(&[b"http/1.1"]);
         Self { mqtt, http, certificate }

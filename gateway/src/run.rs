@@ -105,10 +105,7 @@ impl Gateway {
         let files = GatewayFiles::of(&config);
         files.check_listed().map_err(|error| not_whole(&config, error))?;
         let node = node(&config.gateway)?;
-        let tls = match &host.certificate {
-            Some(certificate) => Some(Tls::of(certificate.clone())),
-            None => Tls::open(&config)?,
-        };
+        let tls = Tls::open_hosted(&config, &host)?;
         let key = Arc::new(GatewayAccount::open(&config, key)?);
         let account = key.signs_for();
         let reported = Arc::new(ReportedStreams::open(&config, account)?);

@@ -177,7 +177,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_shortened_list_keeps_its_start_and_both_versions(all: Vec<IpAddr>, most in 2..6_usize) {
+        fn a_short_list_keeps_its_start_and_both_versions(all: Vec<IpAddr>, most in 2..6_usize) {
             let kept = shorten(all.clone(), most, |ip| Some(*ip));
             prop_assert_eq!(kept.len(), all.len().min(most));
             prop_assert!(kept.iter().zip(&all).take(most - 1).all(|(kept, given)| kept == given));

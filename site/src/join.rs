@@ -23,10 +23,10 @@ use weft_sdk::{
     devices::private,
     site::{
         api::SiteCard,
-        code::{InvitingNetwork, SiteCode, is_host, url_host},
+        code::{InvitingNetwork, SiteCode, is_host},
     },
 };
-use weft_text::labels::parse_name;
+use weft_text::{format::url_host, labels::parse_name};
 
 use crate::{
     access::{AccessStore, Partner},

@@ -12,11 +12,11 @@ use weft_sdk::{
     Error,
     site::{
         api::{CodeRequest, IssuedCode},
-        code::url_host,
         credentials::CredentialKind,
         finder,
     },
 };
+use weft_text::format::url_host;
 
 use crate::{
     access::{LOGIN_CODE_MS, OpenCode},

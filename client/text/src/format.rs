@@ -152,6 +152,11 @@ pub fn quote(word: impl ToString) -> String {
     if word.chars().all(is_plain) { word } else { format!("'{}'", word.replace('\'', r"'\''")) }
 }
 
+/// `host` as it precedes a port, with an IPv6 address in brackets.
+pub fn url_host(host: &str) -> String {
+    if host.parse::<std::net::Ipv6Addr>().is_ok() { format!("[{host}]") } else { host.to_owned() }
+}
+
 /// Names missing steps.
 pub fn missing_text(numbers: &Range<u64>) -> String {
     match (numbers.start, numbers.end.saturating_sub(1)) {

@@ -95,7 +95,7 @@ pub(crate) async fn serve(
             () = wait_until_set(&mut stop) => return,
             received = socket.receive(&mut buffer) => received,
         };
-        let (length, ends) = match received {
+        let (length, addresses) = match received {
             Ok(received) => received,
             Err(error) => {
                 // Some systems report here that an earlier response reached no socket.
@@ -111,10 +111,10 @@ pub(crate) async fn serve(
         let socket = socket.clone();
         let server = server.clone();
         tokio::spawn(async move {
-            if let Some(answer) = answer(&server, request, ends.client()).await
+            if let Some(answer) = answer(&server, request, addresses.client()).await
                 && let Ok(bytes) = answer.to_bytes_unlimited()
             {
-                let _ = socket.respond(&bytes, ends).await;
+                let _ = socket.respond(&bytes, addresses).await;
             }
             drop(slot);
         });

@@ -16,12 +16,9 @@ use weft_core::{
 use weft_registry::parse_address;
 use weft_sdk::{
     Error,
-    site::{
-        api::SiteCard,
-        code::{is_host, url_host},
-    },
+    site::{api::SiteCard, code::is_host},
 };
-use weft_text::labels::parse_name;
+use weft_text::{format::url_host, labels::parse_name};
 
 /// Maximum number of sites that one site has ever been linked to. A further link is refused.
 pub(super) const LINKS_MAX: usize = 256;

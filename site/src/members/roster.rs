@@ -8,8 +8,8 @@ use weft_core::digest::NodeId;
 use weft_sdk::{
     Error, ErrorKind,
     site::api::{SiteCard, ambiguous_name},
-    site::code::url_host,
 };
+use weft_text::format::url_host;
 
 use super::{
     card::{SignedCard, SiteId, bare_host},

@@ -11,10 +11,8 @@ use tokio::{
     time::sleep,
 };
 use weft_core::{market::terms::REACH_MAX, time::Time};
-use weft_sdk::{
-    Error, ErrorKind, SellOptions, Seller, market::pattern_sale::PatternSource,
-    site::code::url_host,
-};
+use weft_sdk::{Error, ErrorKind, SellOptions, Seller, market::pattern_sale::PatternSource};
+use weft_text::format::url_host;
 use weft_tls::ServedCertificate;
 
 use super::{

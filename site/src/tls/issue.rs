@@ -68,7 +68,7 @@ impl Name {
 }
 
 /// Replaces each certificate that lacks a wanted name, or that no longer fits authority and key.
-pub(super) fn cover(folder: &Folder, wanted: &Wanted) -> Result<(), Error> {
+pub(super) fn certify(folder: &Folder, wanted: &Wanted) -> Result<(), Error> {
     let _issuing = ISSUING.lock().unwrap_or_else(PoisonError::into_inner);
     let authority = open_authority(folder)?;
     let key = match read_key(&folder.tls(KEY))? {

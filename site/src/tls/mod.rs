@@ -42,7 +42,7 @@ pub(crate) fn renew(
     settings: &SiteSettings,
     access: &Access,
 ) -> Result<(), Error> {
-    issue::cover(folder, &wanted(settings, access))
+    issue::certify(folder, &wanted(settings, access))
 }
 
 /// Follows the addresses of the machine, until the future is dropped.
@@ -53,7 +53,7 @@ pub(crate) async fn follow(site: &Site) -> Infallible {
     loop {
         let wanted = wanted(settings, &site.access.get());
         if covered.as_ref() != Some(&wanted) {
-            let result = issue::cover(&site.plan.folder, &wanted);
+            let result = issue::certify(&site.plan.folder, &wanted);
             match &result {
                 Ok(()) => covered = Some(wanted),
                 Err(_) if has_failed => {}

@@ -1,3 +1,5 @@
+//! Tests of issuing, of the selection by name with real handshakes, and of the trial of settings.
+
 use std::{fs, net::SocketAddr, sync::Arc};
 
 use axum::{Router, routing::get};
@@ -14,7 +16,7 @@ use weft_tls::{Client, ConnectionHandler, ConnectionLimits, ConnectionSlots};
 
 use super::{
     issue::{
-        AUTHORITY_KEY, EARLIER_NAMES_MAX, FIRST_AUTHORITY_NAME, authority_params, cover,
+        AUTHORITY_KEY, EARLIER_NAMES_MAX, FIRST_AUTHORITY_NAME, authority_params, certify,
         create_key, names_in, to_pem,
     },
     *,
@@ -52,12 +54,12 @@ impl TestFolder {
 
     fn with(main: &[&str]) -> Self {
         let made = Self::new();
-        made.cover(main, &[]);
+        made.certify(main, &[]);
         made
     }
 
-    fn cover(&self, main: &[&str], spare: &[&str]) {
-        cover(&self.folder, &Wanted { main: names(main), spare: names(spare) }).unwrap();
+    fn certify(&self, main: &[&str], spare: &[&str]) {
+        certify(&self.folder, &Wanted { main: names(main), spare: names(spare) }).unwrap();
     }
 
     fn read(&self, file: &str) -> String {
@@ -116,7 +118,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(16))]
 
     #[test]
-    fn a_certificate_changes_exactly_when_it_lacks_a_name(steps in vec(vec(0..18_u8, 1..4), 1..12)) {
+    fn a_certificate_changes_only_for_a_missing_name(steps in vec(vec(0..18_u8, 1..4), 1..12)) {
         let site = TestFolder::new();
         let path = site.folder.tls(CERTIFICATE);
         for step in steps {
@@ -128,7 +130,7 @@ proptest! {
             let hosts = Vec::from_iter(hosts.iter().map(String::as_str));
             let before = site.read(CERTIFICATE);
             let had = names_in(&path).unwrap_or_default();
-            site.cover(&hosts, &[]);
+            site.certify(&hosts, &[]);
 
             let wanted = names(&hosts);
             let had_all = wanted.iter().all(|name| had.contains(name));
@@ -149,7 +151,7 @@ async fn a_passing_address_gets_a_certificate_of_its_own() {
     let main = site.read(CERTIFICATE);
     let (port, _stop) = site.serve(&plain_settings());
     assert!(!site.is_accepted("127.0.0.1", port).await);
-    site.cover(&["localhost"], &["127.0.0.1"]);
+    site.certify(&["localhost"], &["127.0.0.1"]);
     assert!(site.is_accepted("127.0.0.1", port).await);
     assert!(site.is_accepted("localhost", port).await);
     assert_eq!(site.read(CERTIFICATE), main);
@@ -162,7 +164,7 @@ async fn the_authority_of_the_last_release_stays_and_a_missing_one_is_replaced()
     let released = authority_params(FIRST_AUTHORITY_NAME).self_signed(&key).unwrap();
     let released = to_pem("CERTIFICATE", released.der());
     write_secret(&site.folder.tls(AUTHORITY), &released).unwrap();
-    site.cover(&["localhost"], &[]);
+    site.certify(&["localhost"], &[]);
     let (port, _stop) = site.serve(&plain_settings());
     let url = format!("https://localhost:{port}");
     assert!(is_accepted(&released, &url).await);
@@ -170,13 +172,13 @@ async fn the_authority_of_the_last_release_stays_and_a_missing_one_is_replaced()
     for file in [AUTHORITY, AUTHORITY_KEY] {
         let before = site.read(AUTHORITY);
         fs::remove_file(site.folder.tls(file)).unwrap();
-        site.cover(&["localhost"], &[]);
+        site.certify(&["localhost"], &[]);
         assert!(site.is_accepted("localhost", port).await, "{file}");
         assert!(!is_accepted(&before, &url).await, "{file}");
     }
     let before = site.read(AUTHORITY);
     fs::remove_file(site.folder.tls(KEY)).unwrap();
-    site.cover(&["localhost"], &[]);
+    site.certify(&["localhost"], &[]);
     assert!(is_accepted(&before, &url).await && try_supplied(&site.files()).is_ok());
 }
 
@@ -189,13 +191,13 @@ async fn a_supplied_certificate_serves_only_its_names_and_no_pinned_client() {
     assert!(site.is_accepted("localhost", port).await, "its files are missing");
     assert!(warning(&site.folder, &settings).is_some());
 
-    public.cover(&["localhost"], &[]);
+    public.certify(&["localhost"], &[]);
     assert!(public.is_accepted("localhost", port).await);
     assert!(site.is_accepted("127.0.0.1", port).await);
     assert_eq!(warning(&site.folder, &settings), None);
 
     // A renewal adds the address, for which a client sends no name.
-    public.cover(&["localhost", "127.0.0.1"], &[]);
+    public.certify(&["localhost", "127.0.0.1"], &[]);
     for host in ["localhost", "127.0.0.1"] {
         assert!(public.is_accepted(host, port).await && !site.is_accepted(host, port).await);
         let url = format!("https://{host}:{port}");

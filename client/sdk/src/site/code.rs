@@ -17,6 +17,7 @@ use weft_core::{
     address::NetworkKind,
     digest::{GenesisId, Hasher, NodeId},
 };
+use weft_text::format::url_host;
 
 use super::SiteClient;
 use crate::{Error, ErrorKind};
@@ -147,11 +148,6 @@ impl SiteCode {
 pub fn is_host(text: &str) -> bool {
     let is_name = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
     (is_name && (1..=253).contains(&text.len())) || text.parse::<std::net::IpAddr>().is_ok()
-}
-
-/// `host` as it precedes a port, with an IPv6 address in brackets.
-pub fn url_host(host: &str) -> String {
-    if host.parse::<std::net::Ipv6Addr>().is_ok() { format!("[{host}]") } else { host.to_owned() }
 }
 
 impl fmt::Display for SiteCode {

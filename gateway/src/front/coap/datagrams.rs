@@ -16,7 +16,7 @@ pub(super) struct Datagrams {
 
 /// Both ends of a request.
 #[derive(Clone, Copy)]
-pub(super) struct Ends {
+pub(super) struct AddressPair {
     /// The client, as the socket names it.
     remote: SocketAddr,
     #[cfg(target_os = "linux")]
@@ -32,30 +32,30 @@ impl Datagrams {
         }
     }
 
-    pub(super) async fn receive(&self, buffer: &mut [u8]) -> io::Result<(usize, Ends)> {
+    pub(super) async fn receive(&self, buffer: &mut [u8]) -> io::Result<(usize, AddressPair)> {
         #[cfg(target_os = "linux")]
         if self.tells_local {
             return linux::receive(&self.socket, buffer).await;
         }
         let (length, remote) = self.socket.recv_from(buffer).await?;
-        let ends = Ends {
+        let addresses = AddressPair {
             remote,
             #[cfg(target_os = "linux")]
             local: None,
         };
-        Ok((length, ends))
+        Ok((length, addresses))
     }
 
-    pub(super) async fn respond(&self, bytes: &[u8], ends: Ends) -> io::Result<usize> {
+    pub(super) async fn respond(&self, bytes: &[u8], addresses: AddressPair) -> io::Result<usize> {
         #[cfg(target_os = "linux")]
-        if let (SocketAddr::V6(remote), Some(local)) = (ends.remote, ends.local) {
+        if let (SocketAddr::V6(remote), Some(local)) = (addresses.remote, addresses.local) {
             return linux::send(&self.socket, bytes, local, remote).await;
         }
-        self.socket.send_to(bytes, ends.remote).await
+        self.socket.send_to(bytes, addresses.remote).await
     }
 }
 
-impl Ends {
+impl AddressPair {
     /// The same on each kind of socket, because it identifies a retransmission.
     pub(super) const fn client(self) -> SocketAddr {
         match self.remote.ip().to_canonical() {
@@ -82,7 +82,7 @@ mod linux {
     };
     use tokio::{io::Interest, net::UdpSocket};
 
-    use super::Ends;
+    use super::AddressPair;
 
     /// Returns whether datagrams now come with their local address. A socket for IPv4 refuses.
     pub(super) fn ask_for_local(socket: &UdpSocket) -> bool {
@@ -92,7 +92,7 @@ mod linux {
     pub(super) async fn receive(
         socket: &UdpSocket,
         buffer: &mut [u8],
-    ) -> io::Result<(usize, Ends)> {
+    ) -> io::Result<(usize, AddressPair)> {
         let try_receive = || {
             let mut parts = [IoSliceMut::new(buffer)];
             let mut control = nix::cmsg_space!(in6_pktinfo);
@@ -107,7 +107,7 @@ mod linux {
             // A group is no source, and neither is a broadcast address of IPv4.
             let is_source = |ip: &Ipv6Addr| !ip.is_multicast() && ip.to_ipv4_mapped().is_none();
             let local = reached.map(Ipv6Addr::from).filter(is_source);
-            Ok((message.bytes, Ends { remote, local }))
+            Ok((message.bytes, AddressPair { remote, local }))
         };
         socket.async_io(Interest::READABLE, try_receive).await
     }

@@ -17,9 +17,10 @@ use weft_sdk::{
         registry::RegistryAccess,
     },
     files::contexts::{self, Context, Contexts, VARIABLE},
-    site::{code::url_host, rights::DeviceRights},
+    site::rights::DeviceRights,
 };
 use weft_site::SiteStatus;
+use weft_text::format::url_host;
 
 use super::{
     change::SignedBy,

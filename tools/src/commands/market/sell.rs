@@ -48,10 +48,9 @@ use weft_sdk::{
         row_cursor::FileRows,
         sell_options::{DAYS_MAX, parse_unit},
     },
-    site::code::url_host,
 };
 use weft_text::{
-    format::{price_unit, quote},
+    format::{price_unit, quote, url_host},
     parse::{Item, parse_content_type, parse_start, wildcard_filter},
 };
 

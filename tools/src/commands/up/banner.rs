@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use serde_json::json;
-use weft_sdk::site::code::url_host;
 use weft_site::SiteStatus;
+use weft_text::format::url_host;
 
 use crate::{failure::Failure, output::Output};
 
