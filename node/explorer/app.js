@@ -1,41 +1,23 @@
 // The frame: which view is shown, the search, the colours. A view is a function that fills `main`
 // and may return how to end it: nothing that a view started goes on after it.
 
-import { forbidden, signedIn, tokenPrompt } from "./shared/access.js";
+import { forbidden, needsOwner, refused, signedIn, tokenPrompt } from "./shared/access.js";
 import { announce, el, empty, replace } from "./shared/dom.js";
 import { authorizeDownloads } from "./shared/download.js";
-import { access, ask } from "./shared/node.js";
+import { explorerPath, findHost, host, isMarketPage, loginRole } from "./shared/host.js";
+import { access, isDenied, status } from "./shared/node.js";
 import { search } from "./search/search.js";
 import { colours } from "./shared/theme.js";
 import { short } from "./shared/words.js";
-
-/** Title, module, exported function and tab of each view. */
-const VIEWS = {
-  "": ["Live", "./live/dag.js", "live", "live"],
-  streams: ["Streams", "./streams/streams.js", "streams", "streams"],
-  devices: ["Devices", "./devices/devices.js", "devices", "devices"],
-  agreements: ["Agreements", "./agreements/agreements.js", "agreements", "agreements"],
-  search: ["Search", "./search/matches.js", "matches"],
-  network: ["Network", "./network/network.js", "network", "network"],
-  committee: ["Committee", "./network/committee.js", "committee", "committee"],
-  epoch: ["Epoch", "./network/epoch.js", "epoch", "committee"],
-  market: ["Market", "./market/market.js", "market", "market"],
-  trace: ["Trace", "./trace/trace.js", "trace", "trace"],
-  range: ["Range proof", "./range/completeness.js", "completeness", "streams"],
-  tx: ["Transaction", "./ledger/transaction.js", "transaction"],
-  body: ["Body", "./ledger/transaction.js", "body"],
-  account: ["Account", "./account/account.js", "account"],
-  device: ["Device", "./devices/device.js", "device", "devices"],
-  agreement: ["Agreement", "./agreements/agreement.js", "agreement", "agreements"],
-  stream: ["Stream", "./streams/stream.js", "stream", "streams"],
-  commit: ["Commit", "./ledger/commit.js", "commit"],
-};
+import { VIEWS } from "./views.js";
 
 /** Views that need no token, and views that need a token for all content. */
 const PUBLIC =
   ["network", "committee", "epoch", "market", "device", "devices", "matches", "trace",
     "completeness"];
 const RESTRICTED = ["live", "transaction", "body", "account", "commit", "agreement", "agreements"];
+/** Views that a site opens to no login but that of an owner. */
+const FOR_OWNERS = ["live", "account", "agreement", "agreements"];
 
 /**
  * The first view loads only its own modules. The others follow after this time, so that a later
@@ -51,10 +33,9 @@ async function show() {
   const [, name, path, query] = /^#?\/?([^/?]*)\/?([^?]*)\??(.*)$/.exec(location.hash);
   const [title, file, view, tab] = Object.hasOwn(VIEWS, name) ? VIEWS[name] : [];
   // Only the page of the market may send requests to sellers, and it shows nothing else.
-  const isMarket = location.pathname.endsWith("/market");
-  if (isMarket && !location.hash) return location.replace("#/market");
-  if (isMarket !== (name === "market")) {
-    return location.replace(`${isMarket ? "./" : "market"}${location.hash}`);
+  if (isMarketPage !== (name === "market")) {
+    if (isMarketPage && (!location.hash || host === "shop")) return location.replace("#/market");
+    return location.replace(`${isMarketPage ? explorerPath() : "market"}${location.hash}`);
   }
   leave();
   leave = () => {};
@@ -70,23 +51,32 @@ async function show() {
     replace(page, empty("Unknown page", "Use the links above."));
     return;
   }
-  document.title = `${title} · Weft explorer`;
+  document.title = `${title} · ${host === "shop" ? "Weft" : "Weft explorer"}`;
   let granted;
   const fail = (trouble) => {
     if (own !== turn) return;
     leave();
     if (trouble.status === 401) replace(main, tokenPrompt(show));
+    else if (trouble.code === "role") replace(page, needsOwner());
     else if (trouble.status === 403 && granted) replace(page, forbidden(granted));
+    else if (trouble.status === 403) replace(page, refused(trouble));
     else replace(page, empty(`No ${title.toLowerCase()}`, trouble.message));
   };
   authorizeDownloads(page, fail);
   try {
-    let module;
-    [module, granted] =
-      await Promise.all([import(file), PUBLIC.includes(view) ? undefined : access()]);
+    let module, role;
+    [module, granted, role] = await Promise.all(
+      [import(file), PUBLIC.includes(view) ? undefined : access(), loginRole()]);
     if (own !== turn) return;
-    if (granted) document.querySelector('[data-view="live"]').hidden = !granted.all;
-    if (granted?.name) main.append(signedIn(granted, show));
+    const isStaff = role !== undefined && role !== "owner";
+    document.querySelector('[data-view="agreements"]').hidden = isStaff;
+    if (granted || isStaff) {
+      document.querySelector('[data-view="live"]').hidden = isStaff || !granted.all;
+    }
+    if (granted?.name && !role) main.append(signedIn(granted, show));
+    if (isStaff && FOR_OWNERS.includes(view)) {
+      return view === "live" ? location.replace("#/streams") : replace(page, needsOwner());
+    }
     if (RESTRICTED.includes(view) && !granted.all) {
       return view === "live" ? location.replace("#/streams") : replace(page, forbidden(granted));
     }
@@ -105,18 +95,30 @@ async function introduce() {
   const place = document.getElementById("place");
   const node = document.getElementById("node");
   try {
-    const answer = await ask("/v1/status");
-    const { label, network: number, node: id, version } = await answer.json();
-    document.getElementById("console").hidden = !answer.headers.has("weft-site");
+    const { label, network: number, node: id, version } = await status();
     place.textContent = `${label} · ${number}`;
     replace(node, "Served by node ", el("code", { title: id }, short(id)), `, version ${version}`);
   } catch (trouble) {
-    node.textContent = trouble.message;
+    node.textContent = isDenied(trouble) ? "" : trouble.message;
   }
 }
 
+/** Leaves out the parts of the frame that this host would refuse. */
+function fitFrame() {
+  document.getElementById("console").hidden = host !== "site";
+  // On a phone, that link takes room from the search.
+  if (host === "site") document.getElementById("query").placeholder = "Name or id";
+  // A link has no login, and a site gives its metrics without one only on the plain port.
+  document.getElementById("metrics").hidden =
+    host === "shop" || (host === "site" && location.protocol === "https:");
+  if (host !== "shop") return search(document.getElementById("search"));
+  document.querySelectorAll(".tabs, #search").forEach((part) => (part.hidden = true));
+  Object.assign(document.querySelector(".brand"), { href: "#/market", ariaLabel: "Weft market" });
+}
+
 colours();
-search(document.getElementById("search"));
+await findHost();
+fitFrame();
 introduce();
 document.querySelector(".skip").addEventListener("click", (event) => {
   // The fragment of the URL selects the view, so the link must not change it.

@@ -7,6 +7,7 @@ import { connectionSettings } from "./connection.js";
 import { checkbox, field, form, inform, note, section, toast } from "./forms.js";
 import { quantitiesOf, quantityParts } from "./quantities.js";
 import { rightList, rightsPath } from "./rights.js";
+import { hasRole } from "./session.js";
 import { deviceHref, plainName } from "./wording.js";
 
 /** @import { Context } from "./app.js" */
@@ -38,7 +39,7 @@ export function showAdd(context) {
   const fields = [field("Name",
     { name: "title", required: true, pattern: ".*\\S.*", maxlength: 64, placeholder: "Freezer" },
     "Earlier sales, tokens and shares leave a new device out. Partners see its name."),
-  checkbox("Its firmware signs with the tiny client", el("div", {},
+  hasRole("owner") && checkbox("Its firmware signs with the tiny client", el("div", {},
     el("input", { type: "hidden", name: "signs", value: "yes" }),
     el("p", { class: "notice warn" }, "Signed readings are public: each node of the network,"
       + " also that of a partner, has them for good.")))];

@@ -9,6 +9,7 @@ import {
   sideBySide, toast,
 } from "./forms.js";
 import { isNumber, shownValue } from "./quantities.js";
+import { hasRole } from "./session.js";
 import { counted, deviceHref, deviceOf, plainName, sentence, topicOf } from "./wording.js";
 
 /**
@@ -106,8 +107,8 @@ export const ruleList = (rules, device) => list(rules.map((listed) => {
     [receivers.map(({ name }) => name).join(", ") || "Only in this console",
       rule.when.raise_after_ms > 0 && `After ${duration(rule.when.raise_after_ms)}`, ...troubles],
     open_count > 0 && pill("bad", "Alarm"),
-    receivers.length > 0 && button("Test", test, "small"),
-    button("Remove", () =>
+    hasRole("operator") && receivers.length > 0 && button("Test", test, "small"),
+    hasRole("operator") && button("Remove", () =>
       confirm("Remove this alarm?", title, "Remove alarm", () => remove(path)), "small"));
 }), "No alarms. An alarm tells you when a value leaves its limits, or a device falls silent.");
 

@@ -5,6 +5,7 @@ import { pill, untrusted } from "../shared/words.js";
 import { get, post } from "./api.js";
 import { ask, button, item, list, note, section, toast } from "./forms.js";
 import { slot } from "./page.js";
+import { hasRole } from "./session.js";
 import { capitalized, counted, sentence } from "./wording.js";
 
 /**
@@ -38,7 +39,7 @@ export function committeeSections(page) {
     proposals.show(committee.proposals);
   });
   return [section("Validators", null, validators.element),
-    section("Proposals", null, proposals.element)];
+    hasRole("owner") && section("Proposals", null, proposals.element)];
 }
 
 /** @param {Committee} committee */

@@ -1,7 +1,8 @@
 // Connection settings: the values to enter in a sensor, for each protocol.
 
 import { choice, el, facts, replace } from "../shared/dom.js";
-import { copyable, note } from "./forms.js";
+import { devicePath, get, networkId, post } from "./api.js";
+import { confirm, copyable, note } from "./forms.js";
 
 /**
  * @param {import("./api.js").Status} status
@@ -67,6 +68,27 @@ export function connectionSettings(status, name, token, network, first = "MQTT")
       + ` host ${hosts[0]}.`),
   ];
 }
+
+/**
+ * Gives a device a new token, and returns the settings with it.
+ * @type {(status: import("./api.js").Status, name: string) => Promise<unknown[]>}
+ */
+export async function replaceToken(status, name) {
+  const device = await get(devicePath(name));
+  // A token must be replaceable while the node is not ready.
+  const network = device.private ? undefined : await networkId().catch(() => undefined);
+  const { token } = await post(`${devicePath(name)}/tokens`);
+  return connectionSettings(status, name, token, network);
+}
+
+/** @type {(status: import("./api.js").Status, name: string, replaced?: () => void) => void} */
+export const askToReplaceToken = (status, name, replaced) => confirm("New token",
+  `The old token stops working at once. ${name} sends again when you have entered the new one.`,
+  "Replace token", async () => {
+    const parts = await replaceToken(status, name);
+    replaced?.();
+    return parts;
+  });
 
 /** @param {[name: string, value: string, hint?: string][]} rows */
 const settings = (rows) =>

@@ -3,8 +3,8 @@
 import { el, empty, refresh } from "../shared/dom.js";
 import { pill, short, untrusted } from "../shared/words.js";
 import { askForAlarm, describeAlarms, openAlarms, ruleList } from "./alarms.js";
-import { changeDevice, devicePath, findDevice, get, networkId, post, remove } from "./api.js";
-import { connectionSettings } from "./connection.js";
+import { changeDevice, devicePath, findDevice, get, remove } from "./api.js";
+import { askToReplaceToken, replaceToken } from "./connection.js";
 import { askForReport, saveCsv } from "./downloads.js";
 import { ask, button, confirm, field, item, list, section } from "./forms.js";
 import { History } from "./history.js";
@@ -13,6 +13,7 @@ import { slot } from "./page.js";
 import { quantitiesOf } from "./quantities.js";
 import { rightList, rightsPath } from "./rights.js";
 import { askToSell, saleList } from "./sales.js";
+import { hasRole, mayChange } from "./session.js";
 import { askToShare, shareList } from "./shares.js";
 import { RESULTS, askForSwitch, askToRemoveSwitch, switches } from "./switches.js";
 import { deviceHref, deviceOf, sentence, titleOf, topicOf, when } from "./wording.js";
@@ -47,7 +48,7 @@ class DevicePage {
   #search = el("input",
     { type: "search", "aria-label": "Find a stream", placeholder: "Find a stream", hidden: true });
   #silence = el("section", { class: "panel" }, empty("No readings",
-    "They appear here as soon as the device sends. New token, below, shows its settings again."));
+    "They appear here as soon as the device sends."));
   #alarms = slot(openAlarms);
   #ruleList = slot((/** @type {Rule[]} */ rules) => ruleList(rules, this.#device.name));
   #switches = slot((/** @type {Device["commands"]} */ commands) => this.#switchSection(commands));
@@ -78,6 +79,33 @@ class DevicePage {
   }
 
   show() {
+    const { page, name } = this.#context;
+    const isOperator = hasRole("operator");
+    const hasSwitches = Object.keys(this.#device.commands).length > 0;
+    this.#render();
+    const remedy = hasRole("owner") ? `. \`weft device set ${name} --private\` ends that` : "";
+    page.show(this.#title, this.#alarms.element,
+      !this.#device.private && el("p", { class: "notice" },
+        sentence(`this device is public, so each node has its readings${remedy}`)),
+      isOperator && hasSwitches && this.#switches.element,
+      this.#search, this.#silence, this.#history.element,
+      el("div", { class: "columns" },
+        mayChange(this.#device) && !hasSwitches && this.#switches.element,
+        section("Alarms", isOperator
+          && button("Set an alarm", () => askForAlarm(name, this.#history.quantities), "small"),
+        this.#ruleList.element),
+        hasRole("owner") && this.#ownerSections(),
+        isOperator
+          && section("Rights", null, page.list(rightsPath(name), (all) => rightList(name, all))),
+        mayChange(this.#device) && section("Settings", null, this.#settings.element)));
+    const reload = page.poll(POLL_MS, async () => {
+      this.#device = await get(devicePath(name), { filter: this.#search.value.trim() });
+      this.#render();
+    });
+    this.#search.addEventListener("input", reload);
+  }
+
+  #ownerSections() {
     const { page, status, name } = this.#context;
     /** @param {import("./shares.js").Share} share */
     const isShared = ({ device, received }) => !received && [name, "*"].includes(device);
@@ -86,31 +114,14 @@ class DevicePage {
       [terms, ...streams].some(({ stream }) => deviceOf(stream) === name);
     const sell = () => askToSell(name, this.#history.quantities);
     const canSell = this.#device.private && !status.demo_node;
-    const hasSwitches = Object.keys(this.#device.commands).length > 0;
-    this.#render();
-    page.show(this.#title, this.#alarms.element,
-      !this.#device.private && el("p", { class: "notice" }, sentence("this device is public, so"
-        + ` each node has its readings. \`weft device set ${name} --private\` ends that`)),
-      hasSwitches && this.#switches.element, this.#search, this.#silence, this.#history.element,
-      el("div", { class: "columns" },
-        !hasSwitches && this.#switches.element,
-        section("Alarms",
-          button("Set an alarm", () => askForAlarm(name, this.#history.quantities), "small"),
-          this.#ruleList.element),
-        section("Shared with", button("Share", () => askToShare(this.#device, status), "small"),
-          page.list("shares", (shares) => shareList(shares.filter(isShared), name))),
-        !status.demo_node
-          && section("For sale", canSell && button("Sell", sell, "small"),
-            page.list("sales", (sales) => saleList(sales.filter(isSold)))),
-        section("Rights", null, page.list(rightsPath(name), (all) => rightList(name, all))),
-        section("Who read and who switched", null,
-          page.list(`${devicePath(name)}/accesses`, accessList)),
-        section("Settings", null, this.#settings.element)));
-    const reload = page.poll(POLL_MS, async () => {
-      this.#device = await get(devicePath(name), { filter: this.#search.value.trim() });
-      this.#render();
-    });
-    this.#search.addEventListener("input", reload);
+    return [
+      section("Shared with", button("Share", () => askToShare(this.#device, status), "small"),
+        page.list("shares", (shares) => shareList(shares.filter(isShared), name))),
+      !status.demo_node && section("For sale", canSell && button("Sell", sell, "small"),
+        page.list("sales", (sales) => saleList(sales.filter(isSold)))),
+      section("Who read and who switched", null,
+        page.list(`${devicePath(name)}/accesses`, accessList)),
+    ].filter(Boolean);
   }
 
   #render() {
@@ -130,8 +141,8 @@ class DevicePage {
   /** @param {Device["commands"]} commands */
   #switchSection(commands) {
     const rows = switches(this.#device.name, commands);
-    return section("Switches",
-      [button("Add a switch", () => askForSwitch(this.#device), "small"),
+    return section("Switches", mayChange(this.#device)
+      && [button("Add a switch", () => askForSwitch(this.#device), "small"),
         rows.length > 0 && button("Remove", () => askToRemoveSwitch(this.#device), "small")],
       rows.length ? rows : list([], "No switches. A switch sends a command, such as on or off."));
   }
@@ -163,16 +174,13 @@ function accessList(accesses) {
 }
 
 /** @type {(device: Device, status: Status) => HTMLElement} */
-function settings({ name, shown_name, enabled, removed, private: isPrivate }, status) {
-  const replaceToken = async () => {
-    // A token must be replaceable while the node is not ready.
-    const network = isPrivate ? undefined : await networkId().catch(() => undefined);
-    const { token } = await post(`${devicePath(name)}/tokens`);
-    return connectionSettings(status, name, token, network);
-  };
+function settings({ name, shown_name, enabled, removed }, status) {
   if (removed) {
-    const restore = () => ask("Restore this device",
-      { fields: ["It gets a new token, and keeps its alarms, shares and sales."], action: "Restore", submit: replaceToken });
+    const restore = () => ask("Restore this device", {
+      fields: ["It gets a new token, and keeps its alarms, shares and sales."],
+      action: "Restore",
+      submit: () => replaceToken(status, name),
+    });
     return list([item("Removed", [], button("Restore", restore, "small"))], "");
   }
   const rename = () => ask("Rename this device", {
@@ -181,19 +189,19 @@ function settings({ name, shown_name, enabled, removed, private: isPrivate }, st
     action: "Rename",
     submit: ({ title }) => changeDevice(name, { shown_name: title }),
   });
-  const renew = () => confirm("New token", "The old token stops working at once. The device sends"
-    + " again when you have entered the new one.", "Replace token", replaceToken);
+  const renew = () => askToReplaceToken(status, name);
   const disable = () => confirm("Disable this device?", "The site refuses its readings and its"
     + " commands until you enable it.", "Disable", () => changeDevice(name, { enabled: false }));
   const hide = () => confirm("Remove this device?", "Its token ends, and it leaves Home. Its"
-    + " readings stay. So do its alarms, shares and sales, which you can end under Site.",
+    + " readings stay. So do its alarms, shares and sales, which an owner ends under Site.",
   "Remove device", async () => {
     await remove(devicePath(name));
     location.hash = "#/";
   });
   return list([
     item("Name", [`In topics: ${name}`], button("Rename", rename, "small")),
-    item("Token", ["The password of the device"], button("New token", renew, "small")),
+    item("Token", ["The password of the device. A new one comes with all its settings."],
+      button("New token", renew, "small")),
     item(enabled ? "Enabled" : "Disabled", [`Its readings are ${enabled ? "stored" : "refused"}`],
       enabled ? button("Disable", disable, "small")
         : button("Enable", () => changeDevice(name, { enabled: true }), "small"),

@@ -9,8 +9,9 @@ import { get } from "./api.js";
 import { note } from "./forms.js";
 import { slot } from "./page.js";
 import { quantitiesOf, quantityParts } from "./quantities.js";
+import { hasRole } from "./session.js";
 import { switches } from "./switches.js";
-import { counted, deviceHref, sentence, titleOf, when } from "./wording.js";
+import { causeOf, counted, deviceHref, sentence, titleOf, when } from "./wording.js";
 
 /** @import { OpenAlarms } from "./alarms.js" */
 /** @import { Device, Status } from "./api.js" */
@@ -37,7 +38,7 @@ export function showHome({ page, query }) {
   page.show(alarms.element,
     el("div", { class: "title" }, el("h1", {}, "Devices"), count,
       el("div", { class: "row" }, search,
-        el("a", { class: "button", href: "#/add" }, "Add device"))),
+        hasRole("operator") && el("a", { class: "button", href: "#/add" }, "Add device"))),
     grid, foot.element, attention.element);
 
   page.poll(STATUS_POLL_MS, async () => attention.show(await get("status")));
@@ -81,7 +82,7 @@ function tile(name) {
     const quantities = quantitiesOf(device.streams).slice(0, TILE_VALUES);
     refresh(values, quantities.map((it) => el("div", { class: "quantity" }, quantityParts(it))),
       !quantities.length && note("No reading yet"));
-    const commands = device.enabled ? Object.entries(device.commands) : [];
+    const commands = device.enabled && hasRole("operator") ? Object.entries(device.commands) : [];
     controls.show(Object.fromEntries(commands.slice(0, TILE_SWITCHES)));
   };
   return { element, show };
@@ -90,6 +91,7 @@ function tile(name) {
 /** @param {{filter: string, after: string, total: number, next: string | null}} page */
 function footOf({ filter, after, total, next }) {
   if (total === 0 && filter) return empty("No such device", `No name contains "${filter}".`);
+  if (total === 0 && !hasRole("operator")) return empty("No devices", "An operator can add some.");
   if (total === 0) {
     return el("section", { class: "panel" }, empty("Your site is running",
       "Connect anything that speaks MQTT, HTTP or InfluxDB. Its readings stay private until you"
@@ -106,12 +108,12 @@ function attentionNotice({ warnings, stalled_since: stalled, second_history: sec
   const link = el("a", { href: "#/site" }, `See ${counted(warnings.length, "warning")}`);
   if (second !== null) {
     return el("p", { class: "notice bad first", role: "alert" },
-      sentence(warnings[0].split("; ")[0]), " ", link);
+      sentence(causeOf(warnings[0])), " ", link);
   }
   if (stalled !== null) {
     return el("p", { class: "notice warn first" }, `The network has stood still since`
       + ` ${when(stalled)}. Private readings and their alarms continue; sharing waits. `, link);
   }
   return warnings.length > 0
-    && el("p", { class: "notice warn" }, sentence(warnings[0].split("; ")[0]), " ", link);
+    && el("p", { class: "notice warn" }, sentence(causeOf(warnings[0])), " ", link);
 }

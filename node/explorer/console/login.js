@@ -19,35 +19,41 @@ export const showLoggedOut = (page, cause) => showNotice(page, "Log in",
   el("p", {}, "Open the link that the site printed at its start. For a new link, run this on the"
     + " machine of the site:"),
   copyable("Command", "weft login --browser"),
-  note("A browser that is logged in makes such a link too, under Site."));
+  note("An owner who is logged in makes such a link too, under Site."));
 
 /** A proxy without TLS looks like a local browser to the site. @param {LivePage} page */
 export const showInsecure = (page) => showNotice(page, "This page needs HTTPS",
   el("p", {}, "Others could read this connection. Use the HTTPS port of the site."));
 
 /**
- * Logs in, and returns whether the secret was valid. A browser that has a login keeps it.
+ * Logs in, and returns whether the secret was valid. An owner keeps its login, because each start
+ * of the site prints a link. Others can get a new role in this way.
  * @param {LivePage} page
  * @param {string} secret
  */
 export async function logIn(page, secret) {
   const stored = storedLogin();
-  if (stored && await page.require(() => unlessDenied(get("logins")))) return true;
+  /** @type {import("./session.js").Session | null} */
+  const earlier = stored && await page.require(() => unlessDenied(get("session")));
+  if (earlier?.role === "owner") return true;
   // Some chat programs run a page for its preview, which must not use up the link.
-  if (!THIS_MACHINE.includes(location.hostname)) {
+  if (earlier || !THIS_MACHINE.includes(location.hostname)) {
     await new Promise((resolve) => showNotice(page, "Log in",
-      el("p", {}, "This link works once. It gives this browser full access to the site."),
+      el("p", {}, "This link works once. It logs this browser in at the site."),
+      earlier && el("p", {}, `It replaces the login ${earlier.name} (${earlier.role}).`),
       button("Log in", () => resolve(undefined), "main")));
   }
   const login = await page.require(() => unlessDenied(redeem(secret)));
-  storeLogin(login);
+  if (login || !earlier) storeLogin(login);
+  // The site has ended an earlier login of the same name by itself.
+  if (login && earlier) await call("DELETE", "session", { secret: stored?.token }).catch(() => {});
   return login !== null;
 }
 
 /** The link of `weft dev` has a login in place of a code. @param {string} secret */
 async function redeem(secret) {
   if (!secret.startsWith("login_")) return call("POST", "logins", { body: { secret }, secret: "" });
-  await get("logins", {}, secret);
+  await get("session", {}, secret);
   return { token: secret };
 }
 

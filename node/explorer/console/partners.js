@@ -7,6 +7,7 @@ import { call, post, remove } from "./api.js";
 import {
   ask, button, confirm, copyable, field, item, list, nameField, note, notices, optionalNumber,
 } from "./forms.js";
+import { hasRole } from "./session.js";
 import { plainName, when } from "./wording.js";
 
 /**
@@ -29,8 +30,8 @@ export const partnerList = (partners) => list(partners.map((partner) => {
   const hints = [until && `The invitation ends ${when(until)}`, inviter && `Invited by ${inviter}`,
     claimed && `Calls itself ${claimed}`];
   return item(name, hints, partner.is_new && pill("running", "New"), stateOf(partner),
-    partner.is_new && button("Got it", () => changeMember(name, {}), "small"),
-    actionOf(partner));
+    hasRole("owner") && partner.is_new && button("Got it", () => changeMember(name, {}), "small"),
+    hasRole("owner") && actionOf(partner));
 }), "No partners. A partner runs a site of its own, and reads the devices that you share.");
 
 /** @param {Partner} partner */

@@ -3,6 +3,7 @@
 import { untrusted } from "../shared/words.js";
 import { devicePath, post } from "./api.js";
 import { button, confirm, item, list } from "./forms.js";
+import { hasRole } from "./session.js";
 import { capitalized } from "./wording.js";
 
 /** @typedef {{kind: string, name: string, text: string, withheld: boolean}} Right */
@@ -20,5 +21,5 @@ export const rightList = (name, { added, rights }) => list(rights.map((right) =>
     : "Applies to this device";
   return item(untrusted(capitalized(right.text)),
     [right.withheld ? "Leaves this device out, because the device is newer" : effect],
-    right.withheld && button("Include", include, "small"));
+    right.withheld && hasRole("owner") && button("Include", include, "small"));
 }), "No sale, reader token, share or alarm reaches this device.");

@@ -76,8 +76,8 @@ export async function askToSell(name, streams) {
       const { ports } = await get("status");
       return [
         el("p", {}, `For sale now: ${counted(sold.length, "stream")}. Site shows your earnings.`),
-        note(`For buyers outside of your network, forward TCP port ${ports.http}, and TCP and UDP`
-          + ` port ${ports.buyers}.`),
+        note(`For buyers outside of your network, forward TCP and UDP port ${ports.buyers}.`
+          + " That port also has their market page."),
         notices(notes)];
     },
   });

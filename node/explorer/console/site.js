@@ -1,19 +1,20 @@
-// Site: warnings, money, disk and backup; partners, validators, logins, shares, sales and alarms.
+// Site: warnings, money, disk and backups; partners, shares, sales, alarms and credentials.
 
 import { currencyName } from "../market/currency.js";
 import { el, figure } from "../shared/dom.js";
-import { storeLogin, storedLogin } from "../shared/token.js";
-import { age, amount, pill } from "../shared/words.js";
+import { age, amount } from "../shared/words.js";
 import { ruleList } from "./alarms.js";
-import { get, post, remove } from "./api.js";
+import { get, post } from "./api.js";
 import { backupSection, downloadBackup } from "./backups.js";
 import { committeeSections } from "./committee.js";
-import { ask, button, confirm, item, linkToPass, list, nameField, note, section } from "./forms.js";
+import { credentialSection } from "./credentials.js";
+import { button, confirm, note, section } from "./forms.js";
 import { slot } from "./page.js";
 import { askToInvite, partnerList } from "./partners.js";
 import { saleList } from "./sales.js";
-import { reachOfLinks, shareList } from "./shares.js";
-import { plainName, sentence, when } from "./wording.js";
+import { hasRole } from "./session.js";
+import { shareList } from "./shares.js";
+import { causeOf, sentence } from "./wording.js";
 
 /** @import { Status } from "./api.js" */
 
@@ -23,53 +24,65 @@ const BILL_POLL_MS = 30_000;
 /** @param {import("./app.js").Context} context */
 export function showSite({ page, status }) {
   const isDemo = status.demo_node !== null;
+  const isOwner = hasRole("owner");
   page.show(
-    el("div", { class: "title" }, el("h1", {}, "Site"), el("div", { class: "row" },
+    el("div", { class: "title" }, el("h1", {}, "Site"), isOwner && el("div", { class: "row" },
       !isDemo && button("Download backup", () => downloadBackup(status.name)),
-      el("a", { class: "button", href: status.demo_node ?? "./" }, "Open explorer"))),
+      el("a", { class: "button", href: status.demo_node ?? "explorer" }, "Open explorer"))),
     isDemo && el("p", { class: "notice" }, sentence("this is a demo. For partners, sales, backups"
       + " and logins from other machines, start a site with `weft up`")),
     health(page, status),
     el("div", { class: "columns" },
       !isDemo && [
-        section("Partners", button("Invite a partner", askToInvite, "small"),
+        section("Partners", isOwner && button("Invite a partner", askToInvite, "small"),
           page.list("members", partnerList)),
         ...committeeSections(page),
-        section("Logins", button("Log in another browser", () => askForLogin(status), "small"),
-          page.list("logins", loginList)),
+      ],
+      isOwner && !isDemo && [
         backupSection(page, status.name),
         section("For sale", null,
           page.list("sales", (all) => [saleList(all), resume("sales", all)])),
       ],
-      section("Shared", null,
+      isOwner && section("Shared", null,
         page.list("shares", (all) => [shareList(all), resume("shares", all)])),
-      section("Alarms", null, page.list("alarms", (rules) => ruleList(rules)))));
+      section("Alarms", null, page.list("alarms", (rules) => ruleList(rules)))),
+    isOwner && credentialSection(page, status));
 }
 
 /** @type {(page: import("./page.js").LivePage, status: Status) => HTMLElement[]} */
 function health(page, { demo_node }) {
   const figures = ["Balance", "Earned", "Free on the disk", "Last backup"].map(figure);
   const [balance, earned, disk, backup] = figures;
-  earned.element.hidden = backup.element.hidden = demo_node !== null;
-  const warnings = slot((/** @type {string[]} */ texts) =>
-    texts.map((text) => el("p", { class: "notice warn" }, sentence(text))));
+  const isOwner = hasRole("owner");
+  balance.element.hidden = !isOwner;
+  earned.element.hidden = backup.element.hidden = !isOwner || demo_node !== null;
+  const warnings = slot(warningList);
   page.poll(POLL_MS, async () => {
     /** @type {Status} */
     const status = await get("status");
-    warnings.show(status.warnings.map(withButtons));
+    warnings.show(status.warnings);
     if (status.balance !== null) balance.set(amount(status.balance), currencyName);
     disk.set(gigabytes(status.disk_free), `of ${gigabytes(status.disk_total)}`);
     backup.set(status.last_backup ? age(Math.max(0, status.now - status.last_backup)) : "None");
   });
-  page.poll(BILL_POLL_MS, async () => {
+  const showEarnings = async () => {
     /** @type {{side: string, amount: string, lapsed: string}[]} */
     const rows = (await get("bill"))?.rows ?? [];
     const sum = rows.filter(({ side }) => side === "sold")
       .reduce((total, row) => total + BigInt(row.amount) - BigInt(row.lapsed), 0n);
     earned.set(amount(sum), currencyName);
-  });
+  };
+  if (isOwner) page.poll(BILL_POLL_MS, showEarnings);
   return [warnings.element,
     el("dl", { class: "figures amounts" }, figures.map(({ element }) => element))];
+}
+
+/** The next steps of a warning are for an owner. @param {string[]} warnings */
+function warningList(warnings) {
+  const isOwner = hasRole("owner");
+  const texts = warnings.map(isOwner ? withButtons : causeOf);
+  return [...texts.map((text) => el("p", { class: "notice warn" }, sentence(text))),
+    !isOwner && texts.length > 0 && note("An owner of the site sees the next steps here.")];
 }
 
 /** Names the parts of this page in place of commands. @param {string} warning */
@@ -91,32 +104,3 @@ const resume = (kind, all) => all.some(({ suspended }) => suspended) && el("p", 
   button(`Resume all ${kind}`, () => confirm(`Resume all ${kind}?`,
     "First end those that you had ended after the backup. The others apply again.", "Resume",
     async () => void await post(`${kind}/confirmation`))));
-
-/** @param {{name: string, created: number}[]} logins */
-const loginList = (logins) => list(logins.map(({ name, created }) => {
-  const isOwn = name === storedLogin()?.name;
-  const end = () => confirm(isOwn ? "Log out?" : `Log ${name} out?`,
-    "It takes a new link or code to log in again.", "Log out", async () => {
-      await remove(`logins/${encodeURIComponent(name)}`);
-      if (!isOwn) return;
-      storeLogin(null);
-      location.hash = "#/";
-    });
-  return item(name, [`Since ${when(created)}`], isOwn && pill("good", "This browser"),
-    button("Log out", end, "small"));
-}), "No logins.");
-
-/** @param {Status} status */
-const askForLogin = (status) => ask("Log in another browser", {
-  fields: [nameField({ placeholder: "phone" }, "It replaces a login of the same name.")],
-  action: "Create link",
-  submit: async ({ name }) => {
-    const { links, until } = await post("login-codes", { name: plainName(name) });
-    return [
-      el("p", {}, "This link gives full access to the site and its money. It works once, until"
-        + ` ${when(until)}.`),
-      linkToPass(links.at(-1)),
-      note(reachOfLinks(status)),
-    ];
-  },
-});

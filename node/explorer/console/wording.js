@@ -28,6 +28,9 @@ export function sentence(text) {
   return el("span", {}, parts.map((part, at) => (at % 2 ? el("code", {}, part) : part)));
 }
 
+/** A warning without its next steps. @param {string} warning */
+export const causeOf = (warning) => warning.split("; ")[0];
+
 /** @param {unknown} error */
 export const explain = (error) => sentence(error instanceof Error ? error.message : String(error));
 

@@ -28,8 +28,9 @@ const [HISTORY_PAGE, HISTORY_MAX] = [1000, 10_000];
  * @param {HTMLElement} main
  * @param {string} text the address; a QR code may have it in upper case
  * @param {URLSearchParams} query
+ * @param {(error: Error) => void} fail
  */
-export function device(main, text, query) {
+export function device(main, text, query, fail) {
   const address = text.trim().toLowerCase();
   const [head, state, details] = [0, 1, 2].map(() => el("div", { class: "view" }));
   const readings = new DeviceReadings();
@@ -47,6 +48,7 @@ export function device(main, text, query) {
     const trusted = trust();
     const found = await find(address, trusted).catch((/** @type {Error} */ error) => error);
     if (own !== newest) return;
+    if (isDenied(found)) return fail(/** @type {Error} */ (found));
     refresh(head, found instanceof Error ? failure(found) : title(found));
     refresh(state, !(found instanceof Error) && statePanel(found, maker));
     columns.hidden = found instanceof Error;

@@ -3,6 +3,7 @@
 // The page holds no keys, so each action is a command for `weft`.
 
 import { choice, el, panel, replace, svg } from "../shared/dom.js";
+import { explorerPath } from "../shared/host.js";
 import { at } from "../shared/node.js";
 import { fill } from "../shared/section.js";
 import { verifier } from "../verify/verifier.js";
@@ -14,7 +15,7 @@ const QUIET_ZONE = 4;
 
 /** @param {string} address */
 export function labelPanel(address) {
-  const url = `${at("/")}#/device/${address}`;
+  const url = new URL(`${explorerPath()}#/device/${address}`, document.baseURI).href;
   const code = el("div", {});
   fill(code, async () => drawCode((await verifier()).call("weft_qr", [url])));
   return panel("Label", null, el("div", { class: "inside" },

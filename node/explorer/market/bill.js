@@ -6,7 +6,8 @@ import { el, empty, panel, replace, table } from "../shared/dom.js";
 import { saveFile } from "../shared/download.js";
 import { nameOf } from "../shared/names.js";
 import { walletPanel } from "./wallet.js";
-import { accountLink, amount, unitName, untrusted } from "../shared/words.js";
+import { accountLink } from "./links.js";
+import { amount, unitName, untrusted } from "../shared/words.js";
 
 /** @typedef {import("../../../client/js/src/index.js").Bill} Bill */
 /** @typedef {import("../../../client/js/src/index.js").BillRow} Row */

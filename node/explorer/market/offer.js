@@ -8,8 +8,8 @@ import { fieldNames, freshness, perDay, price, sampleOf, sellerState } from "./o
 import { purchasePanel } from "./purchase.js";
 import { rememberOffer, unlistedNotice } from "./successor.js";
 import { walletPanel } from "./wallet.js";
-import { accountLink, bodyLink, moment, relativeTime, span, streamLink, untrusted }
-  from "../shared/words.js";
+import { accountLink, bodyLink, streamLink } from "./links.js";
+import { moment, relativeTime, span, untrusted } from "../shared/words.js";
 
 /** @typedef {import("./offers.js").Offer} Offer */
 

@@ -5,7 +5,10 @@ import { money } from "./currency.js";
 import { el, empty, replace } from "../shared/dom.js";
 import { json } from "../shared/node.js";
 import { sparkline } from "../charts/sparkline.js";
-import { accountLink, pill, relativeTime, span, unitName, untrusted } from "../shared/words.js";
+import { host } from "../shared/host.js";
+import { readerToken } from "../shared/token.js";
+import { accountLink } from "./links.js";
+import { pill, relativeTime, span, unitName, untrusted } from "../shared/words.js";
 
 /** @typedef {import("../../../client/js/src/market/types.js").ListedOffer} Offer */
 
@@ -73,7 +76,8 @@ function ownOffers() {
 /** @param {number} conditions */
 const none = (conditions) => (conditions
   ? empty("No offers match", "Omit a word, or widen the area.")
-  : empty("No offers", "Sell a stream with ", el("code", {}, "weft market sell STREAM --price 1")));
+  : empty("No offers", host === "shop" ? "This site sells nothing at present."
+    : ["Sell a stream with ", el("code", {}, "weft market sell STREAM --price 1")]));
 
 /** @param {URLSearchParams} query */
 function searchForm(query) {
@@ -131,6 +135,8 @@ export function sampleOf({ id, sample_readings: count }) {
  * @param {Offer} offer
  */
 export function sellerState({ id, addresses }) {
+  // A site makes this test for no buyer.
+  if (host === "shop" || (host === "site" && !readerToken())) return null;
   const state = el("span", {}, pill("", "asking the seller …", undefined));
   const at = addresses.join(", ");
   json(`/v1/market/offers/${id}/seller`).then(({ reachable }) => {

@@ -2,7 +2,7 @@
 
 import { Chart } from "../charts/chart.js";
 import { el, empty, facts, figure, panel, refresh, replace, table } from "../shared/dom.js";
-import { often, peers, readiness, status, statusHistory } from "../shared/node.js";
+import { isDenied, often, peers, readiness, status, statusHistory } from "../shared/node.js";
 import { retentionFacts } from "./retention.js";
 import { bytes, epochLink, number, pill, short, span, whole } from "../shared/words.js";
 
@@ -11,12 +11,15 @@ const BEAT_MS = 2000;
 const INTERVAL_MIN_MS = 3000;
 
 /** Shows the view, and tells how to end it. */
-export function network(main) {
+export function network(main, _path, _query, fail) {
   const parts = frame();
   replace(main, parts.all);
   return often(BEAT_MS, async () => {
     const asked = [status(), readiness(), peers(), statusHistory()];
-    const [now, ready, all, history] = await Promise.all(asked).catch(() => []);
+    const [now, ready, all, history] = await Promise.all(asked).catch((trouble) => {
+      if (isDenied(trouble)) fail(trouble);
+      return [];
+    });
     if (!now) {
       replace(parts.verdict, pill("bad", "node unreachable"));
       return;

@@ -51,6 +51,19 @@ export function forbidden({ read }) {
   ];
 }
 
+/** Page for a view that the role of a login does not open. */
+export const needsOwner = () => [
+  el("h1", {}, "No access"),
+  empty("This page is for owners", "The role of your login does not open it.",
+    el("p", {}, el("a", { class: "button", href: "console" }, "Open the console"))),
+];
+
+/** Page for a view that a site does not open to a token. @param {Error} refusal */
+export const refused = ({ message }) => [
+  el("h1", {}, "No access"),
+  empty("Your token does not open this page", `${message[0].toUpperCase()}${message.slice(1)}.`),
+];
+
 /**
  * Name and expiry of the token, with a button that removes the token from this tab.
  * @param {Access} access

@@ -14,10 +14,12 @@ export function fill(parent, load) {
   load().catch(unavailable).then((loaded) => replace(content, loaded));
 }
 
-/** @param {Error} error */
-export const unavailable = (error) => (isDenied(error)
-  ? empty("No access", "This node requires a reader token for this content.")
-  : empty("Not available", error.message));
+/** @param {Error & {code?: string}} error */
+export function unavailable(error) {
+  if (!isDenied(error)) return empty("Not available", error.message);
+  return empty("No access", error.code === "role" ? "This content is for the owners of the site."
+    : "This node requires a reader token for this content.");
+}
 
 /**
  * @param {string} heading

@@ -88,6 +88,7 @@ static ASSETS: &[Asset] = &assets![
     "console/committee.js" SCRIPT,
     "console/connection.js" SCRIPT,
     "console/console.css" STYLES,
+    "console/credentials.js" SCRIPT,
     "console/device.js" SCRIPT,
     "console/downloads.js" SCRIPT,
     "console/forms.js" SCRIPT,
@@ -104,6 +105,7 @@ static ASSETS: &[Asset] = &assets![
     "console/quantities.js" SCRIPT,
     "console/rights.js" SCRIPT,
     "console/sales.js" SCRIPT,
+    "console/session.js" SCRIPT,
     "console/shares.js" SCRIPT,
     "console/site.js" SCRIPT,
     "console/switches.js" SCRIPT,
@@ -130,6 +132,7 @@ static ASSETS: &[Asset] = &assets![
     "market/bill.js" SCRIPT,
     "market/buyer.js" SCRIPT,
     "market/currency.js" SCRIPT,
+    "market/links.js" SCRIPT,
     "market/market.css" STYLES,
     "market/market.js" SCRIPT,
     "market/offer.js" SCRIPT,
@@ -149,6 +152,7 @@ static ASSETS: &[Asset] = &assets![
     "shared/bytes.js" SCRIPT,
     "shared/dom.js" SCRIPT,
     "shared/download.js" SCRIPT,
+    "shared/host.js" SCRIPT,
     "shared/lists.js" SCRIPT,
     "shared/names.js" SCRIPT,
     "shared/node.js" SCRIPT,
@@ -181,6 +185,7 @@ static ASSETS: &[Asset] = &assets![
     "verify/trust.js" SCRIPT,
     "verify/verifier.js" SCRIPT,
     "verify/wasm.js" SCRIPT,
+    "views.js" SCRIPT,
 ];
 
 /// Routes of the page at `/` and its files.
