@@ -13,6 +13,7 @@ from pathlib import Path
 import console_guards as guards
 import console_jobs as jobs
 import console_money as money
+import console_roles as roles
 import layout
 from console_site import PATIENCE_MS, Run, Site, Tab
 from playwright.sync_api import expect, sync_playwright
@@ -29,7 +30,7 @@ PAGES = {
 def check_site(run: Run, program: Path, folder: Path) -> None:
     """Does the jobs of an owner, tries the guards, and stops the site under an open page."""
     site = Site(program, folder / "acme")
-    with site.start("--name", "acme") as server:
+    with site.start("--name", "acme", "--set=access.local=none") as server:
         tab = Tab(run, server.ready["console"])
         tab.sees("Your site is running")
         for route, text in (("", "first sensor"), ("add", "Add a device"), ("site", "No partners")):
@@ -58,6 +59,11 @@ def check_site(run: Run, program: Path, folder: Path) -> None:
             check_pages_offline(tab)
         check_explorer(tab)
         guards.check_logins(tab, site, server.ready["console"])
+        roles.check_staff(tab, site)
+        roles.check_shop(tab, site)
+        if run.is_full:
+            roles.check_end_of_login(tab, site)
+            roles.check_links(tab, site)
         guards.check_other_origin(tab, site)
         guards.check_guests(site)
         guards.check_markup(tab, site)
@@ -130,6 +136,13 @@ def check_demo(run: Run, program: Path, folder: Path) -> None:
         with tab.page.expect_download() as download:
             tab.click("Download CSV")
         assert len(Path(download.value.path()).read_text().splitlines()) == 4
+        tab.open("site")
+        tab.sees("Device token thermo-1")
+        tab.click("Open explorer")
+        tab.click("Market")
+        tab.sees("Your bill and key")
+        tab.click("Streams")
+        expect(tab.page).to_have_url(f"{node}/#/streams")
         tab.page.goto(f"{node}/#/stream/thermo-1%2Ftemp")
         layout.drag_across(tab.page.get_by_role("slider"))
         expect(tab.region("Chart")).not_to_contain_text("3 readings")

@@ -13,9 +13,10 @@ from program import ask
 
 # A name of this machine that the browser does not take for loopback.
 OTHER_NAME = "site.test"
-# Status, currency and overview.
-HOME_ROUTES = 3
+# Session, status, currency and overview.
+HOME_ROUTES = 4
 PAGE_DEVICES = 24
+PAGE_CREDENTIALS = 10
 
 FOREIGN_REQUESTS = """async (site) => {
   const options = { method: "POST", body: '{"name":"foreign"}', credentials: "include" };
@@ -41,8 +42,9 @@ def check_logins(tab: Tab, site: Site, used_link: str) -> None:
     other.sees("Cold room")
     assert "login=" not in other.page.url
     tab.open("site")
-    tab.click("Log out", tab.region("Logins").get_by_role("listitem").filter(has_text="phone"))
-    tab.click("Log out")
+    tab.click("End", tab.entry("Login phone"))
+    tab.click("End login")
+    tab.click("Done")
     other.sees("The login of this browser has ended")
     other.page.close()
     # The site's further addresses are those of this machine's interfaces.
@@ -120,6 +122,15 @@ def check_fleet(tab: Tab, site: Site, count: int) -> None:
     tab.sees(f"probe-{PAGE_DEVICES:04}")
     tab.fill("Find a device", "COLD R")
     expect(tiles).to_have_count(1)
+    tab.open("site")
+    credentials = tab.region("Credentials").get_by_role("listitem")
+    expect(credentials).to_have_count(PAGE_CREDENTIALS)
+    tab.click("Show more")
+    expect(credentials).to_have_count(2 * PAGE_CREDENTIALS)
+    tab.fill("Find a credential", f"PROBE-{count - 1:04}")
+    expect(credentials).to_have_count(1)
+    tab.open("")
+    tab.sees("Cold room")
 
 
 def check_rooms(tab: Tab, site: Site) -> None:

@@ -15,7 +15,7 @@ from typing import Any, Literal
 from urllib.parse import quote, urlsplit
 
 import layout
-from playwright.sync_api import Browser, ConsoleMessage, Locator, Route, expect
+from playwright.sync_api import Browser, ConsoleMessage, Locator, Response, Route, expect
 from program import Answer, Server, Weft, ask, free_port
 
 PATIENCE_MS = 60_000
@@ -116,11 +116,13 @@ class Tab:
         self.looks = 0
         self.uses_keyboard = False
         self.requests: list[str] = []
+        self.refused: list[str] = []
         self.page = run.browser.new_page(ignore_https_errors=True, timezone_id="Asia/Kolkata")
         self.page.set_default_timeout(PATIENCE_MS)
         self.page.on("pageerror", lambda error: run.faults.append(f"error: {error}"))
         self.page.on("console", self.handle_message)
         self.page.on("request", lambda request: self.requests.append(request.url))
+        self.page.on("response", self.handle_response)
         if run.files:
             self.page.route(re.compile(r"/explorer/.*\.(js|css)$"), self.serve_file)
         layout.install(self.page)
@@ -130,6 +132,11 @@ class Tab:
         """Answers with the working copy of a file."""
         name = urlsplit(route.request.url).path.removeprefix("/explorer/")
         route.fulfill(path=f"{self.run.files}/{name}")
+
+    def handle_response(self, response: Response) -> None:
+        """Records the requests that the site has closed to this browser."""
+        if response.status in (401, 403):
+            self.refused.append(response.url)
 
     def handle_message(self, message: ConsoleMessage) -> None:
         """Records errors, except those of requests, which the checks cause on purpose."""
@@ -142,12 +149,21 @@ class Tab:
         self.page.evaluate("route => { location.hash = route; }", f"#/{route}")
 
     def front(self) -> Locator:
-        """The open dialog, or else the page."""
-        return self.page.locator("dialog[open], body:not(:has(dialog[open]))")
+        """The uppermost dialog, or else the page."""
+        return self.page.locator("dialog[open], body:not(:has(dialog[open]))").last
 
     def region(self, name: str) -> Locator:
         """The panel with this heading."""
         return self.page.get_by_role("region", name=name, exact=True)
+
+    def entry(self, text: str) -> Locator:
+        """The entry of a list that has this text."""
+        return self.front().get_by_role("listitem").filter(has_text=text)
+
+    def controls(self) -> set[str]:
+        """The texts of the visible buttons, tabs and headings of panels."""
+        found = self.page.locator(":is(.button, .tabs a, .panel > header > h2):visible")
+        return set(found.all_inner_texts())
 
     def reach(self, control: Locator) -> None:
         """Presses Tab until the control has the focus."""
