@@ -154,15 +154,10 @@ impl Gateway {
         let commands = CommandHandle(Arc::downgrade(&shared.control.commands));
         let Shared { ingest, metrics, logins, current, backlog, clock, incoming, .. } = shared;
         let queue = QueueHandle::new(&current, &backlog, &engine.wakeup, &engine.chunks);
-        let keep = config.queue.fleet_keep.span();
-        let chunks = engine.chunks.clone();
-        let access = AccessHandle {
-            current: current.clone(),
-            chunks: chunks.clone(),
-            reported: reported.clone(),
-        };
+        let access = AccessHandle::new(&queue, &reported);
         let files = files.watch(metrics.clone(), stuck.clone());
-        let ledger = NodeHost::new(node.clone(), chunks, clock.clone(), &host);
+        let ledger = NodeHost::new(node.clone(), engine.chunks.clone(), clock.clone(), &host);
+        let keep = config.queue.fleet_keep.span();
         let private = PrivateService::new(account, ledger, ingest, metrics, keep);
         listeners.spawn(private.run(epcis.clone(), current.clone(), stopping.clone()));
         if host.opens_private {

@@ -104,7 +104,7 @@ pub(crate) async fn end(
         CredentialKind::Share => shares::end_with_grant(site, &key).await,
         CredentialKind::Reader | CredentialKind::Query => remove_token(site, kind, &key).await,
     }?;
-    Ok(EndedCredential { name: listed.name, role: listed.role, ..EndedCredential::default() })
+    Ok(EndedCredential { name: listed.name, ..EndedCredential::default() })
 }
 
 /// Ends a login or its open code, with all that the login has led to.

@@ -1,7 +1,7 @@
 //! Front: one HTTP port for the site's API, its node and its gateway, and the shop on another one.
 //!
-//! A request passes only if the [table](crate::access::table) opens its route to the caller. A login
-//! then stands for the reader token of the node, or for the operator token of the gateway.
+//! A request passes only if the [table](crate::access::table) opens its route to the caller. A
+//! login then stands for the reader token of the node, or for the operator token of the gateway.
 //!
 //! Invariants: only a header authenticates, so a cookie or a page of another origin gains nothing.
 //! A login counts only over TLS or from this machine. An open answer ends with its login.
@@ -24,7 +24,7 @@ use axum::{
 use futures_util::StreamExt as _;
 use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
-use weft_client::host::market::ShopRoutes;
+use weft_client::host::market::BuyerRoutes;
 use weft_gateway::hosted::has_gateway_token;
 use weft_node::Visitor;
 use weft_registry::OperatorToken;
@@ -73,8 +73,8 @@ pub(crate) fn router(site: Arc<Site>, gateway: Router) -> Router {
 }
 
 /// The market page and its routes, for the buyers' port. The site itself keeps the result.
-pub(crate) fn shop(site: Weak<Site>) -> ShopRoutes {
-    ShopRoutes(Router::new().fallback(handle_buyer).with_state(site))
+pub(crate) fn buyer_routes(site: Weak<Site>) -> BuyerRoutes {
+    BuyerRoutes(Router::new().fallback(handle_buyer).with_state(site))
 }
 
 async fn handle(

@@ -7,7 +7,7 @@ use std::{
 };
 
 use tokio::{task::JoinSet, time::sleep};
-use weft_client::host::{NodeClient, market::ShopRoutes};
+use weft_client::host::{NodeClient, market::BuyerRoutes};
 use weft_core::{address::NetworkKind, digest::NodeId, epoch::PROTOCOL_BUNDLES};
 use weft_gateway::{
     Gateway,
@@ -89,7 +89,7 @@ pub struct Site {
     pub(crate) last_uses: LastUses,
     pub(crate) signatures: RecentSignatures,
     /// The routes of the buyers' port, apart from those of the seller.
-    pub(crate) shop: OnceLock<ShopRoutes>,
+    pub(crate) shop: OnceLock<BuyerRoutes>,
     pub(crate) members: Arc<Members>,
     pub(crate) network: Arc<Network>,
     pub(crate) alarms: Arc<AlarmStore>,
@@ -216,7 +216,7 @@ impl Site {
         let site = Arc::new(site);
         if let Role::Lasting(_) = site.plan.role {
             let signer: Arc<dyn OwnerSigner> = site.clone();
-            site.shop.get_or_init(|| front::shop(Arc::downgrade(&site)));
+            site.shop.get_or_init(|| front::buyer_routes(Arc::downgrade(&site)));
             host(&site.plan.owner_key, Arc::downgrade(&signer));
         }
         Ok(site)

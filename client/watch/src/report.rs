@@ -86,6 +86,9 @@ pub enum Finding {
     Test,
 }
 
+const STANDSTILL: &str =
+    "the ledger stands still, so only private readings are watched; run `weft doctor`";
+
 /// An alarm that has had no recovery yet. Has no value, which would outlast an erasure.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OpenAlarm {
@@ -264,11 +267,7 @@ impl Report {
                 );
                 (subject.into(), text)
             }
-            Finding::Standstill => {
-                let text = "the ledger stands still, so only private readings are watched; run \
-                            `weft doctor`";
-                (subject.into(), text.into())
-            }
+            Finding::Standstill => (subject.into(), STANDSTILL.into()),
             Finding::SecondHistory if is_recovery => {
                 (subject.into(), "the site follows the history of its network again".into())
             }
@@ -279,7 +278,6 @@ impl Report {
             Finding::Queue { .. } if is_recovery => {
                 (subject.into(), "the queue of readings has room again".into())
             }
-            Finding::Queue { cause } => (subject.into(), cause.clone()),
             Finding::Dropped { count } => {
                 let text = format!(
                     "{count} older reports were dropped from a full outbox; `weft alarm list` \
@@ -304,7 +302,7 @@ impl Report {
             Finding::Backup { .. } if is_recovery => {
                 (subject.into(), "no daily backup is missing any more".into())
             }
-            Finding::Backup { cause } => (subject.into(), cause.clone()),
+            Finding::Queue { cause } | Finding::Backup { cause } => (subject.into(), cause.clone()),
             Finding::Test => (subject.into(), "this is a test; alarms will arrive here".into()),
         };
         foreign::line(&format!("{name}: {text}")).into()

@@ -1,4 +1,4 @@
-//! Access at a site: the decisions that a gateway leaves to the site, and the facts that it supplies.
+//! Access at a site: the decisions that a gateway leaves to the site, and the facts for them.
 
 use std::sync::Arc;
 
@@ -47,9 +47,9 @@ pub(crate) struct WriterQuery;
 /// The state behind a site's list of credentials.
 #[derive(Clone)]
 pub struct AccessHandle {
-    pub(crate) current: Arc<CurrentStore>,
-    pub(crate) chunks: Arc<ChunkStore>,
-    pub(crate) reported: Arc<ReportedStreams>,
+    current: Arc<CurrentStore>,
+    chunks: Arc<ChunkStore>,
+    reported: Arc<ReportedStreams>,
 }
 
 /// The routes of MQTT and CoAP about which a gateway asks [`AccessRules::is_open`].
@@ -95,6 +95,11 @@ pub fn presented_token(request: &Request) -> Option<String> {
 }
 
 impl AccessHandle {
+    pub(crate) fn new(queue: &super::QueueHandle, reported: &Arc<ReportedStreams>) -> Self {
+        let reported = reported.clone();
+        Self { current: queue.current.clone(), chunks: queue.chunks.clone(), reported }
+    }
+
     /// The time of the last message of a device. Blocks.
     pub fn last_message(&self, device: &DeviceName) -> Option<Time> {
         let last = self.current.store().ok()?.usage(device).last;

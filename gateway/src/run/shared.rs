@@ -160,13 +160,12 @@ impl Shared {
             clock: clock.clone(),
         };
         let logins = LoginService::open(&config.devices, context);
-        let logins = Arc::new(logins.map_err(|error| not_opened(config, &error))?);
         Ok(Self {
             account: key.clone(),
             node: node.clone(),
             ingest,
             control,
-            logins,
+            logins: Arc::new(logins.map_err(|error| not_opened(config, &error))?),
             management: Arc::new(management),
             current,
             backlog,

@@ -1,6 +1,6 @@
 //! Origins: the login that has created each credential, so that both can end together.
 //!
-//! Invariant: an ended login creates nothing. Its last check and the origin are one change of the file.
+//! Invariant: an ended login creates nothing. One change of the file checks and records.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +19,7 @@ pub(crate) struct Origin {
     pub(crate) key: String,
     pub(crate) creator: String,
     pub(crate) created: u64,
-    /// Set for a token in the store of the node or the gateway, until the site has removed it there.
+    /// Set for a token of the node or the gateway, until the site has removed it there.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_ended: bool,
 }

@@ -1,4 +1,4 @@
-//! Readers of private streams that sign with the owner's key: finds the login behind each signature.
+//! Readers that sign with the owner's key: finds the login behind each signature.
 //!
 //! A login gets signatures of digests, which tell the site nothing about their purpose. So the site
 //! remembers them, and recognises one when it arrives at the endpoint for readers.
@@ -17,7 +17,7 @@ use weft_sdk::site::credentials::CredentialKind;
 use super::{caller::LoggedIn, table};
 use crate::site::Site;
 
-/// Number of remembered signatures. That of an open session stays, because it is checked repeatedly.
+/// Number of remembered signatures. An open session asks repeatedly, and so keeps its own.
 const SIGNATURES_MAX: usize = 4_096;
 
 /// The digests of the newest signatures that logins have asked for, the oldest first.

@@ -1,6 +1,6 @@
 //! Table of access: the principals to which each route of a site is open.
 //!
-//! Invariant: a route that the table lacks is closed. The manual's table is generated from this one.
+//! Invariant: a route that the table lacks is closed. The manual's table comes from this one.
 
 use std::sync::LazyLock;
 

@@ -157,6 +157,7 @@ pub(super) fn new_code(
         hosts,
         ports: settings.ports,
         links,
+        role: request.role,
     };
     Ok((issued, OpenCode { balance, role: request.role, ..OpenCode::new(text.hash(), until) }))
 }

@@ -73,7 +73,7 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
         balance: site.client.balance().await.ok(),
         gateway: site.gateway.clone(),
         hosts: site.hosts(),
-        shop: ports.buyers.map(|port| sales::shop_url(site, port)).transpose()?,
+        shop: ports.buyers.map(|port| sales::buyers_url(site, port)).transpose()?,
         ports,
         usable: site.is_usable().await,
         waiting: waiting as u64,

@@ -24,7 +24,7 @@ use weft_sdk::{
 use weft_text::format::date;
 
 pub(crate) use self::{
-    seller::{run, shop_url},
+    seller::{buyers_url, run},
     stored::StoredSales,
 };
 use crate::{folder::Folder, state_file::StateFile};

@@ -214,13 +214,13 @@ async fn options(site: &Site, port: u16) -> Result<SellOptions, Error> {
     options.advertise = addresses(site, port).await;
     options.tls = trusted_certificate(site)?;
     if options.tls.is_some() {
-        options.url = Some(shop_url(site, port)?);
+        options.url = Some(buyers_url(site, port)?);
     }
     Ok(options)
 }
 
 /// The URL of the buyers' port.
-pub(crate) fn shop_url(site: &Site, port: u16) -> Result<String, Error> {
+pub(crate) fn buyers_url(site: &Site, port: u16) -> Result<String, Error> {
     let scheme = if trusted_certificate(site)?.is_some() { "https" } else { "http" };
     Ok(format!("{scheme}://{}:{port}", url_host(&site.hosts().swap_remove(0))))
 }

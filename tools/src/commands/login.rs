@@ -1,18 +1,10 @@
 //! `weft login`: gives another user or machine access to a site, with a role.
 
 use serde_json::json;
-use weft_sdk::{
-    Client, Settings,
-    site::credentials::{CredentialKind, LoginRole},
-};
+use weft_sdk::{Client, Settings};
 use weft_text::format::date;
 
-use crate::{
-    failure::Failure,
-    output::Output,
-    print::{credentials::show_ended, list::List},
-    target::open_client,
-};
+use crate::{failure::Failure, output::Output, print::list::List, target::open_client};
 
 #[derive(Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("action").required(true))]
@@ -31,7 +23,7 @@ pub(crate) struct Args {
     /// With --new or --browser: viewer (readings, alarms, reports), operator (also commands,
     /// devices and alarm rules) or owner (also money, shares and logins) [default: owner]
     #[arg(long, conflicts_with_all = ["code", "list", "end"])]
-    role: Option<LoginRole>,
+    role: Option<String>,
     /// With --new or --browser: name or IP address at which the other machine reaches the site
     #[arg(long, value_name = "NAME", conflicts_with_all = ["code", "list", "end"])]
     host: Option<String>,
@@ -62,14 +54,14 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         });
     }
     let client = open_client(Settings::default(), output)?;
-    let role = args.role.unwrap_or_default();
-    let rights = role.rights();
+    let role = args.role.as_deref();
     if let Some(name) = args.browser {
         let issued = client.internal().new_login_code(name, args.host, role).await?;
         output.show(&issued, || issued.links.join("\n"))?;
         output.note(&format!(
             "note: the first link is for the machine of the site, and the second for others; one \
-             browser gets {rights}, as {}; open it before {}",
+             browser gets {}, as {}; open it before {}",
+            issued.role.rights(),
             issued.name,
             date(issued.until)
         ));
@@ -79,26 +71,23 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         let issued = client.internal().new_login_code(name, args.host, role).await?;
         output.show(&issued, || issued.code.clone())?;
         output.note(&format!(
-            "note: `weft login CODE` with this code gives {rights}, as {}; it works once, \
+            "note: `weft login CODE` with this code gives {}, as {}; it works once, \
              until {}",
+            issued.role.rights(),
             issued.name,
             date(issued.until)
         ));
         return Ok(());
     }
     if let Some(name) = &args.end {
-        let ended = client.internal().end_login(name, args.keep).await?;
-        let mut tokens = Vec::new();
-        let devices = ended.kept.iter().filter(|it| it.kind == CredentialKind::Device);
+        let mut ended = client.internal().end_login(name, args.keep).await?;
         let mut replaced = Ok(());
-        for device in devices.filter(|_| args.replace_tokens) {
-            // No failure may hide a token that is in force already.
-            match client.replace_device_token(&device.name).await {
-                Ok(token) => tokens.push(token),
-                Err(error) => replaced = Err(error.during(format!("the token of {}", device.name))),
-            }
+        if args.replace_tokens {
+            replaced = client.internal().replace_tokens(&mut ended).await;
         }
-        show_ended(&format!("the login {name}"), &ended, &tokens, output)?;
+        // No failure may hide a token that is in force already.
+        output.show(&ended, || ended.summary(&format!("the login {name}")))?;
+        ended.notes().iter().for_each(|note| output.note(note));
         return Ok(replaced?);
     }
     let logins = client.internal().logins().await?;

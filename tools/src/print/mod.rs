@@ -1,7 +1,6 @@
 //! Texts that several commands print.
 
 mod applied;
-pub(crate) mod credentials;
 pub(crate) mod describe;
 pub(crate) mod intervals;
 pub(crate) mod list;

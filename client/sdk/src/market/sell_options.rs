@@ -103,7 +103,7 @@ pub struct SellOptions {
     pub is_site: bool,
     /// The market page of that site and its routes, for the port of the seller.
     #[doc(hidden)]
-    pub shop: Option<weft_client::host::market::ShopRoutes>,
+    pub shop: Option<weft_client::host::market::BuyerRoutes>,
     /// The time of the backup from which that site was last restored.
     #[doc(hidden)]
     pub restored_from: Option<Time>,

@@ -346,7 +346,7 @@ async fn listen_http(
         return Ok(None);
     };
     let tls = options.tls.as_ref().map(|(chain, key)| (Path::new(chain), Path::new(key)));
-    site.set_shop(options.shop.clone());
+    site.set_buyer_routes(options.shop.clone());
     match site.listen_http(listen, tls).await {
         Err(error) if tls.is_none() && options.url.is_none() => {
             notes.note(&format!("warning: browsers and TypeScript cannot buy: {error}"));

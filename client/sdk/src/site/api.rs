@@ -258,6 +258,9 @@ pub struct IssuedCode {
     pub ports: SitePorts,
     /// For a login code: the links that use it in a browser, on the site's machine and elsewhere.
     pub links: Vec<String>,
+    /// For a login code: the role that it gives.
+    #[serde(default, skip_serializing_if = "LoginRole::is_owner")]
+    pub role: LoginRole,
     /// For the ticket of a site that is a member already, and now linked: its account.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member: Option<String>,

@@ -3,6 +3,9 @@
 use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
+use weft_client::host::content::foreign;
+
+use crate::DeviceToken;
 
 /// The code of an error whose login has too low a role.
 pub const ROLE_CODE: &str = "role";
@@ -73,6 +76,9 @@ pub struct EndedCredential {
     pub ended: Vec<ListedCredential>,
     /// The credentials of this login that stay valid.
     pub kept: Vec<ListedCredential>,
+    /// The new tokens of those devices. A client adds them, if it replaces the tokens.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub replaced: Vec<DeviceToken>,
 }
 
 impl LoginRole {
@@ -135,6 +141,48 @@ impl ListedCredential {
     /// `KIND/NAME`, which selects the credential in a command.
     pub fn id(&self) -> String {
         format!("{}/{}", self.kind.name(), self.name)
+    }
+
+    fn describe(&self) -> String {
+        foreign::line(&format!("{} ({})", self.id(), self.opens)).into_owned()
+    }
+}
+
+impl EndedCredential {
+    /// The lines that name `subject`, all that has ended with it, and the new tokens.
+    pub fn summary(&self, subject: &str) -> String {
+        let mut lines = vec![format!("ended {subject}")];
+        lines.extend(self.ended.iter().map(|it| format!("ended {}", it.describe())));
+        lines.extend(self.replaced.iter().map(|it| format!("new token {}: {}", it.name, it.token)));
+        lines.join("\n")
+    }
+
+    /// The notes on all that still needs the owner.
+    pub fn notes(&self) -> Vec<String> {
+        let mut notes = Vec::new();
+        if !self.replaced.is_empty() {
+            notes.push("note: each of these sensors is refused until it has its token".to_owned());
+        }
+        for kept in &self.kept {
+            let remedy = match kept.kind {
+                CredentialKind::Device if self.replaced.iter().any(|it| it.name == kept.name) => {
+                    continue;
+                }
+                CredentialKind::Device => format!(
+                    "replace it with `weft device token {}`, or all such tokens with `weft login \
+                     --end {} --replace-tokens`",
+                    kept.name, self.name
+                ),
+                _ => format!("end it with `weft credentials --end {}`", kept.id()),
+            };
+            notes.push(format!("warning: {} stays valid; {remedy}", kept.describe()));
+        }
+        if self.role == Some(LoginRole::Owner) {
+            let note = "note: an owner can download backups and sign with the site's keys; if this \
+                        login was in wrong hands, run `weft renew`, and check `weft statement`";
+            notes.push(note.to_owned());
+        }
+        notes
     }
 }
 

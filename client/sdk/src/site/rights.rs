@@ -1,6 +1,7 @@
 //! JSON types of the routes `/site/v1/devices/{name}/rights`.
 
 use serde::{Deserialize, Serialize};
+use weft_client::host::content::foreign;
 
 /// Answer of both routes, and request of `POST`, which extends each listed right to the device.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -52,4 +53,34 @@ impl DeviceRights {
         let is_rule = |kind| matches!(kind, RightKind::Alarm | RightKind::Retention);
         self.rights.iter().filter(move |right| !right.withheld && !is_rule(right.kind))
     }
+
+    /// The notes that tell who else gets the readings of `device`, and which rights leave it out.
+    pub fn notes(&self, device: &str) -> Vec<String> {
+        let of_kind = |kind| self.rights.iter().filter(move |right| right.kind == kind);
+        let mut notes = Vec::new();
+        if let Some(rights) = join(self.in_force()) {
+            notes.push(format!("note: {device} is open to {rights}"));
+        }
+        if let Some(rules) = join(of_kind(RightKind::Alarm)) {
+            notes.push(format!(
+                "note: {device} is watched by {rules}, whose receivers get its values"
+            ));
+        }
+        if let Some(retention) = join(of_kind(RightKind::Retention)) {
+            notes.push(format!("note: {device} has {retention}; see `weft device retention`"));
+        }
+        if let Some(rights) = join(self.rights.iter().filter(|right| right.withheld)) {
+            notes.push(format!(
+                "note: {device} is left out of {rights}; the owner can change that with \
+                 `weft device rights {device} --inherit`"
+            ));
+        }
+        notes
+    }
+}
+
+/// `None` for an empty list.
+fn join<'a>(rights: impl Iterator<Item = &'a ListedRight>) -> Option<String> {
+    let texts = Vec::from_iter(rights.map(|right| foreign::line(&right.text)));
+    (!texts.is_empty()).then(|| texts.join(", and "))
 }

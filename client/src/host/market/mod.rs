@@ -76,7 +76,7 @@ pub use self::{
     sample::sample,
     sell::StreamSale,
     site::SellerSite,
-    web::ShopRoutes,
+    web::BuyerRoutes,
 };
 
 #[doc(hidden)]

@@ -31,7 +31,7 @@ pub struct SellerSite {
     door: Option<AlpnEndpoint>,
     /// The HTTP server, which stops with the sender.
     web: Option<(watch::Sender<bool>, JoinHandle<()>)>,
-    shop: Option<web::ShopRoutes>,
+    shop: Option<web::BuyerRoutes>,
     lapses: OnceLock<StreamLapseReceiver>,
 }
 
@@ -91,7 +91,7 @@ impl SellerSite {
 
     /// Lets a later [`Self::listen_http`] pass all paths but those of the offers to `shop`.
     #[doc(hidden)]
-    pub fn set_shop(&mut self, shop: Option<web::ShopRoutes>) {
+    pub fn set_buyer_routes(&mut self, shop: Option<web::BuyerRoutes>) {
         self.shop = shop;
     }
 

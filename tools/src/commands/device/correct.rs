@@ -5,7 +5,7 @@ use weft_client::host::content::foreign;
 use weft_registry::{DeviceName, DeviceRecord};
 use weft_sdk::Client;
 
-use super::{entry::show_token, parse_name, rights};
+use super::{entry::show_token, parse_name};
 use crate::{failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
@@ -43,7 +43,7 @@ pub(super) async fn rename(
 pub(super) async fn remove(client: &Client, name: &str, output: Output) -> Result<(), Failure> {
     let name = parse_name(name)?;
     let record = client.internal().remove_device(&name).await?;
-    let rights = rights::find(client, name.as_str(), output).await.unwrap_or_default();
+    let rights = client.internal().known_rights(name.as_str()).await.unwrap_or_default();
     output.show(&json!({ "device": name, "removed": record.removed }), || {
         let mut lines = vec![
             format!("removed    {name} is disabled and hidden; its token and sessions have ended"),

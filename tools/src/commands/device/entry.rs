@@ -138,7 +138,7 @@ pub(super) async fn add(
         inherited = inherit.await;
     }
     let epcis = context.as_ref().and_then(|context| context.company.as_deref());
-    let all = rights::find(&client, name, output).await;
+    let all = client.internal().known_rights(name).await;
     let readers = match &all {
         Some(DeviceRights { rights, .. }) if rights.iter().all(|right| right.withheld) => ONLY_YOU,
         _ => AT_THE_SITE,
@@ -152,8 +152,8 @@ pub(super) async fn add(
     context.map_or(Ok(()), |context| save_company(&args.name, context, &token.token, output))?;
     inherited.map_err(|error| error.during("added, but without the earlier rights"))?;
     let Some(all) = all else { return Ok(()) };
-    rights::tell(name, &all, output);
-    rights::offer(&client, name, all, output).await
+    all.notes(name).iter().for_each(|note| output.note(note));
+    rights::offer(&client, name, output).await
 }
 
 /// Prints the new token of an existing device, and the rights that reach that device.
@@ -164,8 +164,8 @@ pub(super) async fn show_token(
     output: Output,
 ) -> Result<(), Failure> {
     print_token(client, location, token, None, AT_THE_SITE, output).await?;
-    if let Some(all) = rights::find(client, &token.name, output).await {
-        rights::tell(&token.name, &all, output);
+    if let Some(all) = client.internal().known_rights(&token.name).await {
+        all.notes(&token.name).iter().for_each(|note| output.note(note));
     }
     Ok(())
 }

@@ -120,7 +120,7 @@ fn the_credentials_of_a_login_end_with_it() {
 
 #[test]
 #[ignore = "long"]
-fn a_sale_opens_the_shop_and_nothing_else() {
+fn a_sale_opens_purchases_and_nothing_else() {
     let site = TestSite::start("--set access.local=none");
     let paths = ["/healthz", "/v1/market/offers", "/metrics", "/v1/devices", "/v1/later"];
     let statuses = |port: u64| {

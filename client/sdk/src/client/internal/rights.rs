@@ -8,6 +8,20 @@ impl Internal<'_> {
         self.require_site()?.get(&["devices", name, "rights"]).await
     }
 
+    /// The rights of a device whose token is in force already, so that a failure is only a warning.
+    /// `None` if they are unknown, also without a site and at a site that lacks the route.
+    pub async fn known_rights(&self, name: &str) -> Option<DeviceRights> {
+        self.site()?;
+        let found = self.device_rights(name).await;
+        if let Err(error) = &found
+            && error.kind() != crate::ErrorKind::NotFound
+        {
+            let warning = format!("warning: the rights of {name} are unknown: {}", error.cause());
+            self.client.notes.note(&warning);
+        }
+        found.ok()
+    }
+
     /// Extends `rights` to the device, and returns all of its rights. Only the owner may do that.
     pub async fn inherit_rights(
         &self,

@@ -69,8 +69,9 @@ impl Internal<'_> {
         &self,
         name: String,
         host: Option<String>,
-        role: LoginRole,
+        role: Option<&str>,
     ) -> Result<IssuedCode, Error> {
+        let role = role.map(str::parse).transpose().map_err(Error::usage)?.unwrap_or_default();
         let request = CodeRequest { name, host, role, ..CodeRequest::default() };
         self.require_site()?.post(&["login-codes"], &request).await
     }
@@ -116,6 +117,19 @@ impl Internal<'_> {
     pub async fn end_login(&self, name: &str, keep: bool) -> Result<EndedCredential, Error> {
         let query = keep.then(|| ("keep", keep.to_string()));
         self.require_site()?.delete(&["logins", &parse_name(name)?], query.as_slice()).await
+    }
+
+    /// Replaces the device tokens that an ended login has created. `ended` gets each new token,
+    /// also if another one fails.
+    pub async fn replace_tokens(&self, ended: &mut EndedCredential) -> Result<(), Error> {
+        let mut result = Ok(());
+        for device in ended.kept.iter().filter(|it| it.kind == CredentialKind::Device) {
+            match self.client.replace_device_token(&device.name).await {
+                Ok(token) => ended.replaced.push(token),
+                Err(error) => result = Err(error.during(format!("the token of {}", device.name))),
+            }
+        }
+        result
     }
 
     pub async fn credentials(&self) -> Result<Vec<ListedCredential>, Error> {

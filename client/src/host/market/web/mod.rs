@@ -83,7 +83,7 @@ struct Handler(Router);
 /// The routes that a site adds to the port of its seller.
 #[doc(hidden)]
 #[derive(Clone, Debug)]
-pub struct ShopRoutes(pub Router);
+pub struct BuyerRoutes(pub Router);
 
 /// Status, code and detail of a problem document.
 struct Problem(StatusCode, &'static str, &'static str);
@@ -100,7 +100,7 @@ pub(super) async fn serve(
     listener: TcpListener,
     certificate: Option<ServedCertificate>,
     offers: Arc<Offers>,
-    shop: Option<ShopRoutes>,
+    shop: Option<BuyerRoutes>,
     secret: [u8; 32],
     stop: watch::Receiver<bool>,
 ) {
@@ -114,7 +114,7 @@ pub(super) async fn serve(
         .route("/v1/offers/{id}/chunks", get(chunks).post(chunks))
         .layer(from_fn(add_headers))
         .with_state(seller);
-    if let Some(ShopRoutes(shop)) = shop {
+    if let Some(BuyerRoutes(shop)) = shop {
         router = router.fallback_service(shop);
     }
     let slots = ConnectionSlots::new(CONNECTIONS_MAX);
