@@ -199,7 +199,6 @@ def check_shop(owner: Tab, site: Site) -> None:
     buyer.sees("Bought.")
     expect(buyer.page.locator(".trade .count")).not_to_have_text("0")
     expect(links).to_have_text(["API", "Health"])
-    assert "Send all" not in buyer.controls()
     buyer.look("shop-offer")
     buyer.open("streams")
     expect(buyer.page).to_have_url(f"{shop}/market#/market")

@@ -4,7 +4,6 @@ import { isKeySaved, requestPersistence, restoreKey, saveKey } from "./backup.js
 import { sentence } from "./buyer.js";
 import { currencyName, howToGet, money } from "./currency.js";
 import { el, panel, replace } from "../shared/dom.js";
-import { host } from "../shared/host.js";
 import { at, json, often } from "../shared/node.js";
 import { accountLink } from "./links.js";
 import { amount, untrusted } from "../shared/words.js";
@@ -63,11 +62,9 @@ export async function walletPanel(client) {
         el("button", { class: "button", type: "button", onclick: action(save) }, "Save key"),
         el("button", { class: "button", type: "button", onclick: () => file.click() },
           "Restore key")),
-      host === "shop"
-        ? el("p", { class: "note" }, "This site takes only purchases, so the balance stays here.")
-        : el("form", { class: "controls", onsubmit: action(() => sendAll(client, target.value)) },
-          el("label", {}, "Send the balance to an address", target),
-          el("button", { class: "button" }, "Send all")),
+      el("form", { class: "controls", onsubmit: action(() => sendAll(client, target.value)) },
+        el("label", {}, "Send the balance to an address", target),
+        el("button", { class: "button" }, "Send all")),
       message));
   return { element, update, end: often(UPDATE_MS, update) };
 }

@@ -4,7 +4,14 @@
 
 use std::time::{Duration, Instant};
 
-use weft_core::{address::Address, digest::BodyId, machine::Archive, tx::Payload};
+use weft_client::tiny::REGISTRATION_STREAM;
+use weft_core::{
+    address::Address,
+    digest::BodyId,
+    machine::Archive,
+    tx::{Body, Payload},
+    units::Sequence,
+};
 
 use super::quota::Quota;
 
@@ -54,23 +61,29 @@ impl VisitorBudget {
     }
 }
 
-/// Whether a buyer signs this kind of payload.
-///
-/// A transfer is missing on purpose: with transfers, one account could fund any number of others.
-pub(crate) const fn is_of_purchase(payload: &Payload) -> bool {
-    matches!(
-        payload,
+/// Whether a buyer signs such a body: for a channel, to register, or to take its money out.
+pub(crate) fn is_of_buyer(archive: Archive<'_>, body: &Body) -> bool {
+    match &body.payload {
         Payload::ChannelOpen(_)
-            | Payload::ChannelTopUp(_)
-            | Payload::ChannelClose(_)
-            | Payload::ChannelWithdraw(_)
-    )
+        | Payload::ChannelTopUp(_)
+        | Payload::ChannelClose(_)
+        | Payload::ChannelWithdraw(_) => true,
+        Payload::Data(data) => {
+            let is_empty = data.stream.as_str() == REGISTRATION_STREAM && data.bytes.is_empty();
+            is_empty && body.sequence == Sequence::ZERO
+        }
+        // With new receivers, one funded key could make any number of accounts, each with a budget.
+        Payload::Transfer(transfer) => {
+            transfer.outputs().iter().all(|output| archive.account(&output.to).is_some())
+        }
+        _ => false,
+    }
 }
 
 /// Whether `account` has an offer, or a buyer who still has a deposit to get back.
 pub(crate) fn sells(archive: Archive<'_>, account: &Address) -> bool {
-    let is_of_buyer = |id: &BodyId| archive.channel(id).is_some_and(|it| it.payer != *account);
-    if archive.channels(account, None, PAGE).iter().any(is_of_buyer) {
+    let has_other_payer = |id: &BodyId| archive.channel(id).is_some_and(|it| it.payer != *account);
+    if archive.channels(account, None, PAGE).iter().any(has_other_payer) {
         return true;
     }
     let mut after = None;

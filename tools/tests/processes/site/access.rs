@@ -142,6 +142,8 @@ fn a_sale_opens_purchases_and_nothing_else() {
     let offer = sale["offer"].as_str().unwrap();
     let bought = buyer.value(&format!("market buy {offer} --since 1h --max 1000 {node}"));
     assert_eq!(bought["text"], json!("7"), "{bought}");
+    let owner = site.value("address")["address"].as_str().unwrap().to_owned();
+    buyer.run(&format!("send {owner} 5000 {node}")).ok();
     let posted = buyer.run(&format!("post notes/hello --data 1 {node}"));
     assert!(posted.err.contains("only purchases"), "{}", posted.err);
 }

@@ -21,7 +21,7 @@ use weft_core::{
 
 use super::{Api, ApiResult, Problem};
 use crate::{
-    api::services::visitors::is_of_purchase,
+    api::services::visitors::is_of_buyer,
     ops::retention::share::{EXEMPT_FILE, FUNDED_MIN, ShareCharge},
 };
 
@@ -72,15 +72,16 @@ impl Api {
         let refuse = |detail: String| {
             self.count_refusal(Problem::new(StatusCode::FORBIDDEN, codes::FORBIDDEN, detail))
         };
-        if !is_of_purchase(&sealed.body.payload) {
-            let detail = "this site takes only purchases from visitors; post at your own site, \
-                          or ask the owner of this one for a login";
+        self.whole_ledger()?;
+        let body = sealed.body.clone();
+        if !self.read(move |store| is_of_buyer(Archive::new(store), &body)).await? {
+            let detail = "this site takes only purchases from visitors, and payments to accounts \
+                          that exist; post at your own site, or ask this one's owner for a login";
             return Err(refuse(detail.to_owned()));
         }
         if self.is_stored(sealed).await? {
             return Ok(());
         }
-        self.whole_ledger()?;
         let issuer = sealed.body.issuer;
         if !self.is_of_funded_account(sealed.body.clone()).await? {
             return Err(refuse(format!(
