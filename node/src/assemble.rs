@@ -145,6 +145,7 @@ impl Components {
                 router: Arc::default(),
                 api: Arc::default(),
                 net: Arc::downgrade(&net),
+                successor: Arc::default(),
             },
             private_series: Arc::default(),
             site_owner: Arc::default(),
@@ -210,7 +211,8 @@ impl Components {
         let disk = api.disk.clone();
         let group_max = limits.group_max;
         let wake_bytes_min = self.wake_bytes_min;
-        let runner = Runner { machine, publisher, disk, group_max, wake_bytes_min, key };
+        let successor = self.handle.successor.clone();
+        let runner = Runner { machine, publisher, disk, group_max, wake_bytes_min, key, successor };
         let ingest = Ingest {
             checks,
             feed: feed.clone(),

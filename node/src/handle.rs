@@ -48,6 +48,7 @@ pub struct NodeHandle {
     pub(crate) router: Arc<OnceLock<Weak<Router>>>,
     pub(crate) api: Arc<OnceLock<Weak<Api>>>,
     pub(crate) net: Weak<Net>,
+    pub(crate) successor: Arc<OnceLock<NodeId>>,
 }
 
 impl NodeHandle {
@@ -100,6 +101,12 @@ impl NodeHandle {
         if let Some(net) = self.net.upgrade() {
             net.admit_with_fixed(nodes, links);
         }
+    }
+
+    /// Lets the validator end its epoch for a committee with `successor`, although no node has that
+    /// key yet. The caller then restarts the node with that key. Only the first call has an effect.
+    pub fn hand_over_to(&self, successor: NodeId) {
+        self.successor.get_or_init(|| successor);
     }
 
     /// The remote address of each peer.

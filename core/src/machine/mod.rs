@@ -215,6 +215,13 @@ impl Machine {
         self.components.begin_member_check(check, self.now, &self.shared);
     }
 
+    /// States that this node restarts with the key `successor` once a committee has that key. The
+    /// node then counts as that validator when it decides whether the next epoch can start.
+    #[doc(hidden)]
+    pub const fn set_successor(&mut self, successor: Option<NodeId>) {
+        self.shared.successor = successor;
+    }
+
     /// Stops waiting for each member for which `is_admitted` fails. A restored site can learn that
     /// a link of its backup has ended since.
     #[doc(hidden)]

@@ -86,6 +86,7 @@ impl Restored {
             verify,
             own,
             key,
+            successor: None,
             committee: Arc::new(epoch.config.committee.clone()),
             epoch,
             horizons: tables.horizons(),

@@ -4,7 +4,7 @@ use std::{io, path::Path};
 
 use super::{peer_check, tokens::TokenStore};
 
-/// File whose bytes are a part of the key of grant tokens. Only a restore creates it.
+/// File whose bytes are a part of the key of grant tokens. A restore or a renewal creates it.
 const SALT_FILE: &str = "tokens.salt";
 
 /// Prepares the snapshot of a running node for a start, and ends its reader and grant tokens.
@@ -18,6 +18,11 @@ pub fn renew(data_dir: &Path) -> io::Result<()> {
     for name in tokens.names().map_err(|error| error.cause)? {
         tokens.remove(&name).map_err(|error| error.cause)?;
     }
+    end_grant_tokens(data_dir)
+}
+
+/// Ends the grant tokens of a stopped node, and those that a copy of its files could make.
+pub fn end_grant_tokens(data_dir: &Path) -> io::Result<()> {
     let mut salt = [0; 32];
     getrandom::fill(&mut salt).map_err(|error| io::Error::other(error.to_string()))?;
     weft_durable::replace_file(&data_dir.join(SALT_FILE), &salt)

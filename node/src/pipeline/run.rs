@@ -13,12 +13,13 @@
 use std::{
     mem,
     panic::resume_unwind,
-    sync::Arc,
+    sync::{Arc, OnceLock},
     thread,
     time::{Duration, Instant},
 };
 
 use weft_core::{
+    digest::NodeId,
     machine::{Batch, Event, Input, Machine, Outbox, Ticket, ToNet},
     message::Message,
     time::Time,
@@ -58,13 +59,14 @@ pub(crate) struct Runner {
     pub(crate) wake_bytes_min: usize,
     /// The key that the machine signs with.
     pub(crate) key: Arc<RetryingKey>,
+    pub(crate) successor: Arc<OnceLock<NodeId>>,
 }
 
 impl Runner {
     /// Runs machine and writer until the queue is closed and empty, then syncs the store. An error
     /// is permanent.
     pub(crate) fn run(self, inputs: &Queue<Input>) -> Result<(), StopCause> {
-        let Self { machine, mut publisher, disk, group_max, wake_bytes_min, key } = self;
+        let Self { machine, mut publisher, disk, group_max, wake_bytes_min, key, successor } = self;
         if publisher.status.borrow().epoch.current.number() > 0 {
             publisher.net.require_epochs();
         }
@@ -93,6 +95,7 @@ impl Runner {
             disk,
             wake_bytes_min,
             key,
+            successor,
         };
         let (end, written) = thread::scope(|scope| {
             let closer = Closer { writer, inputs };
@@ -156,6 +159,7 @@ struct Driver<'a, 'w> {
     disk: Arc<DiskMonitor>,
     wake_bytes_min: usize,
     key: Arc<RetryingKey>,
+    successor: Arc<OnceLock<NodeId>>,
 }
 
 impl Driver<'_, '_> {
@@ -193,6 +197,7 @@ impl Driver<'_, '_> {
         self.machine.observe_links_behind(&self.net.machine_loads(), unsent_groups);
         self.link.split.apply_dismissals(&mut self.machine);
         self.machine.await_only(|peer| self.net.admits(peer));
+        self.machine.set_successor(self.successor.get().copied());
         let began = Instant::now();
         let inputs = group.len();
         if group.is_empty() {

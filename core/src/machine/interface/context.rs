@@ -34,6 +34,8 @@ pub(crate) struct Shared {
     pub(crate) own: NodeId,
     /// The key that signs checkpoints in the epochs whose committee has it.
     pub(crate) key: Option<Arc<dyn Sign>>,
+    /// The key with which this node continues, on the same store, once a committee has that key.
+    pub(crate) successor: Option<NodeId>,
     /// The current epoch.
     pub(crate) epoch: Epoch,
     /// The committee of the current epoch.

@@ -66,7 +66,7 @@ impl Components {
                 self.network.peers.is_connected(&node)
                     && activity.protocol(author, in_force).unwrap_or(in_force) >= config.protocol
             }
-            None => is_up_to_date(&node),
+            None => cx.shared.successor == Some(node) || is_up_to_date(&node),
         };
         let here = committee.authors().filter(|one| committee.node(*one).is_some_and(is_here));
         config.protocol <= cx.shared.limits.protocol_max
