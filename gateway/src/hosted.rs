@@ -55,6 +55,8 @@ pub struct Host {
     pub is_grant_ended: Option<Arc<GrantTest>>,
     /// Keeps earlier rights from new devices.
     pub rights: Option<Arc<dyn DeviceRights>>,
+    /// The accounts whose Grants count only for a [`HostedReader`] or a [`HostedSender`].
+    pub hosted_accounts: Vec<Address>,
     /// Whether the node is a copy that can lack bodies of the gateway. Nothing is sent meanwhile.
     pub is_node_behind: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
     /// The present addresses of other gateways, which precede those of trace sources.
@@ -120,7 +122,11 @@ impl Host {
     }
 
     pub(crate) fn ended_grants(&self) -> EndedGrants {
-        EndedGrants { is_ended: self.is_grant_ended.clone(), rights: self.rights.clone() }
+        EndedGrants {
+            is_ended: self.is_grant_ended.clone(),
+            rights: self.rights.clone(),
+            hosted_accounts: self.hosted_accounts.clone(),
+        }
     }
 }
 
@@ -129,6 +135,8 @@ impl Host {
 pub(crate) struct EndedGrants {
     is_ended: Option<Arc<GrantTest>>,
     pub(crate) rights: Option<Arc<dyn DeviceRights>>,
+    /// Their Grants have ended for each request that does not come from the host.
+    hosted_accounts: Vec<Address>,
 }
 
 /// A condition on the id of a Grant.
@@ -145,6 +153,10 @@ impl EndedGrants {
     pub(crate) fn refuses(&self, grant: &Grant, device: Address) -> bool {
         self.contains(grant)
             || self.rights.as_ref().is_some_and(|rights| !rights.grant_covers(grant, device))
+    }
+
+    pub(crate) fn is_hosted(&self, account: &Address) -> bool {
+        self.hosted_accounts.contains(account)
     }
 }
 

@@ -82,7 +82,7 @@ impl Rights {
         if device.state != DeviceState::Enabled {
             return Err(CommandRefusal::Disabled);
         }
-        let account = self.authenticate(sender)?;
+        let account = self.authenticate(sender, ended)?;
         let log = ReceiptLog { device: device.id, owner: device.owner };
         let purpose = Purpose::SERVICE;
         let limit = (device.id, account.first_key().0);
@@ -126,7 +126,7 @@ impl Rights {
         ended: &EndedGrants,
         now: Time,
     ) -> Result<&Grant, CommandRefusal> {
-        let account = self.authenticate(sender)?;
+        let account = self.authenticate(sender, ended)?;
         let known = self.keys.contains_key(&account).then_some(account);
         let grant =
             sender.grant.and_then(|id| self.grants.get(&id)).filter(|it| !ended.contains(it));
@@ -141,8 +141,15 @@ impl Rights {
     }
 
     /// Returns the account for which the key signs.
-    fn authenticate(&self, sender: &Sender) -> Result<Address, CommandRefusal> {
+    fn authenticate(
+        &self,
+        sender: &Sender,
+        ended: &EndedGrants,
+    ) -> Result<Address, CommandRefusal> {
         let account = self.account_of(sender);
+        if !sender.is_hosted && ended.is_hosted(&account) {
+            return Err(CommandRefusal::NoGrant);
+        }
         match self.keys.get(&account) {
             Some(key) if *key != sender.key => Err(CommandRefusal::WrongKey),
             _ => Ok(account),

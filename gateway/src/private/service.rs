@@ -211,6 +211,10 @@ impl AccessHost for NodeHost {
         self.rules.admit(request)
     }
 
+    fn is_hosted(&self, account: &Address) -> bool {
+        self.ended.is_hosted(account)
+    }
+
     fn view<'a>(&'a self, request: &'a Request) -> LedgerFuture<'a, LedgerView> {
         Box::pin(async move {
             let kind = self.kind().await.map_err(|error| LedgerError::Passing {

@@ -52,6 +52,12 @@ pub trait AccessHost: Send + Sync {
     #[doc(hidden)]
     fn note_use(&self, _group: &super::TokenGroup) {}
 
+    /// Whether only the host acts for `account`, so that neither its key nor a token counts.
+    #[doc(hidden)]
+    fn is_hosted(&self, _account: &Address) -> bool {
+        false
+    }
+
     /// The rules of a site for query tokens. Without them, only the ledger decides.
     #[doc(hidden)]
     fn token_rules(&self) -> Option<&dyn TokenRules> {
@@ -120,7 +126,9 @@ impl AccessService {
     ) {
         let session = async {
             let _place = self.sessions.try_acquire().map_err(|_| Denial::Busy)?;
-            if !request.is_authentic(&*self.verify, exporter) {
+            if !request.is_authentic(&*self.verify, exporter)
+                || self.host.is_hosted(&request.request.account)
+            {
                 return Err(Denial::BadSignature);
             }
             Session::open(self, request, &out).await?.run().await

@@ -42,6 +42,9 @@ impl TokenSession {
     /// gateway has not issued the token, that the token was replaced, or that the key has changed.
     pub async fn open(service: Arc<AccessService>, token: QueryToken) -> Result<Self, Denial> {
         let Claims { account, device, .. } = token.claims;
+        if service.host.is_hosted(&account) {
+            return Err(Denial::BadSignature);
+        }
         let mut groups = service.store.token_secrets(account, device).await?.into_iter();
         let is_sealed = |secret| token.is_sealed_with(&service.token_key(secret, device.address));
         let (group, _) =
