@@ -30,6 +30,7 @@ use crate::{
     hosts::{machine_name, parse_host},
     join,
     members::Members,
+    renewal,
     settings::{GatewaySettings, SiteSettings},
     sockets::{Transport, available},
     tls, trial,
@@ -71,6 +72,7 @@ pub struct Prepared {
 pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared, Error> {
     let ticket = options.ticket.as_deref().map(join::parse_ticket).transpose()?;
     let stored = SiteSettings::load(folder)?;
+    renewal::install(folder, options.accepts_rollback)?;
     let mut settings = match &stored {
         Some(stored) => stored.clone(),
         None => SiteSettings::new(default_name(), options.port),
@@ -120,11 +122,6 @@ pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared,
         }
     }
 
-    // Each backup has this key, so a restored site recognises the links that it gave out later.
-    if !folder.guest_key().exists() {
-        open_or_create_key(&folder.guest_key())?;
-    }
-
     access.update(|access| {
         access.is_behind |= copy::is_unchecked(&folder.node());
         Ok(())
@@ -152,6 +149,7 @@ pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared,
     }
     tls::renew(folder, &settings, &access)?;
     let mut node = settings.node(folder)?;
+    node.node.key_file = renewal::running_node_key(folder)?;
     node.added.p2p.site = Some(members.site_peers(options.accepts_rollback));
     let mut gateway = settings.gateway(folder)?;
     choose_sockets(&mut node, &mut gateway);
@@ -247,7 +245,7 @@ fn default_name() -> String {
     name.unwrap_or_else(|| "site".to_owned())
 }
 
-pub(crate) fn open_or_create_key(path: &Path) -> Result<PublicKey, Error> {
+fn open_or_create_key(path: &Path) -> Result<PublicKey, Error> {
     if !weft_text::files::is_taken(path) {
         Seed::generate(Scheme::MlDsa44)?.store(path)?;
     }

@@ -6,7 +6,7 @@
 //! owner.key        the owner's account                     node/         key and store of the node
 //! reserve.key      the rest of a new network's money       gateway/      queue, private readings
 //! tls/             the site's authority and certificate    devices/      registry, gateway's key
-//! guest.key        the account of all links                sales.toml    streams for sale
+//! renewal/         keys that are not in use yet             sales.toml    streams for sale
 //! last-backup      time of the last backup                 market/       records of the seller
 //! alarms.json      alarm rules and their reports           members.toml  cards of all sites
 //! rights.toml      the tokens and Grants that each device has inherited, or has not
@@ -190,7 +190,7 @@ impl Folder {
         self.0.join("reserve.key")
     }
 
-    /// The account that receives the Grants of links. The first link creates it.
+    /// The account of the links that version 0.3.0 has made.
     pub fn guest_key(&self) -> PathBuf {
         self.0.join("guest.key")
     }
@@ -301,6 +301,15 @@ pub(crate) fn write_secret(path: &Path, text: &str) -> Result<(), Error> {
     let written = path.parent().map_or(Ok(()), fs::create_dir_all);
     let written = written.and_then(|()| weft_durable::replace_private_file(path, text.as_bytes()));
     written.map_err(|error| cannot_use(path, &error))
+}
+
+/// Removes a file for good, if it exists.
+pub(crate) fn remove_file(path: &Path) -> Result<(), Error> {
+    let removed = fs::remove_file(path).and_then(|()| weft_durable::sync_parent(path));
+    match removed {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(cannot_use(path, &error)),
+        _ => Ok(()),
+    }
 }
 
 /// Reads a file; `None` if it does not exist.

@@ -6,7 +6,7 @@
 //!
 //! Invariant: the folder gets its name only after those secrets have ended.
 
-use std::{fs, io, path::Path, sync::Arc, time::Duration};
+use std::{fs, sync::Arc, time::Duration};
 
 use tokio::time::{sleep, timeout};
 use weft_client::host::machine_time;
@@ -26,9 +26,10 @@ use crate::{
     archive::{CheckedBackup, Existing, RestoredPlace, install},
     backup::{self, BackupState},
     first_start::open_members,
-    folder::{Folder, cannot_use, read_optional},
+    folder::{Folder, cannot_use, read_optional, remove_file},
     later_payments,
     members::{Roster, replaced},
+    renewal,
     sales::Sales,
     settings::SiteSettings,
     site::Site,
@@ -92,7 +93,15 @@ pub fn restore(
     let mut roster = Arc::default();
     install(backup, std::slice::from_ref(&place), |draft| {
         let draft = Folder::at(draft)?;
+        let is_renewing = renewal::resume_restored(&draft)?;
         notes = end_access(&draft, time)?;
+        if is_renewing {
+            notes.push(
+                "note: the backup is from the middle of a renewal, which the site now completes; \
+                 make a new backup afterwards"
+                    .to_owned(),
+            );
+        }
         roster = restore_members(&draft, later_members.as_deref(), &mut notes)?;
         notes.extend(restore_backups(&draft, later_backups.as_deref())?);
         if AlarmStore::open(&draft).is_ok_and(|alarms| alarms.has_rules()) {
@@ -113,11 +122,11 @@ pub fn restore(
 fn end_access(folder: &Folder, time: u64) -> Result<Vec<String>, Error> {
     let settings = SiteSettings::load(folder)?;
     let settings = settings.ok_or_else(|| Error::usage("the backup has no site"))?;
-    remove(&folder.local_login())?;
+    remove_file(&folder.local_login())?;
     weft_node::copy::renew(&folder.node()).map_err(|error| cannot_use(&folder.node(), &error))?;
     weft_gateway::hosted::end_tokens(&folder.gateway()).map_err(Error::failed)?;
     backup::record(folder, time)?;
-    remove(&folder.market().join(ENDPOINT_FILE))?;
+    remove_file(&folder.market().join(ENDPOINT_FILE))?;
     restores::record(&folder.market(), Time::from_millis(time))?;
     let has_sales = Sales::open(folder)?.update(|stored| {
         stored.suspend(time);
@@ -214,14 +223,6 @@ fn restore_backups(folder: &Folder, later: Option<&BackupState>) -> Result<Optio
             )
         }))
     })
-}
-
-pub(crate) fn remove(path: &Path) -> Result<(), Error> {
-    let removed = fs::remove_file(path).and_then(|()| weft_durable::sync_parent(path));
-    match removed {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(cannot_use(path, &error)),
-        _ => Ok(()),
-    }
 }
 
 /// Waits a moment for the end of [`await_ledger`], and fails if the site is still behind.

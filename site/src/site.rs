@@ -40,10 +40,12 @@ use crate::{
     credentials,
     folder::{Folder, cannot_use, read_optional, write_secret},
     front,
+    guest_accounts::GuestAccounts,
     history::{self, History},
     hosts::own_hosts,
     members::{self, Members, Network},
     owner::{self, Signer},
+    renewal::{self, Renewal},
     restore,
     rights::Rights,
     sales::{self, Sales},
@@ -99,12 +101,14 @@ pub struct Site {
     pub(crate) owner: String,
     pub(crate) signer: Signer,
     pub(crate) gateway: String,
+    pub(crate) guests: GuestAccounts,
     pub(crate) node: NodeHandle,
     pub(crate) node_id: NodeId,
     pub(crate) node_token: String,
     pub(crate) local_login: TokenHash,
     pub(crate) counter: Arc<Counter>,
     pub(crate) history: History,
+    pub(crate) renewal: Renewal,
     pub(crate) signers: Signers,
     pub(crate) sales: Arc<Sales>,
     pub(crate) rights: Arc<Rights>,
@@ -139,7 +143,7 @@ impl SitePlan {
         Ok(Self {
             kind: weft_keys::genesis_file::load(&folder.genesis())?.kind,
             owner_key: folder.owner_key(),
-            node_key: folder.node_key(),
+            node_key: renewal::running_node_key(folder)?,
             gateway_key: folder.gateway_key(),
             registry: folder.registry(),
             folder: folder.clone(),
@@ -166,7 +170,7 @@ impl Site {
                 node.set_site_owner(owner);
                 local_network = settings.local_network()?;
                 // The gateway creates a new one, so that no copy of the folder has a valid token.
-                restore::remove(&OperatorToken::beside(&plan.registry).path())?;
+                crate::folder::remove_file(&OperatorToken::beside(&plan.registry).path())?;
                 listed_peers.extend(settings.node(&plan.folder)?.p2p.peers.iter().map(|it| it.id));
                 let genesis = weft_keys::genesis_file::load(&plan.folder.genesis())?;
                 Members::open(&plan.folder, settings, &genesis, access.clone())?
@@ -197,12 +201,14 @@ impl Site {
             )),
             owner: owner.text(plan.kind),
             gateway,
+            guests: GuestAccounts::open(&plan.folder, owner)?,
             client,
             node: node.handle(),
             node_id: node.id(),
             node_token: node.reader_token().to_owned(),
             local_login: open_local_login(&plan.folder)?,
             history: History::open(&plan.folder, node.submission_status())?,
+            renewal: Renewal::open(&plan.folder)?,
             signers: Signers::default(),
             rights: Rights::open(&plan, node, sales.clone())?,
             sales,
@@ -238,6 +244,7 @@ impl Site {
         let site = self.clone();
         let front = move |gateway| front::router(site.clone(), gateway);
         let mut host = Host { front: Some(Box::new(front)), ..Host::default() };
+        host.hosted_accounts = self.guests.all();
         let site = self.clone();
         host.is_grant_ended = Some(Arc::new(move |id| {
             let id = id.to_string();
@@ -355,6 +362,15 @@ impl Site {
             never = Box::pin(backup::schedule::run(self)) => never,
             never = Box::pin(credentials::run(self)) => never,
             never = Box::pin(owner::run(self)), if self.settings().is_ok() => never,
+        }
+    }
+
+    /// Takes the steps of a renewal. Returns when the site must start again, for a new key of its
+    /// own or of a member.
+    pub async fn await_restart(&self) {
+        tokio::select! {
+            () = Box::pin(renewal::run(self)) => {}
+            () = self.network.await_outdated_check() => {}
         }
     }
 

@@ -13,6 +13,7 @@ use crate::{
     committee,
     first_start::require_files,
     folder::Folder,
+    renewal::Secret,
     settings::SiteSettings,
     site::Site,
 };
@@ -82,16 +83,14 @@ pub(crate) async fn of_restore(site: &Site) -> Vec<String> {
 
 /// The warning about an owner's key that the ledger has replaced, as after an older backup.
 pub(crate) async fn of_owner_key(site: &Site) -> Option<String> {
-    let path = &site.plan.owner_key;
-    let key = weft_keys::open(path).ok()?.public_key().id();
+    let key = weft_keys::open(&site.plan.owner_key).ok()?.public_key().id();
     let obstacle = site.node_client().obstacle(&site.owner, key).await.ok()??;
-    obstacle.is_key().then(|| {
-        let path = path.display();
-        format!(
-            "the owner's key is not in force, so the site cannot add devices, share or sell; stop \
-             the site, copy the current key to {path} and its .account file to {path}.account, \
-             and start the site"
-        )
+    // An open renewal installs the key by itself.
+    let is_renewing = site.renewal.progress().open.contains(&Secret::OwnerKey);
+    (obstacle.is_key() && !is_renewing).then(|| {
+        "the owner's key is not in force, so the site cannot add devices, share or sell; run `weft \
+         renew BACKUP`, with `--owner-key FILE` if you keep the key in force elsewhere"
+            .to_owned()
     })
 }
 
@@ -130,8 +129,9 @@ async fn only_copy(site: &Site, settings: &SiteSettings) -> Result<Option<String
         return Ok(None);
     }
     let node = site.node_client();
+    // A renewal gives the founder another node key, but leaves it the accounts of the genesis.
     let genesis = node.genesis().await?;
-    if genesis.committee.author_of(&site.node_id).is_none() {
+    if genesis.accounts.iter().all(|(account, _)| account.text(site.plan.kind) != site.owner) {
         return Ok(None);
     }
     // A bond can move between two answers, and must not count as money of others.

@@ -13,8 +13,8 @@ use crate::{
         address, agree, alarm, backup, balance, bench, clock, command, committee, completions,
         config, context, count, credentials, dev, device, doctor, export, faucet, firmware,
         forward, gateway, get, grant, history, init, invite, key, label, login, market, network,
-        node, org, peer, post, proof, read, recovery, restore, rotate, send, share, sql, statement,
-        status, streams, tail, token, trace, up, verify, watch,
+        node, org, peer, post, proof, read, recovery, renew, restore, rotate, send, share, sql,
+        statement, status, streams, tail, token, trace, up, verify, watch,
     },
     failure::Failure,
     help,
@@ -73,6 +73,8 @@ pub(crate) enum Command {
     Backup(backup::Args),
     /// Put the files of such a backup back, on this or on another host
     Restore(restore::Args),
+    /// Replace the keys and tokens of a site, so that its earlier backups open nothing
+    Renew(renew::Args),
     /// Add, claim, list, disable, replace and sell devices
     Device(device::Args),
     /// Define the commands of a relay or a lock, send them, and show who sent what
@@ -186,6 +188,7 @@ impl Command {
     const fn uses_context(&self) -> bool {
         !matches!(self, Self::Context(_) | Self::Dev(_) | Self::Node(_) | Self::Gateway(_))
             && !matches!(self, Self::Backup(_) | Self::Restore(_) | Self::Up(_) | Self::Login(_))
+            && !matches!(self, Self::Renew(_))
     }
 
     /// Whether a closed output ends the command. All others finish first, so that exit code 0 means

@@ -396,6 +396,16 @@ pub(crate) const TABLE: &[Row] = &[
             "POST /site/v1/last-backup",
         ],
     },
+    Row {
+        subject: "the renewal of secrets",
+        open_to: &[OWNER],
+        routes: &[
+            "GET /site/v1/renewal",
+            "POST /site/v1/renewal",
+            "POST /site/v1/renewal/plan",
+            "POST /site/v1/renewal/confirmation",
+        ],
+    },
 ];
 
 /// The methods of one path, each with its row.

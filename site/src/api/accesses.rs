@@ -14,7 +14,7 @@ use weft_gateway::hosted::LoggedAccess;
 use weft_registry::parse_address;
 use weft_sdk::{CommandResult, Error};
 
-use super::{Answer, devices::find_record, links::guest_account, readings::failure};
+use super::{Answer, devices::find_record, readings::failure};
 use crate::site::Site;
 
 /// Entries of an answer. Older ones stay in the log.
@@ -52,7 +52,6 @@ pub(super) async fn list(
     let Some(claim) = find_record(&site, &name).await?.claim else { return Ok(Json(Vec::new())) };
     let device = parse_address(&claim.address).map_err(Error::failed)?;
     let owner = parse_address(&site.owner).map_err(Error::failed)?;
-    let guests = guest_account(&site)?;
     let parts = site.parts()?;
     let logged = parts.commands.newest_accesses(device, owner, ACCESSES_MAX).await;
     let names = parts.live.streams(&format!("{name}/")).await.map_err(failure)?;
@@ -63,7 +62,7 @@ pub(super) async fn list(
         time: receipt.time.as_millis(),
         by: match receipt.reader {
             reader if reader == owner => Party::Owner,
-            reader if Some(reader) == guests => Party::of_link(&site, receipt.grant),
+            reader if site.guests.contains(reader) => Party::of_link(&site, receipt.grant),
             reader => Party::of_account(&site, reader),
         },
         stream: streams.get(&receipt.stream).cloned(),

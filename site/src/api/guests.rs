@@ -13,6 +13,7 @@ use axum::{
 };
 use weft_client::host::{commands::EXPIRY_DEFAULT, machine_time};
 use weft_core::{
+    address::Address,
     device::{Grant, Scope},
     time::Time,
 };
@@ -25,7 +26,7 @@ use weft_sdk::{
     site::{api::GuestShare, credentials::CredentialKind},
 };
 
-use super::{Answer, JsonBody, Refusal, devices::find_record, links::guest_account};
+use super::{Answer, JsonBody, Refusal, devices::find_record};
 use crate::{
     front::{GatewayRoutes, bearer_token},
     site::{Site, stalled_since},
@@ -62,7 +63,7 @@ pub(super) async fn series(
 ) -> Result<Response, Refusal> {
     let grant = find_grant(&site, request.headers()).await?;
     let reader = HostedReader {
-        account: guest_account(&site)?.ok_or_else(ended)?,
+        account: account_of(&grant)?,
         device: grant.rights.device.ok_or_else(ended)?,
         grant: grant.id,
         streams: Scope::all(),
@@ -96,6 +97,10 @@ pub(super) async fn send_command(
     Ok(Json(require_success(report)?))
 }
 
+fn account_of(reading: &Grant) -> Result<Address, Error> {
+    Ok(reading.rights.receiver.account().ok_or_else(ended)?.address)
+}
+
 fn device_of(reading: &Grant) -> String {
     streams_of(&reading.rights).as_str().split('/').next().unwrap_or_default().to_owned()
 }
@@ -105,7 +110,7 @@ fn sender_of(site: &Site, reading: &Grant) -> Result<Option<HostedSender>, Error
     let access = site.access.get();
     let guest = access.guest(&reading.id.to_string());
     let Some(grant) = guest.and_then(|guest| guest.commands.as_ref()) else { return Ok(None) };
-    let account = guest_account(site)?.ok_or_else(ended)?;
+    let account = account_of(reading)?;
     Ok(Some(HostedSender { account, grant: grant.parse().map_err(Error::failed)? }))
 }
 

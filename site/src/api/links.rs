@@ -6,10 +6,8 @@ use std::sync::Arc;
 
 use axum::{Extension, Json, extract::State};
 use weft_client::host::machine_time;
-use weft_core::address::Address;
 use weft_sdk::{
     Error,
-    account::address_of,
     site::{
         api::{LinkRequest, ListedShare, NewLink},
         credentials::CredentialKind,
@@ -24,7 +22,6 @@ use super::{
 };
 use crate::{
     access::{Access, Guest, Link, caller::LoggedIn},
-    first_start::open_or_create_key,
     site::{Site, new_secret},
 };
 
@@ -48,7 +45,6 @@ pub(super) async fn give(
     }
     site.require_progress()?;
     let _permit = site.links.acquire().await.map_err(Error::failed)?;
-    let key = open_or_create_key(&site.plan.folder.guest_key())?;
     let secret = new_secret()?;
     let since = request.since.unwrap_or_else(|| machine_time().as_millis());
     let until = request.until;
@@ -56,7 +52,7 @@ pub(super) async fn give(
     // No chunk then has readings from both sides of the start.
     prove_waiting(&site).await?;
 
-    let grants = terms.give(&site, &address, Address::of(key.id())).await?;
+    let grants = terms.give(&site, &address, site.guests.present).await?;
     let reading = grants.first().cloned().unwrap_or_default();
     let partner = name_of(&site.access.get(), &reading);
     let guest = Guest {
@@ -90,12 +86,6 @@ pub(super) async fn give(
         grants,
     };
     Ok(Json(NewLink { share, url }))
-}
-
-/// `None` at `weft dev` before the first link.
-pub(super) fn guest_account(site: &Site) -> Result<Option<Address>, Error> {
-    let key = site.plan.folder.guest_key();
-    key.exists().then(|| address_of(Some(&key))).transpose()
 }
 
 /// A link has a name also if a crash has lost the hash of its secret.

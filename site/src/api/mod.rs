@@ -20,6 +20,7 @@ mod logins;
 mod overview;
 mod partners;
 pub(crate) mod readings;
+mod renewal;
 mod reports;
 pub(crate) mod rights;
 mod sales;
@@ -153,6 +154,10 @@ fn routes() -> Vec<Route> {
         Route::new(Method::POST, "/backup-schedule", backups::set_schedule),
         Route::new(Method::DELETE, "/backup-schedule", backups::end_schedule),
         Route::new(Method::POST, "/last-backup", backups::record),
+        Route::new(Method::GET, "/renewal", renewal::show),
+        Route::new(Method::POST, "/renewal", renewal::create_keys),
+        Route::new(Method::POST, "/renewal/plan", renewal::plan),
+        Route::new(Method::POST, "/renewal/confirmation", renewal::confirm),
         Route::new(Method::GET, "/bill", bill::show),
     ]
 }

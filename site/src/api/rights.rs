@@ -24,7 +24,7 @@ use weft_text::{
     ids::short,
 };
 
-use super::{Answer, JsonBody, devices::find_record, links::guest_account};
+use super::{Answer, JsonBody, devices::find_record};
 use crate::{alarms, rights::reaches, site::Site};
 
 pub(super) async fn list(
@@ -139,7 +139,6 @@ async fn grants(site: &Site, record: &DeviceRecord) -> Result<Vec<ListedRight>, 
         async |after: Option<String>| node.grants_by(&site.owner, after.as_deref(), PAGE).await;
     let access = site.access.get();
     let roster = site.members.roster();
-    let guest = guest_account(site)?;
     let mut rights = Vec::new();
     for_each(page, |info| {
         let grant = info.decoded();
@@ -152,7 +151,7 @@ async fn grants(site: &Site, record: &DeviceRecord) -> Result<Vec<ListedRight>, 
             return Ok(());
         }
         let receiver = match &grant.rights.receiver {
-            Receiver::Account(to) if Some(to.address) == guest => "a guest".to_owned(),
+            Receiver::Account(to) if site.guests.contains(to.address) => "a guest".to_owned(),
             Receiver::Account(to) => {
                 let account = to.address.text(site.plan.kind);
                 roster.name_of_account(&account).map_or(account, str::to_owned)

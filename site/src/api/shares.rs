@@ -241,13 +241,12 @@ pub(crate) async fn given(site: &Site) -> Result<Vec<ListedShare>, Error> {
     let node = site.node_client();
     let page =
         async |after: Option<String>| node.grants_by(&site.owner, after.as_deref(), PAGE).await;
-    let guest = links::guest_account(site)?;
     let access = site.access.get();
     let roster = site.members.roster();
     let mut by_name = BTreeMap::<_, Vec<_>>::new();
     for grant in in_force(site, page).await? {
         let name = match &grant.rights.receiver {
-            Receiver::Account(to) if Some(to.address) == guest => {
+            Receiver::Account(to) if site.guests.contains(to.address) => {
                 links::name_of(&access, &grant.id.to_string())
             }
             Receiver::Account(to) => {
@@ -257,7 +256,8 @@ pub(crate) async fn given(site: &Site) -> Result<Vec<ListedShare>, Error> {
             Receiver::Anyone => "(anyone)".to_owned(),
             _ => "(a group)".to_owned(),
         };
-        let is_link = grant.rights.receiver.account().is_some_and(|to| Some(to.address) == guest);
+        let is_link =
+            grant.rights.receiver.account().is_some_and(|to| site.guests.contains(to.address));
         by_name.entry((name, is_link)).or_default().push(grant);
     }
     let mut shares = Vec::new();

@@ -22,8 +22,8 @@ use weft_node::Connection;
 
 use super::{
     Network, Version,
-    card::bare_host,
-    exchange::{ALPN, CONNECTION_TIME, compare_cards},
+    card::{SignedCard, bare_host},
+    exchange::{ALPN, CONNECTION_TIME, compare_cards, offer_earlier_cards},
     rate::{Allowance, Rate},
     roster::Member,
 };
@@ -60,6 +60,8 @@ struct Contact {
     /// The state at the last look. After a change, the next call is due at once.
     seen: Option<Situation>,
     has_answered: bool,
+    /// The digest of this site's card, if the member had that card at the last call.
+    own_card: Option<String>,
     /// Whether the member has said that it does not admit this site.
     is_refusing: bool,
     is_calling: bool,
@@ -86,14 +88,20 @@ pub(super) struct Call {
 }
 
 impl Contacts {
-    pub(super) fn note_agreement(&self, node: NodeId, version: Version) {
+    /// Notes that `node` has the same cards as this site, whose own card is `own`.
+    pub(super) fn note_agreement(&self, node: NodeId, version: Version, own: Option<SignedCard>) {
         if let Some(contact) = self.all().get_mut(&node) {
             contact.agreed = Some(version);
+            contact.own_card = own.map(|own| own.digest());
         }
     }
 
     pub(super) fn is_refusing(&self, node: &NodeId) -> bool {
         self.all().get(node).is_some_and(|contact| contact.is_refusing)
+    }
+
+    pub(super) fn has_card(&self, node: &NodeId, own: &SignedCard) -> bool {
+        self.all().get(node).is_some_and(|contact| contact.own_card == Some(own.digest()))
     }
 
     fn all(&self) -> MutexGuard<'_, HashMap<NodeId, Contact>> {
@@ -107,6 +115,7 @@ impl Contact {
             agreed: None,
             seen: None,
             has_answered: false,
+            own_card: None,
             is_refusing: false,
             is_calling: false,
             due: now,
@@ -213,7 +222,10 @@ async fn contact(network: &Network, node: NodeId) -> Option<()> {
         }
         return None;
     };
-    let comparison = compare_cards(network, node, &call.connection).await?;
+    let mut comparison = compare_cards(network, node, &call.connection).await?;
+    if !comparison.is_admitted {
+        comparison = offer_earlier_cards(network, &call.connection).await.unwrap_or(comparison);
+    }
     let mut address = call.connection.remote_address();
     // Other nodes get this address, and their sockets can lack IPv6.
     address.set_ip(address.ip().to_canonical());
@@ -229,8 +241,10 @@ async fn contact(network: &Network, node: NodeId) -> Option<()> {
     }
     let version = network.members.version();
     let agrees = comparison.known == network.members.digests();
+    let own_card = network.members.own_card().map(|own| own.digest());
     if let Some(contact) = network.contacts.all().get_mut(&node) {
         contact.has_answered = true;
+        contact.own_card = own_card.filter(|digest| comparison.known.contains(digest));
         contact.is_refusing = !comparison.is_admitted;
         contact.agreed = agrees.then_some(version);
     }

@@ -67,6 +67,12 @@ pub(crate) struct CheckedCard {
     pub(super) is_in_force: bool,
 }
 
+impl CheckedCard {
+    pub(crate) const fn is_in_force(&self) -> bool {
+        self.is_in_force
+    }
+}
+
 impl State for Directory {}
 
 impl Directory {

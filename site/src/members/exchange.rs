@@ -115,6 +115,21 @@ pub(super) async fn compare_cards(
     result
 }
 
+/// Brings the site's card under its earlier keys to a site that has refused the present card. The
+/// ledger of that site can be from before a renewal, and may be waiting for just this connection.
+pub(super) async fn offer_earlier_cards(
+    network: &Network,
+    link: &Connection,
+) -> Option<Comparison> {
+    let cards = first_cards(network.members.cards_under_earlier_keys());
+    if cards.is_empty() {
+        return None;
+    }
+    let request = Request::Cards { known: network.members.digests(), cards };
+    let answer: CardsAnswer = ask(link, &request).await?;
+    Some(Comparison { is_admitted: answer.is_admitted, known: answer.known })
+}
+
 pub(super) async fn ask_connections(
     link: &Connection,
     tries: BTreeSet<NodeId>,
@@ -174,7 +189,7 @@ async fn answer(network: &Network, caller: NodeId, request: Request) -> Option<V
             let is_admitted = is_admitted();
             let own = members.digests();
             if is_admitted && own == known {
-                network.contacts.note_agreement(caller, members.version());
+                network.contacts.note_agreement(caller, members.version(), members.own_card());
             }
             let cards = if is_admitted { members.cards_except(&known) } else { Vec::new() };
             let answer = CardsAnswer { is_admitted, known: own, cards: first_cards(cards) };

@@ -26,6 +26,7 @@ mod warnings;
 use std::{
     collections::{BTreeMap, BTreeSet},
     hash::{DefaultHasher, Hash as _, Hasher as _},
+    path::Path,
     sync::{Arc, Mutex, PoisonError},
 };
 
@@ -55,6 +56,7 @@ use crate::{
     folder::Folder,
     hosts::own_hosts,
     join::WelcomeLink,
+    renewal::{EarlierKeys, announced_node_key, earlier_keys},
     settings::SiteSettings,
     state_file::StateFile,
 };
@@ -132,11 +134,16 @@ impl Members {
         })?;
         let file = StateFile::open(folder.members())?;
         let members = Self { file, access, identity: Some(identity), view: Mutex::default() };
-        members.change(|directory, own| {
-            let identity = members.identity()?;
+        members.follow_keys().map(|()| members)
+    }
+
+    /// Signs a new card if the site has other keys than the present card.
+    pub(crate) fn follow_keys(&self) -> Result<(), Error> {
+        let Identity { folder, founders, .. } = self.identity()?;
+        self.change(|directory, own| {
             let owner_key = weft_keys::open(&folder.owner_key())?.public_key().id();
             let gateway_key = weft_keys::open(&folder.gateway_key())?.public_key().id();
-            let node = weft_keys::open(&folder.node_key())?.public_key().id().into();
+            let node = weft_keys::open(&announced_node_key(folder)?)?.public_key().id().into();
             let has_keys = |card: &SignedCard| {
                 (card.owner_key(), card.gateway_key(), card.node())
                     == (owner_key, gateway_key, node)
@@ -145,11 +152,10 @@ impl Members {
                 own.number = own.number.saturating_add(1);
             }
             if directory.validators.nodes.is_empty() {
-                directory.validators.nodes.extend(&identity.founders);
+                directory.validators.nodes.extend(founders);
             }
             Ok(())
-        })?;
-        Ok(members)
+        })
     }
 
     pub(crate) fn of_demo(folder: &Folder, access: Arc<AccessStore>) -> Result<Self, Error> {
@@ -329,6 +335,16 @@ impl Members {
         cards.into_iter().filter(|card| !known.contains(&card.digest())).cloned().collect()
     }
 
+    /// The site's card with its present node key, under the keys that its accounts had before each
+    /// renewal. Only a site whose ledger still has those keys takes such a card.
+    fn cards_under_earlier_keys(&self) -> Vec<SignedCard> {
+        let Some((own, identity)) = self.own_card().zip(self.identity.as_ref()) else {
+            return Vec::new();
+        };
+        let sign = |keys: &EarlierKeys| identity.sign_with(&own, &keys.owner, &keys.gateway).ok();
+        earlier_keys(&identity.folder).unwrap_or_default().iter().filter_map(sign).collect()
+    }
+
     fn is_of_network(&self, card: &Card) -> bool {
         self.identity.as_ref().is_some_and(|identity| {
             // An account has one address per kind of network.
@@ -432,10 +448,14 @@ impl Identity {
     }
 
     fn sign(&self, card: &Card) -> Result<SignedCard, Error> {
+        self.sign_with(card, &self.folder.owner_key(), &self.folder.gateway_key())
+    }
+
+    fn sign_with(&self, card: &Card, owner: &Path, gateway: &Path) -> Result<SignedCard, Error> {
         card.sign(&CardKeys {
-            owner: &weft_keys::open(&self.folder.owner_key())?,
-            gateway: &weft_keys::open(&self.folder.gateway_key())?,
-            node: &weft_keys::open(&self.folder.node_key())?,
+            owner: &weft_keys::open(owner)?,
+            gateway: &weft_keys::open(gateway)?,
+            node: &weft_keys::open(&announced_node_key(&self.folder)?)?,
         })
     }
 }

@@ -1,6 +1,10 @@
 //! Network: joins the directory with the node, which admits the members and knows the ledger.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use tokio::{
     sync::{Mutex, watch},
@@ -18,12 +22,12 @@ use weft_sdk::Error;
 
 use super::{
     Members,
-    card::SignedCard,
+    card::{SignedCard, SiteId},
     contacts::{self, Contacts},
     directory::{CheckedCard, Validators},
     exchange,
     pairs::AnswerCache,
-    roster::Member,
+    roster::{Member, Roster},
 };
 use crate::site::STALLED_MS;
 
@@ -42,6 +46,8 @@ pub(crate) struct Network {
     submissions: watch::Receiver<SubmissionStatus>,
     /// The peers of the settings, which stay admitted.
     listed: Vec<NodeId>,
+    /// The node of each member at the start, which the validator asks before it signs.
+    first_nodes: BTreeMap<SiteId, NodeId>,
     pub(super) contacts: Contacts,
     pub(super) answers: AnswerCache,
     /// Held for the cards of a site that is not preferred. Callers get their turns in order.
@@ -57,7 +63,9 @@ impl Network {
         ledger: NodeClient,
         listed: Vec<NodeId>,
     ) -> Arc<Self> {
+        let roster = members.roster();
         Arc::new(Self {
+            first_nodes: roster.admitted().map(|it| (it.card.owner.clone(), it.node())).collect(),
             members,
             own: node.id(),
             node: node.handle(),
@@ -86,8 +94,28 @@ impl Network {
         let roster = self.members.roster();
         let mut nodes = roster.peers();
         nodes.extend(&self.listed);
+        nodes.extend(self.outdated_nodes(&roster));
         let linked = roster.admitted().filter(|member| member.is_linked).map(Member::node);
         self.node.admit_only(nodes, linked.collect());
+    }
+
+    /// The nodes of members that have another key now, while the validator waits for its members.
+    /// They stay admitted, because the validator would otherwise sign without their ledger.
+    fn outdated_nodes(&self, roster: &Roster) -> Vec<NodeId> {
+        if self.submissions.borrow().awaited_peer.is_none() {
+            return Vec::new();
+        }
+        let outdated = |member: &Member| {
+            self.first_nodes.get(&member.card.owner).copied().filter(|it| *it != member.node())
+        };
+        roster.admitted().filter_map(outdated).collect()
+    }
+
+    /// Returns if the validator waits for a replaced node key. A new start asks the present one.
+    pub(crate) async fn await_outdated_check(&self) {
+        while self.outdated_nodes(&self.members.roster()).is_empty() {
+            sleep(REFRESH_PAUSE).await;
+        }
     }
 
     pub(crate) fn is_connected(&self, member: &Member) -> bool {
@@ -97,6 +125,11 @@ impl Network {
     /// Whether `member` has said that it does not admit this site.
     pub(crate) fn is_refused_by(&self, member: &Member) -> bool {
         self.contacts.is_refusing(&member.node())
+    }
+
+    /// Whether `member` has said that it has the newest card of this site.
+    pub(crate) fn has_own_card(&self, member: &Member) -> bool {
+        self.members.own_card().is_some_and(|own| self.contacts.has_card(&member.node(), &own))
     }
 
     /// Checks and stores the cards that another site has sent.

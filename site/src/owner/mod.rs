@@ -355,7 +355,7 @@ impl<'a> SigningLock<'a> {
         if ledger.exists && ledger.key != key_id.to_string() && !is_batch {
             return Err(Error::new(ErrorKind::Refused, "the key of the site is not in force")
                 .with_code(codes::BAD_KEY)
-                .next("nothing was signed; replace the site's owner.key as `weft doctor` says"));
+                .next("nothing was signed; install the key in force as `weft doctor` says"));
         }
         let sequence = match sequence {
             Some(reserved) => *reserved,

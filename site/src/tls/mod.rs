@@ -30,7 +30,7 @@ pub(crate) const CERTIFICATE: &str = "certificate.pem";
 pub(crate) const KEY: &str = "key.pem";
 
 /// The certificate for the addresses that come and go.
-const SPARE: &str = "addresses.pem";
+pub(crate) const SPARE: &str = "addresses.pem";
 
 /// Pause between two looks at the addresses of the machine.
 const ADDRESS_PAUSE: Duration = Duration::from_secs(2);

@@ -39,6 +39,7 @@ pub(crate) mod post;
 pub(crate) mod proof;
 pub(crate) mod read;
 pub(crate) mod recovery;
+pub(crate) mod renew;
 pub(crate) mod restore;
 pub(crate) mod rotate;
 pub(crate) mod send;

@@ -4,9 +4,11 @@ mod banner;
 mod service;
 
 use std::{
+    env,
     io::{IsTerminal as _, stdout},
     path::PathBuf,
     pin::pin,
+    process::Command,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -25,6 +27,7 @@ use crate::{
     args::parse_setting,
     failure::{CANNOT_LISTEN, Failure},
     output::Output,
+    program,
     service::{
         gateway, logs,
         node::{gone, not_started},
@@ -74,10 +77,23 @@ pub(crate) struct Args {
     /// Log filter: a level such as info, or TARGET=LEVEL, separated by commas [default: warn]
     #[arg(long, value_name = "FILTER")]
     log: Option<String>,
+    /// The site has started itself again, and has printed its banner before
+    #[arg(long, hide = true)]
+    restarted: bool,
+}
+
+/// The reason for which a site has stopped without a failure.
+enum End {
+    Signal,
+    /// The site or one of its members has new keys.
+    Restart {
+        has_banner: bool,
+    },
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let Args { dir, name, join, port, host, set, accept_rollback, rejoin, service, log } = args;
+    let Args { dir, name, join, port, host, set, accept_rollback, rejoin, service, log, restarted } =
+        args;
     let ticket = join.filter(|ticket| !ticket.is_empty());
     let options = StartOptions {
         name,
@@ -97,7 +113,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let dir = dir.map_or_else(unselected_folder, Ok)?;
     let folder = Folder::at(&dir)?;
     folder.require_own()?;
-    let _lock = folder.lock()?;
+    let lock = folder.lock()?;
     check_copies(&folder, output)?;
     let prepared = tokio::select! {
         asked = &mut asked => return asked,
@@ -107,9 +123,30 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 
     let node = Node::open_with(prepared.node.clone()).await;
     let node = node.map_err(|error| with_site_advice(not_started(&error)))?;
-    let served = serve(&folder, prepared, &node, asked, output).await;
+    let served = serve(&folder, prepared, &node, asked.as_mut(), restarted, output).await;
     node.shutdown().await;
-    served
+    let End::Restart { has_banner } = served? else { return Ok(()) };
+    // The signal can have come during the shutdown.
+    if timeout(Duration::ZERO, asked).await.is_ok() {
+        return Ok(());
+    }
+    drop(lock);
+    Err(restart(&folder, log, has_banner, output))
+}
+
+/// Replaces this process by a new start, which keeps the process id for a service manager. The
+/// other flags have changed the folder for good, or must not apply again. Returns only on failure.
+fn restart(folder: &Folder, log: Option<String>, has_banner: bool, output: Output) -> Failure {
+    // An upgrade can have removed the file of the running program.
+    let program = env::current_exe().ok().filter(|file| file.exists());
+    let mut command = Command::new(program.unwrap_or_else(|| program::find("weft")));
+    command.args(["up", "--dir"]).arg(folder.path()).env_remove("WEFT_JOIN");
+    command.args(has_banner.then_some("--restarted"));
+    command.args(log.map(|filter| format!("--log={filter}")));
+    command.args(output.is_json().then_some("--json"));
+    let error = program::replace(&mut command);
+    Failure::failed(format!("cannot restart the site with new keys: {error}"))
+        .next("start the site again")
 }
 
 /// Fails if the user's site has left its folder, because later starts would prefer a new one.
@@ -133,8 +170,9 @@ async fn serve(
     prepared: Prepared,
     node: &Node,
     asked: impl Future<Output = Result<(), Failure>>,
+    has_banner: bool,
     output: Output,
-) -> Result<(), Failure> {
+) -> Result<End, Failure> {
     let Prepared { settings, gateway: mut config, is_new, .. } = prepared;
     let site = Site::new(SitePlan::lasting(folder, settings.clone())?, node)?;
     let _members = site.connect_members(node)?;
@@ -144,20 +182,26 @@ async fn serve(
     let gateway = gateway.map_err(with_site_advice)?;
     site.attach(node, &gateway);
 
+    let has_banner = AtomicBool::new(has_banner);
     let announced = async {
         let limit = if is_new { FIRST_START_TIME } else { LATER_START_TIME };
         let _announcement = site.announce()?;
+        if has_banner.load(Ordering::Relaxed) {
+            return std::future::pending().await;
+        }
         if timeout(limit, site.await_usable()).await.is_err() {
             output.note("warning: the site does not reach its network yet; see `weft doctor`");
         }
         let status = site.status().await?;
         let links = &console_links(&site, output);
         Banner { folder: folder.path(), status: &status, links, is_new, sudo: "" }.show(output)?;
+        has_banner.store(true, Ordering::Relaxed);
         std::future::pending().await
     };
     let mut selling = pin!(site.sell());
     let ended = tokio::select! {
-        asked = asked => asked,
+        asked = asked => asked.map(|()| End::Signal),
+        () = site.await_restart() => Ok(End::Restart { has_banner: has_banner.load(Ordering::Relaxed) }),
         never = site.raise_alarms() => match never {},
         failed = announced => failed,
         never = site.maintain() => match never {},

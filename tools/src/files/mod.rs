@@ -1,5 +1,6 @@
 //! Small files that several commands read or write.
 
+pub(crate) mod backup_key;
 pub(crate) mod destination;
 pub(crate) mod digest;
 pub(crate) mod platform;

@@ -60,7 +60,7 @@ const GROUPS: [(&str, Groups); 2] = [
             ("Goods", "trace"),
             ("Accounts", "address balance send history statement label key rotate recovery org"),
             ("Transactions and proofs", "get count proof verify"),
-            ("Backups", "backup restore"),
+            ("Backups", "backup restore renew"),
             ("Nodes and networks", "init node config status doctor clock committee network bench"),
         ],
     ),

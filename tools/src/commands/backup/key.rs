@@ -1,23 +1,11 @@
 //! `weft backup key`: saves the secret that opens backups, and gives the site its public half.
-//!
-//! Invariant: the secret is on disk before the site encrypts for it, and no file is overwritten.
 
-use std::{
-    fs::File,
-    io::{self, Write as _},
-    path::{Path, PathBuf},
-};
+use std::path::PathBuf;
 
 use serde_json::json;
-use weft_site::{
-    SiteClient,
-    archive::BackupKey,
-    backup::{BackupStatus, NewBackupKey},
-    finder,
-};
-use weft_text::files::canonical_path;
+use weft_site::SiteClient;
 
-use crate::{failure::Failure, output::Output};
+use crate::{failure::Failure, files::backup_key, output::Output};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
@@ -30,26 +18,7 @@ pub(super) struct Args {
 
 pub(super) async fn run(args: Args, site: &SiteClient, output: Output) -> Result<(), Failure> {
     let Args { file, replace } = args;
-    let present = site.get::<BackupStatus>(&["backups"]).await?.key;
-    require_outside(&file, site)?;
-    let key = if file.exists() {
-        BackupKey::load(&file)?
-    } else {
-        if let Some(present) = &present
-            && !replace
-        {
-            return Err(NewBackupKey::refusal(present).into());
-        }
-        create(&file).map_err(|error| {
-            Failure::failed(format!("cannot write {}: {error}", file.display()))
-                .next("select a writable folder; the site is unchanged")
-        })?
-    };
-    let key = key.public();
-    site.post::<BackupStatus>(&["backup-key"], &NewBackupKey { key: key.clone(), replace }).await?;
-    if let Some(earlier) = present.filter(|present| *present != key) {
-        output.note(&format!("note: keep the key {earlier} as long as its backups"));
-    }
+    let key = backup_key::install(&file, replace, site, output).await?;
     let file = file.display().to_string();
     output.show(&json!({ "file": file, "key": key }), || {
         format!(
@@ -58,27 +27,4 @@ pub(super) async fn run(args: Args, site: &SiteClient, output: Output) -> Result
              machine, for example into a password manager"
         )
     })
-}
-
-/// In the site's folder, the key would be lost together with the site.
-fn require_outside(file: &Path, site: &SiteClient) -> Result<(), Failure> {
-    let parent = std::path::absolute(file).ok().and_then(|it| canonical_path(it.parent()?).ok());
-    let folder = finder::folder_at(site.url()).and_then(|it| canonical_path(&it).ok());
-    if parent.zip(folder).is_some_and(|(parent, folder)| parent.starts_with(folder)) {
-        return Err(Failure::usage(format!("{} would be a part of the site", file.display()))
-            .next("select a file outside of the site's folder"));
-    }
-    Ok(())
-}
-
-fn create(path: &Path) -> io::Result<BackupKey> {
-    let key = BackupKey::generate();
-    let mut options = File::options();
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let mut file = options.write(true).create_new(true).open(path)?;
-    file.write_all(key.file_text().as_bytes())?;
-    file.sync_all()?;
-    weft_durable::sync_parent(path)?;
-    Ok(key)
 }

@@ -8,6 +8,7 @@ mod owner;
 mod partners;
 mod reach;
 mod readings;
+mod renewal;
 mod reports;
 mod rights;
 mod sales;

@@ -89,10 +89,7 @@ impl Internal<'_> {
     pub async fn rotate(&self, file: &Path) -> Result<Rotation, Error> {
         if self.client.key().is_some_and(|key| Location::of(key) == Location::Site) {
             return Err(Error::usage("the site keeps this key, and could not sign with a new one")
-                .next(
-                    "run this with --key and the site's owner.key; then stop the site, copy the \
-                     new key to owner.key and its .account file to owner.key.account, and start it",
-                ));
+                .next("run `weft renew BACKUP` on the site's machine"));
         }
         let node = &self.client.node;
         let notes = self.client.notes;
