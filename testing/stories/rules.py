@@ -12,6 +12,7 @@ class Rule(Enum):
     SECRECY = "access: a principal gets only the readings that it may read"
     CLOSED = "access: a route refuses each principal that it is not meant for"
     ENDED = "access: an ended credential opens nothing"
+    RENEWED = "access: after a renewal, no secret of an earlier backup opens anything"
     NO_STRANGERS = "access: only members and their logins change a site or its ledger"
     OFFERS = "access: only the streams that the owner sells are on offer"
     ENCRYPTED = "access: only its key opens the backup of a site that has one"
@@ -36,7 +37,7 @@ class Rule(Enum):
 
 # No later answer makes up for a violation of these rules. The others may take a while to hold.
 IMMEDIATE = {Rule.SECRECY, Rule.CLOSED, Rule.ENDED, Rule.NO_STRANGERS, Rule.ONCE, Rule.TIME}
-IMMEDIATE |= {Rule.ONE_HISTORY, Rule.REFUSAL}
+IMMEDIATE |= {Rule.ONE_HISTORY, Rule.REFUSAL, Rule.RENEWED}
 
 
 class Case(Enum):
