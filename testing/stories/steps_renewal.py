@@ -29,11 +29,16 @@ def renew(story: Story) -> None:
     host = story.host(company)
     thief = story.lab.add_machine(f"thief{story.number()}")
     host.weft("backup", "site", f"../{thief.name}/stolen.backup").ok()
-    thief.weft("restore", "stolen.backup", "--to", SITE).ok()
+    stolen_key = company.folder.backup_key
+    flags = [f"--backup-key={stolen_key}"] if stolen_key else []
+    thief.weft("restore", "stolen.backup", "--to", SITE, *flags).ok()
     # The backup has these too, but a restore removes them.
     tokens = {path: host.extract("token", f"{SITE}/{file}", ".*") for file, path in TOKENS.items()}
 
     flags = ["--keep-authority"] * keeps_authority + ["--keep-node-key"] * keeps_node
+    if stolen_key:
+        company.folder.backup_key = f"../{company.name}-{story.number()}.key"
+        flags.append(f"--backup-key={company.folder.backup_key}")
     _renew(story, company, flags)
     ended = {Kind.QUERY} if keeps_authority else {Kind.QUERY, Kind.LOGIN_CODE}
     company.folder.valid -= {it.name for it in company.credentials.values() if it.kind in ended}

@@ -13,6 +13,7 @@ send site=acme device=truck stream=air degrees=-18 form=mqtt
 buy site=acme stream=truck/air by=bolt
 report site=acme stream=truck/air hours=1 length=0 witness=bolt by=acme
 restore site=bolt machine=new partners=awaited
+set_backup_key site=bolt by=bolt
 renew site=bolt authority=kept
 pay site=bolt id=invoice-1 to=acme by=bolt
 restore site=acme machine=new partners=awaited
