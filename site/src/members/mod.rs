@@ -345,6 +345,16 @@ impl Members {
         earlier_keys(&identity.folder).unwrap_or_default().iter().filter_map(sign).collect()
     }
 
+    /// Whether `card` has the accounts and their keys of the stored card, and another node key.
+    fn has_only_new_node(&self, card: &SignedCard) -> bool {
+        self.file.get().cards.get(&card.owner).is_some_and(|stored| {
+            stored.owner_key() == card.owner_key()
+                && stored.gateway == card.gateway
+                && stored.gateway_key() == card.gateway_key()
+                && stored.node() != card.node()
+        })
+    }
+
     fn is_of_network(&self, card: &Card) -> bool {
         self.identity.as_ref().is_some_and(|identity| {
             // An account has one address per kind of network.

@@ -161,6 +161,10 @@ impl Network {
         if !self.members.is_of_network(&card) || !card.verify() {
             return None;
         }
+        // A joining node reads no ledger, and can be waiting for just the node of this card.
+        if self.submissions.borrow().is_joining && self.members.has_only_new_node(&card) {
+            return Some(CheckedCard { card, is_in_force: true });
+        }
         self.is_in_force(&card.gateway, card.gateway_key()).await?;
         let is_in_force = self.is_in_force(&card.owner, card.owner_key()).await?;
         Some(CheckedCard { card, is_in_force })
