@@ -38,7 +38,7 @@ use crate::{
     backup::{self, Backups},
     counter::Counter,
     credentials,
-    folder::{Folder, cannot_use, read_optional, write_secret},
+    folder::{Folder, cannot_use, read_optional, remove_file, write_secret},
     front,
     guest_accounts::GuestAccounts,
     history::{self, History},
@@ -170,7 +170,7 @@ impl Site {
                 node.set_site_owner(owner);
                 local_network = settings.local_network()?;
                 // The gateway creates a new one, so that no copy of the folder has a valid token.
-                crate::folder::remove_file(&OperatorToken::beside(&plan.registry).path())?;
+                remove_file(&OperatorToken::beside(&plan.registry).path())?;
                 listed_peers.extend(settings.node(&plan.folder)?.p2p.peers.iter().map(|it| it.id));
                 let genesis = weft_keys::genesis_file::load(&plan.folder.genesis())?;
                 Members::open(&plan.folder, settings, &genesis, access.clone())?

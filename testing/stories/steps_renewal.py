@@ -32,7 +32,7 @@ def renew(story: Story) -> None:
     stolen_key = company.folder.backup_key
     flags = [f"--backup-key={stolen_key}"] if stolen_key else []
     thief.weft("restore", "stolen.backup", "--to", SITE, *flags).ok()
-    # The backup has these too, but a restore removes them.
+    # A copy of the folder has these too, and so has a backup of 0.3.0.
     tokens = {path: host.extract("token", f"{SITE}/{file}", ".*") for file, path in TOKENS.items()}
 
     flags = ["--keep-authority"] * keeps_authority + ["--keep-node-key"] * keeps_node

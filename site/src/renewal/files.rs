@@ -18,7 +18,7 @@ use weft_keys::{
     Seed,
     account_file::{self, AccountLink},
 };
-use weft_registry::{OperatorToken, PrivateDevices, Registrar};
+use weft_registry::{PrivateDevices, Registrar};
 use weft_sdk::{Error, account::address_of, market::context::ENDPOINT_FILE};
 use weft_text::files::beside;
 
@@ -180,7 +180,6 @@ fn install_secret(folder: &Folder, new: &Folder, secret: Secret) -> Result<(), E
 /// The start creates each of these secrets anew.
 fn end_tokens(folder: &Folder) -> Result<(), Error> {
     remove_file(&folder.local_login())?;
-    remove_file(&OperatorToken::beside(&folder.registry()).path())?;
     weft_gateway::hosted::end_tokens(&folder.gateway()).map_err(Error::failed)?;
     let ended = weft_node::copy::end_grant_tokens(&folder.node());
     ended.map_err(|error| cannot_use(&folder.node(), &error))?;
