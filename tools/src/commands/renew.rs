@@ -16,7 +16,7 @@ use weft_sdk::governance::effect::rows;
 use weft_site::{
     SiteClient,
     archive::BackupKey,
-    backup::{self, BackupStatus},
+    backup::{self, BackupStatus, Erased},
     finder,
     renewal::{CreatedKeys, Plan, Progress, Request, Secret},
 };
@@ -95,8 +95,11 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let (site, progress) = follow(&folder, args.patience).await?;
     await_commit(&site).await;
     // The first backup has the old ledger, so its restore would have to repeat the renewal.
-    backup::download(&site, &args.file).await.map_err(|error| {
-        Failure::from(error).during("the keys have changed, but the final backup has failed")
+    backup::download(&site, &args.file, Erased::Purge).await.map_err(|error| {
+        Failure::from(error).during("the keys have changed, but the final backup has failed").next(
+            "run `weft backup site FILE`; the first backup has the new keys, but \
+             can have erased readings",
+        )
     })?;
     show(&args.file, plan, &progress, output)
 }
@@ -133,7 +136,8 @@ async fn begin(site: &SiteClient, args: &Args, output: Output) -> Result<Plan, F
         backup_key::install(file, true, site, output).await?;
     }
     let keys: CreatedKeys = site.post(&["renewal"], &request).await?;
-    let written = backup::download(site, &args.file).await;
+    // A purge that fails must not leave stolen keys in force. The final backup replaces this one.
+    let written = backup::download(site, &args.file, Erased::Keep).await;
     written.map_err(|error| Failure::from(error).during("nothing was renewed"))?;
     match site.post::<Progress>(&["renewal", "confirmation"], &keys).await {
         Ok(_) => Ok(plan),
