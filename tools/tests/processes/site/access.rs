@@ -62,7 +62,7 @@ fn staff_does_its_work_and_cannot_reach_the_money() {
     }
     let owner = site.value("address")["address"].as_str().unwrap().to_owned();
     for line in [
-        &format!("send {owner} 5000 --yes"),
+        &format!("send {owner} 5000"),
         "device new door --public",
         "device token roof",
         "device set freezer --public --yes",
@@ -110,12 +110,12 @@ fn the_credentials_of_a_login_end_with_it() {
     assert_eq!(ended["ended"].as_array().unwrap().len(), 6, "{ended}");
     assert_eq!(statuses(), [200, 401, 401, 401]);
     assert_ne!(phone.run("status").code, 0);
-    assert_eq!(credentials(&site), ["query/door by -", "device/door by laptop"]);
+    assert_eq!(credentials(&site), ["code/browser-1 by -", "query/door by -", "device/door by laptop"]);
     site.publish(&door, "2");
 
     assert_eq!(site.value("login --end laptop --replace-tokens")["replaced"][0]["name"], "door");
     assert_eq!(site.http("POST", "/up/door/temp", &door.token, "3").unwrap().0, 401);
-    assert_eq!(credentials(&site), ["query/door by -", "device/door by -"]);
+    assert_eq!(credentials(&site), ["code/browser-1 by -", "query/door by -", "device/door by -"]);
 }
 
 #[test]
