@@ -207,7 +207,7 @@ def overstep(story: Story) -> None:
         "link": ("share", device, "--link"),
         "token": ("token", "new", "intruder", "--all"),
         "login": ("login", "--new", "intruder"),
-        "publish": ("device", "set", device, "--public", "--yes"),
+        "publish": ("device", "set", device, "--public"),
         "erase": ("device", "erase", device, "--since", EVER, "--yes"),
         "retire": ("device", "retire", device, "--yes"),
         "back_up": ("backup", "site", "copy"),

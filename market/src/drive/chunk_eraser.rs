@@ -4,16 +4,43 @@
 //! pay again. The record of the chunk stays, so the free sample and the position in the source do
 //! not move.
 
-use std::{ops::Range, sync::Arc};
+use std::{ops::Range, path::Path, sync::Arc};
 
 use tokio::task::spawn_blocking;
-use weft_core::time::Time;
+use weft_core::{time::Time, tx::StreamName};
 
 use crate::{
     access::is_outside,
     seal::{self, StreamSecret},
-    store::{SellerRecords, StoreError, StoredChunk, WriteBatch, erase_chunk, put_examined},
+    store::{
+        FjallStore, SellerRecords, SharedRecords, StoreError, StoredChunk, WriteBatch, erase_chunk,
+        put_examined,
+    },
 };
+
+/// Copies the store of a stopped seller with many streams from `from` to `to`, without the chunks
+/// that have a reading in the erased spans of their stream. Changes `from`. Blocks.
+///
+/// A store keeps a deleted ciphertext in its files, and an ended sale learns of no erasure.
+#[doc(hidden)]
+pub fn copy_without_erased(
+    from: &Path,
+    to: &Path,
+    spans_of: impl Fn(&StreamName) -> Vec<Range<Time>>,
+) -> Result<(), StoreError> {
+    let store = Arc::new(FjallStore::open_without_bill(from)?);
+    let shared = SharedRecords(store.clone());
+    for stream in shared.streams()? {
+        let spans = spans_of(&stream);
+        if !spans.is_empty() {
+            let records = shared.of_stream(&stream);
+            // The stream has its secret, so the fresh one is never stored.
+            let secret = records.open(&stream, [0; 32])?;
+            ChunkEraser { records, secret, spans: spans.into() }.erase_pages()?;
+        }
+    }
+    store.copy_to(to)
+}
 
 /// Applies the erased spans of a stream to its chunks.
 #[derive(Clone)]

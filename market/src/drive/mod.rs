@@ -50,6 +50,8 @@ mod shared_store;
 mod terms_request;
 
 #[doc(hidden)]
+pub use self::chunk_eraser::copy_without_erased;
+#[doc(hidden)]
 pub use self::{
     batch_bundler::STREAM_BATCHES_MAX,
     failed_body::FailedBody,

@@ -46,6 +46,9 @@ const BILL_TABLE: u8 = 8;
 /// Size of a memtable for a store without chunks, in bytes.
 const SMALL_MEMTABLE_BYTES: u64 = 2 << 20;
 
+/// Bytes of records that a copy writes at once.
+const COPY_BATCH_BYTES: usize = 4 << 20;
+
 /// Store in a directory.
 pub struct FjallStore {
     database: Database,
@@ -100,6 +103,26 @@ impl FjallStore {
     #[doc(hidden)]
     pub fn exists(dir: &Path) -> bool {
         weft_durable::read_text(dir.join("format")).is_ok_and(|found| found.trim_end() == FORMAT)
+    }
+
+    /// Writes all present records into a new store in `dir`, whose files then have no deleted one.
+    pub(crate) fn copy_to(&self, dir: &Path) -> Result<(), StoreError> {
+        let copy = Self::open_without_bill(dir)?;
+        let failed = |error| copy.stop("cannot copy the store", &error);
+        let mut batch = copy.database.batch();
+        let mut bytes = 0;
+        for record in self.database.snapshot().iter(&self.records) {
+            let (key, value) = record.into_inner().map_err(failed)?;
+            bytes += key.len() + value.len();
+            batch.insert(&copy.records, key, value);
+            if bytes >= COPY_BATCH_BYTES {
+                let full = std::mem::replace(&mut batch, copy.database.batch());
+                copy.database.write(full).map_err(failed)?;
+                bytes = 0;
+            }
+        }
+        copy.database.write(batch).and_then(|()| copy.database.sync()).map_err(failed)?;
+        copy.create_bill_file().map(drop)
     }
 
     fn write_records(

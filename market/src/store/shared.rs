@@ -35,6 +35,20 @@ impl SharedRecords {
         SellerRecords::in_shared(self.0.clone(), stream)
     }
 
+    /// The names of all streams that the store has ever had.
+    pub(crate) fn streams(&self) -> Result<Vec<StreamName>, StoreError> {
+        let mut names = Vec::new();
+        let mut from = Vec::new();
+        loop {
+            let page = self.0.list(Table::Single, &from, super::PAGE)?;
+            let Some((last, _)) = page.last() else { return Ok(names) };
+            from = [last.as_slice(), &[0]].concat();
+            let named = page.iter().filter(|(key, _)| key.get(16..) == Some(b"stream"));
+            let parse = |name| StreamName::parse(str::from_utf8(name).ok()?).ok();
+            names.extend(named.filter_map(|(_, name)| parse(name)));
+        }
+    }
+
     /// Notes that the stream knows all its batches, also those of the following bodies.
     pub(crate) fn mark_served(batch: &mut WriteBatch, scope: Scope) {
         batch.put(Table::Single, &[SERVED, &scope.0].concat(), Vec::new());

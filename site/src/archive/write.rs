@@ -94,6 +94,33 @@ impl Backup {
         self.entries.retain(|entry| entry.name != name);
     }
 
+    /// Replaces the folder `name` by the one that `rewrite` makes of a copy of it. Both lie in the
+    /// new folder `scratch`, which the caller can remove afterwards.
+    pub(crate) fn rewrite(
+        &mut self,
+        name: &Path,
+        scratch: &Path,
+        rewrite: impl FnOnce(&Path, &Path) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        let from = scratch.join("from");
+        let to = scratch.join("to");
+        let extract = |entry: &SnapshotEntry| {
+            let Ok(rest) = entry.name.strip_prefix(name) else { return Ok(()) };
+            let path = from.join(rest);
+            let Some((_, mut bytes)) = entry.content()? else { return fs::create_dir_all(path) };
+            io::copy(&mut bytes, &mut File::create(path)?).map(drop)
+        };
+        self.entries.iter().try_for_each(extract).map_err(unreadable)?;
+        rewrite(&from, &to)?;
+        self.entries.retain(|entry| !entry.name.starts_with(name));
+        // The snapshot keeps the files open, so they outlast their folder.
+        for mut entry in snapshot_files(&[to]).map_err(unreadable)? {
+            entry.name = name.join(&entry.name);
+            self.entries.push(entry);
+        }
+        Ok(())
+    }
+
     /// The size of the files together, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
         let files = self.entries.iter().filter_map(|entry| Some(entry.content().ok()??.0));

@@ -7,9 +7,15 @@
 
 mod rotation;
 pub(crate) mod schedule;
+mod sold;
 mod state;
 
-use std::{io::Write as _, path::Path, time::Duration};
+use std::{
+    io::Write as _,
+    path::Path,
+    sync::{Mutex, PoisonError},
+    time::Duration,
+};
 
 use serde::{Deserialize, Serialize};
 use tokio::{
@@ -114,12 +120,16 @@ impl NewBackupKey {
 /// encrypted if the folder has a backup key. Blocks.
 pub fn copy(folder: &Folder, file: &Path) -> Result<WrittenBackup, Error> {
     folder.as_owner(|| purge(folder))?;
-    copy_with_erased(folder, file)
+    write(folder, file, Erased::Purge)
 }
 
 /// As [`copy`], but leaves erased readings in the files.
 pub fn copy_with_erased(folder: &Folder, file: &Path) -> Result<WrittenBackup, Error> {
-    let backup = folder.as_owner(|| take(folder))?;
+    write(folder, file, Erased::Keep)
+}
+
+fn write(folder: &Folder, file: &Path, erased: Erased) -> Result<WrittenBackup, Error> {
+    let backup = folder.as_owner(|| take(folder, erased, || {}))?;
     let key = folder.as_owner(|| Ok(BackupState::open(folder)?.get().key.clone()))?;
     let bytes = backup.write_checked(file, key.as_ref())?;
     let recorded = folder.as_owner(|| record(folder, backup.manifest.time));
@@ -183,8 +193,8 @@ pub(crate) async fn take_running(site: &Site, erased: Erased) -> Result<Backup, 
         sleep(SEAL_TIME).await;
     }
     let folder = site.plan.folder.clone();
-    let _pause = site.sales.pause();
-    spawn_blocking(move || take(&folder)).await.map_err(Error::failed)?
+    let pause = site.sales.pause();
+    spawn_blocking(move || take(&folder, erased, || drop(pause))).await.map_err(Error::failed)?
 }
 
 /// Removes the erased readings from the files of a stopped site. Opens no store of a site without
@@ -207,17 +217,6 @@ fn purge(folder: &Folder) -> Result<(), Error> {
         .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
-/// The warning about a seller, whose files keep deleted chunks until a compaction.
-pub fn sold_copies_warning(folder: &Folder) -> Option<String> {
-    let mut entries = folder.market().read_dir().ok()?.flatten();
-    let has_sold = entries.any(|entry| entry.file_name().to_string_lossy().starts_with("sell-"));
-    (has_sold && has_spans(&Retentions::load(&folder.registry()).ok()?)).then(|| {
-        "warning: if you have erased readings of a stream that was for sale, a backup can still \
-         have the seller's copy of them"
-            .to_owned()
-    })
-}
-
 fn has_spans(erasures: &Retentions) -> bool {
     erasures.devices.values().any(|rules| !rules.erased.is_empty())
 }
@@ -230,8 +229,22 @@ fn not_purged(cause: impl std::fmt::Display) -> Error {
     )
 }
 
-/// Takes the snapshot. Refuses a site that could not start from it. Blocks.
-pub(crate) fn take(folder: &Folder) -> Result<Backup, Error> {
+/// Takes the snapshot, calls `resume`, and then purges the seller's store. Blocks.
+fn take(folder: &Folder, erased: Erased, resume: impl FnOnce()) -> Result<Backup, Error> {
+    // The copies of one backup must stay out of the snapshot of another.
+    static TAKING: Mutex<()> = Mutex::new(());
+    let _taking = TAKING.lock().unwrap_or_else(PoisonError::into_inner);
+    sold::remove_scratch(folder)?;
+    let mut backup = snapshot(folder)?;
+    resume();
+    if erased == Erased::Purge {
+        sold::leave_out_erased(folder, &mut backup).map_err(|error| not_purged(error.cause()))?;
+    }
+    Ok(backup)
+}
+
+/// Refuses a site that could not start from its snapshot. Blocks.
+fn snapshot(folder: &Folder) -> Result<Backup, Error> {
     let settings = SiteSettings::load(folder)?.filter(|settings| settings.is_created);
     let settings = settings.ok_or_else(|| {
         Error::usage(format!("{} has no site", folder.path().display()))
@@ -256,7 +269,7 @@ pub(crate) fn status(site: &Site) -> BackupStatus {
     BackupStatus {
         key: state.key.clone(),
         schedule: site.backups.listed(),
-        notes: Vec::from_iter(sold_copies_warning(&site.plan.folder)),
+        notes: Vec::new(),
         last_backup: last_time(&site.plan.folder),
         downloads: state.downloads.clone(),
     }

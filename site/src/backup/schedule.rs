@@ -224,7 +224,7 @@ pub(crate) async fn set(site: &Site, new: NewSchedule) -> Result<Vec<String>, Er
     let own = site.plan.folder.clone();
     let prepared = spawn_blocking(move || prepare_folder(&own, &folder));
     let folder = prepared.await.map_err(Error::failed)??;
-    let mut notes = Vec::from_iter(super::sold_copies_warning(&site.plan.folder));
+    let mut notes = Vec::new();
     if is_same_disk(site.plan.folder.path(), &folder) {
         notes.push(format!(
             "warning: {} is on the disk of the site; copy its files to another disk regularly",

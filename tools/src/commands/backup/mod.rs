@@ -120,12 +120,10 @@ async fn write_site(
     if let Ok(site) = finder::client_of(folder.path()) {
         return download(&site, file, erased, output).await;
     }
-    let written = match erased {
+    Ok(match erased {
         Erased::Purge => backup::copy(&folder, file)?,
         Erased::Keep => backup::copy_with_erased(&folder, file)?,
-    };
-    backup::sold_copies_warning(&folder).iter().for_each(|warning| output.note(warning));
-    Ok(written)
+    })
 }
 
 async fn download(

@@ -65,8 +65,8 @@ fn staff_does_its_work_and_cannot_reach_the_money() {
         &format!("send {owner} 5000"),
         "device new door --public",
         "device token roof",
-        "device set freezer --public --yes",
-        "device set freezer --keep 1d --yes",
+        "device set freezer --public",
+        "device retention freezer --keep 1d --yes",
         "device erase freezer --since 1d --yes",
         "share freezer --link",
         "token new mine --all",
@@ -110,7 +110,10 @@ fn the_credentials_of_a_login_end_with_it() {
     assert_eq!(ended["ended"].as_array().unwrap().len(), 6, "{ended}");
     assert_eq!(statuses(), [200, 401, 401, 401]);
     assert_ne!(phone.run("status").code, 0);
-    assert_eq!(credentials(&site), ["code/browser-1 by -", "query/door by -", "device/door by laptop"]);
+    assert_eq!(
+        credentials(&site),
+        ["code/browser-1 by -", "query/door by -", "device/door by laptop"]
+    );
     site.publish(&door, "2");
 
     assert_eq!(site.value("login --end laptop --replace-tokens")["replaced"][0]["name"], "door");

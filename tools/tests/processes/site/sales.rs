@@ -131,3 +131,38 @@ fn a_restored_site_sells_after_a_confirmation_and_nothing_twice() {
     assert!(visitor.buy(&offer, "new", "4").starts_with("1 "));
     assert!(site.run("market bill --json").ok().contains("was restored"));
 }
+
+#[test]
+#[ignore = "long"]
+fn a_backup_has_no_erased_chunk_of_an_ended_sale_and_sells_the_others() {
+    use weft_market::store::{FjallStore, Store as _, Table};
+
+    let mut site = TestSite::start("");
+    site.publish(&site.add_sensor("erased"), "11");
+    site.publish(&site.add_sensor("kept"), "22");
+    let visitor = Visitor::of(&site);
+    let sell = |site: &TestSite, stream| {
+        let sale = site.value(&format!("market sell {stream} --price 2 --site"));
+        sale["offer"].as_str().unwrap().to_owned()
+    };
+    visitor.buy(&sell(&site, "erased/temp"), "first", "11");
+    let offer = sell(&site, "kept/temp");
+    visitor.buy(&offer, "first", "22");
+    site.run("market end erased/temp").ok();
+    site.run("device erase erased --since 1h --yes").ok();
+    site.run("backup site after.backup").ok();
+    site.kill();
+
+    let store = FjallStore::open(&site.folder().join("market/sell-streams")).unwrap();
+    let backup = std::fs::read(site.home.path().join("after.backup")).unwrap();
+    let ciphertexts = store.list(Table::Ciphertext, &[], 9).unwrap();
+    let is_in_backup = |bytes: &[u8]| backup.windows(bytes.len()).any(|window| window == bytes);
+    assert_eq!(ciphertexts.len(), 2);
+    assert_eq!(ciphertexts.iter().filter(|(_, bytes)| is_in_backup(bytes)).count(), 1);
+    drop(store);
+
+    site.run("restore after.backup --replace").ok();
+    site.up("");
+    site.run("market sales --confirm").ok();
+    assert_eq!(visitor.buy(&sell(&site, "kept/temp"), "second", "22"), "22");
+}
