@@ -13,7 +13,7 @@ use super::{
     node_key::{names, needs_removal, weight},
     require_current,
 };
-use crate::site::Site;
+use crate::{restore::require_caught_up, site::Site};
 
 /// Answer of `POST /renewal/plan`.
 #[derive(Default, Serialize, Deserialize)]
@@ -27,6 +27,7 @@ pub struct Plan {
 /// Fails if the site cannot renew its secrets now. Changes nothing.
 pub(crate) async fn plan(site: &Site, request: &Request) -> Result<Plan, Error> {
     site.settings().map_err(|_| Error::usage("`weft dev` renews nothing").next("use `weft up`"))?;
+    require_caught_up(site).await?;
     require_current(site).await?;
     let mut plan = Plan::default();
     plan.effects.push(
