@@ -100,6 +100,7 @@ pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared,
     }
     // A refused flag changes nothing, and creates no site.
     notes.extend(trial::try_changes(folder, &settings, stored.as_ref())?);
+    notes.extend(settings.public_url_note());
     let access = Arc::new(AccessStore::open(folder)?);
     let moves = check_moves(folder, stored.as_ref(), &access, &partner_hosts)?;
     if stored.as_ref() != Some(&settings) {

@@ -104,6 +104,16 @@ pub(crate) fn shorten<T>(
 
 /// Returns a host for this site in its usual spelling. Refuses one that no client can reach.
 pub(crate) fn parse_host(text: &str) -> Result<String, Error> {
+    let host = parse_remote_host(text)?;
+    if host.parse::<Ipv6Addr>().is_ok() && !has_ipv6() {
+        return Err(Error::usage(format!("invalid host {text:?}"))
+            .next("this machine has no IPv6; write a name or an IPv4 address"));
+    }
+    Ok(host)
+}
+
+/// As [`parse_host`], for a host that can be another machine.
+pub(crate) fn parse_remote_host(text: &str) -> Result<String, Error> {
     let invalid = |next: &str| Error::usage(format!("invalid host {text:?}")).next(next);
     let bare = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(text);
     let Ok(ip) = bare.parse().map(|ip: IpAddr| ip.to_canonical()) else {
@@ -119,9 +129,6 @@ pub(crate) fn parse_host(text: &str) -> Result<String, Error> {
     };
     if !is_unicast || ip.is_unspecified() || ip.is_multicast() {
         return Err(invalid("write an address at which other machines reach this one"));
-    }
-    if ip.is_ipv6() && !has_ipv6() {
-        return Err(invalid("this machine has no IPv6; write a name or an IPv4 address"));
     }
     Ok(ip.to_string())
 }

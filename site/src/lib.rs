@@ -36,6 +36,8 @@ mod members;
 pub mod memory;
 mod owner;
 mod pages;
+mod public_url;
+mod reach;
 pub mod rejoined;
 pub mod renewal;
 pub mod restore;
@@ -58,6 +60,7 @@ pub use self::{
     folder::{Folder, FolderLock},
     hosts::lan_addresses,
     pages::request_console_links,
+    reach::{ReachFinding, ReachReport},
     settings::SiteSettings,
     site::{Announcement, Role, Site, SitePlan},
 };

@@ -24,7 +24,7 @@ use crate::{
     site::{Role, Site, new_secret},
 };
 
-const CONSOLE: &str = "/console";
+pub(crate) const CONSOLE: &str = "/console";
 const GUEST: &str = "/guest";
 
 /// Asks the site that runs in `folder` for links that log a browser in.
@@ -93,6 +93,9 @@ impl Site {
     /// A demo has no TLS, so its links work only on its machine.
     fn remote_url(&self, host: Option<&str>) -> Result<String, Error> {
         let Role::Lasting(settings) = &self.plan.role else { return self.local_url() };
+        if let (None, Some(url)) = (host, settings.public_url()) {
+            return Ok(url.to_string());
+        }
         let host = host.map_or_else(|| self.hosts().swap_remove(0), str::to_owned);
         Ok(format!("https://{}:{}", url_host(&host), settings.ports.https))
     }

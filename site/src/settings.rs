@@ -5,6 +5,7 @@
 use std::{
     collections::BTreeMap,
     net::Ipv4Addr,
+    ops::RangeInclusive,
     path::{self, Path},
 };
 
@@ -23,6 +24,7 @@ use weft_sdk::{
 use crate::{
     access::local::{self, LocalNetwork},
     folder::{Folder, read_optional, write_secret},
+    public_url::{self, PublicUrl},
     sockets::{Transport, everywhere},
     tls,
 };
@@ -35,10 +37,13 @@ const DEFAULT_PORTS: SitePorts = SitePorts {
     mqtt: 1883,
     mqtts: 8883,
     coap: 5683,
-    peers: 4810,
+    peers: 4882,
     readers: 4884,
     buyers: None,
 };
+
+/// The default ports for peers, HTTPS, readers and buyers. Routers forward them with one rule.
+const OUTSIDE_PORTS: RangeInclusive<u16> = 4882..=4885;
 
 /// The node of a site shares its machine, and sees little traffic.
 const NODE_CACHE_BYTES: u64 = 16 << 20;
@@ -107,7 +112,12 @@ impl SiteSettings {
             wanted =
                 SitePorts { http, peers: after(1), https: after(3), readers: after(4), ..wanted };
         }
-        let mut taken = Vec::new();
+        // The rule for another site of this machine must not expose the plain port.
+        let is_private =
+            |port: &u16| !OUTSIDE_PORTS.contains(port) && Transport::Tcp.is_free(*port);
+        let http = port.or_else(|| (wanted.http..=u16::MAX).find(is_private));
+        let http = http.unwrap_or(wanted.http);
+        let mut taken = vec![http];
         let mut choose = |wanted: u16, transport: Transport| {
             let free =
                 (wanted..=u16::MAX).find(|port| !taken.contains(port) && transport.is_free(*port));
@@ -115,7 +125,7 @@ impl SiteSettings {
             free.unwrap_or(wanted)
         };
         let ports = SitePorts {
-            http: port.unwrap_or_else(|| choose(wanted.http, Transport::Tcp)),
+            http,
             https: choose(wanted.https, Transport::Tcp),
             readers: choose(wanted.readers, Transport::Udp),
             peers: choose(wanted.peers, Transport::Udp),
@@ -212,14 +222,19 @@ impl SiteSettings {
 
     fn change_part(&mut self, key: &str, value: &str) -> Result<(), Error> {
         let is_of_part = key.starts_with("node.") || key.starts_with("gateway.");
-        if !(is_of_part || key == local::SETTING) || FIXED.contains(&key) {
+        let is_of_site = [local::SETTING, public_url::SETTING].contains(&key);
+        if !(is_of_part || is_of_site) || FIXED.contains(&key) {
             return Err(Error::usage(format!("a site has no setting {key} to change")).next(
                 "write ports.NAME with http, https, mqtt, mqtts, coap, peers, readers or buyers, \
-                 access.local, or a setting of a part, such as gateway.queue.proof_interval",
+                 public_url, access.local, or a setting of a part, such as \
+                 gateway.queue.proof_interval",
             ));
         }
         match value {
             "" => self.set.remove(key),
+            _ if key == public_url::SETTING => {
+                self.set.insert(key.to_owned(), value.parse::<PublicUrl>()?.to_string())
+            }
             // The next start can have another working directory.
             _ if FILES.contains(&key) => {
                 let path = path::absolute(value).map_err(invalid_part)?;
@@ -255,13 +270,33 @@ impl SiteSettings {
             return Err(Error::usage(format!("a site chooses {key} by itself"))
                 .next(format!("remove it from {}", folder.settings().display())));
         }
+        self.value_of(public_url::SETTING).map(str::parse::<PublicUrl>).transpose()?;
         self.local_network()?;
         self.node(folder)?;
         self.gateway(folder).map(drop)
     }
 
+    /// [`Self::check`] refuses an invalid value.
+    pub(crate) fn public_url(&self) -> Option<PublicUrl> {
+        self.value_of(public_url::SETTING)?.parse().ok()
+    }
+
     pub(crate) fn local_network(&self) -> Result<LocalNetwork, Error> {
-        self.set.get(local::SETTING).map_or(Ok(LocalNetwork::private()), |text| text.parse())
+        let given = self.value_of(local::SETTING).map(str::parse::<LocalNetwork>).transpose()?;
+        let network = given.unwrap_or_else(LocalNetwork::private);
+        Ok(if self.public_url().is_some() { network.only_listed() } else { network })
+    }
+
+    /// The note of each start about the public URL and its effect.
+    pub(crate) fn public_url_note(&self) -> Option<String> {
+        let url = self.public_url()?;
+        let local = if self.local_network().ok()?.is_empty() {
+            "nobody counts as local, and /metrics and the node's lists need a token; list your \
+             network with --set access.local=192.168.1.0/24"
+        } else {
+            "only the listed networks of access.local count as local"
+        };
+        Some(format!("note: links name {url}. A proxy can hide its visitors, so {local}"))
     }
 
     /// Refuses a port that differs from `before`, unless this stopped site can listen on it.
@@ -361,6 +396,25 @@ mod tests {
     use super::*;
 
     #[test]
+    fn with_a_public_url_only_listed_networks_are_local() {
+        let network = |text: &str| text.parse::<LocalNetwork>().unwrap();
+        for (listed, expected) in [
+            ("", "none"),
+            ("private", "none"),
+            ("private,192.168.1.0/24", "192.168.1.0/24"),
+            ("all", "all"),
+        ] {
+            let mut settings = SiteSettings::new("farm".to_owned(), None);
+            settings.change(local::SETTING, listed).unwrap();
+            let before = settings.local_network().unwrap();
+            settings.change(public_url::SETTING, "farm.example.org").unwrap();
+            assert_eq!(settings.local_network().unwrap(), network(expected), "{listed}");
+            settings.change(public_url::SETTING, "").unwrap();
+            assert_eq!(settings.local_network().unwrap(), before, "{listed}");
+        }
+    }
+
+    #[test]
     fn the_released_sample_is_read() {
         let samples = concat!(env!("CARGO_MANIFEST_DIR"), "/../testing/compat/files");
         let folder = Folder::at(samples.as_ref()).unwrap();
@@ -368,7 +422,7 @@ mod tests {
         settings.check(&folder).unwrap();
         assert!(settings.is_created && settings.name == "farm");
         assert_eq!(settings.host.as_deref(), Some("farm.example.org"));
-        assert_eq!(settings.ports, SitePorts { mqtt: 1884, ..DEFAULT_PORTS });
+        assert_eq!(settings.ports, SitePorts { mqtt: 1884, peers: 4810, ..DEFAULT_PORTS });
         let disk_max = settings.node(&folder).unwrap().node.disk_max;
         assert_eq!(disk_max, Some(config::ByteSize(2_000_000_000)));
     }

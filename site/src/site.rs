@@ -45,6 +45,7 @@ use crate::{
     hosts::own_hosts,
     members::{self, Members, Network},
     owner::{self, Signer},
+    public_url::PublicUrl,
     renewal::{self, Renewal},
     restore,
     rights::Rights,
@@ -393,6 +394,19 @@ impl Site {
             }
         };
         if hosts.is_empty() { vec!["127.0.0.1".to_owned()] } else { hosts }
+    }
+
+    /// The host for the sensors of the local network. A public URL has none of their plain ports.
+    pub(crate) fn sensor_host(&self) -> String {
+        let mut hosts = self.hosts();
+        let url = self.public_url();
+        let is_public = |host: &String| url.as_ref().is_some_and(|url| url.has_host(host));
+        let place = hosts.iter().position(|host| !is_public(host));
+        hosts.swap_remove(place.unwrap_or(0))
+    }
+
+    pub(crate) fn public_url(&self) -> Option<PublicUrl> {
+        self.settings().ok()?.public_url()
     }
 
     pub(crate) fn name(&self) -> &str {

@@ -106,13 +106,16 @@ fn other_name(
 ) -> Option<String> {
     let files = tls::supplied(folder, settings)?;
     let is_same = |before: &SiteSettings| {
-        before.host == settings.host && tls::supplied(folder, before).as_ref() == Some(&files)
+        before.host == settings.host
+            && before.public_url() == settings.public_url()
+            && tls::supplied(folder, before).as_ref() == Some(&files)
     };
     if before.is_some_and(is_same) {
         return None;
     }
     let served = tls::try_supplied(&files).ok()?;
-    let fits = settings.host.as_deref().is_some_and(|host| served.covers(host));
+    let fits = settings.host.as_deref().is_some_and(|host| served.covers(host))
+        || settings.public_url().is_some_and(|url| served.covers(url.host()));
     (!fits).then(|| {
         "warning: the supplied certificate serves only its own names, and links name another \
          host; pass one of those names with --host NAME"

@@ -11,7 +11,7 @@ import subprocess
 
 UNSHARE = ["unshare", "--map-root-user", "--net"]
 # Node, seller, gateway, and the four nodes of `weft dev`.
-DEFAULT_PORTS = {*range(4810, 4814), 1883, 4880, 4883, 4884, 4885, 5683, 8883}
+DEFAULT_PORTS = {*range(4810, 4814), 1883, 4880, 4882, 4883, 4884, 4885, 5683, 8883}
 DEFAULT_PORTS |= {*range(14265, 14269), *range(14365, 14369)}
 NAMED_PORT = re.compile(r"(?:\.\d+:|localhost:|-port | -p )(\d{4,5})\b")
 SIOCSIFFLAGS = 0x8914

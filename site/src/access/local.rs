@@ -43,6 +43,15 @@ impl LocalNetwork {
         Self { has_private: true, ..Self::default() }
     }
 
+    /// Drops `private`, for a site behind a proxy or a tunnel. Their visitors have such addresses.
+    pub(crate) fn only_listed(self) -> Self {
+        Self { has_private: false, ..self }
+    }
+
+    pub(crate) const fn is_empty(&self) -> bool {
+        !self.is_everybody && !self.has_private && self.networks.is_empty()
+    }
+
     /// `is_own_host` tells the names and addresses that the site knows as its own.
     pub(crate) fn contains(
         &self,

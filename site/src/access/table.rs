@@ -365,6 +365,7 @@ pub(crate) const TABLE: &[Row] = &[
             "DELETE /site/v1/partners/{name}",
             "PATCH /site/v1/members/{name}",
             "POST /site/v1/connections",
+            "POST /site/v1/reach-checks",
             "GET /site/v1/proposals/{id}",
             "POST /site/v1/proposals/{id}/approvals",
         ],

@@ -25,7 +25,6 @@ use super::{Answer, JsonBody, Refusal};
 use crate::{
     access::{LOGIN_CODE_MS, Login, OpenCode, caller::LoggedIn, take_code},
     credentials,
-    folder::cannot_use,
     hosts::parse_host,
     site::{Site, new_secret},
     tls,
@@ -158,12 +157,12 @@ pub(super) fn new_code(
         ports: settings.ports,
         links,
         role: request.role,
+        public_url: settings.public_url().map(|url| url.to_string()),
     };
     Ok((issued, OpenCode { balance, role: request.role, ..OpenCode::new(text.hash(), until) }))
 }
 
 fn read_authority(site: &Site) -> Result<String, Error> {
     site.settings()?;
-    let path = site.plan.folder.tls(tls::AUTHORITY);
-    weft_durable::read_text(&path).map_err(|error| cannot_use(&path, &error))
+    tls::read_authority(&site.plan.folder)
 }

@@ -79,6 +79,7 @@ fn routes() -> Vec<Route> {
         Route::new(Method::GET, "/authority", logins::authority),
         Route::new(Method::GET, "/status", status::show),
         Route::new(Method::GET, "/ports", status::show_ports),
+        Route::new(Method::POST, "/reach-checks", status::check_reach),
         Route::new(Method::GET, "/keys/{name}", keys::show),
         Route::new(Method::POST, "/keys/{name}/signatures", keys::sign),
         Route::new(Method::POST, "/payments", changes::pay),

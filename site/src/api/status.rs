@@ -13,7 +13,9 @@ use weft_text::format::date;
 
 use super::Answer;
 use crate::{
-    backup, sales,
+    backup,
+    reach::{self, ReachReport},
+    sales,
     site::{Role, Site, stalled_since},
     warnings::{of_owner_key, of_queue, of_restore, of_running},
 };
@@ -26,12 +28,17 @@ pub(super) async fn show_ports(State(site): State<Arc<Site>>) -> Answer<NamedPor
     Ok(Json(named_ports(&site)?))
 }
 
+pub(super) async fn check_reach(State(site): State<Arc<Site>>) -> Answer<ReachReport> {
+    Ok(Json(Box::pin(reach::check(&site)).await?))
+}
+
 fn named_ports(site: &Site) -> Result<NamedPorts, Error> {
     let ports = site.parts()?.ports;
     let buyers = site.sales.progress.borrow().port.or(ports.buyers);
     Ok(NamedPorts {
         name: site.name().to_owned(),
         ports: SitePorts { buyers, ..ports },
+        public_url: site.public_url().map(|url| url.to_string()),
         demo_node: matches!(site.plan.role, Role::Demo).then(|| site.node_url().to_owned()),
     })
 }
@@ -66,7 +73,7 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
         ));
     }
 
-    let NamedPorts { name, ports, demo_node } = named_ports(site)?;
+    let NamedPorts { name, ports, public_url, demo_node } = named_ports(site)?;
     let disk = DiskSpace::of(site.plan.folder.path());
     Ok(SiteStatus {
         name,
@@ -75,6 +82,8 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
         gateway: site.gateway.clone(),
         hosts: site.hosts(),
         shop: ports.buyers.map(|port| sales::buyers_url(site, port)).transpose()?,
+        sensor_host: Some(site.sensor_host()),
+        public_url,
         ports,
         usable: site.is_usable().await,
         waiting: waiting as u64,

@@ -101,7 +101,7 @@ pub(super) async fn admit(
         }
     }
     caller.finds_shop_open = row.has(Principal::Buyer) && sells(site).await;
-    let closed = || invalid_token.unwrap_or_else(|| closed(part, row, &caller, login));
+    let closed = || invalid_token.unwrap_or_else(|| closed(site, part, row, &caller, login));
     caller.admission(row).ok_or_else(closed)
 }
 
@@ -156,7 +156,13 @@ fn has_operator_token(site: &Site, request: &Request) -> bool {
     ends.into_iter().any(|token| operator.matches(&token))
 }
 
-fn closed(part: Part, row: &Row, caller: &Caller, login: Option<&LoggedIn>) -> Response {
+fn closed(
+    site: &Site,
+    part: Part,
+    row: &Row,
+    caller: &Caller,
+    login: Option<&LoggedIn>,
+) -> Response {
     if let Some((login, needed)) = login.zip(row.role())
         && let Err(error) = login.require(needed, row.subject)
     {
@@ -173,7 +179,13 @@ fn closed(part: Part, row: &Row, caller: &Caller, login: Option<&LoggedIn>) -> R
         ""
     };
     let mut detail = format!("this route of a site needs a login{token}; ask its owner for one");
-    if row.has(Principal::Local) {
+    if row.has(Principal::Local) && site.public_url().is_some() {
+        detail += &format!(
+            ". The site has a public URL, so only a network that the owner lists with `weft up \
+             --set {}=NETWORK` needs none, on the plain port",
+            local::SETTING
+        );
+    } else if row.has(Principal::Local) {
         detail += &format!(
             ". The local network needs none on the plain port, and the owner can open it to others \
              with `weft up --set {}=NETWORK,HOST` or `=all`",

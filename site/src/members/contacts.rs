@@ -278,7 +278,7 @@ pub(super) async fn call(network: &Network, member: &Member) -> Option<Call> {
 }
 
 /// Each call asks the name server again, because the address behind a name can change.
-async fn resolve(network: &Network, member: &Member, host: &str) -> Option<SocketAddr> {
+pub(super) async fn resolve(network: &Network, member: &Member, host: &str) -> Option<SocketAddr> {
     let port = member.card.node.port;
     if let Ok(ip) = host.parse() {
         return Some(SocketAddr::new(ip, port));

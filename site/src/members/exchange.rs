@@ -1,4 +1,4 @@
-//! Exchange between two sites: cards and connections, as JSON over the port of their nodes.
+//! Exchange between two sites: cards, connections and ports, as JSON over the port of their nodes.
 //!
 //! The protocol is independent of the ledger's, so cards travel while the ledger stands still.
 //!
@@ -26,6 +26,7 @@ use super::{
     directory::node_ids,
     graph::MEMBERS_MAX,
     pairs,
+    ports::{self, PortAnswer, PortRequest},
     rate::{Allowance, Rate},
 };
 
@@ -55,6 +56,8 @@ enum Request {
         #[serde(with = "node_ids")]
         tries: BTreeSet<NodeId>,
     },
+    /// Answered by [`PortAnswer`], after an attempt to reach the ports of the caller.
+    Ports(PortRequest),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -137,6 +140,10 @@ pub(super) async fn ask_connections(
     ask(link, &Request::Connections { tries }).await
 }
 
+pub(super) async fn ask_ports(link: &Connection, request: PortRequest) -> Option<PortAnswer> {
+    ask(link, &Request::Ports(request)).await
+}
+
 async fn ask<T: DeserializeOwned>(link: &Connection, request: &Request) -> Option<T> {
     let (mut output, mut input) = link.open_bi().await.ok()?;
     output.write_all(&serde_json::to_vec(request).ok()?).await.ok()?;
@@ -198,7 +205,10 @@ async fn answer(network: &Network, caller: NodeId, request: Request) -> Option<V
         Request::Connections { tries } if is_admitted() => {
             serde_json::to_vec(&pairs::own_connections(network, &tries).await).ok()
         }
-        Request::Connections { .. } => None,
+        Request::Ports(request) if is_admitted() => {
+            serde_json::to_vec(&Box::pin(ports::try_ports(network, caller, &request)).await?).ok()
+        }
+        Request::Connections { .. } | Request::Ports(_) => None,
     }
 }
 

@@ -16,6 +16,7 @@ mod exchange;
 mod graph;
 mod network;
 mod pairs;
+mod ports;
 mod rate;
 pub(crate) mod replaced;
 mod roster;
@@ -48,6 +49,7 @@ pub(crate) use self::{
     graph::MEMBERS_MAX,
     network::Network,
     pairs::{Pair, PairState, check_pairs, connected_pairs},
+    ports::{Port, PortAnswer, PortRequest, check_ports},
     roster::{Member, Roster},
     warnings::of_members,
 };

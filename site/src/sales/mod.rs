@@ -90,6 +90,11 @@ impl Sales {
         self.stored.get()
     }
 
+    /// The id of an offer that the seller serves.
+    pub(crate) fn any_offer(&self) -> Option<String> {
+        self.progress.borrow().streams.values().find_map(|stream| stream.offer.clone())
+    }
+
     /// Applies `change`, on disk first. After an error, nothing has changed.
     pub(crate) fn update<T>(
         &self,

@@ -19,7 +19,7 @@ use weft_tls::{CertificateFiles, ServedCertificate, SiteCertificates};
 use self::issue::{Name, Wanted};
 use crate::{
     access::Access,
-    folder::Folder,
+    folder::{Folder, cannot_use},
     hosts::{lan_addresses, machine_addresses, machine_name},
     settings::SiteSettings,
     site::Site,
@@ -69,6 +69,7 @@ fn wanted(settings: &SiteSettings, access: &Access) -> Wanted {
     let mut hosts = ["localhost", "127.0.0.1", "::1"].map(str::to_owned).to_vec();
     hosts.extend(machine_name().into_iter().flat_map(|name| [format!("{name}.local"), name]));
     hosts.extend(settings.host.iter().chain(&access.hosts).cloned());
+    hosts.extend(settings.public_url().map(|url| url.host().to_owned()));
     let main = Vec::from_iter(hosts.iter().filter_map(|host| Name::parse(host)));
     let mut wanted = Wanted { main, spare: Vec::new() };
     for address in machine_addresses() {
@@ -90,6 +91,20 @@ pub(crate) fn open(folder: &Folder, settings: &SiteSettings) -> Result<ServedCer
         forwarded: host.filter(|host| !lan_addresses().contains(host)),
     };
     certificates.open().map_err(Error::failed)
+}
+
+/// The certificate of the site's authority, as PEM.
+pub(crate) fn read_authority(folder: &Folder) -> Result<String, Error> {
+    let path = folder.tls(AUTHORITY);
+    weft_durable::read_text(&path).map_err(|error| cannot_use(&path, &error))
+}
+
+/// Whether one of the site's own certificates is for `host`.
+pub(crate) fn own_covers(folder: &Folder, host: &str) -> bool {
+    [CERTIFICATE, SPARE].into_iter().any(|name| {
+        let served = ServedCertificate::open(&folder.tls(name), &folder.tls(KEY));
+        served.is_ok_and(|served| served.covers(host))
+    })
 }
 
 /// The files that the owner has named in `gateway.tls`.

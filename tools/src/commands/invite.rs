@@ -73,6 +73,9 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     }
     let ticket =
         client.internal().invite(name.clone(), args.host, args.until, args.balance).await?;
+    if let (None, Some(note)) = (&ticket.member, ticket.port_note()) {
+        output.note(&note);
+    }
     output.show(&ticket, || {
         if let Some(account) = &ticket.member {
             return format!(

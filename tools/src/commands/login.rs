@@ -70,6 +70,9 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     if let Some(name) = args.new {
         let issued = client.internal().new_login_code(name, args.host, role).await?;
         output.show(&issued, || issued.code.clone())?;
+        if let Some(note) = issued.port_note() {
+            output.note(&note);
+        }
         output.note(&format!(
             "note: `weft login CODE` with this code gives {}, as {}; it works once, \
              until {}",

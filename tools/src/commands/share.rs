@@ -103,9 +103,10 @@ async fn give_link(client: &Client, share: NewGrant, output: Output) -> Result<(
         let share = &link.share;
         let device = &share.device;
         let commands = share.commands.iter().map(|it| format!(", and the commands {}", quote(it)));
-        let needs = match site.demo_node {
-            Some(_) => "a browser on this machine, because `weft dev` has no TLS".to_owned(),
-            None => format!(
+        let needs = match (&site.demo_node, &site.public_url) {
+            (Some(_), _) => "a browser on this machine, because `weft dev` has no TLS".to_owned(),
+            (None, Some(url)) => format!("{url}, which `weft doctor` checks"),
+            (None, None) => format!(
                 "TCP port {} of this site, forwarded for guests outside of your network\n\
                  browsers  warn of the site's own certificate, unless you have supplied one",
                 site.ports.https

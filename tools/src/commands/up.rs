@@ -59,8 +59,9 @@ pub(crate) struct Args {
     /// Name or IP address at which partners reach the site [default: those of this machine]
     #[arg(long, value_name = "NAME")]
     host: Option<String>,
-    /// Change a setting for good, such as ports.mqtt=1884, gateway.queue.proof_interval=5m, or
-    /// partners.NAME=HOST for a member whose new address has not arrived
+    /// Change a setting for good, such as ports.mqtt=1884, gateway.queue.proof_interval=5m,
+    /// `public_url=URL` behind a proxy or a tunnel, or partners.NAME=HOST for a member whose new
+    /// address has not arrived
     #[arg(long, value_name = "KEY=VALUE", value_parser = parse_setting)]
     set: Vec<Setting>,
     /// After a restore: sign without the ledger of the partners, and cut off those that are ahead

@@ -140,6 +140,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "weft-durable",
             "weft-gateway",
             "weft-keys",
+            "weft-market",
             "weft-node",
             "weft-registry",
             "weft-report",

@@ -36,6 +36,7 @@ pub struct SiteProblem {
 pub struct NamedPorts {
     pub name: String,
     pub ports: SitePorts,
+    pub public_url: Option<String>,
     pub demo_node: Option<String>,
 }
 
@@ -51,6 +52,10 @@ pub struct SiteStatus {
     pub gateway: String,
     /// Names and IP addresses at which other machines reach the site.
     pub hosts: Vec<String>,
+    /// `None` at a site of 0.3.0; see [`Self::host_for_sensors`].
+    pub sensor_host: Option<String>,
+    /// The start of each link, if a proxy or a tunnel leads to the site.
+    pub public_url: Option<String>,
     pub ports: SitePorts,
     /// Whether the network has started, and a site that has joined has got its starting balance.
     pub usable: bool,
@@ -75,6 +80,13 @@ pub struct SiteStatus {
     pub disk_total: Option<u64>,
     /// Only at `weft dev`: the URL of its first node.
     pub demo_node: Option<String>,
+}
+
+impl SiteStatus {
+    /// The host at which the local network reaches the plain ports.
+    pub fn host_for_sensors(&self) -> &str {
+        self.sensor_host.as_ref().or_else(|| self.hosts.first()).map_or("127.0.0.1", String::as_str)
+    }
 }
 
 /// The way of a site from an abandoned history to that of its network.
@@ -261,9 +273,24 @@ pub struct IssuedCode {
     /// For a login code: the role that it gives.
     #[serde(default, skip_serializing_if = "LoginRole::is_owner")]
     pub role: LoginRole,
+    /// The public URL of the site, which only `links` use.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub public_url: Option<String>,
     /// For the ticket of a site that is a member already, and now linked: its account.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member: Option<String>,
+}
+
+impl IssuedCode {
+    /// The note for an owner who might expect the code to work through the public URL.
+    pub fn port_note(&self) -> Option<String> {
+        let url = self.public_url.as_ref()?;
+        Some(format!(
+            "note: this code does not use {url}; it needs the site's own TLS port {} at {}",
+            self.ports.https,
+            self.hosts.join(" or ")
+        ))
+    }
 }
 
 /// Request of `POST /logins`.

@@ -81,6 +81,11 @@ impl SiteClient {
         self.0.site_node()
     }
 
+    /// The gateway of the site, with the same login.
+    pub const fn gateway(&self) -> &GatewayClient {
+        &self.0
+    }
+
     pub fn host(&self) -> &str {
         self.0.host()
     }

@@ -95,7 +95,8 @@ impl SiteCode {
         }
         Err(Error::new(ErrorKind::Unreachable, causes.join("; ")).next(format!(
             "check that the site runs, and that this machine reaches its TCP port {}; across the \
-             internet, its owner forwards that port and makes a new code with --host NAME",
+             internet, its owner forwards that port and makes a new code with --host NAME; a \
+             code does not work through an HTTPS proxy",
             self.https_port
         )))
     }

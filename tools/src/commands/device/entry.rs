@@ -235,7 +235,7 @@ async fn print_token(
 
 /// The settings to enter in a sensor of a site.
 fn sensor_settings(name: &str, token: &str, readers: &str, site: &SiteStatus) -> String {
-    let host = site.hosts.first().map_or("127.0.0.1", String::as_str);
+    let host = site.host_for_sensors();
     let server = url_host(host);
     let mqtt = site.ports.mqtt;
     let http = site.ports.http;
@@ -265,7 +265,7 @@ fn firmware_settings(
     }
     let Some(NetworkId(network)) = network else { return String::new() };
     let network = network.map(|byte| format!("{byte:#04x}")).join(", ");
-    let host = site.hosts.first().map_or("127.0.0.1", String::as_str);
+    let host = site.host_for_sensors();
     let port = site.ports.http;
     format!(
         "\n\nFor a firmware that signs with the tiny client:\n\

@@ -1,6 +1,6 @@
 //! Check of a running gateway for `weft doctor`: its health check, its queue, and what expires.
 
-use weft_client::host::{Authorities, GatewayClient};
+use weft_client::host::GatewayClient;
 use weft_text::format::span;
 
 use super::{Finding, expiry, running::from_node};
@@ -9,13 +9,13 @@ use crate::failure::Failure;
 /// Age from which a waiting message shows that the gateway cannot post; as `WeftGatewayBacklog`.
 const WAIT_MAX_MS: u64 = 300_000;
 
-pub(super) async fn look(url: &str, authorities: Authorities) -> Result<Vec<Finding>, Failure> {
-    let gateway = GatewayClient::new(url, authorities)?;
+pub(super) async fn look(gateway: &GatewayClient) -> Vec<Finding> {
+    let url = gateway.url();
     let problems = match gateway.problems().await {
         Ok(problems) => problems,
         Err(error) => {
             let failure = Failure::from(error).next("start the gateway, or pass its HTTP address");
-            return Ok(vec![Finding::failure("gateway", &failure)]);
+            return vec![Finding::failure("gateway", &failure)];
         }
     };
     let finding = |problem: &String| match problem.contains("; ") {
@@ -29,7 +29,7 @@ pub(super) async fn look(url: &str, authorities: Authorities) -> Result<Vec<Find
     let metrics = gateway.metrics().await;
     findings.extend(metrics.as_deref().ok().and_then(backlog));
     findings.extend(expiry::of_metrics(metrics));
-    Ok(findings)
+    findings
 }
 
 /// Fails for a message that waits, whatever the cause: the health check covers only the intake.

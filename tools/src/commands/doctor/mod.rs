@@ -18,12 +18,17 @@ mod site;
 use std::path::PathBuf;
 
 use serde::Serialize;
+use weft_client::host::GatewayClient;
 
 use crate::{
     failure::{Exit, Failure},
     output::Output,
     target::Target,
 };
+
+/// Checks that warn if they pass with a next step.
+const WARNING_CHECKS: [&str; 5] =
+    [expiry::NAME, links::NAME, site::WARNING, site::REACH, site::TLS];
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -72,7 +77,9 @@ impl Finding {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let findings = match (&args.config, &args.gateway) {
         (Some(file), _) => machine::look(file).await,
-        (None, Some(url)) => gateway::look(url, args.target.authorities()?).await?,
+        (None, Some(url)) => {
+            gateway::look(&GatewayClient::new(url, args.target.authorities()?)?).await
+        }
         (None, None) => match site::look(&args.target).await? {
             Some(findings) => findings,
             None => running::look(&args.target.client()?).await,
@@ -98,7 +105,7 @@ fn text(findings: &[Finding]) -> String {
     for Finding { name, ok, detail, next, .. } in findings {
         let verdict = match (ok, next) {
             (false, _) => "FAIL",
-            (true, Some(_)) if [expiry::NAME, links::NAME, site::WARNING].contains(name) => "WARN",
+            (true, Some(_)) if WARNING_CHECKS.contains(name) => "WARN",
             (true, _) => "ok",
         };
         text.push_str(&format!("{verdict:<5}  {name:<9}  {detail}\n"));

@@ -1,12 +1,18 @@
 //! Checks of a site for `weft doctor`: its own warnings, then those of its node and its gateway.
 
-use weft_site::{Folder, SiteClient, SiteStatus, finder, rejoined::summary, warnings};
+use weft_site::{
+    Folder, ReachFinding, ReachReport, SiteClient, SiteStatus, finder, rejoined::summary, warnings,
+};
 
 use super::{Finding, expiry, gateway, running};
 use crate::{failure::Failure, target::Target};
 
 /// Name of a finding that needs the owner, but is no failure.
 pub(super) const WARNING: &str = "warning";
+
+/// Names of the checks of the ports for outsiders, and of the certificates.
+pub(super) const REACH: &str = "reach";
+pub(super) const TLS: &str = "tls";
 
 /// `None` if the command is not meant for a site.
 pub(super) async fn look(target: &Target) -> Result<Option<Vec<Finding>>, Failure> {
@@ -23,9 +29,23 @@ pub(super) async fn look(target: &Target) -> Result<Option<Vec<Finding>>, Failur
     findings.extend(status.rejoined.iter().map(|it| Finding::fine("history", summary(it))));
     findings.extend(running::look(&target.client()?).await.into_iter().map(with_site_advice));
     // Both parts have one route for metrics, so the node's checks have the expiries.
-    let of_gateway = gateway::look(site.url(), target.authorities()?).await?;
+    let of_gateway = gateway::look(site.gateway()).await;
     findings.extend(of_gateway.into_iter().filter(|finding| finding.name != expiry::NAME));
+    findings.extend(reach(&site).await);
     Ok(Some(findings))
+}
+
+/// Empty at a demo, at a site of 0.3.0, and for a login that is no owner.
+async fn reach(site: &SiteClient) -> Vec<Finding> {
+    let Ok(report) = site.post::<ReachReport>(&["reach-checks"], &()).await else {
+        return Vec::new();
+    };
+    let finding = |name: &'static str, found: ReachFinding| Finding {
+        next: found.next,
+        ..Finding::fine(name, found.detail)
+    };
+    let ports = report.ports.into_iter().map(|it| finding(REACH, it));
+    ports.chain(report.certificates.into_iter().map(|it| finding(TLS, it))).collect()
 }
 
 /// Names the reason why no site answers, and checks the folder if this user can read it.

@@ -46,20 +46,22 @@ async fn create(new: &NewToken, client: &Client, output: Output) -> Result<(), F
     let value = json!({ "name": name, "token": token, "read": scope.read, "all": scope.all,
         "until": until, "files": [], "hosts": status.hosts, "ports": status.ports });
     output.show(&value, || {
-        let host = status.hosts.first().map_or("127.0.0.1", String::as_str);
+        let host = status.host_for_sensors();
+        let public = status.public_url.iter().map(|url| format!("\npublic  {url}, for HTTP"));
         let ports = status.ports;
         format!(
             "token   {token}  (shown only once)\n\
              reads   {}, also private readings, as soon as they arrive\n\
              until   {}\n\
              MQTT    {host}, port {} or {} with TLS; the token is the password\n\
-             HTTP    {host}, port {} or {} with TLS: /query as InfluxDB 1, and /v1/series",
+             HTTP    {host}, port {} or {} with TLS: /query as InfluxDB 1, and /v1/series{}",
             read_text(&scope),
             until_text(&scope),
             ports.mqtt,
             ports.mqtts,
             ports.http,
             ports.https,
+            String::from_iter(public),
         )
     })
 }

@@ -20,11 +20,11 @@ pub(super) struct Banner<'a> {
 
 impl Banner<'_> {
     pub(super) fn show(&self, output: Output) -> Result<(), Failure> {
-        let SiteStatus { name, owner, hosts, ports, .. } = self.status;
+        let SiteStatus { name, owner, hosts, ports, public_url, .. } = self.status;
         let value = json!({
             "event": "ready", "name": name, "dir": self.folder, "created": self.is_new,
             "owner": owner, "hosts": hosts, "ports": ports,
-            "console": self.links.first(),
+            "console": self.links.first(), "public_url": public_url,
             "http": format!("http://127.0.0.1:{}", ports.http),
             "https": format!("https://127.0.0.1:{}", ports.https),
             "mqtt": format!("127.0.0.1:{}", ports.mqtt),
@@ -35,8 +35,8 @@ impl Banner<'_> {
     }
 
     fn text(&self) -> String {
-        let SiteStatus { name, hosts, ports, warnings, .. } = self.status;
-        let host = url_host(hosts.first().map_or("127.0.0.1", String::as_str));
+        let SiteStatus { name, ports, warnings, .. } = self.status;
+        let host = url_host(self.status.host_for_sensors());
         let sudo = self.sudo;
         let verb = if self.is_new { "created" } else { "runs" };
         let console = match self.links {
