@@ -30,6 +30,8 @@ import { parametersOf } from "../streams/readings.js";
  * @property {string} owner
  * @property {number} now
  * @property {string[]} hosts
+ * @property {string} sensor_host
+ * @property {string | null} public_url
  * @property {Record<string, number>} ports
  * @property {number | null} balance
  * @property {number | null} stalled_since

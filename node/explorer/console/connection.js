@@ -12,9 +12,9 @@ import { confirm, copyable, note } from "./forms.js";
  * @param {string} [first] the protocol that is shown first
  */
 export function connectionSettings(status, name, token, network, first = "MQTT") {
-  const { hosts, ports, demo_node } = status;
+  const { hosts, sensor_host, ports, demo_node } = status;
   // Without --lan, a demo listens only on loopback.
-  const host = demo_node ? "127.0.0.1" : hosts[0];
+  const host = demo_node ? "127.0.0.1" : sensor_host;
   const address = host.includes(":") ? `[${host}]` : host;
   const server = new URL(`http:${address}:${ports.http}`).origin;
   const topic = `up/${name}/temp`;

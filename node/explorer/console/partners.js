@@ -85,7 +85,7 @@ export const askToInvite = () => ask("Invite a partner", {
         + ` and pays ${money(balance)} of your balance as a start.`),
       copyable("Command", `weft up --join ${code}`),
       note(`The partner must reach ${hosts[0]} at TCP port ${ports.https}, and UDP ports`
-        + ` ${ports.peers} and ${ports.readers}.`),
+        + ` ${ports.peers} and ${ports.readers}. A ticket does not work through an HTTPS proxy.`),
     ];
   },
 });

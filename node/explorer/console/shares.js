@@ -99,7 +99,9 @@ export async function askToShare(device, status) {
 }
 
 /** @param {import("./api.js").Status} status */
-export const reachOfLinks = ({ demo_node, ports }) => (demo_node
-  ? "The links of a demo work only on this machine."
-  : `From outside of your network, it needs TCP port ${ports.https} forwarded. A browser warns once`
-    + " of the site's own certificate, unless you have supplied another one.");
+export function reachOfLinks({ demo_node, public_url, ports }) {
+  if (demo_node) return "The links of a demo work only on this machine.";
+  if (public_url) return `It works wherever ${public_url} leads to this site.`;
+  return `From outside of your network, it needs TCP port ${ports.https} forwarded. A browser warns`
+    + " once of the site's own certificate, unless you have supplied another one.";
+}
