@@ -29,6 +29,7 @@ services:
       WEFT_SITE: /data/site
       WEFT_HOST: ${WEFT_HOST:-}
       WEFT_JOIN: ${WEFT_JOIN:-}
+      WEFT_PEERS_PORT: 4882
     volumes: [site:/data]
     # Tickets name these numbers, so each port must be the same on both sides.
     ports:
@@ -37,7 +38,8 @@ services:
       - "4880:4880"
       - "4883:4883"
       - "5683:5683/udp"
-      - "4810:4810/udp"
+      - "4882:4882/udp"
+      - "4810:4810/udp" # in place of 4882, for a site from before 0.4.0
       - "4884:4884/udp"
       - "4885:4885/udp"
       - "4885:4885"

@@ -12,6 +12,14 @@ if [ "${1:-}" = up ] && [ -n "${WEFT_HOST+set}" ]; then
         set -- "$@" "--host=${WEFT_HOST:-localhost}"
     fi
 fi
+# Commands and compose files of 0.3.0 publish only UDP 4810 for the ledger. So a new site takes that
+# port, unless WEFT_PEERS_PORT or a flag selects another one.
+if [ "${1:-}" = up ] && [ -n "${WEFT_SITE:-}" ] && ! [ -e "$WEFT_SITE/site.toml" ]; then
+    case "$*" in
+    *--dir* | *--port* | *ports.peers*) ;;
+    *) set -- "$@" "--set=ports.peers=${WEFT_PEERS_PORT:-4810}" ;;
+    esac
+fi
 if [ "$(id -u)" -ne 0 ]; then
     exec /usr/local/bin/weft "$@"
 fi

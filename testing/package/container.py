@@ -2,6 +2,7 @@
 
 import re
 import shutil
+import subprocess
 import sys
 import tempfile
 from pathlib import Path
@@ -57,11 +58,25 @@ def _start_site(weft: Weft) -> None:
     weft.environment.update(WEFT_SITE=str(weft.folder / folder), WEFT_JOIN="")
     with weft.serve("ready", "up", "--host=localhost") as site:
         # The port for buyers opens with the first sale.
-        ports = {*site.ready["ports"], "buyers"}
+        ports = {*site.ready["ports"], "buyers", "peers of 0.3.0"}
         if len(set(re.findall(r'- "(\d+):\1\b', compose))) != len(ports):
             raise StepError(f"compose.yml does not publish each of the ports {sorted(ports)}")
         weft.run("device", "new", "freezer").ok()
         weft.run("doctor").ok()
+    for name, port in ("released", ""), ("present", "4882"):
+        weft.environment.update(WEFT_SITE=str(weft.folder / name), WEFT_PEERS_PORT=port)
+        _require_peers_port(weft, port or "4810")
+
+
+def _require_peers_port(weft: Weft, port: str) -> None:
+    """The entry script selects the port for the ledger that the command has published."""
+    command = [str(weft.program), "up", "--json"]
+    with subprocess.Popen(command, env=weft.environment, stdout=subprocess.PIPE) as site:
+        assert site.stdout is not None
+        ready = site.stdout.readline()
+        site.terminate()
+    if f'"peers":{port}'.encode() not in ready:
+        raise StepError(f"a new site does not have UDP port {port}: {ready!r}")
 
 
 def _start_gateway(weft: Weft, api: str) -> None:
