@@ -148,8 +148,14 @@ has qemu-arm-static || want "run the programs for ARM" qemu-user-static
 has openssl || want "test the guides" openssl
 has firefox-esr || want "test certificates in Firefox" firefox-esr
 [ -f /usr/include/mbedtls/ssl.h ] || want "test certificates with Mbed TLS" libmbedtls-dev
+[ -x /usr/sbin/nft ] || want "test a tunnel" nftables
 unpack nginx usr/sbin/nginx
 unpack caddy usr/bin/caddy
+unpack wireguard-tools usr/bin/wg
+unpack wireguard-tools usr/bin/wg-quick
+unpack wireguard-go usr/bin/wireguard-go
+unpack lego usr/bin/lego
+unpack pebble usr/bin/pebble
 unpack influxdb usr/bin/influxd
 unpack nats-server usr/sbin/nats-server
 unpack prometheus usr/bin/prometheus

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import browsers
 import lan
+import outside
 from lan import HERE, HTTP, HTTPS, TOP, Machine, expect, shell
 from program import StepError, ask, poll
 
@@ -121,15 +122,9 @@ def proxies(program: Path) -> None:
     site.up()
     token = site.weft.value("device", "new", "door")["token"]
     login = (site.site / "local.token").read_text().strip()
-    kinds = "client_body", "proxy", "fastcgi", "uwsgi", "scgi"
-    folders = " ".join(f"{kind}_temp_path {TOP};" for kind in kinds)
     server = f"server {{ listen {PROXY}; location / {{ proxy_pass http://127.0.0.1:{HTTP}; }} }}"
-    (TOP / "nginx.conf").write_text(
-        f"user root; daemon off; master_process off; pid {TOP}/nginx.pid; events {{}}"
-        f" http {{ access_log off; {folders} {server} }}"
-    )
     for line in [
-        f"nginx -e stderr -c {TOP}/nginx.conf",
+        lan.nginx("feed", server),
         f"caddy reverse-proxy --from :{PROXY} --to 127.0.0.1:{HTTP}",
     ]:
         command = ["ip", "netns", "exec", site.name, *line.split()]
@@ -213,6 +208,8 @@ PARTS = {
     "sensors": sensors,
     "browsers": browsers.check,
     "proxies": proxies,
+    "public": outside.public,
+    "tunnel": outside.tunnel,
     "released": released,
 }
 

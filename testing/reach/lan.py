@@ -111,6 +111,17 @@ def supply(name: str) -> list[str]:
     return [f"--host={name}", *files]
 
 
+def nginx(name: str, server: str) -> str:
+    """Stores a configuration with this `server` block, and returns the command that runs it."""
+    kinds = "client_body", "proxy", "fastcgi", "uwsgi", "scgi"
+    folders = " ".join(f"{kind}_temp_path {TOP};" for kind in kinds)
+    (TOP / f"{name}.conf").write_text(
+        f"user root; daemon off; master_process off; pid {TOP}/nginx.pid; events {{}}"
+        f" http {{ access_log off; {folders} {server} }}"
+    )
+    return f"nginx -e stderr -c {TOP}/{name}.conf"
+
+
 def name_hosts(*lines: str) -> None:
     """Replaces /etc/hosts for all machines of the test."""
     hosts = TOP / "hosts"

@@ -1,11 +1,13 @@
 #!/bin/sh
-# Reaches sites with browsers, Mbed TLS, proxies and the last release, over IPv4 and IPv6.
+# Reaches sites with browsers, Mbed TLS, proxies, a tunnel and the last release, over IPv4 and IPv6.
 #
-#     sh testing/reach/run.sh [PART..]    parts: versions, sensors, browsers, proxies, released
+#     sh testing/reach/run.sh [PART..]
 #
+# The parts are versions, sensors, browsers, proxies, public, tunnel and released.
 # WEFT and RELEASED name the program and that of 0.3.0, and MBEDTLS3 a prefix with Mbed TLS 3.6.
 # Each machine is a network namespace, so no packet leaves the test. Needs iproute2, openssl, a C
-# compiler, libmbedtls-dev 2.28, chromium, firefox-esr, nginx and caddy.
+# compiler, libmbedtls-dev 2.28, chromium, firefox-esr, nginx, caddy, curl, nftables,
+# wireguard-tools, wireguard-go, lego and pebble.
 set -eu
 root=$(cd "$(dirname "$0")/../.." && pwd)
 tools=$root/target/reach

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
 WRONG_SETTINGS = {
     "host": ["--host=0.0.0.0"],
+    "url": ["--set=public_url=http://acme.example.org"],
     "certificate": [f"--set=gateway.tls.{it}_file=missing.pem" for it in ("certificate", "key")],
 }
 SIGNALS = ("TERM", "KILL")
