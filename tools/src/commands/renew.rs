@@ -12,7 +12,6 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 use weft_core::keys::Scheme;
 use weft_keys::Seed;
-use weft_sdk::governance::effect::rows;
 use weft_site::{
     SiteClient,
     archive::BackupKey,
@@ -25,6 +24,7 @@ use weft_text::format::hex;
 use crate::{
     failure::{Exit, Failure},
     files::backup_key,
+    governance::rows,
     output::Output,
 };
 
@@ -146,7 +146,7 @@ async fn begin(site: &SiteClient, args: &Args, output: Output) -> Result<Plan, F
     }
 }
 
-/// Whoever could read an encrypted backup has its key, so the owner must decide about that key.
+/// A thief who has read an encrypted backup has its key, so the owner decides about that key.
 async fn add_backup_key(plan: &mut Plan, site: &SiteClient, args: &Args) -> Result<(), Failure> {
     let present = site.get::<BackupStatus>(&["backups"]).await?.key;
     let given = args.backup_key.as_deref().filter(|file| file.exists()).map(BackupKey::load);

@@ -93,8 +93,8 @@ enum End {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let Args { dir, name, join, port, host, set, accept_rollback, rejoin, service, log, restarted } =
-        args;
+    let restarted = args.restarted;
+    let Args { dir, name, join, port, host, set, accept_rollback, rejoin, service, log, .. } = args;
     let ticket = join.filter(|ticket| !ticket.is_empty());
     let options = StartOptions {
         name,
@@ -202,7 +202,9 @@ async fn serve(
     let mut selling = pin!(site.sell());
     let ended = tokio::select! {
         asked = asked => asked.map(|()| End::Signal),
-        () = site.await_restart() => Ok(End::Restart { has_banner: has_banner.load(Ordering::Relaxed) }),
+        () = site.await_restart() => {
+            Ok(End::Restart { has_banner: has_banner.load(Ordering::Relaxed) })
+        }
         never = site.raise_alarms() => match never {},
         failed = announced => failed,
         never = site.maintain() => match never {},

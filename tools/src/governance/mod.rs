@@ -18,7 +18,10 @@ use weft_core::time::Time;
 
 use crate::{failure::Failure, output::Output};
 
-pub(crate) use self::{outcome::ProposalResult, session::GovernorSession};
+pub(crate) use self::{
+    outcome::ProposalResult,
+    session::{GovernorSession, rows},
+};
 
 /// Default time to wait for a new epoch, in seconds.
 const PATIENCE_S: u32 = 60;

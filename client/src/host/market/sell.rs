@@ -112,7 +112,7 @@ impl StreamSale {
         let is_shared = options.shared.is_some();
         let mut start = find_start(&ledger, &records, &wanted, &listed, is_shared).await?;
         ledger.sold.add(&sale.stream);
-        // Whoever has another copy of the directory could derive the keys of all further chunks.
+        // The holder of another copy of the directory could derive the keys of all further chunks.
         if wanted.details.is_moved {
             let from = start.next;
             let fresh = super::random_secret()?;
