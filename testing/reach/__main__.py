@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import socket
 import subprocess
@@ -121,7 +122,11 @@ def proxies(program: Path) -> None:
     site = Machine("proxied", program, "192.0.2.40")
     site.up()
     token = site.weft.value("device", "new", "door")["token"]
-    login = (site.site / "local.token").read_text().strip()
+    # `local.token` does not count in a request with the header of a proxy.
+    secret = site.weft.value("login", "--browser")["links"][0].split("#login=")[1]
+    (TOP / "code.json").write_text(json.dumps({"secret": secret}))
+    site.shell(f"curl -fsS -d @code.json -o login.json http://127.0.0.1:{HTTP}/site/v1/logins")
+    login = json.loads((TOP / "login.json").read_text())["token"]
     server = f"server {{ listen {PROXY}; location / {{ proxy_pass http://127.0.0.1:{HTTP}; }} }}"
     for line in [
         lan.nginx("feed", server),
