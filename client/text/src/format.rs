@@ -178,6 +178,11 @@ pub fn until_text(expiry: Option<Time>) -> String {
     format!("until {}", expiry.map_or_else(|| "revoked".to_owned(), minute))
 }
 
+/// Puts `label` in front of each line.
+pub fn rows(label: &str, lines: impl IntoIterator<Item = impl std::fmt::Display>) -> String {
+    lines.into_iter().map(|line| format!("{label:<10} {line}\n")).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

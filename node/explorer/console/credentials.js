@@ -202,7 +202,7 @@ function outcome(name, { role, ended, kept }, status) {
     el("p", {}, `${name} is logged out.`),
     group("Ended with it", ended),
     group("Still valid", kept, (it) => isLoggedIn && actionOf(it, status)),
-    kept.some(({ kind }) => kind === "device") && note(sentence("whoever had the login may know"
+    kept.some(({ kind }) => kind === "device") && note(sentence("the login's holder may know"
       + ` these device tokens. \`weft login --end ${name} --replace-tokens\` replaces all`)),
     role === "owner" && note("An owner can download backups and sign with the site's keys. If this"
       + " login was in wrong hands, also renew the site's secrets, and check Money."),

@@ -3,7 +3,7 @@
 use std::{fs, io, ops::Range, path::Path};
 
 use weft_core::{time::Time, tx::StreamName};
-use weft_market::{drive::copy_without_erased, store::FjallStore};
+use weft_market::drive::copy_without_erased;
 use weft_registry::Retentions;
 use weft_sdk::Error;
 
@@ -19,7 +19,7 @@ const SCRATCH: &str = "backup-draft";
 /// Replaces the seller's store in `backup` by a copy without the erased readings. Blocks.
 pub(super) fn leave_out_erased(folder: &Folder, backup: &mut Backup) -> Result<(), Error> {
     let erasures = Retentions::load(&folder.registry())?;
-    if !super::has_spans(&erasures) || !FjallStore::exists(&folder.path().join(STORE)) {
+    if !super::has_spans(&erasures) || !folder.path().join(STORE).exists() {
         return Ok(());
     }
     let copied = backup.rewrite(Path::new(STORE), &folder.path().join(SCRATCH), |from, to| {

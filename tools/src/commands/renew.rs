@@ -19,7 +19,7 @@ use weft_site::{
     finder,
     renewal::{CreatedKeys, Plan, Progress, Request, Secret},
 };
-use weft_text::format::hex;
+use weft_text::format::{hex, rows};
 
 use crate::{
     failure::{Exit, Failure},

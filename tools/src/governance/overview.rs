@@ -10,11 +10,12 @@ use weft_sdk::{
     governance::{
         NetworkView, Sites,
         connections::{Pairs, PresentTolerance},
-        effect::{differences, governors, rows, settings, tolerance},
+        effect::{differences, governors, settings, tolerance},
         obstacles,
     },
     network::{fetch, watch},
 };
+use weft_text::format::rows;
 use weft_text::ids::short;
 
 use crate::{

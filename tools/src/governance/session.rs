@@ -18,6 +18,7 @@ use weft_sdk::{
     governance::{GovernorKey, NetworkView, Sites, connections::Pairs, repeat::holds},
     network::fetch_started,
 };
+use weft_text::format::rows;
 use weft_text::{
     format::date,
     ids::{find_by_prefix, short},

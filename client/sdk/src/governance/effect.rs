@@ -171,11 +171,6 @@ pub fn list(items: impl IntoIterator<Item = impl Display>) -> String {
     items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(", ")
 }
 
-/// Puts `label` in front of each line.
-pub fn rows(label: &str, lines: impl IntoIterator<Item = impl Display>) -> String {
-    lines.into_iter().map(|line| format!("{label:<10} {line}\n")).collect()
-}
-
 #[cfg(test)]
 pub(super) mod tests {
     use weft_core::{

@@ -32,11 +32,12 @@ use weft_node::NodeSettings;
 use weft_sdk::{
     governance::{
         Sites,
-        effect::{differences, dominance, list, rows},
+        effect::{differences, dominance, list},
         obstacles::{self, state},
     },
     network::{fetch, watch},
 };
+use weft_text::format::rows;
 use weft_text::{format::span, ids::short};
 
 use super::{find_validator, node_prefix, recovery_file};

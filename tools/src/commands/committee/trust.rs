@@ -18,11 +18,12 @@ use weft_keys::committee_file::VARIABLE;
 use weft_sdk::{
     devices::names::is_url,
     files::{committee_file, contexts},
-    governance::effect::{list, rows},
+    governance::effect::list,
     network::fetch,
     site::finder,
 };
 use weft_site::Folder;
+use weft_text::format::rows;
 use weft_text::{
     files::{create_file, is_taken, replace_file},
     ids::short,

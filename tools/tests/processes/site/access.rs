@@ -66,7 +66,7 @@ fn staff_does_its_work_and_cannot_reach_the_money() {
         "device new door --public",
         "device token roof",
         "device set freezer --public",
-        "device retention freezer --keep 1d --yes",
+        "device retention freezer 1d --yes",
         "device erase freezer --since 1d --yes",
         "share freezer --link",
         "token new mine --all",
