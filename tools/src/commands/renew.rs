@@ -24,7 +24,6 @@ use weft_text::format::{hex, rows};
 use crate::{
     failure::{Exit, Failure},
     files::backup_key,
-    governance::rows,
     output::Output,
 };
 
@@ -233,6 +232,10 @@ fn show(file: &Path, plan: Plan, progress: &Progress, output: Output) -> Result<
     let obstacle = obstacle.as_deref().unwrap_or("the site has not finished");
     Err(Failure::new(Exit::Refused, format!("the renewal of {} waits: {obstacle}", names(open)))
         .next("the site continues by itself; afterwards, make a new backup"))
+}
+
+fn rows(label: &str, lines: impl IntoIterator<Item = impl std::fmt::Display>) -> String {
+    lines.into_iter().map(|line| format!("{label:<10} {line}\n")).collect()
 }
 
 fn names(secrets: &[Secret]) -> String {

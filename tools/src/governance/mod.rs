@@ -18,10 +18,7 @@ use weft_core::time::Time;
 
 use crate::{failure::Failure, output::Output};
 
-pub(crate) use self::{
-    outcome::ProposalResult,
-    session::{GovernorSession, rows},
-};
+pub(crate) use self::{outcome::ProposalResult, session::GovernorSession};
 
 /// Default time to wait for a new epoch, in seconds.
 const PATIENCE_S: u32 = 60;

@@ -12,10 +12,11 @@ use weft_core::{
     time::{Span, Time},
     tx::{GovernanceProposal, Payload},
 };
-pub(crate) use weft_sdk::governance::effect::rows;
 use weft_sdk::{
     account::default_key_file,
-    governance::{GovernorKey, NetworkView, Sites, connections::Pairs, repeat::holds},
+    governance::{
+        GovernorKey, NetworkView, Sites, connections::Pairs, effect::rows, repeat::holds,
+    },
     network::fetch_started,
 };
 use weft_text::format::rows;
