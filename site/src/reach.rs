@@ -76,7 +76,7 @@ async fn ask_members(
     }
     let answers = join_all(checks).await;
     let expectation = Expectation { wanted, ports, is_public: settings.host.is_some() };
-    members.iter().zip(answers).map(|(it, answer)| expectation.judge(&it.name, answer)).collect()
+    members.iter().zip(answers).map(|(it, answer)| expectation.assess(&it.name, answer)).collect()
 }
 
 /// The port and the endpoint id of the seller.
@@ -95,7 +95,7 @@ struct Expectation {
 }
 
 impl Expectation {
-    fn judge(&self, member: &str, answer: Option<PortAnswer>) -> ReachFinding {
+    fn assess(&self, member: &str, answer: Option<PortAnswer>) -> ReachFinding {
         let Some(PortAnswer { host, reached }) = answer else {
             return fine(format!("{member} has not tried the ports; it may be busy, or older"));
         };
@@ -239,7 +239,7 @@ mod tests {
             let expectation = Expectation { wanted, ports, is_public };
             let reached = BTreeSet::from([Port::Https, Port::Peers, Port::BuyersUdp]);
             let answer = PortAnswer { host: "acme".to_owned(), reached };
-            let finding = expectation.judge("carrier", Some(answer));
+            let finding = expectation.assess("carrier", Some(answer));
             let start = "carrier reaches acme at TCP 4883 and UDP 4882, but not at UDP 4884";
             assert!(finding.detail.starts_with(start), "{}", finding.detail);
             assert_eq!(finding.next.is_some(), is_public);

@@ -49,7 +49,7 @@ class Host:
         before = self.service()
         ended = self.run(*words)
         if ended.code != USAGE or cause not in ended.err or self.service() != before:
-            raise StepError(f"{ended}, and the service went from {before} to {self.service()}")
+            raise StepError(f"{ended}, and the service went from {before!r} to {self.service()!r}")
 
     def service(self) -> bytes:
         """Returns the state and the process of the service."""

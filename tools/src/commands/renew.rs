@@ -234,10 +234,6 @@ fn show(file: &Path, plan: Plan, progress: &Progress, output: Output) -> Result<
         .next("the site continues by itself; afterwards, make a new backup"))
 }
 
-fn rows(label: &str, lines: impl IntoIterator<Item = impl std::fmt::Display>) -> String {
-    lines.into_iter().map(|line| format!("{label:<10} {line}\n")).collect()
-}
-
 fn names(secrets: &[Secret]) -> String {
     Vec::from_iter(secrets.iter().map(|secret| secret.name())).join(", ")
 }

@@ -14,14 +14,11 @@ use weft_core::{
 };
 use weft_sdk::{
     account::default_key_file,
-    governance::{
-        GovernorKey, NetworkView, Sites, connections::Pairs, effect::rows, repeat::holds,
-    },
+    governance::{GovernorKey, NetworkView, Sites, connections::Pairs, repeat::holds},
     network::fetch_started,
 };
-use weft_text::format::rows;
 use weft_text::{
-    format::date,
+    format::{date, rows},
     ids::{find_by_prefix, short},
 };
 

@@ -37,8 +37,10 @@ use weft_sdk::{
     },
     network::{fetch, watch},
 };
-use weft_text::format::rows;
-use weft_text::{format::span, ids::short};
+use weft_text::{
+    format::{rows, span},
+    ids::short,
+};
 
 use super::{find_validator, node_prefix, recovery_file};
 use crate::{

@@ -23,9 +23,9 @@ use weft_sdk::{
     site::finder,
 };
 use weft_site::Folder;
-use weft_text::format::rows;
 use weft_text::{
     files::{create_file, is_taken, replace_file},
+    format::rows,
     ids::short,
 };
 
