@@ -88,7 +88,7 @@ impl BackupState {
         self.make_due(now);
     }
 
-    fn make_due(&mut self, now: u64) {
+    pub(crate) fn make_due(&mut self, now: u64) {
         if let Some(schedule) = &mut self.schedule {
             schedule.since = now;
             schedule.last = None;

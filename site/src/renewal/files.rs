@@ -10,6 +10,7 @@ use std::{
 };
 
 use data_encoding::HEXLOWER;
+use weft_client::host::machine_time;
 use weft_core::{
     digest::KeyId,
     keys::{Scheme, Sign as _},
@@ -25,6 +26,7 @@ use weft_text::files::beside;
 use super::{Request, Secret, Stage, Stages};
 use crate::{
     access::AccessStore,
+    backup::BackupState,
     folder::{Folder, cannot_use, remove_file},
     site::Site,
     tls,
@@ -139,6 +141,11 @@ pub(crate) fn install(folder: &Folder, accepts_rollback: bool) -> Result<(), Err
     let file = Stages::open(folder)?;
     let new = new_keys(folder)?;
     for secret in file.get().in_stage(Stage::Due) {
+        // The newest daily backup has the earlier secret, so the schedule writes another one.
+        BackupState::open(folder)?.update(|state| {
+            state.make_due(machine_time().as_millis());
+            Ok(())
+        })?;
         install_secret(folder, &new, secret)?;
         file.update(|stages| Ok(stages.secrets.remove(&secret)))?;
         // The owner may move the reserve's key away while another step still waits.

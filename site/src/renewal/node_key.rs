@@ -201,8 +201,8 @@ fn absence(site: &Site, absent: &str) -> Error {
 async fn require_admitted(site: &Site, view: &NetworkView, new: NodeId) -> Result<(), Error> {
     let card = site.members.own_card().ok_or_else(|| Error::failed("the site has no card"))?;
     if !site.network.check(card).await.is_some_and(|checked| checked.is_in_force()) {
-        return Err(needs_people("members take no card with a key that is not in force")
-            .next("see `weft doctor`"));
+        return Err(needs_people("the site cannot confirm its new keys on the ledger yet")
+            .next("start the members that `weft doctor` names as missing"));
     }
     let config = view.info.config.decoded();
     if is_listed_governor(config, &site.plan.node_key)? {

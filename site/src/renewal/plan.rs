@@ -176,7 +176,7 @@ impl Plan {
         );
         self.remains.push(
             "whatever somebody has done with the old keys stays; check `weft statement`, `weft \
-             share`, `weft device list` and `weft login --list`"
+             credentials` and `weft device list`"
                 .to_owned(),
         );
         if site.alarms.has_rules() {
