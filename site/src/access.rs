@@ -87,8 +87,6 @@ pub(crate) struct Link {
 #[serde(deny_unknown_fields)]
 pub(crate) struct Guest {
     pub(crate) name: Option<String>,
-    /// The name of the device, for lists.
-    pub(crate) device: Option<String>,
     /// The Grant to read, which is the key of the link.
     pub(crate) reading: String,
     /// The Grant to send commands.
@@ -295,7 +293,7 @@ mod tests {
         for number in 0..2 * GUESTS_MAX {
             let commands = Some(format!("switch-{number}"));
             let reading = format!("read-{number}");
-            let guest = Guest { name: None, device: None, reading, commands };
+            let guest = Guest { name: None, reading, commands };
             access.add_link(Link { secret: TokenHash::of(b"secret"), until: None }, guest);
             access.links.retain(|grant, _| grant == "read-0");
         }

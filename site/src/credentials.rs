@@ -12,11 +12,15 @@ use weft_gateway::hosted::TokenGroup;
 use weft_registry::{DeviceRecord, parse_address};
 use weft_sdk::{
     Error, ErrorKind,
-    site::credentials::{CredentialKind, EndedCredential, ListedCredential},
+    site::{
+        api::ListedShare,
+        credentials::{CredentialKind, EndedCredential, ListedCredential},
+    },
 };
 
 use crate::{
     access::{Access, caller::LoggedIn, readers::query_key},
+    alarms,
     api::{devices::records, links, shares, tokens},
     site::Site,
 };
@@ -101,6 +105,7 @@ pub(crate) async fn end(
             access.end_link(&key);
             Ok(())
         }),
+        CredentialKind::Alarm => alarms::remove(site, key).await.map(drop),
         CredentialKind::Share => shares::end_with_grant(site, &key).await,
         CredentialKind::Reader | CredentialKind::Query => remove_token(site, kind, &key).await,
     }?;
@@ -192,6 +197,17 @@ async fn remove_token(site: &Site, kind: CredentialKind, key: &str) -> Result<()
     })
 }
 
+/// Removes the query tokens of an earlier device at `address`, which open nothing any more.
+pub(crate) async fn remove_query_tokens(site: &Site, address: &str) -> Result<(), Error> {
+    for TokenGroup { device, login, .. } in query_groups(site).await? {
+        if device.address.text(site.plan.kind) == address {
+            let key = query_key(site, device.address, &login);
+            remove_token(site, CredentialKind::Query, &key).await?;
+        }
+    }
+    Ok(())
+}
+
 /// The node checks reader tokens by itself, also for MQTT.
 fn note_reader_uses(site: &Site) {
     for (name, time) in site.node.take_token_uses() {
@@ -218,7 +234,9 @@ fn described(site: &Site, mut all: Vec<Credential>) -> Vec<Credential> {
 
 /// All credentials but the shares.
 async fn of_own_stores(site: &Site) -> Result<Vec<Credential>, Error> {
-    let mut all = of_access(&site.access.get(), machine_time().as_millis());
+    // Only the ledger knows the device of a link.
+    let shares = shares::given(site).await.unwrap_or_default();
+    let mut all = of_access(&site.access.get(), &shares, machine_time().as_millis());
     // Each node of `weft dev` has its own tokens.
     if site.settings().is_ok() {
         for token in tokens::stored(site)? {
@@ -226,6 +244,13 @@ async fn of_own_stores(site: &Site) -> Result<Vec<Credential>, Error> {
             let opens = if token.all { "all readings and the whole ledger" } else { &patterns };
             let reader = Credential::new(CredentialKind::Reader, &token.name, opens);
             all.push(reader.until(token.until));
+        }
+    }
+    for listed in alarms::list(site) {
+        let receivers = Vec::from_iter(listed.receivers.iter().map(|it| it.name.as_str()));
+        if !receivers.is_empty() {
+            let opens = format!("values of {}, to {}", listed.rule.stream, receivers.join(", "));
+            all.push(Credential::new(CredentialKind::Alarm, &listed.rule.name, opens));
         }
     }
     let records = records(site).await?;
@@ -245,7 +270,7 @@ async fn of_own_stores(site: &Site) -> Result<Vec<Credential>, Error> {
     Ok(all)
 }
 
-fn of_access(access: &Access, now: u64) -> Vec<Credential> {
+fn of_access(access: &Access, shares: &[ListedShare], now: u64) -> Vec<Credential> {
     let mut all = Vec::new();
     for (name, login) in &access.logins {
         let mut credential = Credential::new(CredentialKind::Login, name, login.role.rights());
@@ -265,7 +290,8 @@ fn of_access(access: &Access, now: u64) -> Vec<Credential> {
     for (grant, link) in &access.links {
         let guest = access.guest(grant);
         let name = guest.and_then(|guest| guest.name.as_deref()).unwrap_or("a guest");
-        let device = guest.and_then(|guest| guest.device.as_deref()).unwrap_or("a device");
+        let share = shares.iter().find(|share| share.grants.contains(grant));
+        let device = share.map_or("a device", |share| &share.device);
         let commands = guest.is_some_and(|guest| guest.commands.is_some());
         let opens = format!("{} of {device}, for {name}", rights_text(commands));
         let credential = Credential::new(CredentialKind::Link, links::short_id(grant), opens);

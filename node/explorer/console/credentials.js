@@ -34,9 +34,10 @@ const SHOWN = 10;
 const KINDS = {
   login: "Login", code: "Unused login link", ticket: "Invitation", link: "Guest link",
   share: "Share", reader: "Reader token", query: "Query tokens", device: "Device token",
+  alarm: "Alarm rule",
 };
-/** These stay after the end of their login, because sensors and partners would fail unwarned. */
-const LASTING_KINDS = ["device", "share"];
+/** These stay after the end of their login, because they would otherwise fail unnoticed. */
+const LASTING_KINDS = ["device", "share", "alarm"];
 
 /** @param {Credential} credential */
 const kindOf = ({ kind }) => KINDS[kind] ?? capitalized(kind);
@@ -91,7 +92,8 @@ function entry(credential, ...side) {
   const { kind, name, role, opens, creator, until, last_use: lastUse } = credential;
   const facts = [
     creator && `created by ${creator}`,
-    kind !== "share" && (lastUse ? `last used ${when(lastUse)}` : "no known use"),
+    !["share", "alarm"].includes(kind)
+      && (lastUse ? `last used ${when(lastUse)}` : "no known use"),
     until ? `ends ${when(until)}` : "no end",
   ];
   return item([`${kindOf(credential)} `, el("b", {}, untrusted(name))],

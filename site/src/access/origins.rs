@@ -90,8 +90,8 @@ impl Access {
         }
     }
 
-    /// Ends a login, the logins that it has led to, and their credentials. Device tokens and shares
-    /// stay, because sensors and partners would fail without a warning.
+    /// Ends a login, the logins that it has led to, and their credentials. Device tokens, shares
+    /// and alarm rules stay, because sensors, partners and alarms would fail without a warning.
     pub(crate) fn end_login(&mut self, name: &str) {
         let ended = self.descendants(name);
         self.logins.retain(|name, _| !ended.contains(name));
@@ -102,7 +102,10 @@ impl Access {
                 CredentialKind::Ticket => drop(self.tickets.remove(&origin.key)),
                 CredentialKind::Link => self.end_link(&origin.key),
                 CredentialKind::Reader | CredentialKind::Query => origin.is_ended = true,
-                CredentialKind::Login | CredentialKind::Share | CredentialKind::Device => {}
+                CredentialKind::Login
+                | CredentialKind::Share
+                | CredentialKind::Device
+                | CredentialKind::Alarm => {}
             }
         }
         self.origins = origins;
@@ -138,7 +141,10 @@ impl Access {
             CredentialKind::Ticket => self.tickets.contains_key(key),
             CredentialKind::Link => self.links.contains_key(key),
             CredentialKind::Share => !self.ending.contains(key),
-            CredentialKind::Reader | CredentialKind::Query | CredentialKind::Device => true,
+            CredentialKind::Reader
+            | CredentialKind::Query
+            | CredentialKind::Device
+            | CredentialKind::Alarm => true,
         });
         self.origins = origins;
     }

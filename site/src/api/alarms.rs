@@ -3,21 +3,27 @@
 use std::sync::Arc;
 
 use axum::{
-    Json,
+    Extension, Json,
     extract::{Path, State},
 };
+use weft_sdk::site::credentials::CredentialKind;
 
 use super::{Answer, JsonBody};
 use crate::{
+    access::caller::LoggedIn,
     alarms::{self, ListedRule, NewRule},
+    credentials,
     site::Site,
 };
 
 pub(super) async fn add(
     State(site): State<Arc<Site>>,
+    Extension(login): Extension<LoggedIn>,
     JsonBody(new): JsonBody<NewRule>,
 ) -> Answer<ListedRule> {
-    Ok(Json(alarms::add(&site, new).await?))
+    let added = alarms::add(&site, new).await?;
+    credentials::record(&site, &login, CredentialKind::Alarm, &added.rule.name)?;
+    Ok(Json(added))
 }
 
 pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedRule>> {

@@ -53,7 +53,14 @@ pub(super) async fn add(
     device.claim = true;
     device.private = !device.public;
     device.input.keep_levels.get_or_insert(true);
-    hand_over(&site, &login, site.client.add_device(&device).await?)
+    let token = site.client.add_device(&device).await?;
+    // No failure may hide a token that is in force already.
+    if let Some(address) = &token.address
+        && let Err(error) = credentials::remove_query_tokens(&site, address).await
+    {
+        tracing::warn!(%error, "ended query tokens stay in the list of credentials");
+    }
+    hand_over(&site, &login, token)
 }
 
 pub(super) async fn count(

@@ -55,12 +55,7 @@ pub(super) async fn give(
     let grants = terms.give(&site, &address, site.guests.present).await?;
     let reading = grants.first().cloned().unwrap_or_default();
     let partner = name_of(&site.access.get(), &reading);
-    let guest = Guest {
-        name: request.guest.clone(),
-        device: Some(device.clone()),
-        reading,
-        commands: grants.get(1).cloned(),
-    };
+    let guest = Guest { name: request.guest.clone(), reading, commands: grants.get(1).cloned() };
     let stored = site.access.update(|access| {
         access.record(&login, CredentialKind::Link, &guest.reading, machine_time().as_millis())?;
         access.add_link(Link { secret: secret.hash(), until }, guest);

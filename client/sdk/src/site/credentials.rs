@@ -45,6 +45,8 @@ pub enum CredentialKind {
     Query,
     /// A device token.
     Device,
+    /// An alarm rule, whose receivers get values.
+    Alarm,
 }
 
 /// An entry of `GET /credentials`.
@@ -107,7 +109,7 @@ impl LoginRole {
 }
 
 impl CredentialKind {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 9] = [
         Self::Login,
         Self::Code,
         Self::Ticket,
@@ -116,6 +118,7 @@ impl CredentialKind {
         Self::Reader,
         Self::Query,
         Self::Device,
+        Self::Alarm,
     ];
 
     pub const fn name(self) -> &'static str {
@@ -128,12 +131,13 @@ impl CredentialKind {
             Self::Reader => "reader",
             Self::Query => "query",
             Self::Device => "device",
+            Self::Alarm => "alarm",
         }
     }
 
-    /// Device tokens and shares stay valid after the end of their login, and after a restore.
+    /// These stay valid after the end of their login, and after a restore.
     pub const fn outlasts_login(self) -> bool {
-        matches!(self, Self::Device | Self::Share)
+        matches!(self, Self::Device | Self::Share | Self::Alarm)
     }
 }
 
@@ -179,7 +183,8 @@ impl EndedCredential {
         }
         if self.role == Some(LoginRole::Owner) {
             let note = "note: an owner can download backups and sign with the site's keys; if this \
-                        login was in wrong hands, run `weft renew`, and check `weft statement`";
+                        login was in wrong hands, run `weft renew`, and check `weft statement`, \
+                        `weft market sales` and `weft invite`";
             notes.push(note.to_owned());
         }
         notes

@@ -94,6 +94,7 @@ fn the_credentials_of_a_login_end_with_it() {
     let link = text(&laptop, "share door --link", "url");
     laptop.run("login --new spare").ok();
     laptop.run("invite carrier").ok();
+    laptop.run("alarm add spy door/temp --above 99 --ntfy http://127.0.0.1:9/spy").ok();
     let statuses = || {
         let series = "/v1/series?stream=door/temp";
         let link = link.split_once('#').unwrap().1;
@@ -102,12 +103,14 @@ fn the_credentials_of_a_login_end_with_it() {
     };
     assert_eq!(statuses(), [200; 4]);
     for credential in site.run("credentials --json").ok().lines().map(json) {
-        let is_open = ["code", "ticket"].contains(&credential["kind"].as_str().unwrap());
+        let is_open = ["code", "ticket", "alarm"].contains(&credential["kind"].as_str().unwrap());
         assert_eq!(credential["last_use"].is_null(), is_open, "{credential}");
     }
 
     let ended = site.value("login --end laptop");
     assert_eq!(ended["ended"].as_array().unwrap().len(), 6, "{ended}");
+    assert_eq!(ended["kept"][1]["name"], "spy", "{ended}");
+    site.run("credentials --end alarm/spy").ok();
     assert_eq!(statuses(), [200, 401, 401, 401]);
     assert_ne!(phone.run("status").code, 0);
     assert_eq!(
