@@ -84,11 +84,11 @@ async fn handle(
     let site = &front.site;
     let login = admission::authenticate(site, &request).map_err(refusal)?;
     let admission = admission::admit(site, &mut request, login.as_ref()).await?;
-    if admission == Admission::AsVisitor {
+    if admission == Admission::Visitor {
         request.extensions_mut().insert(Visitor);
     }
     let is_status = request.uri().path() == "/v1/status";
-    let acting = login.as_ref().filter(|_| admission == Admission::AsLogin);
+    let acting = login.as_ref().filter(|_| admission == Admission::Login);
     let mut response = dispatch(&front, request, acting).await.map_err(refusal)?;
     if is_status {
         response.headers_mut().insert(SITE_HEADER, HeaderValue::from_static("1"));
@@ -111,7 +111,9 @@ async fn handle_buyer(
     if request.uri().path() == "/" {
         return Ok(Redirect::temporary("market#/market").into_response());
     }
-    admission::admit_buyer(&request)?;
+    if let Some(refused) = admission::refuse_buyer(&request) {
+        return Err(refused);
+    }
     request.headers_mut().remove(AUTHORIZATION);
     request.extensions_mut().insert(Visitor);
     let site = site.upgrade().ok_or_else(node_stopped).map_err(refusal)?;

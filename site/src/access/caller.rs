@@ -32,11 +32,11 @@ pub(crate) struct Caller {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Admission {
     /// The node applies its limits for visitors.
-    AsVisitor,
+    Visitor,
     /// The request passes as it is.
-    AsSent,
+    Unchanged,
     /// The request gets the site's own token for the node or the gateway.
-    AsLogin,
+    Login,
 }
 
 impl Caller {
@@ -47,18 +47,18 @@ impl Caller {
 
     fn admission_as(&self, principal: Principal) -> Option<Admission> {
         let (is_such, admission) = match principal {
-            Principal::Login(least) => (self.role >= Some(least), Admission::AsLogin),
-            Principal::Buyer => (self.finds_shop_open, Admission::AsVisitor),
-            Principal::Local => (self.is_local, Admission::AsSent),
-            Principal::Inside => (self.is_inside, Admission::AsSent),
-            Principal::Reader => (self.reader.is_some(), Admission::AsSent),
-            Principal::FullReader => (self.reader == Some(TokenReach::All), Admission::AsSent),
+            Principal::Login(least) => (self.role >= Some(least), Admission::Login),
+            Principal::Buyer => (self.finds_shop_open, Admission::Visitor),
+            Principal::Local => (self.is_local, Admission::Unchanged),
+            Principal::Inside => (self.is_inside, Admission::Unchanged),
+            Principal::Reader => (self.reader.is_some(), Admission::Unchanged),
+            Principal::FullReader => (self.reader == Some(TokenReach::All), Admission::Unchanged),
             Principal::Outsider
             | Principal::CodeHolder
             | Principal::Guest
             | Principal::Device
             | Principal::CommandSender
-            | Principal::QueryHolder => (true, Admission::AsSent),
+            | Principal::QueryHolder => (true, Admission::Unchanged),
         };
         is_such.then_some(admission)
     }

@@ -87,7 +87,7 @@ fn a_request_without_a_row_is_closed_to_everybody() {
 
 #[test]
 fn each_caller_gets_its_own_routes_and_no_higher_ones() {
-    use Admission::{AsLogin, AsSent, AsVisitor};
+    use Admission::{Login, Unchanged, Visitor};
 
     let outsider = Caller::default();
     let buyer = Caller { finds_shop_open: true, ..outsider };
@@ -96,29 +96,29 @@ fn each_caller_gets_its_own_routes_and_no_higher_ones() {
     let [viewer, operator, owner] = LoginRole::ALL.map(|it| Caller { role: Some(it), ..outsider });
     let local_viewer = Caller { is_local: true, ..viewer };
     for (caller, route, expected) in [
-        (outsider, "GET /healthz", Some(AsSent)),
+        (outsider, "GET /healthz", Some(Unchanged)),
         (outsider, "GET /v1/status", None),
         (outsider, "POST /v1/bodies", None),
-        (buyer, "POST /v1/bodies", Some(AsVisitor)),
+        (buyer, "POST /v1/bodies", Some(Visitor)),
         (buyer, "HEAD /metrics", None),
         (buyer, "GET /v1/devices", None),
-        (local, "POST /v1/bodies", Some(AsSent)),
-        (local, "GET /metrics", Some(AsSent)),
+        (local, "POST /v1/bodies", Some(Unchanged)),
+        (local, "GET /metrics", Some(Unchanged)),
         (local, "GET /v1/readings", None),
         (local, "GET /admin/devices", None),
-        (reader, "GET /v1/streams/hall/temp/readings", Some(AsSent)),
+        (reader, "GET /v1/streams/hall/temp/readings", Some(Unchanged)),
         (reader, "GET /metrics", None),
         (reader, "POST /v1/transactions", None),
-        (viewer, "GET /site/v1/series", Some(AsLogin)),
+        (viewer, "GET /site/v1/series", Some(Login)),
         (viewer, "POST /site/v1/commands", None),
-        (viewer, "POST /dn/door/pairing", Some(AsSent)),
-        (local_viewer, "POST /v1/bodies", Some(AsSent)),
-        (operator, "POST /site/v1/commands", Some(AsLogin)),
+        (viewer, "POST /dn/door/pairing", Some(Unchanged)),
+        (local_viewer, "POST /v1/bodies", Some(Unchanged)),
+        (operator, "POST /site/v1/commands", Some(Login)),
         (operator, "POST /site/v1/keys/owner/signatures", None),
         (operator, "GET /site/v1/backup", None),
         (operator, "POST /site/v1/login-codes", None),
         (operator, "PUT /admin/devices/door", None),
-        (owner, "POST /site/v1/payments", Some(AsLogin)),
+        (owner, "POST /site/v1/payments", Some(Login)),
     ] {
         let (method, path) = route.split_once(' ').unwrap();
         let row = find(&method.parse().unwrap(), path).unwrap();

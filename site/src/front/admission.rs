@@ -63,13 +63,13 @@ pub(super) async fn admit(
 ) -> Result<Admission, Response> {
     let part = part_of(request.uri().path());
     if matches!(site.plan.role, Role::Demo) && part != Part::Api {
-        return Ok(if login.is_some() { Admission::AsLogin } else { Admission::AsSent });
+        return Ok(if login.is_some() { Admission::Login } else { Admission::Unchanged });
     }
     let row = match table::find(request.method(), request.uri().path()) {
         Ok(row) => row,
         // The preflight of a browser has no token, and reaches no handler.
         Err(Unlisted::Method(_)) if request.method() == Method::OPTIONS && part != Part::Api => {
-            return Ok(Admission::AsVisitor);
+            return Ok(Admission::Visitor);
         }
         Err(unlisted) => return Err(not_served(part, &unlisted)),
     };
@@ -105,16 +105,16 @@ pub(super) async fn admit(
     caller.admission(row).ok_or_else(closed)
 }
 
-/// Decides about a request at the buyers' port.
-pub(super) fn admit_buyer(request: &Request) -> Result<(), Response> {
+/// The answer to a request that the buyers' port does not serve.
+pub(super) fn refuse_buyer(request: &Request) -> Option<Response> {
     let method = if request.method() == Method::OPTIONS { &Method::GET } else { request.method() };
     match table::find(method, request.uri().path()) {
-        Ok(row) if row.has(Principal::Buyer) => Ok(()),
+        Ok(row) if row.has(Principal::Buyer) => None,
         Ok(_) => {
             let detail = "this port of the site serves only purchases; its market page is /market";
-            Err(problem(StatusCode::UNAUTHORIZED, codes::UNAUTHORIZED, detail))
+            Some(problem(StatusCode::UNAUTHORIZED, codes::UNAUTHORIZED, detail))
         }
-        Err(unlisted) => Err(not_served(Part::Node, &unlisted)),
+        Err(unlisted) => Some(not_served(Part::Node, &unlisted)),
     }
 }
 
