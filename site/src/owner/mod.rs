@@ -353,7 +353,7 @@ impl<'a> SigningLock<'a> {
         // A seller signs its waiting batches again under the next key.
         let is_batch = payload.reading().is_some() || payload.bundle().is_some();
         if ledger.exists && ledger.key != key_id.to_string() && !is_batch {
-            return Err(Error::new(ErrorKind::Refused, "the key of the site is not in force")
+            return Err(Error::new(ErrorKind::Refused, "the site's owner.key is not in force")
                 .with_code(codes::BAD_KEY)
                 .next("nothing was signed; install the key in force as `weft doctor` says"));
         }
