@@ -12,7 +12,7 @@
 use std::{fmt, str::FromStr};
 
 use data_encoding::{BASE32_NOPAD, HEXLOWER};
-use weft_client::host::{Authorities, GatewayClient};
+use weft_client::host::{Authorities, GatewayClient, SiteRequest};
 use weft_core::{
     address::NetworkKind,
     digest::{GenesisId, Hasher, NodeId},
@@ -114,7 +114,19 @@ impl SiteCode {
         }
         let trusted = Authorities::from_pem(authority.as_bytes()).map_err(Error::failed)?;
         let client = GatewayClient::new(url, trusted)?;
-        Ok(ReachedSite { site: SiteClient::new(client.clone()), client, authority })
+        let site = SiteClient::new(client.clone());
+        // A proxy passes the authority on, but cannot show a certificate of it.
+        let request = SiteRequest {
+            method: "GET",
+            path: &["authority"],
+            query: &[],
+            body: None,
+            timeout: None,
+        };
+        match client.site_request(request).await {
+            Err(error) if error.is_tls() => Err(site.failure(error)),
+            _ => Ok(ReachedSite { site, client, authority }),
+        }
     }
 
     fn decode(bytes: &[u8], is_ticket: bool) -> Option<Self> {
