@@ -144,12 +144,15 @@ fn list(chosen: &BTreeSet<Port>, ports: SitePorts) -> String {
 /// Compares the certificates of the site's own ports with the `hosts` that it prints.
 fn check_names(folder: &Folder, settings: &SiteSettings, hosts: &[String]) -> Vec<ReachFinding> {
     let mut findings = Vec::new();
-    // An unusable certificate has a warning of its own.
-    let supplied = tls::supplied(folder, settings).and_then(|it| tls::try_supplied(&it).ok());
+    let supplied = tls::supplied(folder, settings).map(|files| tls::try_supplied(&files));
+    let url = settings.public_url();
+    let mut named = settings.host.as_deref().or_else(|| url.as_ref().map(PublicUrl::host));
     let mut hosts = hosts.to_vec();
-    if let Some(supplied) = supplied {
-        let url = settings.public_url();
-        let mut named = settings.host.as_deref().or_else(|| url.as_ref().map(PublicUrl::host));
+    if let Some(Err(_)) = supplied {
+        // An unusable certificate has a warning of its own, and may still serve the public name.
+        hosts.retain(|host| Some(host.as_str()) != named);
+    }
+    if let Some(Ok(supplied)) = supplied {
         named = named.or_else(|| hosts.first().map(String::as_str));
         let named = named.unwrap_or_default();
         findings.push(if supplied.covers(named) {

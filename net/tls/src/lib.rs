@@ -126,18 +126,36 @@ impl ServedCertificate {
         let first = chains.iter().flatten().flat_map(|it| &it.cert).filter_map(not_after).min()?;
         Some(first.as_secs().saturating_mul(1_000))
     }
+
+    /// Whether the validity of the chain of [`Self::open`] has not begun.
+    #[doc(hidden)]
+    pub fn is_early(&self) -> bool {
+        self.main.current().is_some_and(|chain| is_early(&chain))
+    }
+}
+
+/// Whether the validity begins in the future, or never because it ends before its start.
+fn is_early(chain: &CertifiedKey) -> bool {
+    let Some(own) = chain.cert.first() else { return false };
+    let error = refusal_at(own, UnixTime::now());
+    matches!(error, Some(CertificateError::NotValidYetContext { .. } | CertificateError::Expired))
+}
+
+/// Why a client without authorities refuses the certificate at `time`. It checks the dates first.
+fn refusal_at(certificate: &CertificateDer<'_>, time: UnixTime) -> Option<CertificateError> {
+    let parsed = ParsedCertificate::try_from(certificate).ok()?;
+    let roots = RootCertStore::empty();
+    match verify_server_cert_signed_by_trust_anchor(&parsed, &roots, &[], time, &[]) {
+        Err(InvalidCertificate(error)) => Some(error),
+        _ => None,
+    }
 }
 
 /// The end of the validity. rustls states it only in the error for an expired certificate, so the
 /// certificate is verified at the end of all time.
 fn not_after(certificate: &CertificateDer<'_>) -> Option<UnixTime> {
-    let parsed = ParsedCertificate::try_from(certificate).ok()?;
-    let roots = RootCertStore::empty();
-    let end = UnixTime::since_unix_epoch(Duration::MAX);
-    match verify_server_cert_signed_by_trust_anchor(&parsed, &roots, &[], end, &[]) {
-        Err(InvalidCertificate(CertificateError::ExpiredContext { not_after, .. })) => {
-            Some(not_after)
-        }
+    match refusal_at(certificate, UnixTime::since_unix_epoch(Duration::MAX))? {
+        CertificateError::ExpiredContext { not_after, .. } => Some(not_after),
         _ => None,
     }
 }
@@ -218,7 +236,7 @@ impl Certificate {
         let stamps = self.files.stamps();
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
         if current.loaded != stamps {
-            match self.files.read(&self.provider) {
+            match self.successor(current.key.as_deref()) {
                 Ok(key) => {
                     let file = self.files.certificate.display();
                     tracing::info!(%file, "certificate reloaded");
@@ -233,6 +251,16 @@ impl Certificate {
             }
         }
         current.key.clone()
+    }
+
+    /// Reads the chain that replaces `served`. If both seem early, the clock is probably wrong.
+    fn successor(&self, served: Option<&CertifiedKey>) -> Result<CertifiedKey, TlsError> {
+        let new = self.files.read(&self.provider)?;
+        if is_early(&new) && served.is_some_and(|served| !is_early(served)) {
+            let cause = "the certificate is not valid yet".to_owned();
+            return Err(TlsError { file: self.files.certificate.clone(), cause });
+        }
+        Ok(new)
     }
 }
 
@@ -318,6 +346,30 @@ mod tests {
         assert_eq!(served.expiry_ms(), Some(978_307_200_000), "the key does not fit yet");
         fs::write(&key, pem("PRIVATE KEY", &new.serialize_der()) + "\n").unwrap();
         assert_eq!(served.expiry_ms(), Some(4_102_444_800_000));
+    }
+
+    #[test]
+    fn a_certificate_that_is_not_valid_yet_replaces_no_valid_one() {
+        let dir = tempfile::tempdir().unwrap();
+        let (chain, key) = (dir.path().join("chain.pem"), dir.path().join("key.pem"));
+        let signer = rcgen::KeyPair::generate().unwrap();
+        fs::write(&key, pem("PRIVATE KEY", &signer.serialize_der())).unwrap();
+        let write = |name: &str, start, end| {
+            let mut params = rcgen::CertificateParams::new([name.to_owned()]).unwrap();
+            params.not_before = rcgen::date_time_ymd(start, 1, 1);
+            params.not_after = rcgen::date_time_ymd(end, 1, 1);
+            fs::write(&chain, pem("CERTIFICATE", params.self_signed(&signer).unwrap().der()))
+                .unwrap();
+        };
+        write("a.example", 2001, 2200);
+        let served = ServedCertificate::open(&chain, &key).unwrap();
+        for (start, end) in [(2190, 2200), (2002, 2001)] {
+            write("a-much-longer-name.example", start, end);
+            assert!(ServedCertificate::open(&chain, &key).unwrap().is_early(), "{start}");
+            assert!(served.covers("a.example"), "{start}");
+        }
+        write("another-name.example", 2002, 2200);
+        assert!(served.covers("another-name.example"));
     }
 
     #[test]

@@ -122,6 +122,9 @@ pub(crate) fn try_supplied(files: &CertificateFiles) -> Result<ServedCertificate
     if let Some(end) = served.expiry_ms().filter(|end| *end < machine_time().as_millis()) {
         return Err(format!("the certificate in {path} has expired on {}", date(end)));
     }
+    if served.is_early() {
+        return Err(format!("the certificate in {path} is not valid yet by this machine's clock"));
+    }
     if issue::names_in(&files.certificate).is_some_and(|names| names.is_empty()) {
         return Err(format!("the certificate in {path} names no host (subjectAltName)"));
     }

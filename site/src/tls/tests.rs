@@ -214,11 +214,14 @@ fn a_changed_certificate_is_tried_and_a_stored_one_is_not() {
     let good = TestFolder::with(&["farm.example.org"]);
     let mut expired = CertificateParams::new(["farm.example.org".to_owned()]).unwrap();
     expired.not_after = rcgen::date_time_ymd(2001, 1, 1);
+    let mut early = CertificateParams::new(["farm.example.org".to_owned()]).unwrap();
+    early.not_before = rcgen::date_time_ymd(2200, 1, 1);
     let other = TestFolder::with(&["farm.example.org"]);
     let cases = [
         (site.files(), "cannot use"),
         (CertificateFiles { key: other.files().key, ..good.files() }, "cannot use"),
         (good.sign("expired", &expired), "has expired"),
+        (good.sign("early", &early), "not valid yet"),
         (good.sign("nameless", &CertificateParams::default()), "names no host"),
     ];
     for (files, cause) in cases {
