@@ -157,9 +157,9 @@ mod tests {
             state.schedule.unwrap().is_due(START)
         };
         assert!(!is_due_after(|state| state.set_schedule("/backups".into(), 2, START)));
-        assert!(!is_due_after(|state| drop(state.set_key(&state.key.clone().unwrap(), START))));
+        assert!(!is_due_after(|state| _ = state.set_key(&state.key.clone().unwrap(), START)));
         assert!(is_due_after(|state| state.set_schedule("/other".into(), 7, START)));
-        assert!(is_due_after(|state| drop(state.set_key(&BackupKey::generate().public(), START))));
+        assert!(is_due_after(|state| _ = state.set_key(&BackupKey::generate().public(), START)));
     }
 
     #[test]
