@@ -15,3 +15,5 @@ pub mod ids;
 pub mod labels;
 #[doc(hidden)]
 pub mod parse;
+#[doc(hidden)]
+pub mod timestamp;

@@ -5,7 +5,10 @@
 use std::{fs::File, io::BufReader};
 
 use weft_core::tx::ContentType;
-use weft_text::parse::Item;
+use weft_text::{
+    parse::Item,
+    timestamp::{TimestampReader, zone_of_name},
+};
 
 use super::{
     entry::Entry,
@@ -13,7 +16,6 @@ use super::{
     options::FormatOptions,
     table::{self, Table},
     text::{Text, TextFile},
-    timestamp::{TimestampReader, zone_of_name},
 };
 use crate::failure::Failure;
 
@@ -107,7 +109,7 @@ impl ReadingFile {
             let time = self.clock.time(entry.line, entry.stamp.as_deref().unwrap_or_default())?;
             check(&entry.into_item(Some(time)))?;
         }
-        self.clock.check()
+        Ok(self.clock.check()?)
     }
 }
 

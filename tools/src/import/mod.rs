@@ -3,7 +3,7 @@
 //! ```text
 //! source                 opens the input: an argument, a file, standard input
 //! text                   decodes any encoding to UTF-8
-//! table, lines           splits text into rows or lines; timestamp: their times
+//! table, lines           splits text into rows or lines
 //! file                   validates a whole file before its first reading is posted
 //! known_rows             recognizes the rows of an earlier export
 //! ```
@@ -21,4 +21,3 @@ pub(crate) mod source;
 pub(crate) mod table;
 pub(crate) mod telemetry;
 pub(crate) mod text;
-pub(crate) mod timestamp;

@@ -2,11 +2,9 @@
 
 use encoding_rs::Encoding;
 use jiff::tz::TimeZone;
+use weft_text::timestamp::{TimeFormat, parse_zone};
 
-use super::{
-    table::Decimal,
-    timestamp::{TimeFormat, parse_zone},
-};
+use super::table::Decimal;
 
 /// Format of a file. Options without a value are detected, or the file is refused as ambiguous.
 #[derive(Clone, Debug, Default, clap::Args)]

@@ -7,12 +7,12 @@ use proptest::{collection::vec, prelude::*, sample::select};
 use weft_client::host::content::{Decoded, NamedValue, decode};
 use weft_core::tx::ContentType;
 use weft_sdk::content::Destination;
+use weft_text::timestamp::{TimeFormat, parse_zone};
 
 use super::{
     file::{self, Form, ReadingFile},
     known_rows::KnownRows,
     options::FormatOptions,
-    timestamp::{TimeFormat, parse_zone},
 };
 use crate::failure::Failure;
 

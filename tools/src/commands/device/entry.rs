@@ -20,7 +20,7 @@ use weft_sdk::{
     site::rights::DeviceRights,
 };
 use weft_site::SiteStatus;
-use weft_text::format::url_host;
+use weft_text::{format::url_host, timestamp::parse_zone};
 
 use super::{
     change::SignedBy,
@@ -33,7 +33,6 @@ use crate::{
     devices::{ManageArgs, SignerArgs},
     failure::Failure,
     files::platform::canonical_path,
-    import::timestamp::parse_zone,
     output::Output,
 };
 

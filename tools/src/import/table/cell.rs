@@ -1,7 +1,8 @@
 //! Cells of a table: the kind of a field, before its column decides the type.
 
+use weft_text::timestamp::is_time;
+
 use super::number::{self, Decimal};
-use crate::import::timestamp::is_time;
 
 /// Minimum length of a hexadecimal identifier. A shorter one, such as `E01`, can be an error code.
 const HEX_DIGITS_MIN: usize = 6;

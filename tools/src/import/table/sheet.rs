@@ -7,6 +7,7 @@ use std::{collections::BTreeMap, io::BufReader};
 use jiff::tz::Offset;
 use unicode_normalization::UnicodeNormalization as _;
 use weft_core::time::Time;
+use weft_text::timestamp::{TimestampReader, zone_of_name};
 
 use super::{
     cell::is_error,
@@ -19,11 +20,7 @@ use super::{
 };
 use crate::{
     failure::Failure,
-    import::{
-        options::FormatOptions,
-        text::TextFile,
-        timestamp::{TimestampReader, zone_of_name},
-    },
+    import::{options::FormatOptions, text::TextFile},
 };
 
 /// The marks of an empty cell. `#N/A` is also an error, but a withdrawal must read a file as the
@@ -110,13 +107,14 @@ impl<'a> Sheet<'a> {
         self.convert(columns, |line, text| clock.time_with_offset(line, text))
     }
 
-    fn convert<T>(
+    fn convert<T, E: Into<Failure>>(
         &self,
         columns: &[usize],
-        mut convert: impl FnMut(u64, &str) -> Result<T, Failure>,
+        mut convert: impl FnMut(u64, &str) -> Result<T, E>,
     ) -> Result<Vec<Option<T>>, Failure> {
         self.joined(columns)
             .map(|(line, text)| (!text.is_empty()).then(|| convert(line, &text)).transpose())
+            .map(|converted| converted.map_err(E::into))
             .collect()
     }
 

@@ -3,9 +3,10 @@
 use std::{collections::BTreeMap, fmt};
 
 use clap::ValueEnum;
+use weft_text::timestamp::zone_of_name;
 
 use super::{SheetArgs, fsma, words::normalized};
-use crate::{failure::Failure, import::timestamp::zone_of_name};
+use crate::failure::Failure;
 
 /// Meaning of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]

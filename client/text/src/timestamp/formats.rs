@@ -12,8 +12,9 @@ use super::clock::{
 };
 
 /// Format of ambiguous times.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum TimeFormat {
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
+pub enum TimeFormat {
     /// 31/12/2026
     DayFirst,
     /// 12/31/2026

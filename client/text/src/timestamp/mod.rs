@@ -20,17 +20,17 @@ use self::{
     folds::Folds,
     formats::{ParseError, ParsedTimestamp},
 };
-use crate::failure::Failure;
+use crate::error::TextError;
 
-pub(crate) use formats::TimeFormat;
-pub(crate) use zone::{parse_zone, zone_of_name};
+pub use formats::TimeFormat;
+pub use zone::{parse_zone, zone_of_name};
 
 const ORDERS: [TimeFormat; 3] =
     [TimeFormat::DayFirst, TimeFormat::MonthFirst, TimeFormat::YearFirst];
 
 /// Converts the timestamps of one file.
 #[derive(Clone, Debug)]
-pub(super) struct TimestampReader {
+pub struct TimestampReader {
     zone: Option<TimeZone>,
     format: Option<TimeFormat>,
     /// Orders of day, month and year that are valid for all lines so far.
@@ -39,7 +39,7 @@ pub(super) struct TimestampReader {
 }
 
 impl TimestampReader {
-    pub(super) fn new(zone: Option<TimeZone>, format: Option<TimeFormat>) -> Self {
+    pub fn new(zone: Option<TimeZone>, format: Option<TimeFormat>) -> Self {
         let orders = match format {
             Some(order) if ORDERS.contains(&order) => vec![order],
             _ => ORDERS.to_vec(),
@@ -48,30 +48,26 @@ impl TimestampReader {
     }
 
     /// Narrows the order of day and month by one line.
-    pub(super) fn learn(&mut self, line: u64, text: &str) -> Result<(), Failure> {
+    pub fn learn(&mut self, line: u64, text: &str) -> Result<(), TextError> {
         let parsed = self.parse(line, text)?;
         let fits = |order: &TimeFormat| parsed.dates.iter().any(|(other, _)| other == order);
         let orders: Vec<_> = self.orders.iter().copied().filter(fits).collect();
         if orders.is_empty() {
             let cause =
                 format!("line {line}: the date in {text:?} has another order than earlier ones");
-            return Err(Failure::usage(cause).next("write all dates in one order"));
+            return Err(TextError::usage(cause).next("write all dates in one order"));
         }
         self.orders = orders;
         Ok(())
     }
 
     /// Converts the timestamp of a line.
-    pub(super) fn time(&mut self, line: u64, text: &str) -> Result<Time, Failure> {
+    pub fn time(&mut self, line: u64, text: &str) -> Result<Time, TextError> {
         self.time_with_offset(line, text).map(|(time, _)| time)
     }
 
     /// Converts the timestamp of a line, and returns the offset from UTC in which it is written.
-    pub(super) fn time_with_offset(
-        &mut self,
-        line: u64,
-        text: &str,
-    ) -> Result<(Time, Offset), Failure> {
+    pub fn time_with_offset(&mut self, line: u64, text: &str) -> Result<(Time, Offset), TextError> {
         let parsed = self.parse(line, text)?;
         let mut dates = parsed.dates.iter().filter(|(order, _)| self.orders.contains(order));
         let Some((_, date)) = dates.next() else {
@@ -80,7 +76,7 @@ impl TimestampReader {
         if let Some((_, other)) = dates.find(|(_, other)| other != date) {
             let cause = format!("line {line}: {text:?} may be {date} or {other}");
             let next = "set the order: --time-format day-first, month-first or year-first";
-            return Err(Failure::usage(cause).next(next));
+            return Err(TextError::usage(cause).next(next));
         }
         let date = if parsed.is_day_end { date.tomorrow().unwrap_or(*date) } else { *date };
         let moment = date.to_datetime(parsed.time);
@@ -88,8 +84,10 @@ impl TimestampReader {
             (Some(offset), _) => offset.to_timestamp(moment).ok(),
             (None, Some(name)) => {
                 let offset = zone::resolve(&name, moment, self.zone.as_ref()).ok_or_else(|| {
-                    Failure::usage(format!("line {line}: the zone {name} in {text:?} is ambiguous"))
-                        .next("set the zone that uses it, such as --zone America/Chicago")
+                    TextError::usage(format!(
+                        "line {line}: the zone {name} in {text:?} is ambiguous"
+                    ))
+                    .next("set the zone that uses it, such as --zone America/Chicago")
                 })?;
                 offset.to_timestamp(moment).ok()
             }
@@ -101,22 +99,22 @@ impl TimestampReader {
         let ms = ms.filter(|ms| *ms > 0);
         ms.map(Time::from_millis)
             .zip(ahead.and_then(|ahead| Offset::try_from(ahead).ok()))
-            .ok_or_else(|| Failure::usage(format!("line {line}: {text:?} is before 1970")))
+            .ok_or_else(|| TextError::usage(format!("line {line}: {text:?} is before 1970")))
     }
 
     /// Refuses a file with a repeated local hour if it does not show which of the two is meant.
-    pub(super) fn check(&self) -> Result<(), Failure> {
+    pub fn check(&self) -> Result<(), TextError> {
         self.folds.check()
     }
 
-    fn parse(&self, line: u64, text: &str) -> Result<ParsedTimestamp, Failure> {
+    fn parse(&self, line: u64, text: &str) -> Result<ParsedTimestamp, TextError> {
         ParsedTimestamp::parse(text, self.format).map_err(|error| unreadable(line, text, error))
     }
 
-    fn local(&mut self, line: u64, text: &str, moment: DateTime) -> Result<Timestamp, Failure> {
+    fn local(&mut self, line: u64, text: &str, moment: DateTime) -> Result<Timestamp, TextError> {
         let Some(zone) = &self.zone else {
             let cause = format!("line {line}: {text:?} has no time zone");
-            return Err(Failure::usage(cause).next("set it: --zone Europe/Berlin, or --zone UTC"));
+            return Err(TextError::usage(cause).next("set it: --zone Europe/Berlin, or --zone UTC"));
         };
         let ambiguous = zone.to_ambiguous_timestamp(moment);
         self.folds.add(line, moment, matches!(ambiguous.offset(), AmbiguousOffset::Fold { .. }));
@@ -125,18 +123,18 @@ impl TimestampReader {
                 let cause =
                     format!("line {line}: {text:?} does not exist: clocks were set forward");
                 let next = "set the zone of the clock that wrote it, such as --zone +01:00";
-                return Err(Failure::usage(cause).next(next));
+                return Err(TextError::usage(cause).next(next));
             }
             AmbiguousOffset::Unambiguous { .. } => ambiguous.unambiguous(),
             AmbiguousOffset::Fold { .. } if self.folds.is_later(line) => ambiguous.later(),
             AmbiguousOffset::Fold { .. } => ambiguous.earlier(),
         };
-        found.map_err(|error| Failure::usage(format!("line {line}: {text:?}: {error}")))
+        found.map_err(|error| TextError::usage(format!("line {line}: {text:?}: {error}")))
     }
 }
 
-fn unreadable(line: u64, text: &str, error: ParseError) -> Failure {
-    let failure = |what| Failure::usage(format!("line {line}: {text:?} {what}"));
+fn unreadable(line: u64, text: &str, error: ParseError) -> TextError {
+    let failure = |what| TextError::usage(format!("line {line}: {text:?} {what}"));
     match error {
         ParseError::NoDate => failure("has no date")
             .next("also set the column with the date: --time DATE --time TIME"),
@@ -149,7 +147,7 @@ fn unreadable(line: u64, text: &str, error: ParseError) -> Failure {
 }
 
 /// Whether a text is a date or a time of day, in any order of day and month.
-pub(super) fn is_time(text: &str) -> bool {
+pub fn is_time(text: &str) -> bool {
     ParsedTimestamp::parse(text, None).is_ok() || text.contains(':') && clock::is_clock(text)
 }
 
@@ -167,7 +165,7 @@ mod tests {
             clock.check()?;
             numbered().map(|(line, text)| clock.time(line, text)).collect::<Result<Vec<_>, _>>()
         };
-        let times = all().map_err(|failure: Failure| format!("{failure:?}"))?;
+        let times = all().map_err(|failure: TextError| format!("{failure:?}"))?;
         let first = times.first().map_or(0, |time| time.as_millis());
         Ok(times.iter().map(|time| time.as_millis().abs_diff(first) / 60_000).collect())
     }
@@ -203,9 +201,7 @@ mod tests {
     fn local_time_requires_a_zone_unless_it_has_an_offset() {
         let mut clock = TimestampReader::new(None, None);
         let failure = clock.time(7, "2026-12-09 08:00").unwrap_err();
-        assert!(
-            failure.cause().contains("line 7") && failure.next_step().unwrap().contains("--zone")
-        );
+        assert!(failure.cause.contains("line 7") && failure.next.unwrap().contains("--zone"));
         for text in ["2026-12-09 08:00Z", "2026-12-09T13:30+0530", "1796803200"] {
             assert_eq!(clock.time(1, text).unwrap().as_millis(), 1_796_803_200_000);
         }

@@ -29,14 +29,14 @@ const ABBREVIATIONS: [(i32, &[&str]); 18] = [
 ];
 
 /// Parses the name of a time zone, an offset from UTC or an abbreviation.
-pub(crate) fn parse_zone(text: &str) -> Result<TimeZone, String> {
+pub fn parse_zone(text: &str) -> Result<TimeZone, String> {
     let named = || TimeZone::get(text).ok().or_else(|| usual_offset(text).map(TimeZone::fixed));
     let zone = parse_offset(text).map(TimeZone::fixed).or_else(named);
     zone.ok_or_else(|| "expected a time zone such as Europe/Berlin, UTC or -05:00".to_owned())
 }
 
 /// The zone at the end of a column name: `Date Time, GMT-05:00`, `Time (UTC)`, `time_utc`.
-pub(crate) fn zone_of_name(name: &str) -> Option<TimeZone> {
+pub fn zone_of_name(name: &str) -> Option<TimeZone> {
     let name = name.to_ascii_uppercase();
     let at = name.rfind("UTC").or_else(|| name.rfind("GMT"))?;
     parse_offset(name.get(at..)?.trim_end_matches([')', ']'])).map(TimeZone::fixed)
