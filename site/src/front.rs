@@ -34,7 +34,7 @@ use weft_tls::Accepted;
 use crate::{
     access::caller::{Admission, LoggedIn},
     api::{self, Refusal},
-    pages,
+    console, pages,
     site::{Role, Site},
 };
 
@@ -57,6 +57,7 @@ impl GatewayRoutes {
 struct Front {
     site: Arc<Site>,
     api: Router,
+    console: Router,
     gateway: Router,
 }
 
@@ -68,7 +69,7 @@ enum Part {
 }
 
 pub(crate) fn router(site: Arc<Site>, gateway: Router) -> Router {
-    let front = Front { api: api::router(site.clone()), site, gateway };
+    let front = Front { api: api::router(site.clone()), console: console::router(), site, gateway };
     Router::new().fallback(handle).with_state(Arc::new(front))
 }
 
@@ -137,6 +138,9 @@ async fn dispatch(
             return Ok(pages::redirect_to_https(site, &request)?.into_response());
         }
         *request.uri_mut() = file;
+    }
+    if request.uri().path().starts_with(console::PREFIX) {
+        return Ok(call(front.console.clone(), request).await);
     }
     match uri.path() {
         // Relative, because a proxy can put the site below a path.

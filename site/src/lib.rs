@@ -21,6 +21,7 @@ mod api;
 pub mod archive;
 pub mod backup;
 mod committee;
+mod console;
 pub mod copies;
 mod counter;
 mod credentials;

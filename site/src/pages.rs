@@ -1,4 +1,4 @@
-//! Pages: the addresses of the console and of a guest's page, whose files the node serves.
+//! Pages: the addresses of the console and of a guest's page.
 //!
 //! Invariant: a link has its secret in the fragment, which a browser sends to no server.
 
@@ -34,7 +34,7 @@ pub async fn request_console_links(folder: &Folder) -> Result<Vec<String>, Error
     Ok(issued.links)
 }
 
-/// The node's path for the page at `path`.
+/// The file of the page at `path`.
 pub(crate) fn file_of(path: &str) -> Option<Uri> {
     match path {
         CONSOLE => Some(Uri::from_static("/explorer/console/index.html")),

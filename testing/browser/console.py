@@ -156,7 +156,7 @@ def main() -> int:
     parser.add_argument("--weft", type=Path, required=True)
     parser.add_argument("--full", action="store_true", help="all screens, a fleet and a demo")
     parser.add_argument("--pictures", type=Path)
-    parser.add_argument("--files", type=Path, help="take scripts and styles from this folder")
+    parser.add_argument("--files", type=Path, help="take scripts and styles from this checkout")
     options = parser.parse_args()
     began = time.monotonic()
     expect.set_options(timeout=PATIENCE_MS)

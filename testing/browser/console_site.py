@@ -131,7 +131,8 @@ class Tab:
     def serve_file(self, route: Route) -> None:
         """Answers with the working copy of a file."""
         name = urlsplit(route.request.url).path.removeprefix("/explorer/")
-        route.fulfill(path=f"{self.run.files}/{name}")
+        folder = "site" if name.startswith("console/") else "node/explorer"
+        route.fulfill(path=f"{self.run.files}/{folder}/{name}")
 
     def handle_response(self, response: Response) -> None:
         """Records the requests that the site has closed to this browser."""

@@ -45,9 +45,9 @@ const MYPY: &str = "target/tools/python/bin/mypy --cache-dir target/tools/mypy \
                     --ignore-missing-imports --no-error-summary";
 const ESLINT: &str = "node target/tools/javascript/node_modules/eslint/bin/eslint.js \
                       --config xtask/lint/eslint.config.mjs";
-const TSC: &str = "node target/tools/javascript/node_modules/typescript/bin/tsc --noEmit \
-                   --allowJs --checkJs --strict --target es2023 --module nodenext --pretty false \
-                   --typeRoots target/tools/javascript/node_modules/@types";
+const TSC: &str = "node target/tools/javascript/node_modules/typescript/bin/tsc --pretty false";
+/// Has the list of the files, because tsc takes no list together with a file of settings.
+const TSC_PROJECT: &str = "target/tsconfig.json";
 
 /// Checks every file that is not exempt.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
@@ -122,8 +122,11 @@ fn is_test(folder: &str) -> bool {
 fn check_javascript(shell: &Shell, files: &[String]) -> Result<()> {
     let all = files.join(" ");
     shell.run(&Command::new(&format!("{ESLINT} {all}")))?;
+    let listed = Vec::from_iter(files.iter().map(|path| format!("../{path}")));
+    let project = format!(r#"{{"extends": "../xtask/lint/tsconfig.json", "files": {listed:?}}}"#);
+    write(shell, TSC_PROJECT, &project)?;
     // It reads exempt files too where others import them: what it says of those does not count.
-    let (_, said) = shell.output(&Command::new(&format!("{TSC} {all}")))?;
+    let (_, said) = shell.output(&Command::new(&format!("{TSC} --project {TSC_PROJECT}")))?;
     let counts = |line: &&str| !EXEMPT.iter().any(|path| line.starts_with(path));
     let errors: Vec<&str> = said.lines().filter(counts).collect();
     if !errors.is_empty() {

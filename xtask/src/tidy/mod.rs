@@ -21,6 +21,7 @@ mod limits;
 mod links;
 mod modules;
 mod packages;
+mod pages;
 mod paths;
 mod sizes;
 pub(crate) mod source;
@@ -47,6 +48,7 @@ const RULES: &[Rule] = &[
     packages::versions,
     modules::dead_files,
     modules::docs_first,
+    pages::files,
     links::dead,
     paths::missing,
     language::openings,
