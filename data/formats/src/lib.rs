@@ -37,6 +37,8 @@ mod rules;
 pub mod senml;
 pub mod series;
 pub mod table;
+#[doc(hidden)]
+pub mod transfer;
 pub mod unit;
 mod value;
 

@@ -43,6 +43,28 @@ impl Point<'_> {
     }
 }
 
+impl<'a> Point<'a> {
+    /// The line up to the end of its fields.
+    pub(crate) const fn untimed(&self) -> &'a str {
+        self.untimed
+    }
+
+    /// The value of each field as it was written, such as `7i` or `"on"`.
+    pub(crate) fn literals(&self) -> impl Iterator<Item = &'a str> {
+        let mut scanner = Scanner(self.untimed);
+        scanner.unescape(&[' '], &SEPARATORS);
+        scanner.0 = scanner.0.trim_start_matches(BLANKS);
+        iter::from_fn(move || {
+            scanner.key()?;
+            let start = scanner.0;
+            scanner.field("").ok()?;
+            let literal = scanner.since(start);
+            scanner.skip(',');
+            Some(literal)
+        })
+    }
+}
+
 /// Unit of the times of a request: `ns`, `us`, `ms`, `s`, `m` or `h`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Precision {

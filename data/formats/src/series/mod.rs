@@ -91,7 +91,7 @@ impl Decoded {
     }
 
     /// The point of the reading with its fields, if the values are those of that point.
-    fn point(&self) -> Option<(Point<'_>, &[NamedValue])> {
+    pub(crate) fn point(&self) -> Option<(Point<'_>, &[NamedValue])> {
         if self.content_type != ContentType::TEXT.0 {
             return None;
         }

@@ -1,4 +1,4 @@
-//! `weft export`: writes the final readings of streams as CSV, JSON Lines or Parquet.
+//! `weft export`: writes final readings as CSV, JSON Lines, line protocol or Parquet.
 //!
 //! The node sorts by its time index, so this command keeps one page per stream in memory.
 //! `weft-data` writes and reads the tables of `--to` and `--history`.
@@ -34,6 +34,7 @@ use crate::{
         intervals::{NO_NUMBERS, NO_SUCH_READINGS},
         table::{
             Encoder,
+            portable::{CsvAsSent, LineProtocol},
             rows::{CellFormat, JsonLines, LongCsv},
             wide::WideCsv,
         },
@@ -48,8 +49,8 @@ pub(crate) struct Args {
     stream: Option<String>,
     #[command(flatten)]
     query: QueryArgs,
-    /// File to write; the endings .jsonl and .parquet select these formats [default: standard
-    /// output]
+    /// File to write; the endings .jsonl, .lp and .parquet select these formats [default:
+    /// standard output]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
     /// Write CSV with one row per reading and one column per field (default)
@@ -58,6 +59,12 @@ pub(crate) struct Args {
     /// Write JSON Lines with the content as sent
     #[arg(long, conflicts_with_all = ["csv", "long", "columns", "raw"])]
     jsonl: bool,
+    /// Write CSV with the content as sent, which `weft import` reads without loss
+    #[arg(long, conflicts_with_all = CONTENT_CONFLICTS)]
+    as_sent: bool,
+    /// Write the line protocol of InfluxDB, with the stream as the measurement
+    #[arg(long, conflicts_with_all = CONTENT_CONFLICTS, conflicts_with_all = ["csv", "as_sent"])]
+    line_protocol: bool,
     /// Write CSV with one row per value, and with ledger positions
     #[arg(long, conflicts_with = "columns")]
     long: bool,
@@ -90,6 +97,10 @@ pub(crate) struct Args {
     remote: RemoteArgs,
 }
 
+/// Arguments that have no meaning for a file with the content as sent.
+const CONTENT_CONFLICTS: [&str; 8] =
+    ["jsonl", "long", "columns", "raw", "spreadsheet", "summary", "history", "to"];
+
 /// Arguments that have no meaning for the tables of `--to`.
 const SINGLE_FILE_ARGS: [&str; 23] = [
     "market_dir",
@@ -118,7 +129,9 @@ const SINGLE_FILE_ARGS: [&str; 23] = [
 ];
 
 enum Format {
+    CsvAsSent,
     JsonLines,
+    LineProtocol,
     LongCsv,
     Parquet,
     WideCsv(Vec<String>),
@@ -156,7 +169,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             args.source.run(task, Selector::default(), options, output)
         }
         (Some(stream), None) if !args.source.is_used() => write_file(stream, &args, output).await,
-        _ => Err(Failure::usage("--once, --accept-gap and --gateway need --to")
+        _ => Err(Failure::usage("--once, --accept-gap, --with-private and --gateway need --to")
             .next("omit them, or replace the stream by --to URL")),
     }
 }
@@ -296,6 +309,17 @@ impl Format {
         let is_csv = args.csv || args.spreadsheet || !args.columns.is_empty();
         let is_summary = !args.query.summary.statistics().is_empty();
         let is_json = match ending.map(str::to_ascii_lowercase).as_deref() {
+            Some("parquet") if args.as_sent || args.line_protocol => {
+                let cause = "a Parquet file has one row per value, and fixed columns";
+                return Err(Failure::usage(cause).next("omit --as-sent and --line-protocol"));
+            }
+            Some("lp") if !(is_csv || args.jsonl || args.long || args.raw || args.as_sent) => {
+                if is_summary || args.history.is_some() {
+                    let cause = "line protocol needs the content as sent, from a node or a site";
+                    return Err(Failure::usage(cause).next("use FILE.csv"));
+                }
+                return Ok(Self::LineProtocol);
+            }
             Some("parquet") if is_csv || args.jsonl => {
                 let cause = "a Parquet file has one row per value, and fixed columns";
                 return Err(
@@ -314,7 +338,11 @@ impl Format {
             Some(ending) => matches!(ending, "jsonl" | "ndjson" | "json"),
             None => output.is_json(),
         };
-        Ok(if args.long {
+        Ok(if args.line_protocol {
+            Self::LineProtocol
+        } else if args.as_sent {
+            Self::CsvAsSent
+        } else if args.long {
             Self::LongCsv
         } else if args.jsonl || (is_json && !is_csv) {
             if args.history.is_some() && !is_summary {
@@ -335,6 +363,8 @@ impl Format {
         query: &Query,
     ) -> Result<Box<dyn Encoder>, Failure> {
         Ok(match self {
+            Self::CsvAsSent => Box::new(CsvAsSent::new(writer, format)),
+            Self::LineProtocol => Box::new(LineProtocol::new(writer, format)),
             Self::JsonLines => Box::new(JsonLines::new(writer, format)),
             Self::LongCsv => Box::new(LongCsv::new(writer, format)),
             Self::Parquet => Box::new(Parquet::start(writer)?),

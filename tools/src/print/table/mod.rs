@@ -1,5 +1,6 @@
 //! Tables of readings, in the formats of `weft export`.
 
+pub(crate) mod portable;
 pub(crate) mod rows;
 pub(crate) mod wide;
 

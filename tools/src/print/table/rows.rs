@@ -3,12 +3,14 @@
 use std::io::{self, BufWriter, Write};
 
 use serde::Serialize;
-use serde_json::value::RawValue;
 use weft_client::host::{
-    content::table::{CellStyle, LONG_COLUMNS, Origin},
+    content::{
+        table::{CellStyle, LONG_COLUMNS, Origin},
+        transfer::JsonContent,
+    },
     time_text::{self, TimeZone},
 };
-use weft_core::{time::Time, tx::ContentType};
+use weft_core::time::Time;
 use weft_job::ExportedReading;
 
 use super::Encoder;
@@ -55,10 +57,8 @@ struct JsonLine<'a> {
     commit: u64,
     leaf: u32,
     item: u16,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    content: Option<Box<RawValue>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    data: Option<&'a str>,
+    #[serde(flatten)]
+    content: JsonContent<'a>,
 }
 
 impl JsonLines {
@@ -70,7 +70,6 @@ impl JsonLines {
 impl Encoder for JsonLines {
     fn write(&mut self, reading: &ExportedReading) -> io::Result<u64> {
         let ExportedReading { decoded, stream, issuer, commit, leaf, .. } = reading;
-        let content = |text| content_json(text, ContentType(decoded.content_type));
         let line = JsonLine {
             time: self.format.time(decoded.time),
             stream,
@@ -78,8 +77,7 @@ impl Encoder for JsonLines {
             commit: *commit,
             leaf: *leaf,
             item: decoded.item,
-            content: decoded.text.as_deref().map(content).transpose()?,
-            data: decoded.data.as_deref(),
+            content: JsonContent::of(decoded)?,
         };
         serde_json::to_writer(&mut self.writer, &line)?;
         self.writer.write_all(b"\n").map(|()| 1)
@@ -87,16 +85,6 @@ impl Encoder for JsonLines {
 
     fn finish(mut self: Box<Self>, _: Output) -> io::Result<()> {
         self.writer.flush()
-    }
-}
-
-/// Embeds JSON and numbers with every digit, on one line. Other text becomes a string.
-fn content_json(text: &str, content_type: ContentType) -> serde_json::Result<Box<RawValue>> {
-    match serde_json::from_str::<&RawValue>(text).map(RawValue::get) {
-        Ok(json) if content_type != ContentType::TEXT || !json.starts_with(['"', 'n']) => {
-            RawValue::from_string(json.replace(['\n', '\r'], " "))
-        }
-        Ok(_) | Err(_) => serde_json::value::to_raw_value(text),
     }
 }
 
