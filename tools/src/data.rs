@@ -40,17 +40,18 @@ const JOB_BYTES_MAX: usize = 16_384;
 
 /// Replaces this process by `weft-data`. Returns only on failure.
 pub(crate) fn run(task: Task, output: Output) -> Result<(), Failure> {
-    run_with(task, Selector::default(), Options::default(), output)
+    run_with(task, None, Options::default(), output)
 }
 
-/// As [`run`], for some series and with options.
+/// As [`run`], with the stream of a proof and with options.
 pub(crate) fn run_with(
     task: Task,
-    selector: Selector,
+    stream: Option<String>,
     options: Options,
     output: Output,
 ) -> Result<(), Failure> {
-    replace_process(&job_of(task, selector, output.is_json()).with_options(options))
+    let job = job_of(task, Selector::default(), output.is_json());
+    replace_process(&job.with_options(options).with_stream(stream))
 }
 
 fn replace_process(job: &SeriesJob) -> Result<(), Failure> {
@@ -168,6 +169,9 @@ pub(crate) struct SourceArgs {
     /// Continue if the node or the gateway has deleted data that is still needed
     #[arg(long)]
     accept_gap: bool,
+    /// At a site, also take its private readings; erasures at the site do not reach this copy
+    #[arg(long, conflicts_with = "gateway")]
+    with_private: bool,
     /// Read the fleet chunks of this gateway, in place of the ledger; the gateway prints the value
     /// at its start
     #[arg(long, value_name = "ID@HOST:PORT")]
@@ -220,9 +224,10 @@ impl SourceArgs {
         &self,
         task: Task,
         selector: Selector,
-        options: Options,
+        mut options: Options,
         output: Output,
     ) -> Result<(), Failure> {
+        options.with_private = self.with_private;
         let key = self.gateway.as_ref().map(|_| self.reader_key()).transpose()?;
         let job = job_of(task, selector, output.is_json());
         replace_process(&job.with_options(options).with_reader_key(key))
@@ -234,7 +239,7 @@ impl SourceArgs {
 
     /// Whether one of the arguments is given.
     pub(crate) const fn is_used(&self) -> bool {
-        self.once || self.accept_gap || self.gateway.is_some()
+        self.once || self.accept_gap || self.with_private || self.gateway.is_some()
     }
 
     async fn sealed(&self, gateway: &FixedPeer, target: &Target) -> Result<SealedStream, Failure> {

@@ -24,7 +24,7 @@ pub(crate) fn build(shell: &Shell) -> Result<Passed> {
 
 /// Tests that program with real nodes.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
-    process_tests(shell, "test_tables test_fleet test_webhook test_restore")?;
+    process_tests(shell, "test_tables test_fleet test_webhook test_restore test_site")?;
     Ok(Passed::default())
 }
 

@@ -6,6 +6,7 @@
 //! source     the series, for the node of a site
 //! follower   the readings in the order of their arrival
 //! catch_up   the readings that a follower has missed
+//! chunks     the final chunks, for history tables and connectors
 //! ```
 //!
 //! Invariants: each reading appears once, whichever store has it. No read needs the node. Only the
@@ -13,6 +14,7 @@
 //! no access receipt is written.
 
 mod catch_up;
+mod chunks;
 mod follower;
 mod reader;
 mod selection;

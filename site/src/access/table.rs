@@ -281,6 +281,8 @@ pub(crate) const TABLE: &[Row] = &[
             "POST /site/v1/readings/search",
             "GET /site/v1/readings/feed",
             "POST /site/v1/readings/signatures",
+            "GET /site/v1/readings/streams",
+            "GET /site/v1/readings/chunks",
             "GET /site/v1/shares",
             "POST /site/v1/flush",
             "POST /site/v1/reports",

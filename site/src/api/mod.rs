@@ -8,6 +8,7 @@ mod alarms;
 mod backups;
 mod bill;
 mod changes;
+mod chunks;
 mod committee;
 mod credentials;
 pub(crate) mod devices;
@@ -107,6 +108,8 @@ fn routes() -> Vec<Route> {
         Route::new(Method::POST, "/readings/search", readings::search),
         Route::new(Method::POST, "/readings/signatures", keys::sign_reader),
         Route::new(Method::GET, "/readings/feed", readings::feed),
+        Route::new(Method::GET, "/readings/streams", chunks::list),
+        Route::new(Method::GET, "/readings/chunks", chunks::read),
         Route::new(Method::POST, "/flush", readings::flush),
         Route::new(Method::POST, "/reports", reports::make),
         Route::new(Method::POST, "/alarms", alarms::add),

@@ -42,9 +42,10 @@ fn main() -> ExitCode {
         Ok(job) => {
             let options = job.options();
             let key = job.reader_key().map(Path::to_owned);
+            let stream = job.stream().map(str::to_owned);
             let (job, selector) = job.into_parts();
             let output = Output::new(job.json);
-            (output, run(job.task, &selector, options, key.as_deref(), output))
+            (output, run(job.task, &selector, options, key.as_deref(), stream.as_deref(), output))
         }
         Err(failure) => (Output::new(false), Err(failure)),
     };
@@ -67,6 +68,7 @@ fn run(
     selector: &Selector,
     options: Options,
     key: Option<&Path>,
+    stream: Option<&str>,
     output: Output,
 ) -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
@@ -77,10 +79,10 @@ fn run(
             Task::Export(job) if options.check => {
                 export::check::run(&job, key, options.repair, output).await
             }
-            Task::Export(job) => export::run(&job, key, output).await,
+            Task::Export(job) => export::run(&job, key, options, output).await,
             Task::Forward(job) => forward::run(&job, key, selector, options, output).await,
             Task::Sql(job) => query::sql::run(&job, output).await,
-            Task::Proof(job) => query::proof::run(&job, options, output).await,
+            Task::Proof(job) => query::proof::run(&job, options, stream, output).await,
             Task::Readings(job) => query::readings::run(&job, output).await,
             Task::Parquet => convert::run(),
         }

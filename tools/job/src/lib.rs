@@ -57,6 +57,8 @@ pub struct SeriesJob {
     options: Options,
     #[serde(default)]
     reader_key: Option<PathBuf>,
+    #[serde(default)]
+    stream: Option<String>,
 }
 
 /// Further options of a task.
@@ -72,6 +74,8 @@ pub struct Options {
     pub adopt_cursor: bool,
     /// For [`Task::Proof`]: the index of a reading, which selects the member of a bundle.
     pub member_item: Option<u16>,
+    /// Whether an export or a connector also takes the private streams of the node's site.
+    pub with_private: bool,
 }
 
 impl SeriesJob {
@@ -81,7 +85,14 @@ impl SeriesJob {
             sealed.scheme.strip_prefix(SealedStream::KEY_PREFIX).map(PathBuf::from)
         });
         let options = Options::default();
-        Self { job, tags: selector.tags, fields: selector.fields, options, reader_key }
+        Self {
+            job,
+            tags: selector.tags,
+            fields: selector.fields,
+            options,
+            reader_key,
+            stream: None,
+        }
     }
 
     /// Replaces the options.
@@ -104,6 +115,19 @@ impl SeriesJob {
     /// The key of [`Self::with_reader_key`].
     pub fn reader_key(&self) -> Option<&Path> {
         self.reader_key.as_deref()
+    }
+
+    /// For [`Task::Proof`]: sets the stream whose chunk is meant, among those of a bundle.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_stream(self, stream: Option<String>) -> Self {
+        Self { stream, ..self }
+    }
+
+    /// The stream of [`Self::with_stream`].
+    #[doc(hidden)]
+    pub fn stream(&self) -> Option<&str> {
+        self.stream.as_deref()
     }
 
     /// The job and its selector.

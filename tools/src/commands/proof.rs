@@ -55,6 +55,9 @@ pub(crate) struct Args {
     /// File for the reading of a sealed batch and its Merkle path, for `weft verify --path`
     #[arg(long, value_name = "FILE", requires = "item")]
     path: Option<PathBuf>,
+    /// The column stream, which selects among the sealed batches of a bundle
+    #[arg(long, value_name = "STREAM", requires = "path")]
+    stream: Option<String>,
     /// Key file whose devices come first, and that opens a private stream [default:
     /// ~/.config/weft/key]
     #[arg(long, value_name = "FILE", env = "WEFT_KEY")]
@@ -264,7 +267,7 @@ fn from_history(args: Args, output: Output) -> Result<(), Failure> {
     options.member_item = args.item.filter(|_| args.path.is_none());
     let item = args.item.zip(args.path);
     let query = ProofQuery { history, position: at.0, trust, out: args.out, item };
-    data::run_with(Task::Proof(query), Selector::default(), options, output)
+    data::run_with(Task::Proof(query), args.stream, options, output)
 }
 
 async fn prove_range(stream: &str, args: &Args, output: Output) -> Result<(), Failure> {

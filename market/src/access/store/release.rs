@@ -1,7 +1,7 @@
 //! Releases: turns the parts of a stream into the frames of a session.
 //!
 //! Invariant: a key leaves only if the reader may see each reading of its chunk, and no reading
-//! leaves before its receipt is on disk.
+//! leaves in a session before its receipt is on disk.
 
 use std::ops::Range;
 
@@ -45,9 +45,39 @@ impl PrivateStore {
         knows_cuts: bool,
     ) -> Result<Release, StoreError> {
         let stream = permit.stream().clone();
-        let source = source.clone();
         let since = permit.since();
         let is_whole_fleet = stream == PrivateStream::fleet() && since == Time::ZERO;
+        let release = self.frames(stream, source.clone(), since, sequences, knows_cuts).await?;
+        let released = release.frames.iter().filter_map(chunk_with_readings);
+        if let Some((first, last)) = released.clone().min().zip(released.max()) {
+            self.append_receipt(permit, first, last).await?;
+            if is_whole_fleet {
+                self.mark_read(last).await?;
+            }
+        }
+        Ok(release)
+    }
+
+    /// Returns the frames of some final chunks from `next` on, for a login at the owner's site.
+    /// Like its other reads, this one leaves no receipt.
+    #[doc(hidden)]
+    pub async fn owner_frames(
+        &self,
+        stream: &PrivateStream,
+        next: u64,
+    ) -> Result<Vec<Response>, StoreError> {
+        let release = self.frames(stream.clone(), stream.clone(), Time::ZERO, next..u64::MAX, true);
+        Ok(release.await?.frames)
+    }
+
+    async fn frames(
+        &self,
+        stream: PrivateStream,
+        source: PrivateStream,
+        since: Time,
+        sequences: Range<u64>,
+        knows_cuts: bool,
+    ) -> Result<Release, StoreError> {
         let read = move |records: &Records| {
             let filter = records.filter(&stream, since)?;
             let erased = records.erased(&stream, since)?;
@@ -59,17 +89,8 @@ impl PrivateStore {
             }
             Ok(release)
         };
-        let rewriting = self.rewriting.read().await;
-        let release = self.records.query(read).await?;
-        drop(rewriting);
-        let released = release.frames.iter().filter_map(chunk_with_readings);
-        if let Some((first, last)) = released.clone().min().zip(released.max()) {
-            self.append_receipt(permit, first, last).await?;
-            if is_whole_fleet {
-                self.mark_read(last).await?;
-            }
-        }
-        Ok(release)
+        let _rewriting = self.rewriting.read().await;
+        self.records.query(read).await
     }
 }
 

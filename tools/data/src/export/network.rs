@@ -41,7 +41,7 @@ impl NetworkFiles {
     pub(super) async fn add_handovers(&mut self, records: &[Record]) -> Result<(), Failure> {
         let epochs = records.iter().filter_map(|record| match &record.content {
             Content::Transaction(found) => Some(found.whole.commit.as_ref()?.2.certificate.epoch()),
-            Content::Empty | Content::Chunk(_) => None,
+            Content::Empty | Content::Chunk(_) | Content::Cut(_) => None,
         });
         let needed = epochs.max().unwrap_or(0);
         while self.epoch < needed {

@@ -25,6 +25,8 @@ use crate::{
 const SPAN_MS: (&str, u64) = ("weft.span_ms", 3_600_000);
 const FILE_ROWS: (&str, u64) = ("weft.file_rows", 4_000_000);
 
+const DAY_MS: u64 = 86_400_000;
+
 /// Time after its end at which a span is closed although no later record has arrived.
 const IDLE_DELAY: Span = Span::from_secs(60);
 
@@ -36,6 +38,9 @@ pub(super) struct TableSettings {
     pub(super) feed: Feed,
     pub(super) span_ms: Option<u64>,
     pub(super) file_rows: Option<u32>,
+    /// Whether a span is a whole day. Each private stream of a site has files of its own, and one
+    /// per hour would give millions.
+    pub(super) spans_days: bool,
     pub(super) accept_gap: bool,
 }
 
@@ -103,7 +108,7 @@ impl TableWriter {
             rows: RowBuffer::new(table, settings.kind, log.rules()?),
             log,
             settings: settings.clone(),
-            span_ms,
+            span_ms: if settings.spans_days { DAY_MS } else { span_ms },
             file_rows: file_rows.min(FILE_ROWS.1).try_into().unwrap_or(usize::MAX),
             span: None,
             first: None,
@@ -122,6 +127,14 @@ impl TableWriter {
 
     pub(super) const fn table(&self) -> Table {
         self.log.table
+    }
+
+    pub(super) const fn span_ms(&self) -> u64 {
+        self.span_ms
+    }
+
+    pub(super) fn has_files(&self) -> bool {
+        self.log.files().next().is_some()
     }
 
     /// The part of the feed that the log has.

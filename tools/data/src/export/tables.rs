@@ -3,6 +3,8 @@
 //! Invariant: all tables have one start, which is in a log before the first row. A table that a
 //! crash or `--no-proofs` has left without a cursor begins there, not where the others continue.
 
+use std::time::Duration;
+
 use weft_client::host::machine_time;
 
 use super::table::{Progress, TableSettings, TableWriter};
@@ -50,6 +52,16 @@ impl TableSet {
 
     pub(super) fn coverages(&self) -> impl Iterator<Item = (Table, Coverage)> {
         self.writers.iter().map(|writer| (writer.table(), writer.coverage()))
+    }
+
+    /// The time that one file covers.
+    pub(super) fn span(&self) -> Duration {
+        Duration::from_millis(self.writers.first().map_or(0, TableWriter::span_ms))
+    }
+
+    /// Whether the tables list sealed batches.
+    pub(super) fn has_chunks(&self) -> bool {
+        self.writers.iter().any(|writer| writer.table() == Table::Chunks && writer.has_files())
     }
 
     /// Passes one result of the source to the tables. `None` is the end of the source.

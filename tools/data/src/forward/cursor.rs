@@ -3,18 +3,16 @@
 use std::{
     collections::BTreeSet,
     fs::TryLockError,
+    path::Path,
     time::{Duration, Instant},
 };
 
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use weft_formats::{
-    Rules,
-    series::{Selector, Tags},
-};
-use weft_job::{CommitMark, CursorFile, Forward};
+use weft_formats::{Rules, series::Tags};
+use weft_job::{CommitMark, CursorFile};
 
-use super::{address::TargetAddress, partitioner::Partitioner};
+use super::{Connector, address::TargetAddress, partitioner::Partitioner};
 use crate::{
     failure::Failure,
     source::{Resume, Source},
@@ -80,18 +78,17 @@ impl Cursor {
     /// Refuses the file of another job, whose position would skip messages, unless the user adopts
     /// it. A file of an earlier program gets the parts of the job that it lacks.
     pub(super) fn open(
-        job: &Forward,
-        selector: &Selector,
+        path: &Path,
+        connector: &Connector<'_>,
         source: &Source,
-        target: &TargetAddress,
-        adopt: bool,
     ) -> Result<Self, Failure> {
-        let name = job.cursor.display();
+        let Connector { job, selector, address: target, options, .. } = connector;
+        let name = path.display();
         let unusable = |cause: &dyn std::fmt::Display| {
             Failure::usage(format!("cannot use the cursor {name}: {cause}"))
                 .next("select another file with --cursor FILE")
         };
-        let file = CursorFile::lock(&job.cursor).map_err(|error| match error {
+        let file = CursorFile::lock(path).map_err(|error| match error {
             TryLockError::WouldBlock => unusable(&"another connector uses the file"),
             TryLockError::Error(error) => unusable(&error),
         })?;
@@ -116,7 +113,7 @@ impl Cursor {
             if (genesis, feed) != (&state.genesis, &state.feed) {
                 return Err(unusable(&format!("it is for {name}, {feed}, genesis {genesis}")));
             }
-            if let Some(other) = found.other_job(&state, target).filter(|_| !adopt) {
+            if let Some(other) = found.other_job(&state, target).filter(|_| !options.adopt_cursor) {
                 return Err(unusable(&other).next(JOB_CHOICES));
             }
             state.position = *position;
@@ -130,10 +127,12 @@ impl Cursor {
         Ok(Self { file, state, rules, stored: None })
     }
 
-    /// The place at which the source continues.
-    pub(super) fn resume(&self) -> Resume {
+    /// Lets the source continue here. The file then gets the parts of the job that it lacked.
+    pub(super) async fn resume(&mut self, source: &mut Source) -> Result<(), Failure> {
         let State { position: cursor, commit, .. } = self.state;
-        Resume { cursor, marks: Vec::from_iter(commit), choices: HISTORY_CHOICES }
+        let marks = Vec::from_iter(commit);
+        source.resume(Resume { cursor, marks, choices: HISTORY_CHOICES }).await?;
+        cursor.into_iter().try_for_each(|position| self.store(position, None))
     }
 
     pub(super) const fn position(&self) -> Option<u64> {

@@ -61,6 +61,14 @@ pub(super) struct Totals {
     pub(super) skipped: usize,
 }
 
+impl Totals {
+    pub(super) const fn add(&mut self, other: Self) {
+        self.accepted += other.accepted;
+        self.refused += other.refused;
+        self.skipped += other.skipped;
+    }
+}
+
 /// Error of a target.
 pub(super) enum SendError {
     /// A retry on a new connection can succeed.

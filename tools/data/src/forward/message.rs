@@ -12,7 +12,7 @@ use weft_job::ExportedReading;
 use crate::{
     output::format_time,
     rows::readings::{self, ReadingRow},
-    source::{Feed, UNPROVED},
+    source::UNPROVED,
 };
 
 /// Maximum length of the names and values of all tags, in bytes. Each message of a reading repeats
@@ -20,7 +20,7 @@ use crate::{
 const TAGS_BYTES_MAX: usize = 1_024;
 
 pub(super) struct Message {
-    /// `COMMIT.LEAF.ITEM.PART`, with a fifth part if the row is not proved.
+    /// `COMMIT.LEAF.ITEM.PART`, and then its feed if another feed can have the same key.
     pub(super) id: String,
     pub(super) stream: String,
     pub(super) issuer: String,
@@ -62,11 +62,12 @@ struct MessageJson<'a> {
 }
 
 impl Message {
-    /// The messages of a reading. A selector with fields omits each other row.
+    /// The messages of a reading. A selector with fields omits each other row. `feed` ends
+    /// their ids.
     pub(super) fn selected(
         reading: &ExportedReading,
         selector: &Selector,
-        feed: &Feed,
+        feed: Option<&str>,
         final_by: Option<Time>,
     ) -> Vec<Self> {
         let decoded = &reading.decoded;
@@ -95,7 +96,7 @@ impl Message {
     }
 
     fn of(
-        feed: &Feed,
+        feed: Option<&str>,
         row: &ReadingRow<'_>,
         own_name: Option<&str>,
         field: Option<&str>,
@@ -104,8 +105,7 @@ impl Message {
         let ReadingRow { time, committed, stream, issuer, name, value, unit, text, .. } = *row;
         let mut id = format!("{}.{}.{}.{}", row.commit, row.leaf, row.item, row.part);
         let is_proved = row.commit != UNPROVED.0;
-        // The leaf is then the sequence of a chunk, which each feed counts from 0.
-        if let (false, Feed::Sealed(feed)) = (is_proved, feed) {
+        if let Some(feed) = feed {
             id = format!("{id}.{feed}");
         }
         let json = serde_json::to_string(&MessageJson {

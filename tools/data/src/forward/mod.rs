@@ -11,11 +11,12 @@ mod message;
 mod mqtt;
 mod nats;
 mod partitioner;
+mod private;
 mod prometheus;
 mod target;
 mod webhook;
 
-use std::{path::Path, time::Duration};
+use std::{cell::Cell, path::Path, time::Duration};
 
 use serde_json::json;
 use weft_client::host::{StreamFilter, machine_time};
@@ -24,16 +25,18 @@ use weft_formats::{history::HistoryPosition, series::Selector};
 use weft_job::{CommitMark, Forward, Options};
 
 use self::{
+    address::TargetAddress,
     cursor::Cursor,
     endpoint::{Endpoint, Totals},
     message::Message,
+    private::PrivateForward,
     target::Target,
 };
 use crate::{
     failure::Failure,
     output::Output,
     rows::readings,
-    source::{Feed, Record, Source},
+    source::{ERASURE_NOTE, Feed, Record, Site, Source, omission_note},
 };
 
 /// Limits of the messages in flight.
@@ -59,16 +62,22 @@ pub(crate) async fn run(
     let patterns = job.streams.iter().map(|text| text.parse()).collect::<Result<_, _>>();
     let patterns = patterns.map_err(Failure::usage)?;
     let address = target::address(&job.target)?;
+    let site = Site::open(&job.source, options, output).await?;
     let mut source = Source::open(&job.source, key, false, PAUSE, output).await?;
-    let mut cursor = Cursor::open(job, selector, &source, &address, options.adopt_cursor)?;
-    let endpoint = Endpoint {
-        remote: &job.target,
-        address,
-        network: source.genesis.id().to_string().chars().take(NETWORK_DIGITS).collect(),
-        partitioner: cursor.partitioner(),
-        once: job.source.once,
-    };
-    let target = Target::open(endpoint, output).await?;
+    let notes_omission = Cell::new(site.is_none());
+    let connector = Connector { job, patterns, selector, address, options, notes_omission, output };
+    let mut cursor = Cursor::open(&job.cursor, &connector, &source)?;
+    let mut target = connector.connect(&source, &cursor).await?;
+    let mut private = None;
+    if let Some(site) = site {
+        let target = connector.connect(&source, &cursor).await?;
+        private = Some(PrivateForward::open(&connector, site, target).await?);
+        output.note(ERASURE_NOTE);
+    } else if source.feed == Feed::Ledger
+        && let streams @ 1.. = Site::count_streams(&job.source.node).await
+    {
+        connector.note_omission(streams);
+    }
     if job.from_now && cursor.position().is_none() {
         if source.feed != Feed::Ledger {
             return Err(Failure::usage("--from-now needs the ledger").next("omit --from-now"));
@@ -76,38 +85,88 @@ pub(crate) async fn run(
         let last = CommitIndex(source.node.status().await?.finality.committed);
         cursor.store(HistoryPosition::end_of(last).0, None)?;
     }
-    source.resume(cursor.resume()).await?;
-    cursor.position().into_iter().try_for_each(|position| cursor.store(position, None))?;
+    cursor.resume(&mut source).await?;
     output.note(&format!(
         "forwarding to {}; the cursor is in {}",
         target.name(),
         job.cursor.display()
     ));
-    let queued = cursor.position();
-    let mut sender = Sender {
-        job,
-        patterns,
-        selector,
-        target,
-        cursor,
-        queued,
-        mark: None,
-        messages: Vec::new(),
-        bytes: 0,
-    };
-    while let Some(records) = source.next().await? {
-        for record in &records {
-            sender.add(record, &source, output).await?;
-        }
-        sender.flush().await?;
-        if records.last().is_none_or(|last| last.committed + CAUGHT_UP > machine_time()) {
-            sender.target.report_losses().await;
+
+    let ledger = connector.send(&mut source, &mut cursor, &mut target);
+    match &mut private {
+        None => ledger.await?,
+        // A gap in the ledger must not hold up readings of which the site has the only copy.
+        Some(private) if job.source.once => private.pass().await.and(ledger.await)?,
+        Some(private) => tokio::select! {
+            sent = ledger => sent?,
+            Err(failure) = private.follow() => return Err(failure),
+        },
+    }
+    if let Some(private) = private {
+        target.totals.add(private.target.totals);
+    }
+    report(target.totals, output);
+    Ok(())
+}
+
+/// The parts of a job that all of its feeds share.
+struct Connector<'a> {
+    job: &'a Forward,
+    patterns: Vec<StreamFilter>,
+    selector: &'a Selector,
+    address: TargetAddress,
+    options: Options,
+    /// Whether the job omits private readings, and has not said so yet.
+    notes_omission: Cell<bool>,
+    output: Output,
+}
+
+impl<'a> Connector<'a> {
+    fn selects(&self, stream: &str) -> bool {
+        self.patterns.is_empty() || self.patterns.iter().any(|it| it.matches(stream))
+    }
+
+    fn note_omission(&self, streams: usize) {
+        if self.notes_omission.take() {
+            self.output.note(&omission_note(streams));
         }
     }
-    sender.queued.into_iter().try_for_each(|it| sender.cursor.store(it, sender.mark))?;
-    sender.target.report_losses().await;
-    report(sender.target.totals, output);
-    Ok(())
+
+    async fn connect(&self, source: &Source, cursor: &Cursor) -> Result<Target<'a>, Failure> {
+        let endpoint = Endpoint {
+            remote: &self.job.target,
+            address: target::address(&self.job.target)?,
+            network: source.genesis.id().to_string().chars().take(NETWORK_DIGITS).collect(),
+            partitioner: cursor.partitioner(),
+            once: self.job.source.once,
+        };
+        Target::open(endpoint, self.output).await
+    }
+
+    /// Sends the records of a feed up to the end of its source.
+    async fn send(
+        &self,
+        source: &mut Source,
+        cursor: &mut Cursor,
+        target: &mut Target<'a>,
+    ) -> Result<(), Failure> {
+        let queued = cursor.position();
+        let messages = Vec::new();
+        let mut sender =
+            Sender { connector: self, target, cursor, queued, mark: None, messages, bytes: 0 };
+        while let Some(records) = source.next().await? {
+            for record in &records {
+                sender.add(record, source).await?;
+            }
+            sender.flush().await?;
+            if records.last().is_none_or(|last| last.committed + CAUGHT_UP > machine_time()) {
+                sender.target.report_losses().await;
+            }
+        }
+        sender.queued.into_iter().try_for_each(|it| sender.cursor.store(it, sender.mark))?;
+        sender.target.report_losses().await;
+        Ok(())
+    }
 }
 
 fn report(Totals { accepted, refused, skipped }: Totals, output: Output) {
@@ -120,12 +179,10 @@ fn report(Totals { accepted, refused, skipped }: Totals, output: Output) {
 }
 
 /// Collects messages, sends them, and moves the cursor.
-struct Sender<'a> {
-    job: &'a Forward,
-    patterns: Vec<StreamFilter>,
-    selector: &'a Selector,
-    target: Target<'a>,
-    cursor: Cursor,
+struct Sender<'a, 'job> {
+    connector: &'a Connector<'job>,
+    target: &'a mut Target<'job>,
+    cursor: &'a mut Cursor,
     /// Last position whose messages are all acknowledged or in `messages`.
     queued: Option<u64>,
     /// Commit of that position.
@@ -134,34 +191,31 @@ struct Sender<'a> {
     bytes: usize,
 }
 
-impl Sender<'_> {
-    async fn add(
-        &mut self,
-        record: &Record,
-        source: &Source,
-        output: Output,
-    ) -> Result<(), Failure> {
+impl Sender<'_, '_> {
+    async fn add(&mut self, record: &Record, source: &Source) -> Result<(), Failure> {
+        let Connector { job, selector, output, .. } = *self.connector;
         if let Some(queued) = self.queued.filter(|queued| queued + 1 < record.position) {
             let gap = source.feed.gap(queued, record.position);
-            if !self.job.source.accept_gap {
+            if !job.source.accept_gap {
                 return self.flush().await.and(Err(gap));
             }
             output.note(&format!("note: {}", gap.cause));
         }
-        let patterns = &self.patterns;
+        if record.is_sealed() {
+            self.connector.note_omission(0);
+        }
+        let feed = match &source.feed {
+            Feed::Sealed(id) if record.shares_row_keys() => Some(id.as_str()),
+            _ => None,
+        };
         let mut messages = Vec::new();
         readings::for_each_reading(record, source.genesis.kind, self.cursor.rules, |reading| {
-            if patterns.is_empty() || patterns.iter().any(|it| it.matches(&reading.stream)) {
-                messages.extend(Message::selected(
-                    reading,
-                    self.selector,
-                    &source.feed,
-                    record.final_by(),
-                ));
+            if self.connector.selects(&reading.stream) {
+                messages.extend(Message::selected(reading, selector, feed, record.final_by()));
             }
         });
         for message in messages {
-            if self.job.skip.contains(&message.id) {
+            if job.skip.contains(&message.id) {
                 output.note(&format!("note: skipped message {}", message.id));
                 self.target.totals.skipped += 1;
                 continue;

@@ -116,9 +116,7 @@ impl<'a> Target<'a> {
             Connection::Webhook(webhook) => webhook.send(messages).await.map(all),
             Connection::Prometheus(prometheus) => prometheus.send(messages, &mut self.losses).await,
         }?;
-        self.totals.accepted += sent.accepted;
-        self.totals.refused += sent.refused;
-        self.totals.skipped += sent.skipped;
+        self.totals.add(sent);
         self.connection = Some(connection);
         Ok(())
     }

@@ -8,7 +8,8 @@ use std::{
 };
 
 use arrow_array::{
-    Array as _, BinaryArray, Int32Array, Int64Array, RecordBatch, TimestampMicrosecondArray,
+    Array as _, BinaryArray, Int32Array, Int64Array, RecordBatch, StringArray,
+    TimestampMicrosecondArray,
 };
 use serde_json::json;
 use weft_core::{
@@ -16,7 +17,7 @@ use weft_core::{
     commit::{CommitRecord, Path},
     epoch::{EpochProof, InclusionProof, NetworkConfig},
     keys::PublicKey,
-    market::batch::Chunk,
+    market::batch::{Chunk, SealedBatch},
     proof::{Linked, Proof, Signed},
 };
 use weft_formats::{
@@ -37,15 +38,25 @@ use crate::{
     store::HistoryStore,
 };
 
-pub(crate) async fn run(job: &ProofQuery, options: Options, output: Output) -> Result<(), Failure> {
+pub(crate) async fn run(
+    job: &ProofQuery,
+    options: Options,
+    stream: Option<&str>,
+    output: Output,
+) -> Result<(), Failure> {
     let store = HistoryStore::open(&job.history)?;
     let at = HistoryPosition(job.position);
     let linked = link(&store, assemble(&store, at).await?, job.trust).await?;
-    let proof = select(linked, options.member_item, at, output)?.to_bytes();
-    if let Some((item, file)) = &job.item {
-        let reading = prove_reading(&store, at, *item).await?;
-        write(file, &[ProvenReading::FILE_HEADER, &reading.to_bytes()].concat())?;
-    }
+    let proof = match &job.item {
+        Some((item, file)) => {
+            let opened = opened_chunk(&store, at, stream).await?;
+            let reading = prove_reading(&opened.chunk, at, *item)?;
+            write(file, &[ProvenReading::FILE_HEADER, &reading.to_bytes()].concat())?;
+            select_batch(linked, &opened.batch)
+        }
+        None => select(linked, options.member_item, at, output)?,
+    };
+    let proof = proof.to_bytes();
     if job.out.as_os_str() == "-" {
         let mut out = foreign::Stdout::default();
         return out.write_all(&proof).and_then(|()| out.flush()).map_err(Failure::of_stdout);
@@ -163,25 +174,56 @@ async fn link(store: &HistoryStore, proof: Proof, trust: u32) -> Result<EpochPro
     })
 }
 
-async fn prove_reading(
+/// Reduces the proof of a bundle to the member with `batch`.
+fn select_batch(linked: EpochProof, batch: &SealedBatch) -> InclusionProof {
+    let mut readings = linked.proof.body.readings();
+    let found = readings.find(|reading| reading.data.sealed_batch().as_ref() == Some(batch));
+    let member = found.and_then(|reading| reading.member);
+    drop(readings);
+    match member {
+        Some(index) => InclusionProof::of_member(linked, index).expect("the bundle has the member"),
+        None => linked.into(),
+    }
+}
+
+struct StoredChunk {
+    batch: SealedBatch,
+    chunk: Chunk,
+}
+
+/// A bundle can have one chunk of each stream, and `stream` then selects among them.
+async fn opened_chunk(
     store: &HistoryStore,
     at: HistoryPosition,
-    item: u16,
-) -> Result<ProvenReading, Failure> {
+    stream: Option<&str>,
+) -> Result<StoredChunk, Failure> {
+    let mut found = BTreeMap::new();
     for row in rows_of(store, Table::Chunks, at).await? {
+        let name = column::<StringArray>(&row, "stream")?.value(0);
         if leaf(&row)? == at.leaf()
-            && let Some(chunk) = decode::<Chunk>(&row, "content")?
+            && stream.is_none_or(|stream| stream == name)
+            && let Some((batch, chunk)) = decode(&row, "batch")?.zip(decode(&row, "content")?)
         {
-            // The last reading is the blinding.
-            let count = chunk.readings().len() - 1;
-            let proven =
-                ProvenReading::of(chunk.readings(), item).filter(|_| usize::from(item) < count);
-            let cause = format!("the chunk at {at} has {count} readings, and no item {item}");
-            return proven.ok_or_else(|| Failure::new(Exit::NotFound, cause));
+            found.insert(name.to_owned(), StoredChunk { batch, chunk });
         }
     }
-    Err(Failure::new(Exit::NotFound, format!("{} has no opened chunk at {at}", store.url))
-        .next("export the chunks with --gateway; for a public reading, omit --path"))
+    if found.len() > 1 {
+        let cause = format!("the transaction at {at} has chunks of {} streams", found.len());
+        return Err(Failure::usage(cause).next("pass the column stream with --stream"));
+    }
+    found.into_values().next().ok_or_else(|| {
+        Failure::new(Exit::NotFound, format!("{} has no opened chunk at {at}", store.url)).next(
+            "export the chunks with --with-private or --gateway; for a public reading, omit --path",
+        )
+    })
+}
+
+fn prove_reading(chunk: &Chunk, at: HistoryPosition, item: u16) -> Result<ProvenReading, Failure> {
+    // The last reading is the blinding.
+    let count = chunk.readings().len() - 1;
+    let proven = ProvenReading::of(chunk.readings(), item).filter(|_| usize::from(item) < count);
+    let cause = format!("the chunk at {at} has {count} readings, and no item {item}");
+    proven.ok_or_else(|| Failure::new(Exit::NotFound, cause))
 }
 
 /// Returns the rows of the commit of `at`, each as a batch. If an earlier program has exported two

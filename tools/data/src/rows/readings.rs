@@ -7,7 +7,8 @@ use arrow_array::{
 use data_encoding::HEXLOWER;
 use weft_core::{
     address::NetworkKind,
-    tx::{BodyReading, ContentType, Data},
+    market::batch::{Reading, SealedBatch},
+    tx::{BodyReading, ContentType, Data, StreamName},
 };
 use weft_formats::{CommitClock, Decoded, NamedValue, Rules};
 use weft_job::ExportedReading;
@@ -141,7 +142,16 @@ pub(crate) fn for_each_reading(
 ) {
     let (issuer, readings) = match &record.content {
         Content::Empty => return,
-        Content::Chunk(opened) => (opened.issuer, decode_chunk(record, opened, rules)),
+        Content::Chunk(opened) => {
+            let OpenedChunk { issuer, stream, batch, chunk, .. } = &**opened;
+            // The last reading is the blinding.
+            let readings = chunk.readings().split_last().map_or(&[][..], |(_, readings)| readings);
+            (*issuer, decode_chunk(record, stream, batch, (0..).zip(readings), rules))
+        }
+        Content::Cut(cut) => {
+            let readings = cut.chunk.readings.iter().map(|(item, reading)| (*item, reading));
+            (cut.issuer, decode_chunk(record, &cut.stream, &cut.chunk.batch, readings, rules))
+        }
         Content::Transaction(part) => {
             let Some(body) = part.whole.ordered.applied() else { return };
             (body.issuer, decode_part(record, part, rules))
@@ -212,20 +222,21 @@ fn decode_part(
     public.map(decode).collect()
 }
 
-/// Returns stream and decoded content of each reading of a chunk, without the blinding.
-fn decode_chunk(
+/// Returns stream and decoded content of the numbered `readings` of a chunk.
+fn decode_chunk<'a>(
     record: &Record,
-    opened: &OpenedChunk,
+    stream: &StreamName,
+    batch: &SealedBatch,
+    readings: impl Iterator<Item = (u16, &'a Reading)>,
     rules: Rules,
 ) -> Vec<(String, Vec<Decoded>)> {
     // The gateway has replaced impossible times, so its batch confirms the times up to its last.
-    let confirmed = || Some(record.committed.max(opened.batch.last));
+    let confirmed = || Some(record.committed.max(batch.last));
     let clock = CommitClock { committed: record.committed, confirmed: &confirmed };
-    let readings = opened.chunk.readings().split_last().map_or(&[][..], |(_, readings)| readings);
     let decode = |(item, reading)| {
         let (stream, reading) = match FleetReading::parse(reading) {
             Some(fleet) => (fleet.stream, fleet.reading),
-            None => (opened.stream.clone(), reading.clone()),
+            None => (stream.clone(), reading.clone()),
         };
         let data = Data { stream, content_type: reading.content_type, bytes: reading.bytes.into() };
         let mut all = rules.decode_final(&data, reading.time, clock).unwrap_or_default();
@@ -238,5 +249,5 @@ fn decode_chunk(
         }
         (data.stream.to_string(), all)
     };
-    (0..).zip(readings).map(decode).collect()
+    readings.map(decode).collect()
 }

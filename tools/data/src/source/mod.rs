@@ -1,4 +1,4 @@
-//! Sources: the ledger at a node, or a sealed stream at a gateway, as a sequence of records.
+//! Sources: the ledger at a node, or a sealed stream at a gateway or site, as a series of records.
 //!
 //! Invariant: the position of a record is one above the cursor of the previous record, unless the
 //! origin has deleted data. Consumers detect that gap, and [`Feed::gap`] describes it.
@@ -6,16 +6,22 @@
 mod commit;
 mod history;
 mod ledger;
+mod locator;
 #[cfg(test)]
 pub(crate) mod samples;
 mod sealed;
+mod site;
 
 use std::{path::Path, sync::Arc, time::Duration};
 
+use data_encoding::HEXLOWER;
 use weft_client::host::{ClientError, NodeClient};
 use weft_core::{
     address::Address,
+    codec::Encode as _,
     commit::CommitRecord,
+    device::AccountRef,
+    digest::Hasher,
     genesis::Genesis,
     keys::PublicKey,
     market::batch::{Chunk, SealedBatch},
@@ -28,9 +34,13 @@ use weft_formats::{
     history::{CertifiedCommit, CommitLink, HistoryPosition, HistoryTransaction},
 };
 use weft_job::CommitMark;
+use weft_market::access::CutChunk;
 
-pub(crate) use self::history::Resume;
-use self::{history::HistoryGuard, ledger::LedgerReader, sealed::SealedReader};
+use self::{history::HistoryGuard, ledger::LedgerReader, sealed::SealedReader, site::SiteReader};
+pub(crate) use self::{
+    history::Resume,
+    site::{ERASURE_NOTE, Site, SiteStream},
+};
 use crate::{
     failure::{Exit, Failure},
     output::Output,
@@ -62,6 +72,7 @@ pub(crate) enum Content {
     Empty,
     Transaction(TransactionPart),
     Chunk(Box<OpenedChunk>),
+    Cut(Box<CutReadings>),
 }
 
 /// A transaction, or one member of its bundle.
@@ -90,6 +101,15 @@ pub(crate) struct OpenedChunk {
     pub(crate) batch: SealedBatch,
     /// All readings; the last one is the blinding.
     pub(crate) chunk: Chunk,
+    /// Whether the batch is a member of a bundle, so that other streams have the same leaf.
+    pub(crate) is_member: bool,
+}
+
+/// The readings that an erasure has left of a chunk.
+pub(crate) struct CutReadings {
+    pub(crate) issuer: Address,
+    pub(crate) stream: StreamName,
+    pub(crate) chunk: CutChunk,
 }
 
 /// Sequence of records with a cursor of its own.
@@ -113,6 +133,7 @@ pub(crate) struct Source {
 enum Reader {
     Ledger(Box<LedgerReader>),
     Sealed(Box<SealedReader>),
+    Site(Box<SiteReader>),
 }
 
 impl Record {
@@ -126,8 +147,24 @@ impl Record {
     pub(crate) fn final_by(&self) -> Option<Time> {
         match &self.content {
             Content::Transaction(part) => part.whole.confirmed,
-            Content::Empty | Content::Chunk(_) => None,
+            Content::Empty | Content::Chunk(_) | Content::Cut(_) => None,
         }
+    }
+
+    /// Whether the rows of another feed can have the same commit, leaf, item and part.
+    pub(crate) const fn shares_row_keys(&self) -> bool {
+        match &self.content {
+            // Without a commit, the leaf is the sequence of the chunk, which each feed counts from 0.
+            Content::Chunk(opened) => opened.is_member || self.mark.is_none(),
+            Content::Cut(_) => true,
+            Content::Empty | Content::Transaction(_) => false,
+        }
+    }
+
+    /// Whether the record is the batch of private or paid readings, which the ledger lacks.
+    pub(crate) fn is_sealed(&self) -> bool {
+        let Content::Transaction(part) = &self.content else { return false };
+        part.readings().any(|(_, reading)| reading.data.sealed_batch().is_some())
     }
 }
 
@@ -145,6 +182,17 @@ impl TransactionPart {
 }
 
 impl Feed {
+    /// The feed of a sealed stream. The chunks of each generation of a device begin at 0.
+    fn sealed(issuer: Address, device: AccountRef, stream: &StreamName) -> Self {
+        let digest = Hasher::personal(b"weft.fed")
+            .chain(&issuer.to_bytes())
+            .chain(&device.address.to_bytes())
+            .chain(&device.generation.to_le_bytes())
+            .chain(stream.as_str().as_bytes())
+            .finish();
+        Self::Sealed(HEXLOWER.encode(digest.split_at(16).0))
+    }
+
     /// Name of the cursor, in a Delta log or a cursor file.
     pub(crate) fn app_id(&self) -> String {
         match self {
@@ -199,18 +247,12 @@ impl Source {
         pause: Duration,
         output: Output,
     ) -> Result<Self, Failure> {
-        let authorities = http_authorities(job.node.ca.as_deref())?;
-        let mut node = NodeClient::with_authorities(&job.node.url, authorities)?;
-        if let Some(token) = &job.node.token {
-            node = node.with_token(token);
-        }
-        let genesis = node.genesis().await?;
-        node.select_network(genesis.id());
+        let (node, genesis) = open_node(&job.node).await?;
         let (feed, reader) = match &job.sealed {
             Some(sealed) => {
                 let reader =
                     SealedReader::open(&node, genesis.kind, sealed, key, job.once, output).await?;
-                (reader.feed(), Reader::Sealed(Box::new(reader)))
+                (reader.feed.clone(), Reader::Sealed(Box::new(reader)))
             }
             None => {
                 let reader = LedgerReader::open(&node, proofs, job.once, pause, output).await?;
@@ -225,6 +267,7 @@ impl Source {
         match &mut self.reader {
             Reader::Ledger(reader) => reader.seek(resume.cursor),
             Reader::Sealed(reader) => reader.seek(resume.cursor),
+            Reader::Site(reader) => reader.seek(resume.cursor),
         }
         self.guard.resume(resume).await
     }
@@ -235,8 +278,32 @@ impl Source {
         match &mut self.reader {
             Reader::Ledger(reader) => reader.next(&mut self.guard).await,
             Reader::Sealed(reader) => reader.next(&mut self.guard).await,
+            Reader::Site(reader) => reader.next(&mut self.guard).await,
         }
     }
+}
+
+async fn open_node(job: &weft_job::Node) -> Result<(NodeClient, Genesis), Failure> {
+    let authorities = http_authorities(job.ca.as_deref())?;
+    let mut node = NodeClient::with_authorities(&job.url, authorities)?;
+    if let Some(token) = &job.token {
+        node = node.with_token(token);
+    }
+    let genesis = node.genesis().await?;
+    node.select_network(genesis.id());
+    Ok((node, genesis))
+}
+
+/// The note of a job that reads only the ledger. `streams` counts the private ones of its site.
+pub(crate) fn omission_note(streams: usize) -> String {
+    if streams == 0 {
+        return "note: private and paid readings are omitted, because the ledger has only their \
+                digests; --with-private adds those of a site, and --gateway those of a gateway"
+            .to_owned();
+    }
+    format!(
+        "note: the private streams of the site ({streams}) are omitted; --with-private adds them"
+    )
 }
 
 /// Repeats a request to the node during an outage.

@@ -1,35 +1,27 @@
-//! Sealed reader: receives chunks from a gateway, and looks up their batches on the ledger.
-//!
-//! Invariant: a record names a commit only if the account of the gateway posted its batch there.
+//! Sealed reader: receives the chunks of one stream in a session with a gateway.
 
 use std::{path::Path, sync::Arc, time::Duration};
 
-use data_encoding::HEXLOWER;
 use tokio::time::timeout;
-use weft_client::host::{NodeClient, codes, machine_time, market::BuyerEndpoint};
+use weft_client::host::{NodeClient, market::BuyerEndpoint};
 use weft_core::{
     address::{Address, NetworkKind},
-    codec::Encode as _,
-    digest::{BodyId, Hasher, KeyId, NodeId, TxId},
-    epoch::{InclusionProof, Trust},
-    keys::HostVerifier,
+    device::AccountRef,
+    digest::{BodyId, KeyId, NodeId},
     message::PeerAddress,
-    outcome::Outcome,
-    proof::Proof,
-    time::{Span, Time},
     tx::StreamName,
 };
-use weft_job::{CommitMark, SealedStream};
-use weft_keys::{Fault, Key, Seed, committee_file};
-use weft_market::{
-    access::{
-        AccessClient, AccessClientError, ChunkEvent, ChunkQuery, Denial, FLEET_DEVICE, Query,
-        ReleasedChunk, Request,
-    },
-    seal,
+use weft_job::SealedStream;
+use weft_keys::{Fault, Key, Seed};
+use weft_market::access::{
+    AccessClient, AccessClientError, ChunkEvent, ChunkQuery, Denial, FLEET_DEVICE, Query, Request,
 };
 
-use super::{Content, Feed, OpenedChunk, Record, ask_node, history::HistoryGuard};
+use super::{
+    Feed, Record,
+    history::HistoryGuard,
+    locator::{ChunkLocator, end_of_gap},
+};
 use crate::{
     failure::{Exit, Failure},
     output::Output,
@@ -39,31 +31,15 @@ use crate::{
 /// Time after which a reader without a new chunk returns, so that its consumer can close a file.
 const IDLE_TIME: Duration = Duration::from_secs(20);
 
-/// Number and interval of requests for a proof that is not certified yet.
-const PROOF_TRIES: u32 = 3_000;
-const PROOF_INTERVAL: Duration = Duration::from_millis(200);
-
-/// A node answers alike for a body that has not arrived yet, and for one that it has pruned or lost
-/// in a restore. So a batch counts as lost only at this age by the ledger time of the node, and the
-/// first one only after these requests, because its readings can be a backlog.
-const LOST_AGE: Span = Span::from_secs(60);
-const LOST_TRIES: u32 = 50;
-
 pub(super) struct SealedReader {
-    node: NodeClient,
-    trust: Option<Trust>,
+    pub(super) feed: Feed,
     dialer: Dialer,
-    /// Account of the gateway.
-    issuer: Address,
-    /// Ownership generation of the device; a new owner's chunks begin at 0.
-    generation: u32,
+    locator: ChunkLocator,
     session: Option<AccessClient>,
     /// Sequence of the next chunk.
     next: u64,
     /// Whether the consumer has a cursor, so that deleted chunks are a gap.
     has_begun: bool,
-    /// Whether the node has deleted or lost the batch of the previous chunk.
-    is_unproved: bool,
     output: Output,
 }
 
@@ -102,30 +78,10 @@ impl SealedReader {
             FLEET_DEVICE => 0,
             device => node.device(&device.text(kind)).await?.generation,
         };
-        let node = node.clone();
-        let trust = trusted_committee()?;
-        Ok(Self {
-            node,
-            trust,
-            dialer,
-            issuer,
-            generation,
-            session: None,
-            next: 0,
-            has_begun: false,
-            is_unproved: false,
-            output,
-        })
-    }
-
-    pub(super) fn feed(&self) -> Feed {
-        let digest = Hasher::personal(b"weft.fed")
-            .chain(&self.issuer.to_bytes())
-            .chain(&self.dialer.device.to_bytes())
-            .chain(&self.generation.to_le_bytes())
-            .chain(self.dialer.query.stream.as_str().as_bytes())
-            .finish();
-        Feed::Sealed(HEXLOWER.encode(digest.split_at(16).0))
+        let stream = &dialer.query.stream;
+        let feed = Feed::sealed(issuer, AccountRef { address: dialer.device, generation }, stream);
+        let locator = ChunkLocator::new(node, issuer, stream.clone(), output)?;
+        Ok(Self { feed, dialer, locator, session: None, next: 0, has_begun: false, output })
     }
 
     pub(super) fn seek(&mut self, cursor: Option<u64>) {
@@ -142,7 +98,7 @@ impl SealedReader {
         loop {
             match self.receive().await {
                 Ok(Some(ChunkEvent::Chunk(chunk, _))) => {
-                    let record = self.locate(*chunk, guard).await?;
+                    let record = self.locator.locate(*chunk, guard).await?;
                     self.next += 1;
                     self.has_begun = true;
                     return Ok(Some(vec![record]));
@@ -187,104 +143,6 @@ impl SealedReader {
         };
         timeout(IDLE_TIME, session.next_event()).await.ok().transpose()
     }
-
-    /// Opens a chunk. The gateway has the only copy, so a chunk whose batch the node lacks
-    /// becomes a record too.
-    async fn locate(
-        &mut self,
-        released: ReleasedChunk,
-        guard: &mut HistoryGuard,
-    ) -> Result<Record, Failure> {
-        let ReleasedChunk { body, batch, key, ciphertext } = released;
-        guard.confirm().await?;
-        let proof = self.proof(body, batch.last).await?;
-        if proof.is_none() && !self.is_unproved {
-            self.output.note(&format!(
-                "note: the node has deleted or lost the batch of chunk {}; such rows are not \
-                 proved, and have the commit 0",
-                batch.chunk
-            ));
-        }
-        self.is_unproved = proof.is_none();
-        let issuer = self.issuer;
-        let stream = self.dialer.query.stream.clone();
-        let (mark, leaf, committed) = match proof {
-            Some(proof) => {
-                let data = proof.body.payload.reading().filter(|data| data.stream == stream);
-                let is_posted = (proof.body.issuer, proof.outcome) == (issuer, Outcome::Applied);
-                if !is_posted || data.and_then(|it| it.sealed_batch()).as_ref() != Some(&batch) {
-                    let cause =
-                        format!("chunk {} differs from its batch on the ledger", batch.chunk);
-                    let next = "tell the gateway's operator";
-                    return Err(Failure::new(Exit::NotProven, cause).next(next));
-                }
-                guard.follow(&proof.record)?;
-                (Some(CommitMark::of(&proof.record)), proof.leaf, proof.record.time)
-            }
-            // The column `leaf` has 31 bits.
-            None => (None, (batch.chunk & 0x7fff_ffff) as u32, batch.last),
-        };
-        let chunk = seal::open(&batch, &key, &ciphertext).map_err(AccessClientError::from)?;
-        let position = batch.chunk + 1;
-        let content = Content::Chunk(Box::new(OpenedChunk { issuer, stream, batch, chunk }));
-        Ok(Record { position, cursor: position, mark, leaf, committed, content })
-    }
-
-    /// Returns `None` if the node has deleted or lost the batch, whose readings end at `last`.
-    async fn proof(&self, body: BodyId, last: Time) -> Result<Option<Proof>, Failure> {
-        let mut tries = 0;
-        loop {
-            // Without a trusted committee, the node decides, as for public readings.
-            let request = async || {
-                let epoch = match &self.trust {
-                    Some(trust) => trust.config.number,
-                    None => self.node.status().await?.finality.epoch,
-                };
-                self.node.inclusion_proof(TxId(body.0), epoch).await
-            };
-            let error = match ask_node(self.output, request).await {
-                Ok(found) => return self.verify(found, body).map(Some),
-                Err(error) => error,
-            };
-            tries += 1;
-            let has_waited = self.is_unproved || tries >= LOST_TRIES;
-            if (error.has_code(codes::PRUNED) || error.has_code(codes::NOT_FOUND))
-                && has_waited
-                && self.node.status().await?.finality.time > (last + LOST_AGE).as_millis()
-                && self.node.readiness().await?.ready
-            {
-                return Ok(None);
-            }
-            if tries == LOST_TRIES {
-                self.output.note(&format!("waiting: the node has no proof of batch {body} yet"));
-            }
-            if tries > PROOF_TRIES || error.problem().is_none_or(|problem| problem.status != 404) {
-                return Err(error.into());
-            }
-            tokio::time::sleep(PROOF_INTERVAL).await;
-        }
-    }
-
-    /// The client has checked that `found` claims the id `body`.
-    fn verify(&self, found: InclusionProof, body: BodyId) -> Result<Proof, Failure> {
-        let verdict = self.trust.as_ref().map(|trust| found.verify(trust, &HostVerifier).map(drop));
-        let Some(Err(cause)) = verdict else { return Ok(found.linked.proof) };
-        let cause = format!("the node's proof of batch {body} does not hold: {cause}");
-        Err(Failure::new(Exit::NotProven, cause).next("use another node of the network"))
-    }
-}
-
-/// A record without content after deleted chunks, so that their gap needs no further chunk.
-fn end_of_gap(cursor: u64) -> Record {
-    let committed = machine_time();
-    let content = Content::Empty;
-    Record { position: cursor + 1, cursor, mark: None, leaf: 0, committed, content }
-}
-
-/// The committee that `weft` passes in the variable.
-fn trusted_committee() -> Result<Option<Trust>, Failure> {
-    let file = std::env::var_os(committee_file::VARIABLE).filter(|file| !file.is_empty());
-    file.map(|file| committee_file::load(file.as_ref())).transpose().map_err(Failure::usage)
 }
 
 fn open_key(job: &SealedStream, uri: Option<&Path>) -> Result<Key, Failure> {

@@ -281,7 +281,7 @@ pub(super) struct TableArgs {
     single_writer: bool,
     /// Compare the existing tables with the ledger, as far as the node has it, and write nothing;
     /// missing rows give exit code 5, and so do gaps without --accept-gap
-    #[arg(long, requires = "to", conflicts_with_all = ["span", "file_rows"])]
+    #[arg(long, requires = "to", conflicts_with_all = ["span", "file_rows", "with_private"])]
     check: bool,
     /// Add the rows that --check finds missing; rows that another engine has deleted stay deleted
     #[arg(long, requires = "check")]

@@ -33,8 +33,15 @@ async fn export(
     accept_gap: bool,
 ) -> Result<TableSet, Failure> {
     let (genesis, kind, feed) = ("a".to_owned(), NetworkKind::Test, Feed::Ledger);
-    let settings =
-        TableSettings { genesis, kind, feed, span_ms: None, file_rows: None, accept_gap };
+    let settings = TableSettings {
+        genesis,
+        kind,
+        feed,
+        span_ms: None,
+        file_rows: None,
+        spans_days: false,
+        accept_gap,
+    };
     let written = tables_of(&settings.feed, proofs);
     let mut tables = TableSet::open(store, written, &settings, Output::new(true)).await?;
     'seek: loop {

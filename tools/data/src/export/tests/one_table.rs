@@ -38,6 +38,7 @@ fn record(position: u64) -> Record {
     let (plain_root, ciphertext, key_commitment) = Default::default();
     let (level, chunk, first, last, count) = (SealLevel::Gateway, position, time, time, 2);
     let opened = OpenedChunk {
+        is_member: false,
         issuer: Address::of(KeyId::ZERO),
         stream: StreamName::parse("a/b").unwrap(),
         batch: SealedBatch {
@@ -70,8 +71,15 @@ async fn open(
     accept_gap: bool,
 ) -> Result<TableWriter, Failure> {
     let (genesis, kind, feed) = (genesis.to_owned(), NetworkKind::Test, Feed::Ledger);
-    let settings =
-        TableSettings { genesis, kind, feed, span_ms: None, file_rows: Some(2), accept_gap };
+    let settings = TableSettings {
+        genesis,
+        kind,
+        feed,
+        span_ms: None,
+        file_rows: Some(2),
+        spans_days: false,
+        accept_gap,
+    };
     let mut writer =
         TableWriter::open(store, Table::Readings, &settings, Output::new(true)).await?;
     writer.begin(&Gap::start(0, 0)).await.map(|()| writer)

@@ -1,0 +1,66 @@
+//! Chunks of the site's private streams, for `weft export --to` and `weft forward`.
+//!
+//! The number of a chunk never changes, and a late or imported reading gets a new chunk. So one
+//! number per stream is a cursor that neither skips nor repeats a reading.
+
+use std::sync::Arc;
+
+use axum::{
+    Json,
+    extract::{Query, State, rejection::QueryRejection},
+};
+use data_encoding::BASE64;
+use serde::{Deserialize, Serialize};
+use weft_core::{address::Address, codec::Encode as _, device::AccountRef, digest::KeyId};
+use weft_sdk::Error;
+
+use super::{Answer, readings::failure};
+use crate::site::Site;
+
+#[derive(Serialize)]
+pub(super) struct StreamList {
+    /// The account that posts the batches.
+    issuer: String,
+    streams: Vec<ChunkedStream>,
+}
+
+#[derive(Serialize)]
+struct ChunkedStream {
+    name: String,
+    /// The id of the first key of the device.
+    device: String,
+    generation: u32,
+    /// The number of the next chunk.
+    chunks: u64,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct ChunkParams {
+    stream: String,
+    device: String,
+    generation: u32,
+    next: u64,
+}
+
+pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<StreamList> {
+    let counts = site.parts()?.live.chunk_counts().await.map_err(failure)?;
+    let streams = counts.into_iter().map(|(stream, chunks)| ChunkedStream {
+        name: stream.name.to_string(),
+        device: stream.device.address.first_key().to_string(),
+        generation: stream.device.generation,
+        chunks,
+    });
+    Ok(Json(StreamList { issuer: site.gateway.clone(), streams: streams.collect() }))
+}
+
+pub(super) async fn read(
+    State(site): State<Arc<Site>>,
+    params: Result<Query<ChunkParams>, QueryRejection>,
+) -> Answer<Vec<String>> {
+    let Query(ChunkParams { stream, device, generation, next }) = params.map_err(Error::usage)?;
+    let address = Address::of(device.parse::<KeyId>().map_err(Error::usage)?);
+    let device = AccountRef { address, generation };
+    let frames = site.parts()?.live.chunk_frames(&stream, device, next).await.map_err(failure)?;
+    Ok(Json(frames.iter().map(|frame| BASE64.encode(&frame.to_bytes())).collect()))
+}
