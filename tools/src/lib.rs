@@ -34,10 +34,10 @@ pub mod target;
 pub mod time;
 mod webhook;
 
-#[doc(hidden)]
-pub use import::fuzz::rows_are_json;
 #[cfg(all(unix, feature = "embed"))]
 pub use weft_embed as embed;
+#[doc(hidden)]
+pub use weft_import::fuzz::rows_are_json;
 
 use std::{panic, process::ExitCode, thread};
 

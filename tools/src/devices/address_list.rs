@@ -13,10 +13,11 @@ use weft_core::{
     time::Time,
     tx::{GrantIssuance, Payload},
 };
+use weft_import::text::lines;
 use weft_sdk::{Error, addresses, devices::Session};
 use weft_text::{files::create_file, format::hex};
 
-use crate::{failure::Failure, import::text::lines, output::Output};
+use crate::{failure::Failure, output::Output};
 
 /// A Grant to all addresses of a file.
 pub(crate) struct AddressList<'a> {

@@ -18,14 +18,14 @@ use futures_util::{
 use tokio::sync::mpsc;
 use weft_client::host::content::check::check_json;
 use weft_core::{params::PAYLOAD_BYTES_MAX, tx::ContentType};
-use weft_text::parse::Item;
-
-use super::{
+use weft_import::{
     file::{self, Form, ReadingFile},
     lines::{is_json, next_line},
     options::FormatOptions,
     text::{self, Text},
 };
+use weft_text::parse::Item;
+
 use crate::{failure::Failure, files::platform, output::Output};
 
 /// Maximum number of readings that wait to be posted.
@@ -108,7 +108,7 @@ pub(crate) fn timed_rows(
     let has_objects = first.transpose()?.is_some_and(|line| line.trim_start().starts_with('{'));
     let form = if has_objects { Form::Lines(None) } else { Form::Table };
     match readings(path, form, options, |_| Ok(()), output)? {
-        Source::File(file) => file.items(),
+        Source::File(file) => Ok(file.items()?.map(|item| Ok(item?))),
         Source::Stream(_) => Err(irregular()),
     }
 }
@@ -131,7 +131,8 @@ pub(crate) fn readings(
         return Ok(Source::Stream(read_ahead(items).boxed()));
     }
     let name = path.display();
-    let opened = ReadingFile::open(file, form, options, check);
+    let opened =
+        ReadingFile::open(file, form, options, |item| check(item).map_err(|failure| failure.0));
     let (file, notes) = opened.map_err(|failure| failure.during(&name))?;
     for note in notes {
         output.note(&format!("{name}: {note}"));
@@ -157,12 +158,12 @@ fn unreadable(path: &Path, error: &io::Error) -> Failure {
 
 /// Reads on a separate thread: a read from a terminal or a pipe may block for a long time.
 pub(crate) fn read_ahead(
-    items: impl Iterator<Item = Result<Item, Failure>> + Send + 'static,
+    items: impl Iterator<Item = Result<Item, impl Into<Failure>>> + Send + 'static,
 ) -> impl Stream<Item = Result<Item, Failure>> + Send {
     let (sender, receiver) = mpsc::channel(AHEAD_MAX);
     thread::spawn(move || {
         for item in items {
-            if sender.blocking_send(item).is_err() {
+            if sender.blocking_send(item.map_err(Into::into)).is_err() {
                 return;
             }
         }

@@ -18,6 +18,7 @@ use weft_client::host::{
 };
 use weft_core::{market::batch::Reading, params::PAYLOAD_BYTES_MAX};
 use weft_gateway::derived::FieldError;
+use weft_import::options::FormatOptions;
 use weft_sdk::{
     agreements::{
         field::Selection,
@@ -26,11 +27,7 @@ use weft_sdk::{
     content::guess,
 };
 
-use crate::{
-    failure::Failure,
-    import::{options::FormatOptions, source::timed_rows},
-    output::Output,
-};
+use crate::{failure::Failure, import::source::timed_rows, output::Output};
 
 /// Maximum number of readings in a file, which is sorted in memory.
 const READINGS_MAX: usize = 1_000_000;

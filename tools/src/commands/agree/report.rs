@@ -29,6 +29,7 @@ use weft_core::{
     time::Time,
     tx::{Body, CallInput, ContentType, Data, StreamName},
 };
+use weft_import::text::lines;
 use weft_sdk::{
     agreements::{
         sensors::SourceKind,
@@ -44,7 +45,6 @@ use super::{AgreementId, change::show_change, reading_file::FileFormat};
 use crate::{
     devices::SignerArgs,
     failure::{Exit, Failure},
-    import::text::lines,
     output::Output,
 };
 

@@ -40,6 +40,10 @@ use weft_core::{
     tx::{ContentType, StreamName},
     units::Amount,
 };
+use weft_import::{
+    file::{Form, ReadingFile},
+    options::FormatOptions,
+};
 use weft_sdk::{
     Client, Error, Measurement, Place, Sale, SaleEvent, SaleSummary, SellOptions, Seller, Share,
     internal::sales::{ListedSale, SaleTerms},
@@ -60,8 +64,6 @@ use crate::{
     failure::{Exit, Failure},
     files::platform::has_input,
     import::{
-        file::{Form, ReadingFile},
-        options::FormatOptions,
         source::{self, Items, Source},
         telemetry::Gauges,
     },

@@ -11,6 +11,7 @@ use std::{io, ops::Range, time::Duration};
 use tokio::time::{sleep, timeout};
 use weft_client::host::{NodeClient, Poster, TimePage, TimeQuery};
 use weft_core::{time::Time, units::Sequence};
+use weft_import::{file::ReadingFile, known_rows::KnownRows};
 use weft_sdk::{
     account::Account,
     content::Destination,
@@ -23,11 +24,7 @@ use super::{
     journal::{Digest, Import, Journal, Progress},
     note_skipped,
 };
-use crate::{
-    failure::Failure,
-    import::{file::ReadingFile, known_rows::KnownRows},
-    output::Output,
-};
+use crate::{failure::Failure, output::Output};
 
 /// Readings per journal entry, without and with batches.
 const GROUP_MAX: u64 = 256;
@@ -221,7 +218,7 @@ struct Rows<'a, I> {
     destination: Destination<'a>,
 }
 
-impl<'a, I: Iterator<Item = Result<Item, Failure>>> Rows<'a, I> {
+impl<'a, I: Iterator<Item = Result<Item, weft_sdk::Error>>> Rows<'a, I> {
     fn new(items: I, destination: Destination<'a>) -> Self {
         Self { items, next: 0, digest: Digest::default(), destination }
     }

@@ -25,6 +25,7 @@ use weft_core::{
     keys::Sign as _,
     tx::{ContentType, StreamName},
 };
+use weft_import::{file::Form, options::FormatOptions};
 use weft_sdk::{
     CountOptions,
     account::Account,
@@ -48,11 +49,7 @@ use crate::{
     args::declaration::DeclarationArgs,
     failure::Failure,
     files::digest::{FileDigest, hash_all},
-    import::{
-        file::Form,
-        options::FormatOptions,
-        source::{self, Items, Source},
-    },
+    import::source::{self, Items, Source},
     output::Output,
     signals::shutdown_signal,
     target::Target,

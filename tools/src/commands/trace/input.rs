@@ -7,13 +7,10 @@ use std::{
 };
 
 use encoding_rs::{Encoding, UTF_8};
+use weft_import::text::{self, TextFile};
 use weft_trace::Record;
 
-use crate::{
-    failure::Failure,
-    import::text::{self, TextFile},
-    output::Output,
-};
+use crate::{failure::Failure, output::Output};
 
 /// Size limit of a file, whose events are held in memory.
 const FILE_BYTES_MAX: u64 = 128 << 20;

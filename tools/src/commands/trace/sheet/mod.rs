@@ -22,16 +22,14 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use clap::{Arg, builder::Resettable};
 use serde_json::Value;
+use weft_import::{options::FormatOptions, table::Sheet, text::TextFile};
 use weft_trace::{Record, derived_id};
 
 use self::{
     columns::{Column, Columns},
     row::Row,
 };
-use crate::{
-    failure::Failure,
-    import::{options::FormatOptions, table::Sheet, text::TextFile},
-};
+use crate::failure::Failure;
 
 pub(super) const COLUMNS_HELP: &str = "\
 Columns of a spreadsheet, with one row per event:

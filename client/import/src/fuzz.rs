@@ -3,6 +3,7 @@
 use std::io::{BufReader, Seek as _, Write as _};
 
 use encoding_rs::UTF_8;
+use weft_sdk::Error;
 
 use super::{
     entry::Entry,
@@ -10,7 +11,6 @@ use super::{
     table::{self, Table},
     text::{Text, TextFile},
 };
-use crate::failure::Failure;
 
 /// Reads any bytes as a table, from a pipe and from a file.
 ///
@@ -31,7 +31,7 @@ pub fn rows_are_json(data: &[u8]) {
     }
 }
 
-fn check(rows: impl Iterator<Item = Result<Entry, Failure>>) {
+fn check(rows: impl Iterator<Item = Result<Entry, Error>>) {
     for row in rows.map_while(Result::ok) {
         serde_json::from_slice::<serde::de::IgnoredAny>(&row.bytes).expect("a row is JSON");
     }

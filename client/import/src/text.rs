@@ -11,9 +11,9 @@ use std::{
 
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+use weft_sdk::Error;
 
 use super::line_limit::{LimitedLines, LineLength};
-use crate::failure::Failure;
 
 /// Size of a read.
 const CHUNK_BYTES: usize = 64 * 1024;
@@ -30,7 +30,7 @@ const BINARY: [(&[u8], &str, &str); 3] = [
 
 /// A regular text file, which can be read more than once.
 #[derive(Debug)]
-pub(crate) struct TextFile {
+pub struct TextFile {
     file: File,
     /// The range that existed when the file was opened: a logger may append to the file.
     start: u64,
@@ -41,11 +41,11 @@ pub(crate) struct TextFile {
 impl TextFile {
     /// Detects the encoding of `file`, which is read from its current position. Also returns a note
     /// for the user if the encoding is a guess.
-    pub(crate) fn open(
+    pub fn open(
         mut file: File,
         declared: Option<&'static Encoding>,
-    ) -> Result<(Self, Option<String>), Failure> {
-        let unreadable = |error: io::Error| Failure::usage(format!("cannot read it: {error}"));
+    ) -> Result<(Self, Option<String>), Error> {
+        let unreadable = |error: io::Error| Error::usage(format!("cannot read it: {error}"));
         let start = file.stream_position().map_err(unreadable)?;
         let length = file.metadata().map_err(unreadable)?.len().saturating_sub(start);
         let mut opened = Self { file, start, length, encoding: declared.unwrap_or(UTF_8) };
@@ -69,8 +69,8 @@ impl TextFile {
     }
 
     /// The text, from its beginning.
-    pub(crate) fn text(&self) -> Result<Text<LimitedLines<Take<File>>>, Failure> {
-        let bytes = self.bytes().map_err(|error| Failure::failed(format!("{error}")))?;
+    pub fn text(&self) -> Result<Text<LimitedLines<Take<File>>>, Error> {
+        let bytes = self.bytes().map_err(|error| Error::failed(format!("{error}")))?;
         Ok(Text::new(bytes, self.encoding))
     }
 
@@ -81,7 +81,7 @@ impl TextFile {
     }
 
     /// Accepts a guess of Windows-1252 and refuses others: a wrong guess changes names and values.
-    fn western(self) -> Result<(Self, Option<String>), Failure> {
+    fn western(self) -> Result<(Self, Option<String>), Error> {
         if self.encoding == WINDOWS_1252 {
             let note =
                 "the file is not UTF-8; reading it as Windows-1252 (change it with --encoding)";
@@ -91,14 +91,14 @@ impl TextFile {
         let cause =
             format!("the file is not UTF-8, and its encoding is uncertain (perhaps {name})");
         let next = format!("set the encoding, such as --encoding {name} or windows-1252");
-        Err(Failure::usage(cause).next(next))
+        Err(Error::usage(cause).next(next))
     }
 }
 
 /// The encoding that a byte-order mark declares, or UTF-16 if every second byte is zero.
-pub(crate) fn marked(head: &[u8]) -> Result<Option<&'static Encoding>, Failure> {
+pub fn marked(head: &[u8]) -> Result<Option<&'static Encoding>, Error> {
     if let Some((_, what, next)) = BINARY.iter().find(|(magic, ..)| head.starts_with(magic)) {
-        return Err(Failure::usage(format!("the file is {what}, not text")).next(next));
+        return Err(Error::usage(format!("the file is {what}, not text")).next(next));
     }
     if let Some((encoding, _)) = Encoding::for_bom(head) {
         return Ok(Some(encoding));
@@ -164,7 +164,7 @@ fn without_signs(bytes: &[u8]) -> Vec<u8> {
 }
 
 /// Decodes an input to UTF-8.
-pub(crate) struct Text<R> {
+pub struct Text<R> {
     input: R,
     decoder: Decoder,
     chunk: Vec<u8>,
@@ -181,7 +181,7 @@ pub(crate) struct Text<R> {
 
 impl<R: Read> Text<R> {
     /// Decodes `input`. Skips a byte-order mark of `encoding`.
-    pub(super) fn new(input: R, encoding: &'static Encoding) -> Self {
+    pub fn new(input: R, encoding: &'static Encoding) -> Self {
         Self {
             input,
             decoder: encoding.new_decoder_with_bom_removal(),
@@ -254,9 +254,9 @@ impl<R: Read> Read for Text<R> {
 }
 
 /// The lines of a text file in any encoding.
-pub(crate) fn lines(file: &Path) -> Result<impl Iterator<Item = Result<String, Failure>>, Failure> {
+pub fn lines(file: &Path) -> Result<impl Iterator<Item = Result<String, Error>>, Error> {
     let name = file.display();
-    let unreadable = |error| Failure::usage(format!("cannot read {}: {error}", file.display()));
+    let unreadable = |error| Error::usage(format!("cannot read {}: {error}", file.display()));
     let open = |encoding| TextFile::open(File::open(file).map_err(unreadable)?, encoding);
     // Only ASCII fields are read, so an uncertain encoding of the other fields does not matter.
     let (text, _) = open(None).or_else(|_| open(Some(WINDOWS_1252)))?;
@@ -272,7 +272,7 @@ mod tests {
 
     use super::*;
 
-    fn opened(bytes: &[u8]) -> Result<(String, Option<String>), Failure> {
+    fn opened(bytes: &[u8]) -> Result<(String, Option<String>), Error> {
         let mut file = tempfile::tempfile().unwrap();
         file.write_all(bytes).unwrap();
         file.seek(SeekFrom::Start(0)).unwrap();

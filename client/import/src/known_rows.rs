@@ -22,28 +22,28 @@ const ROW_NUMBERS: [&str; 2] = ["#", "No."];
 const INEXACT_MIN: f64 = 9_007_199_254_740_992.0;
 
 /// Multiset of rows.
-pub(crate) struct KnownRows {
+pub struct KnownRows {
     /// Columns or members with the time.
     time_names: Vec<String>,
     counts: BTreeMap<(u64, [u8; 16]), u32>,
 }
 
 impl KnownRows {
-    pub(crate) const fn new(time_names: Vec<String>) -> Self {
+    pub const fn new(time_names: Vec<String>) -> Self {
         Self { time_names, counts: BTreeMap::new() }
     }
 
     /// Number of different rows that have no match yet.
-    pub(crate) fn count(&self) -> usize {
+    pub fn count(&self) -> usize {
         self.counts.len()
     }
 
-    pub(crate) fn insert(&mut self, row: &Decoded) {
+    pub fn insert(&mut self, row: &Decoded) {
         *self.counts.entry(self.key(row)).or_default() += 1;
     }
 
     /// Removes one row that equals `row`. Returns whether there was one.
-    pub(crate) fn take(&mut self, row: &Decoded) -> bool {
+    pub fn take(&mut self, row: &Decoded) -> bool {
         let key = self.key(row);
         let Some(count) = self.counts.remove(&key) else { return false };
         if count > 1 {
@@ -53,7 +53,7 @@ impl KnownRows {
     }
 
     /// Whether a row without a match has this time.
-    pub(crate) fn has_time(&self, time_ms: u64) -> bool {
+    pub fn has_time(&self, time_ms: u64) -> bool {
         self.counts.range((time_ms, [0; 16])..=(time_ms, [u8::MAX; 16])).next().is_some()
     }
 

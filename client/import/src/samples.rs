@@ -6,7 +6,7 @@ use jiff::{Timestamp, tz::TimeZone};
 use proptest::{collection::vec, prelude::*, sample::select};
 use weft_client::host::content::{Decoded, NamedValue, decode};
 use weft_core::tx::ContentType;
-use weft_sdk::content::Destination;
+use weft_sdk::{Error, content::Destination};
 use weft_text::timestamp::{TimeFormat, parse_zone};
 
 use super::{
@@ -14,7 +14,6 @@ use super::{
     known_rows::KnownRows,
     options::FormatOptions,
 };
-use crate::failure::Failure;
 
 /// 2025-01-15T13:00:00Z.
 const START_MS: u64 = 1_736_946_000_000;
@@ -27,7 +26,7 @@ fn timed(name: &str, zone: &str) -> FormatOptions {
     }
 }
 
-fn import(text: &str, options: &FormatOptions) -> Result<Vec<Decoded>, Failure> {
+fn import(text: &str, options: &FormatOptions) -> Result<Vec<Decoded>, Error> {
     let mut file = tempfile::tempfile().unwrap();
     file.write_all(text.as_bytes()).and_then(|()| file.rewind()).unwrap();
     let form = if text.starts_with(['{', '[']) { Form::Lines(None) } else { Form::Table };
@@ -37,7 +36,7 @@ fn import(text: &str, options: &FormatOptions) -> Result<Vec<Decoded>, Failure> 
         clock: weft_sdk::clock::CorrectedClock::default(),
         declaration: Default::default(),
     };
-    let (file, _) = ReadingFile::open(file, form, options, |item| Ok(destination.check(item)?))?;
+    let (file, _) = ReadingFile::open(file, form, options, |item| destination.check(item))?;
     let readings = file.items()?.map(|item| destination.reading(&item.unwrap(), destination.now()));
     Ok(readings
         .flat_map(|one| decode("s", one.content_type, &one.bytes, one.time.as_millis()))

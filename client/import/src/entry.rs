@@ -5,15 +5,15 @@ use weft_text::parse::Item;
 
 /// A reading with its raw timestamp.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Entry {
-    pub(super) line: u64,
-    pub(super) bytes: Vec<u8>,
+pub(crate) struct Entry {
+    pub(crate) line: u64,
+    pub(crate) bytes: Vec<u8>,
     /// The text with its time.
-    pub(super) stamp: Option<String>,
+    pub(crate) stamp: Option<String>,
 }
 
 impl Entry {
-    pub(super) fn into_item(self, time: Option<Time>) -> Item {
+    pub(crate) fn into_item(self, time: Option<Time>) -> Item {
         Item { place: format!("line {}", self.line), bytes: self.bytes, time }
     }
 }

@@ -4,12 +4,14 @@
 //! a row of names, followed by rows of the same length. Lines above the names are skipped if they
 //! have a format that programs write there.
 
+use weft_sdk::Error;
+
 use super::{
     header::{self, Header},
     number::{self, Evidence},
     records::{Record, Records},
 };
-use crate::{failure::Failure, import::options::FormatOptions};
+use crate::options::FormatOptions;
 
 /// Separators to try if the arguments do not set one.
 pub(super) const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
@@ -32,9 +34,9 @@ pub(super) struct Layout {
 
 impl Layout {
     /// Finds the layout of a table by its beginning `head`. `is_cut`: more text follows.
-    pub(super) fn find(head: &str, is_cut: bool, options: &FormatOptions) -> Result<Self, Failure> {
+    pub(super) fn find(head: &str, is_cut: bool, options: &FormatOptions) -> Result<Self, Error> {
         if head.trim_start_matches(['[', ' ', '\n']).starts_with("{\"") {
-            return Err(Failure::usage("the text is JSON, not a table")
+            return Err(Error::usage("the text is JSON, not a table")
                 .next("post it with --lines or --file"));
         }
         let (declared, skipped) = match declared_separator(head) {
@@ -73,7 +75,7 @@ impl Layout {
     }
 
     /// Refuses a row that does not have one field per name.
-    pub(super) fn check(&self, row: &Record) -> Result<(), Failure> {
+    pub(super) fn check(&self, row: &Record) -> Result<(), Error> {
         if fits(self.width, self.names.len(), row) {
             return Ok(());
         }
@@ -83,7 +85,7 @@ impl Layout {
         let header = self.header;
         let cause = format!("line {line} has {fields} fields, line {header} has {names} names");
         let next = "correct the line, or set the line with the column names: --header LINE";
-        Err(Failure::usage(cause).next(next))
+        Err(Error::usage(cause).next(next))
     }
 }
 
@@ -153,7 +155,7 @@ impl Candidate {
     }
 }
 
-fn choose(found: &[Candidate]) -> Result<Layout, Failure> {
+fn choose(found: &[Candidate]) -> Result<Layout, Error> {
     let is_agreed = found.iter().all(|found| found.layout.is_some());
     let narrow = found.iter().filter(|found| is_agreed || found.is_plain);
     let narrow = narrow.filter_map(|found| found.layout.as_ref()).find(|table| table.width < 2);
@@ -167,7 +169,7 @@ fn choose(found: &[Candidate]) -> Result<Layout, Failure> {
             let first = shown(first.separator);
             let second = shown(second.separator);
             let cause = format!("the columns may be separated by {first} or by {second}");
-            return Err(Failure::usage(cause).next(format!("select one: --separator {first}")));
+            return Err(Error::usage(cause).next(format!("select one: --separator {first}")));
         }
         _ if found.iter().any(|found| found.is_nameless) => return Err(nameless()),
         _ => {}
@@ -183,9 +185,9 @@ fn choose(found: &[Candidate]) -> Result<Layout, Failure> {
     }
 }
 
-fn nameless() -> Failure {
+fn nameless() -> Error {
     let next = "add a first row with the column names, or set their line: --header LINE";
-    Failure::usage("the table has no row with column names").next(next)
+    Error::usage("the table has no row with column names").next(next)
 }
 
 /// A separator in the form of the command line.
@@ -216,7 +218,7 @@ fn unique(header: &Record) -> Vec<String> {
 mod tests {
     use super::*;
 
-    fn find(text: &str) -> Result<Layout, Failure> {
+    fn find(text: &str) -> Result<Layout, Error> {
         Layout::find(text, false, &FormatOptions::default())
     }
 

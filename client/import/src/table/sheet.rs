@@ -7,6 +7,7 @@ use std::{collections::BTreeMap, io::BufReader};
 use jiff::tz::Offset;
 use unicode_normalization::UnicodeNormalization as _;
 use weft_core::time::Time;
+use weft_sdk::Error;
 use weft_text::timestamp::{TimestampReader, zone_of_name};
 
 use super::{
@@ -18,10 +19,7 @@ use super::{
     records::{Record, Records},
     rows,
 };
-use crate::{
-    failure::Failure,
-    import::{options::FormatOptions, text::TextFile},
-};
+use crate::{options::FormatOptions, text::TextFile};
 
 /// The marks of an empty cell. `#N/A` is also an error, but a withdrawal must read a file as the
 /// capture of an earlier release did.
@@ -29,7 +27,7 @@ const EMPTY: [&str; 12] =
     ["-", "--", "–", "—", "NA", "N/A", "n/a", "#N/A", "NULL", "null", "NaN", "None"];
 
 /// A table in memory.
-pub(crate) struct Sheet<'a> {
+pub struct Sheet<'a> {
     layout: Layout,
     rows: Vec<Record>,
     /// Line and text of the first error value of each column.
@@ -41,11 +39,11 @@ pub(crate) struct Sheet<'a> {
 
 impl<'a> Sheet<'a> {
     /// Reads all rows below the line with the most known names.
-    pub(crate) fn read(
+    pub fn read(
         file: &TextFile,
         options: &'a FormatOptions,
         is_known: impl Fn(&str) -> bool,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self, Error> {
         let (head, is_cut) = head(file)?;
         let layout = Layout::find(&head, is_cut, &locate_names(&head, options, is_known))?;
         let mut rows: Vec<_> =
@@ -61,27 +59,27 @@ impl<'a> Sheet<'a> {
     }
 
     /// The column names as written.
-    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+    pub fn names(&self) -> impl Iterator<Item = &str> {
         self.layout.fields.iter()
     }
 
     /// The line number and the cells of each row.
-    pub(crate) fn rows(&self) -> impl Iterator<Item = (u64, Vec<&str>)> {
+    pub fn rows(&self) -> impl Iterator<Item = (u64, Vec<&str>)> {
         self.rows.iter().map(|row| (row.line, row.fields.iter().collect()))
     }
 
     /// Line and text of the first error value of a formula in `column`.
-    pub(crate) fn first_error(&self, column: usize) -> Option<&(u64, String)> {
+    pub fn first_error(&self, column: usize) -> Option<&(u64, String)> {
         self.errors.get(&column)
     }
 
     /// Line and text of the first mark of a missing value in `column`.
-    pub(crate) fn first_placeholder(&self, column: usize) -> Option<&(u64, String)> {
+    pub fn first_placeholder(&self, column: usize) -> Option<&(u64, String)> {
         self.placeholders.get(&column)
     }
 
     /// The number in `column` of each row; `None` for an empty cell.
-    pub(crate) fn numbers(&self, column: Option<usize>) -> Result<Vec<Option<f64>>, Failure> {
+    pub fn numbers(&self, column: Option<usize>) -> Result<Vec<Option<f64>>, Error> {
         let mut marks = Marks::default();
         self.joined(column.as_slice()).for_each(|(line, text)| marks.add(line, &text));
         let decimal =
@@ -89,14 +87,14 @@ impl<'a> Sheet<'a> {
         self.convert(column.as_slice(), |line, text| {
             let number = number::json(text, decimal).and_then(|json| json.parse().ok());
             number.or_else(|| text.parse::<u32>().ok().map(f64::from)).ok_or_else(|| {
-                Failure::usage(format!("line {line}: {text:?} is not a number"))
+                Error::usage(format!("line {line}: {text:?} is not a number"))
                     .next("write the number alone, and its unit in another column")
             })
         })
     }
 
     /// The time in `columns` of each row, with its offset from UTC; `None` for empty cells.
-    pub(crate) fn times(&self, columns: &[usize]) -> Result<Vec<Option<(Time, Offset)>>, Failure> {
+    pub fn times(&self, columns: &[usize]) -> Result<Vec<Option<(Time, Offset)>>, Error> {
         let named = || columns.iter().find_map(|at| zone_of_name(self.layout.names.get(*at)?));
         let zone = self.options.zone.clone().or_else(named);
         let mut clock = TimestampReader::new(zone, self.options.time_format);
@@ -107,11 +105,11 @@ impl<'a> Sheet<'a> {
         self.convert(columns, |line, text| clock.time_with_offset(line, text))
     }
 
-    fn convert<T, E: Into<Failure>>(
+    fn convert<T, E: Into<Error>>(
         &self,
         columns: &[usize],
         mut convert: impl FnMut(u64, &str) -> Result<T, E>,
-    ) -> Result<Vec<Option<T>>, Failure> {
+    ) -> Result<Vec<Option<T>>, Error> {
         self.joined(columns)
             .map(|(line, text)| (!text.is_empty()).then(|| convert(line, &text)).transpose())
             .map(|converted| converted.map_err(E::into))

@@ -5,6 +5,7 @@
 use std::{fs::File, io::BufReader};
 
 use weft_core::tx::ContentType;
+use weft_sdk::Error;
 use weft_text::{
     parse::Item,
     timestamp::{TimestampReader, zone_of_name},
@@ -17,36 +18,35 @@ use super::{
     table::{self, Table},
     text::{Text, TextFile},
 };
-use crate::failure::Failure;
 
 /// The format of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Form {
+pub enum Form {
     Table,
     Lines(Option<ContentType>),
 }
 
 /// A validated file.
 #[derive(Debug)]
-pub(crate) struct ReadingFile {
+pub struct ReadingFile {
     file: TextFile,
     /// `None`: one reading per line.
     table: Option<Table>,
     times: Vec<String>,
     clock: TimestampReader,
     /// Number of readings.
-    pub(crate) count: u64,
+    pub count: u64,
 }
 
 impl ReadingFile {
     /// Reads and validates a whole regular file. Also returns notes for the user. `check` refuses a
     /// reading that cannot be posted.
-    pub(crate) fn open(
+    pub fn open(
         file: File,
         form: Form,
         options: &FormatOptions,
-        check: impl Fn(&Item) -> Result<(), Failure>,
-    ) -> Result<(Self, Vec<String>), Failure> {
+        check: impl Fn(&Item) -> Result<(), Error>,
+    ) -> Result<(Self, Vec<String>), Error> {
         let (file, note) = TextFile::open(file, options.encoding)?;
         let mut notes = Vec::from_iter(note);
         let table = match form {
@@ -81,26 +81,24 @@ impl ReadingFile {
     }
 
     /// Whether each reading has its own timestamp.
-    pub(crate) const fn has_times(&self) -> bool {
+    pub const fn has_times(&self) -> bool {
         !self.times.is_empty()
     }
 
     /// All readings of the file.
-    pub(crate) fn items(
-        &self,
-    ) -> Result<impl Iterator<Item = Result<Item, Failure>> + Send + use<>, Failure> {
+    pub fn items(&self) -> Result<impl Iterator<Item = Result<Item, Error>> + Send + use<>, Error> {
         let clock = self.clock.clone();
         Ok(timed(self.entries()?, clock))
     }
 
-    fn entries(&self) -> Result<Box<dyn Iterator<Item = Result<Entry, Failure>> + Send>, Failure> {
+    fn entries(&self) -> Result<Box<dyn Iterator<Item = Result<Entry, Error>> + Send>, Error> {
         Ok(match &self.table {
             Some(table) => Box::new(table.entries(&self.file)?),
             None => Box::new(lines::entries(BufReader::new(self.file.text()?), self.times.clone())),
         })
     }
 
-    fn check_times(&mut self, check: impl Fn(&Item) -> Result<(), Failure>) -> Result<(), Failure> {
+    fn check_times(&mut self, check: impl Fn(&Item) -> Result<(), Error>) -> Result<(), Error> {
         if self.times.is_empty() {
             return Ok(());
         }
@@ -114,17 +112,17 @@ impl ReadingFile {
 }
 
 /// Readings of an input without a known end; each is returned as soon as it arrives.
-pub(crate) fn live(
+pub fn live(
     input: impl std::io::Read + Send + 'static,
     form: Form,
     options: &FormatOptions,
-) -> Result<Box<dyn Iterator<Item = Result<Item, Failure>> + Send>, Failure> {
+) -> Result<Box<dyn Iterator<Item = Result<Item, Error>> + Send>, Error> {
     let mut input = BufReader::new(input);
     let encoding = match options.encoding {
         Some(encoding) => encoding,
         None => {
             let head = std::io::BufRead::fill_buf(&mut input);
-            let head = head.map_err(|error| Failure::failed(format!("standard input: {error}")))?;
+            let head = head.map_err(|error| Error::failed(format!("standard input: {error}")))?;
             encoding_rs::Encoding::for_bom(head).map_or(encoding_rs::UTF_8, |(found, _)| found)
         }
     };
@@ -150,9 +148,9 @@ fn timestamp_reader(options: &FormatOptions) -> TimestampReader {
 }
 
 fn timed(
-    entries: impl Iterator<Item = Result<Entry, Failure>>,
+    entries: impl Iterator<Item = Result<Entry, Error>>,
     mut clock: TimestampReader,
-) -> impl Iterator<Item = Result<Item, Failure>> {
+) -> impl Iterator<Item = Result<Item, Error>> {
     entries.map(move |entry| {
         let entry = entry?;
         let time = match &entry.stamp {

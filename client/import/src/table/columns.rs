@@ -2,13 +2,14 @@
 //!
 //! Invariant: an ambiguous value is refused with its line and the option that decides it.
 
+use weft_sdk::Error;
+
 use super::{
     cell::{Cell, is_missing},
     number::{self, Decimal, Evidence},
     records::Record,
     units::{is_bracketed, is_placeholder, is_unit},
 };
-use crate::failure::Failure;
 
 /// First words of a last row with totals.
 const TOTALS: [&str; 10] = [
@@ -105,7 +106,7 @@ impl Survey {
         &self,
         separator: u8,
         declared: Option<Decimal>,
-    ) -> Result<Decimal, Failure> {
+    ) -> Result<Decimal, Error> {
         declared.map_or_else(|| self.marks.decimal(separator), Ok)
     }
 
@@ -167,7 +168,7 @@ impl Survey {
     }
 
     /// Refuses rows that are no readings: totals, and remarks in a first column of times.
-    pub(super) fn check(&self) -> Result<(), Failure> {
+    pub(super) fn check(&self) -> Result<(), Error> {
         self.check_last()?;
         let times = self.columns.first().filter(|column| column.has_times());
         let Some((line, text)) = times.and_then(|column| column.first_text.as_ref()) else {
@@ -175,11 +176,11 @@ impl Survey {
         };
         let cause = format!("line {line} has {text:?} in a column of times");
         let next = "correct the line, or set the line with the column names: --header LINE";
-        Err(Failure::usage(cause).next(next))
+        Err(Error::usage(cause).next(next))
     }
 
     /// Refuses a last row with totals below a column of numbers or times.
-    fn check_last(&self) -> Result<(), Failure> {
+    fn check_last(&self) -> Result<(), Error> {
         let Some(last) = &self.last else { return Ok(()) };
         let Some((at, field)) = last.fields.iter().enumerate().find(|(_, f)| !f.is_empty()) else {
             return Ok(());
@@ -190,7 +191,7 @@ impl Survey {
             return Ok(());
         }
         let cause = format!("line {} contains {field:?}, not a reading", last.line);
-        Err(Failure::usage(cause).next("remove the line"))
+        Err(Error::usage(cause).next("remove the line"))
     }
 
     /// Notes on texts that may be numbers: in columns of numbers, and with the other decimal mark.
@@ -285,7 +286,7 @@ impl Marks {
         }
     }
 
-    pub(super) fn decimal(&self, separator: u8) -> Result<Decimal, Failure> {
+    pub(super) fn decimal(&self, separator: u8) -> Result<Decimal, Error> {
         let next = "set the decimal mark: --decimal . or --decimal ,";
         // Programs that separate columns by commas write points in numbers.
         let is_plain = separator == b',' && (self.point.is_some() || self.is_pointed);
@@ -296,7 +297,7 @@ impl Marks {
                     "line {first} has {point:?} and line {second} has {comma:?}: one of them is \
                     not a number"
                 );
-                Err(Failure::usage(cause).next(next))
+                Err(Error::usage(cause).next(next))
             }
             (Some(_), None, _) => Ok(Decimal::Point),
             (None, Some(_), _) => Ok(Decimal::Comma),
@@ -306,7 +307,7 @@ impl Marks {
             }
             (None, None, Some((line, text))) => {
                 let cause = format!("line {line}: {text:?} may be a fraction or a whole number");
-                Err(Failure::usage(cause).next(next))
+                Err(Error::usage(cause).next(next))
             }
             (None, None, None) => Ok(Decimal::Point),
         }
@@ -316,7 +317,7 @@ impl Marks {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::import::{
+    use crate::{
         options::FormatOptions,
         table::{Table, layout::Layout, records::Records},
     };
@@ -346,7 +347,7 @@ mod tests {
             let table = Table::new(layout, Vec::new(), &survey, decimal)?;
             rows.iter().map(|row| table.object(row)).collect()
         });
-        made.map_err(|failure: Failure| format!("{failure:?}"))
+        made.map_err(|failure: Error| format!("{failure:?}"))
     }
 
     #[test]

@@ -9,31 +9,31 @@ use super::table::Decimal;
 /// Format of a file. Options without a value are detected, or the file is refused as ambiguous.
 #[derive(Clone, Debug, Default, clap::Args)]
 #[command(next_help_heading = "Options for rows")]
-pub(crate) struct FormatOptions {
+pub struct FormatOptions {
     /// Column or JSON member with the time of each reading, also as a path such as rx.0.time
     /// [default: the time of posting]. Use it twice for a date column and a time column
     #[arg(long, value_name = "COLUMN", requires = "rows")]
-    pub(crate) time: Vec<String>,
+    pub time: Vec<String>,
     /// Time zone of times without one, such as Europe/Berlin, UTC or -05:00 [default: an
     /// offset in the name of the time column]
     #[arg(long, value_name = "ZONE", requires = "time", value_parser = parse_zone)]
     #[arg(allow_hyphen_values = true)]
-    pub(super) zone: Option<TimeZone>,
+    pub(crate) zone: Option<TimeZone>,
     /// Format of ambiguous times
     #[arg(long, value_name = "FORMAT", requires = "time")]
-    pub(super) time_format: Option<TimeFormat>,
+    pub(crate) time_format: Option<TimeFormat>,
     /// Encoding of the text, such as windows-1252
     #[arg(long, value_name = "NAME", requires = "rows", value_parser = parse_encoding)]
-    pub(crate) encoding: Option<&'static Encoding>,
+    pub encoding: Option<&'static Encoding>,
     /// Column separator: one character, or `tab`
     #[arg(long, value_name = "CHARACTER", requires = "csv", value_parser = parse_separator)]
-    pub(super) separator: Option<u8>,
+    pub(crate) separator: Option<u8>,
     /// Decimal mark of numbers
     #[arg(long, value_name = "MARK", requires = "csv")]
-    pub(super) decimal: Option<Decimal>,
+    pub(crate) decimal: Option<Decimal>,
     /// Line number of the column names
     #[arg(long, value_name = "LINE", requires = "csv")]
-    pub(super) header: Option<u64>,
+    pub(crate) header: Option<u64>,
 }
 
 fn parse_encoding(name: &str) -> Result<&'static Encoding, String> {

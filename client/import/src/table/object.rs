@@ -1,15 +1,15 @@
 //! Rows as JSON objects, with the members in column order and then the units.
 
 use serde_json::Value;
+use weft_sdk::Error;
 
 use super::{
     Table, cell::scalar, columns::ColumnType, number, records::Record, units::UNIT_SUFFIX,
 };
-use crate::failure::Failure;
 
 impl Table {
     /// Converts a row. An empty field becomes null, or is omitted if its column has no name.
-    pub(super) fn object(&self, row: &Record) -> Result<String, Failure> {
+    pub(super) fn object(&self, row: &Record) -> Result<String, Error> {
         let mut members = Vec::new();
         let mut units = Vec::new();
         let mut nameless = 0;
@@ -35,7 +35,7 @@ impl Table {
         if nameless > 1 {
             let cause =
                 format!("line {} has values in {nameless} columns without a name", row.line);
-            return Err(Failure::usage(cause).next("name the columns in the first row"));
+            return Err(Error::usage(cause).next("name the columns in the first row"));
         }
         members.append(&mut units);
         Ok(format!("{{{}}}", members.join(",")))

@@ -8,21 +8,21 @@ use std::io::{BufRead, ErrorKind};
 use serde_json::Value;
 use weft_client::host::content::{NamedValue, decode};
 use weft_core::{params::PAYLOAD_BYTES_MAX, tx::ContentType};
+use weft_sdk::Error;
 
 use super::entry::Entry;
-use crate::failure::Failure;
 
 /// The readings of a text with `\n` line ends. `times`: JSON members with the time.
-pub(super) fn entries(
+pub(crate) fn entries(
     mut text: impl BufRead,
     times: Vec<String>,
-) -> impl Iterator<Item = Result<Entry, Failure>> {
+) -> impl Iterator<Item = Result<Entry, Error>> {
     let mut line = 0;
     std::iter::from_fn(move || {
         loop {
             let bytes = match next_line(&mut text, b'\n') {
                 Ok(bytes) => bytes?,
-                Err(error) => return Some(Err(Failure::usage(format!("cannot read it: {error}")))),
+                Err(error) => return Some(Err(Error::usage(format!("cannot read it: {error}")))),
             };
             line += 1;
             if !bytes.trim_ascii().is_empty() {
@@ -34,7 +34,7 @@ pub(super) fn entries(
 
 /// Reads the next line without its line end. A line above the maximum length is cut and refused
 /// later.
-pub(super) fn next_line(input: &mut impl BufRead, end: u8) -> std::io::Result<Option<Vec<u8>>> {
+pub fn next_line(input: &mut impl BufRead, end: u8) -> std::io::Result<Option<Vec<u8>>> {
     let mut bytes = Vec::new();
     loop {
         let limit = PAYLOAD_BYTES_MAX as u64 + 2;
@@ -51,7 +51,7 @@ pub(super) fn next_line(input: &mut impl BufRead, end: u8) -> std::io::Result<Op
     Ok(Some(bytes))
 }
 
-fn entry(line: u64, bytes: Vec<u8>, times: &[String]) -> Result<Entry, Failure> {
+fn entry(line: u64, bytes: Vec<u8>, times: &[String]) -> Result<Entry, Error> {
     if times.is_empty() {
         return Ok(Entry { line, bytes, stamp: None });
     }
@@ -62,13 +62,13 @@ fn entry(line: u64, bytes: Vec<u8>, times: &[String]) -> Result<Entry, Failure> 
         .first()
         .is_some_and(|row| row.text.as_ref().is_some_and(|text| text.as_bytes() != bytes));
     if is_senml {
-        return Err(Failure::usage(format!("line {line} is SenML, which has its own times"))
+        return Err(Error::usage(format!("line {line} is SenML, which has its own times"))
             .next("leave out --time"));
     }
     let part = |name: &String| {
         let found = rows.first().and_then(|row| row.find(name)).map(time_text);
         found.filter(|text| !text.is_empty()).ok_or_else(|| {
-            Failure::usage(format!("line {line} has no time in the JSON member {name:?}")).next(
+            Error::usage(format!("line {line} has no time in the JSON member {name:?}")).next(
                 "set the member with the time: --time NAME, or a path such as --time rx.0.time",
             )
         })
@@ -83,13 +83,13 @@ fn time_text(value: &NamedValue) -> String {
     value.value.filter(|_| text.contains(['e', 'E'])).map_or(text, |number| number.to_string())
 }
 
-pub(super) fn is_json(content_type: ContentType) -> bool {
+pub fn is_json(content_type: ContentType) -> bool {
     [ContentType::JSON, ContentType::SENML_JSON].contains(&content_type)
 }
 
 /// Checks whether all lines have the same format.
 #[derive(Debug, Default)]
-pub(super) struct Shapes {
+pub(crate) struct Shapes {
     /// The first JSON line.
     json: Option<u64>,
     /// The first line that is not a JSON object, and the reason.
@@ -101,12 +101,12 @@ pub(super) struct Shapes {
 
 impl Shapes {
     /// Checks a line. `declared`: the content type from the arguments.
-    pub(super) fn add(
+    pub(crate) fn add(
         &mut self,
         line: u64,
         bytes: &[u8],
         declared: Option<ContentType>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), Error> {
         if declared.is_some_and(|declared| !is_json(declared)) {
             return Ok(());
         }
@@ -136,14 +136,14 @@ impl Shapes {
     }
 
     /// Refuses a file that is a single array: it is unclear whether it is one reading or many.
-    pub(super) fn check(&self) -> Result<(), Failure> {
+    pub(crate) fn check(&self) -> Result<(), Error> {
         if self.lines != 1 || self.objects < 2 {
             return Ok(());
         }
         let cause = format!("the file is one array of {} objects, not one per line", self.objects);
         let next = "post each with `jq -c '.[]' FILE | weft post STREAM -`, or all as one reading \
             with --file FILE";
-        Err(Failure::usage(cause).next(next))
+        Err(Error::usage(cause).next(next))
     }
 }
 
@@ -157,10 +157,10 @@ fn cause(error: &serde_json::Error) -> String {
     format!("{text}, character {}", error.column())
 }
 
-fn not_json(line: u64, cause: &str) -> Failure {
+fn not_json(line: u64, cause: &str) -> Error {
     let next = "write one JSON object per line (`jq -c '.[]' FILE` converts an array), or post all \
         lines as text with --content-type text";
-    Failure::usage(format!("line {line} is not a JSON object: {cause}")).next(next)
+    Error::usage(format!("line {line} is not a JSON object: {cause}")).next(next)
 }
 
 #[cfg(test)]
@@ -178,7 +178,7 @@ mod tests {
             }
             shapes.check()
         };
-        all().map_err(|failure: Failure| format!("{failure:?}"))?;
+        all().map_err(|failure: Error| format!("{failure:?}"))?;
         Ok(count)
     }
 

@@ -20,6 +20,8 @@ mod units;
 
 use std::io::{BufRead, BufReader, Read};
 
+use weft_sdk::Error;
+
 use self::{
     columns::{ColumnType, Survey},
     layout::{Layout, declared_separator},
@@ -27,18 +29,17 @@ use self::{
     units::Units,
 };
 use super::{entry::Entry, options::FormatOptions, text::TextFile};
-use crate::failure::Failure;
 
-pub(super) use number::Decimal;
-pub(crate) use sheet::Sheet;
-pub(super) use units::UNIT_SUFFIX;
+pub(crate) use number::Decimal;
+pub use sheet::Sheet;
+pub(crate) use units::UNIT_SUFFIX;
 
 /// Size of the text that is examined to find the layout.
 const HEAD_BYTES: u64 = 64 * 1024;
 
 /// Parsed properties of a table.
 #[derive(Clone, Debug)]
-pub(super) struct Table {
+pub(crate) struct Table {
     layout: Layout,
     decimal: Decimal,
     types: Vec<ColumnType>,
@@ -51,10 +52,10 @@ pub(super) struct Table {
 
 impl Table {
     /// Examines all rows of a file. Also returns notes for the user.
-    pub(super) fn open(
+    pub(crate) fn open(
         file: &TextFile,
         options: &FormatOptions,
-    ) -> Result<(Self, Vec<String>), Failure> {
+    ) -> Result<(Self, Vec<String>), Error> {
         let (head, is_cut) = head(file)?;
         let layout = Layout::find(&head, is_cut, options)?;
         let times = time_columns(&layout, &options.time)?;
@@ -95,24 +96,24 @@ impl Table {
         times: Vec<usize>,
         survey: &Survey,
         decimal: Decimal,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self, Error> {
         let captions = survey.captions().to_vec();
         let units = Units::new(&layout, survey.units())?;
         Ok(Self { layout, decimal, types: survey.types(), units, captions, times })
     }
 
     /// The readings of the examined file.
-    pub(super) fn entries(
+    pub(crate) fn entries(
         &self,
         file: &TextFile,
-    ) -> Result<impl Iterator<Item = Result<Entry, Failure>> + use<>, Failure> {
+    ) -> Result<impl Iterator<Item = Result<Entry, Error>> + use<>, Error> {
         let table = self.clone();
         let rows = rows(BufReader::new(file.text()?), &self.layout)?;
         Ok(rows.filter_map(move |row| row.and_then(|row| table.entry(&row)).transpose()))
     }
 
     /// `None` for a row that is no reading.
-    fn entry(&self, row: &Record) -> Result<Option<Entry>, Failure> {
+    fn entry(&self, row: &Record) -> Result<Option<Entry>, Error> {
         if !is_reading(&self.layout, &self.captions, row) {
             return Ok(None);
         }
@@ -132,10 +133,10 @@ fn is_reading(layout: &Layout, captions: &[Record], row: &Record) -> bool {
 
 /// Rows of a table that is still being written, each as soon as it arrives. Its first line has the
 /// column names, and a row is only checked against the rows before it.
-pub(super) fn live<R: BufRead>(
+pub(crate) fn live<R: BufRead>(
     mut text: R,
     options: &FormatOptions,
-) -> Result<impl Iterator<Item = Result<Entry, Failure>> + use<R>, Failure> {
+) -> Result<impl Iterator<Item = Result<Entry, Error>> + use<R>, Error> {
     let mut head = String::new();
     let mut lines = 0;
     while !has_names(&head, lines, options) {
@@ -144,7 +145,7 @@ pub(super) fn live<R: BufRead>(
             break;
         }
         if head.len() as u64 > HEAD_BYTES {
-            return Err(Failure::usage("the first 64 KiB have no complete column names")
+            return Err(Error::usage("the first 64 KiB have no complete column names")
                 .next("check the quotes in the first line"));
         }
         lines += 1;
@@ -181,7 +182,7 @@ fn has_names(head: &str, lines: u64, options: &FormatOptions) -> bool {
 }
 
 /// The beginning of a file, and whether more text follows.
-fn head(file: &TextFile) -> Result<(String, bool), Failure> {
+fn head(file: &TextFile) -> Result<(String, bool), Error> {
     let mut bytes = Vec::new();
     file.text()?.take(HEAD_BYTES).read_to_end(&mut bytes).map_err(unreadable)?;
     let is_cut = bytes.len() as u64 == HEAD_BYTES;
@@ -192,25 +193,25 @@ fn head(file: &TextFile) -> Result<(String, bool), Failure> {
 }
 
 /// The rows below the column names.
-fn rows<R: BufRead>(mut text: R, layout: &Layout) -> Result<Records<R>, Failure> {
+fn rows<R: BufRead>(mut text: R, layout: &Layout) -> Result<Records<R>, Error> {
     for _ in 0..layout.before {
         text.skip_until(b'\n').map_err(unreadable)?;
     }
     Ok(Records::new(text, layout.separator, layout.before))
 }
 
-fn unreadable(error: std::io::Error) -> Failure {
-    Failure::usage(format!("the table cannot be read: {error}"))
+fn unreadable(error: std::io::Error) -> Error {
+    Error::usage(format!("the table cannot be read: {error}"))
 }
 
 /// Finds columns by name: first by exact match, then without regard to letter case.
-fn time_columns(layout: &Layout, names: &[String]) -> Result<Vec<usize>, Failure> {
+fn time_columns(layout: &Layout, names: &[String]) -> Result<Vec<usize>, Error> {
     let column = |name: &String| {
         let is_same = |other: &String| other.eq_ignore_ascii_case(name.trim());
         let exact = layout.names.iter().position(|other| other == name);
         exact.or_else(|| layout.names.iter().position(is_same)).ok_or_else(|| {
             let known = layout.names.join(", ");
-            Failure::usage(format!("the table has no column {name:?}"))
+            Error::usage(format!("the table has no column {name:?}"))
                 .next(format!("columns: {known}; select the time with --time COLUMN"))
         })
     };
@@ -225,7 +226,7 @@ mod tests {
     fn reads_rows_of_a_pipe_one_by_one() {
         let read = |text: &str, header| {
             let options = FormatOptions { header, ..FormatOptions::default() };
-            let entry = |entry: Result<Entry, Failure>| match entry {
+            let entry = |entry: Result<Entry, Error>| match entry {
                 Ok(entry) => format!("{} {}", entry.line, String::from_utf8(entry.bytes).unwrap()),
                 Err(failure) => failure.cause().to_owned(),
             };

@@ -2,11 +2,10 @@
 
 use std::io::{self, Read};
 
+use weft_sdk::Error;
+
 use super::cell::Cell;
-use crate::{
-    failure::Failure,
-    import::line_limit::{LINE_BYTES_MAX, too_long},
-};
+use crate::line_limit::{LINE_BYTES_MAX, too_long};
 
 /// Fields of a row.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,7 +58,7 @@ impl<R: Read> Records<R> {
 }
 
 impl<R: Read> Iterator for Records<R> {
-    type Item = Result<Record, Failure>;
+    type Item = Result<Record, Error>;
 
     fn next(&mut self) -> Option<Self::Item> {
         loop {
@@ -68,7 +67,7 @@ impl<R: Read> Iterator for Records<R> {
                 Ok(true) => {}
                 Ok(false) => return None,
                 Err(error) => {
-                    return Some(Err(Failure::usage(format!("the table cannot be read: {error}"))));
+                    return Some(Err(Error::usage(format!("the table cannot be read: {error}"))));
                 }
             }
             // The position of the record itself is before the empty lines above it.
