@@ -30,6 +30,10 @@ pub use self::access::{
     presented_token,
 };
 pub use crate::commands::hosted::{CommandHandle, HostedSender, LoggedAccess};
+pub use crate::ingest::history::{
+    HISTORY_CHUNK_BYTES, HISTORY_CHUNK_READINGS, HISTORY_READING_BYTES, HistoryError,
+    HistoryHandle, HistoryStream, HistoryWriter,
+};
 use crate::{
     device::{Claims, DeviceName, Registry, RetainMode},
     lock::lock,

@@ -21,7 +21,7 @@ use crate::{
     config::{AddedConfig, Config},
     epcis::{Context, Epcis},
     files::GatewayFiles,
-    hosted::{AccessHandle, CommandHandle, Host, QueueHandle},
+    hosted::{AccessHandle, CommandHandle, HistoryHandle, Host, QueueHandle},
     live::LiveReadings,
     preflight::{Tls, check_data_dir, node, not_whole},
     private::{NodeHost, PrivateService, series::maintain_index},
@@ -41,6 +41,7 @@ pub struct Gateway {
     live: LiveReadings,
     commands: CommandHandle,
     access: AccessHandle,
+    history: HistoryHandle,
     stop: watch::Sender<bool>,
     listeners: JoinSet<()>,
     watcher: tokio::task::JoinHandle<()>,
@@ -155,6 +156,7 @@ impl Gateway {
         let Shared { ingest, metrics, logins, current, backlog, clock, incoming, .. } = shared;
         let queue = QueueHandle::new(&current, &backlog, &engine.wakeup, &engine.chunks);
         let access = AccessHandle::new(&queue, &reported);
+        let history = HistoryHandle::new(&ingest, &queue);
         let files = files.watch(metrics.clone(), stuck.clone());
         let ledger = NodeHost::new(node.clone(), engine.chunks.clone(), clock.clone(), &host);
         let keep = config.queue.fleet_keep.span();
@@ -186,6 +188,7 @@ impl Gateway {
             live,
             commands,
             access,
+            history,
             stop,
             listeners,
             watcher,
@@ -226,6 +229,12 @@ impl Gateway {
     #[doc(hidden)]
     pub fn access(&self) -> AccessHandle {
         self.access.clone()
+    }
+
+    /// Returns the input for imported readings, for a site.
+    #[doc(hidden)]
+    pub fn history(&self) -> HistoryHandle {
+        self.history.clone()
     }
 
     /// Returns the cause once the gateway cannot store or deliver readings and must stop. A full

@@ -89,7 +89,8 @@ impl Deriver {
                 let Reading { time, content_type, bytes } = reading;
                 (stream.as_str(), *content_type, *time, bytes)
             }
-            Content::Sealed(_) => return derived,
+            // An agreement counts only what a sensor reports during its period.
+            Content::Sealed(_) | Content::History { .. } => return derived,
         };
         let is_private = matches!(entry.content, Content::Private { .. });
         let dated = if time == Time::ZERO { arrival } else { time }.as_millis();

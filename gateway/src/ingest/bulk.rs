@@ -8,7 +8,7 @@ use super::{BUSY_PAUSE, Ingest, Pending};
 use crate::{
     device::{Device, DeviceName, Quota, TokenHash},
     queue::{Content, Incoming, Packing, Store, check_quota},
-    upload::{Delivery, Refusal},
+    upload::{Delivery, MessageId, Refusal},
 };
 
 impl Ingest {
@@ -31,13 +31,13 @@ impl Ingest {
         check().inspect_err(|refusal| self.refused(refusal))
     }
 
-    /// Stores admitted messages durably and in order. After an error, a part can be stored, and
-    /// the writer has none of the messages left.
+    /// Stores admitted messages durably and in order, and returns their numbers. After an error, a
+    /// part can be stored, and the writer has none of the messages left.
     pub(crate) async fn store_all(
         &self,
         device: &DeviceName,
         contents: Vec<Content>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<Vec<MessageId>, Refusal> {
         // The writer still counts the usage.
         let settings = Device { quota: Quota::UNLIMITED, ..Device::new(TokenHash::UNKNOWN) };
         let settings = Arc::new(settings);
@@ -48,8 +48,8 @@ impl Ingest {
                 device: device.clone(),
                 settings: settings.clone(),
                 payload_bytes: content.bytes(),
+                packing: if content.is_history() { Packing::Prompt } else { Packing::Single },
                 content,
-                packing: Packing::Single,
                 delivery: Delivery::Untracked,
                 finding: None,
                 is_admitted: true,
@@ -61,10 +61,10 @@ impl Ingest {
             answers.push(Pending(pending));
         }
         self.pacer.hurry();
-        let mut result = Ok(());
+        let mut results = Vec::new();
         for pending in answers {
-            result = result.and(self.accepted(pending).await.map(drop));
+            results.push(self.accepted(pending).await.map(|accepted| accepted.id));
         }
-        result
+        results.into_iter().collect()
     }
 }

@@ -6,6 +6,7 @@
 
 mod bridge_topics;
 mod bulk;
+pub(crate) mod history;
 mod privacy;
 pub(crate) mod secrets;
 mod submission;

@@ -86,16 +86,26 @@ impl Ingest {
         let device = &upload.device;
         let topic = input.map_or(Some(upload.topic.into()), |input| input.stream(upload.topic))?;
         let topic = secrets::mask_text(&topic, upload.token);
-        if let Some(stream) = stream_name::whole(device.as_str(), &topic) {
-            return Some(stream);
+        Some(self.stream_name(device, &topic, input))
+    }
+
+    /// Returns `DEVICE/TOPIC`, or its short form.
+    pub(super) fn stream_name(
+        &self,
+        device: &DeviceName,
+        topic: &str,
+        input: Option<&InputSettings>,
+    ) -> String {
+        if let Some(stream) = stream_name::whole(device.as_str(), topic) {
+            return stream;
         }
         let stream = if input.is_some_and(|input| input.keep_levels == Some(true)) {
-            stream_name::short_with_levels(device.as_str(), &topic)
+            stream_name::short_with_levels(device.as_str(), topic)
         } else {
-            stream_name::short_with_end(device.as_str(), &topic)
+            stream_name::short_with_end(device.as_str(), topic)
         };
-        self.note_shortened(device, &topic, &stream);
-        Some(stream)
+        self.note_shortened(device, topic, &stream);
+        stream
     }
 
     fn note_shortened(&self, device: &DeviceName, topic: &str, stream: &str) {
@@ -157,6 +167,7 @@ impl Ingest {
         let Some(settings) = self.devices.device(device) else { return Packing::Single };
         let is_immediate = self.devices.input(device).is_some_and(|it| it.immediate == Some(true));
         match content {
+            Content::History { .. } => Packing::Prompt,
             _ if settings.batch => Packing::Batch,
             Content::Private { device, stream, .. }
                 if is_immediate

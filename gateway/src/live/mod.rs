@@ -4,6 +4,7 @@
 //! reader     joins the queue with the final chunks, for one operation
 //! selection  the rows of a query by time
 //! source     the series, for the node of a site
+//! stored     the earlier readings, with which an import compares its own
 //! follower   the readings in the order of their arrival
 //! catch_up   the readings that a follower has missed
 //! chunks     the final chunks, for history tables and connectors
@@ -19,6 +20,7 @@ mod follower;
 mod reader;
 mod selection;
 mod source;
+mod stored;
 
 use std::{
     ops::Range,
@@ -36,8 +38,8 @@ use weft_formats::{Decoded, series::Selector};
 use weft_market::access::{PrivateStore, PrivateStream};
 use weft_series::FurtherSeries;
 
-pub use self::follower::LiveFollower;
 use self::reader::LiveReader;
+pub use self::{follower::LiveFollower, stored::StoredReadings};
 use crate::{
     clock::Clock,
     device::{DeviceDirectory, DeviceName},

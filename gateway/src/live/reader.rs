@@ -12,7 +12,7 @@ use super::{LiveReading, LiveReadings, device_name};
 use crate::{
     device::DeviceName,
     private::{
-        QueryError,
+        QueryError, chunk_stream,
         series::{Found, MEMORY_BYTES_MAX, NAME_BYTES, Scanner, Scope, Segment},
     },
     queue::{Content, Entry},
@@ -77,9 +77,11 @@ impl LiveReader {
         stream: &PrivateStream,
         visit: impl FnOnce(&mut dyn Iterator<Item = Result<Found, QueryError>>) -> Result<(), E>,
     ) -> Result<StreamLayout, E> {
-        let mut queued = self.queued(stream, 0..u64::MAX)?;
-        let oldest = queued.next().transpose()?;
-        let number = oldest.as_ref().map(|reading| reading.message - 1);
+        let first_new = self.first_new()?;
+        let mut entries = self.entries_of(stream, 0..u64::MAX)?;
+        // An imported message counts too: its pending chunk must not hide a later, final one.
+        let oldest = entries.next().transpose()?;
+        let number = oldest.as_ref().map(|entry| entry.id.0);
         let layout = self.scanner.wait(self.scanner.store.layout(stream, number))?;
         let rows = |reading: Result<LiveReading, QueryError>| match reading {
             Ok(LiveReading { stream, message, reading, .. }) => {
@@ -91,7 +93,8 @@ impl LiveReader {
             }
             Err(error) => vec![Err(error)],
         };
-        visit(&mut oldest.map(Ok).into_iter().chain(queued).flat_map(rows))?;
+        let queued = self.unproved(oldest.map(Ok).into_iter().chain(entries), first_new);
+        visit(&mut queued.flat_map(rows))?;
         Ok(layout)
     }
 
@@ -176,16 +179,28 @@ impl LiveReader {
         numbers: Range<u64>,
     ) -> Result<impl Iterator<Item = Result<LiveReading, QueryError>> + use<'a>, QueryError> {
         let first_new = self.first_new()?;
+        Ok(self.unproved(self.entries_of(own, numbers)?, first_new))
+    }
+
+    /// The queued messages of one stream.
+    fn entries_of<'a>(
+        &'a self,
+        own: &'a PrivateStream,
+        numbers: Range<u64>,
+    ) -> Result<impl Iterator<Item = Result<Entry, QueryError>> + use<'a>, QueryError> {
         let device = device_name(own.name.as_str());
         let entries = device.map(|device| self.entries(&device, numbers)).transpose()?;
-        let convert = move |entry: Entry| match &entry.content {
-            Content::Private { device, stream, .. }
-                if *device == own.device && *stream == own.name =>
-            {
-                self.live.unproved(entry, first_new).map(|(_, reading)| reading)
-            }
-            _ => None,
-        };
-        Ok(entries.into_iter().flatten().filter_map(move |entry| entry.map(convert).transpose()))
+        let is_own = move |entry: &Entry| chunk_stream(entry).as_ref() == Some(own);
+        Ok(entries.into_iter().flatten().filter(move |entry| entry.as_ref().map_or(true, is_own)))
+    }
+
+    /// The readings of `entries`. Imported ones can be read only from their chunk.
+    fn unproved(
+        &self,
+        entries: impl Iterator<Item = Result<Entry, QueryError>>,
+        first_new: u64,
+    ) -> impl Iterator<Item = Result<LiveReading, QueryError>> {
+        let convert = move |entry| self.live.unproved(entry, first_new).map(|(_, reading)| reading);
+        entries.filter_map(move |entry| entry.map(convert).transpose())
     }
 }

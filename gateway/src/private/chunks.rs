@@ -142,7 +142,7 @@ impl ChunkStore {
         entries: Vec<Entry>,
         now: Time,
     ) -> Result<Option<NextBody>, String> {
-        if entries.first().and_then(parts).is_none() {
+        if entries.first().and_then(chunk_stream).is_none() {
             return Ok(next_body(entries));
         }
         let chunk = Handle::current().block_on(self.next_chunk(queue, entries, now))?;
@@ -168,10 +168,8 @@ impl ChunkStore {
         entries: Vec<Entry>,
         now: Time,
     ) -> Result<Option<SealedChunk>, String> {
-        let Some((first, (stream, _))) = entries.first().and_then(|one| Some((one, parts(one)?)))
-        else {
-            return Ok(None);
-        };
+        let Some(first) = entries.first() else { return Ok(None) };
+        let Some(stream) = chunk_stream(first) else { return Ok(None) };
         let next = queue.next_chunk(&stream).map_err(|error| error.to_string())?;
         let chunk = async {
             self.skip_to(&stream, next).await?;
@@ -270,12 +268,14 @@ impl ChunkStore {
         if *stream == PrivateStream::fleet() {
             return store.seal_fleet(fleet_readings(entries), now).await;
         }
+        if let Some(Entry { content: Content::History { readings, .. }, .. }) = entries.first() {
+            return store.seal_history(stream, first.0, readings.clone()).await;
+        }
         let mut readings = Vec::new();
         let mut bytes = 0;
-        for entry in entries {
-            let Some((_, reading)) = parts(entry).filter(|(own, _)| own == stream) else {
-                continue;
-            };
+        for entry in entries.iter().filter(|entry| chunk_stream(entry).as_ref() == Some(stream)) {
+            // Imported readings begin the next chunk.
+            let Content::Private { reading, .. } = &entry.content else { break };
             bytes += entry.bytes();
             if bytes > MESSAGE_BYTES_MAX {
                 break;
@@ -288,16 +288,11 @@ impl ChunkStore {
 
 /// Returns the stream of the chunk that a message belongs into; `None` for a public message.
 pub(crate) fn chunk_stream(entry: &Entry) -> Option<PrivateStream> {
-    parts(entry).map(|(stream, _)| stream)
-}
-
-/// Returns the stream of the chunk and the reading of a message that belongs into a chunk.
-fn parts(entry: &Entry) -> Option<(PrivateStream, &Reading)> {
     match &entry.content {
-        Content::Private { device, stream, reading } => {
-            Some((PrivateStream { device: *device, name: stream.clone() }, reading))
+        Content::Private { device, stream, .. } | Content::History { device, stream, .. } => {
+            Some(PrivateStream { device: *device, name: stream.clone() })
         }
-        Content::Fleet(fleet) => Some((PrivateStream::fleet(), &fleet.reading)),
+        Content::Fleet(_) => Some(PrivateStream::fleet()),
         Content::Reading { .. } | Content::Sealed(_) => None,
     }
 }

@@ -45,13 +45,18 @@ pub(crate) async fn purge_erased(store: &PrivateStore, queue: Arc<Store>) -> Res
 fn require_none_waiting(store: &PrivateStore, queue: &Store) -> Result<(), Failure> {
     let mut filters = BTreeMap::new();
     for entry in queue.messages() {
-        let Content::Private { device, stream, reading } = entry?.content else { continue };
+        let (device, stream, readings) = match entry?.content {
+            Content::Private { device, stream, reading } => (device, stream, vec![reading]),
+            Content::History { device, stream, readings } => (device, stream, readings),
+            Content::Reading { .. } | Content::Sealed(_) | Content::Fleet(_) => continue,
+        };
         let key = (device.to_bytes(), stream.clone());
         if !filters.contains_key(&key) {
             let found = store.erasure_filters(vec![PrivateStream { device, name: stream }]);
             filters.insert(key.clone(), Handle::current().block_on(found)?);
         }
-        if filters.get(&key).into_iter().flatten().any(|filter| !filter.allows(&reading)) {
+        let mut own = filters.get(&key).into_iter().flatten();
+        if own.any(|filter| readings.iter().any(|reading| !filter.allows(reading))) {
             return Err("some of them still wait for the ledger".into());
         }
     }

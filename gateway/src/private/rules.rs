@@ -47,6 +47,11 @@ impl DeletionRules {
         lock(&self.file).has_changed()
     }
 
+    /// The time for which the readings of `device` are kept; `None` without a limit.
+    pub(crate) fn retention_of(&self, device: AccountRef) -> Option<Span> {
+        self.retentions.borrow().iter().find(|(own, _)| *own == device).map(|(_, keep)| *keep)
+    }
+
     /// Returns why the rules in force may differ from the file.
     pub(crate) fn problem(&self) -> Option<String> {
         lock(&self.file).problem()

@@ -96,6 +96,8 @@ struct Waiting {
     member_bytes: Option<u16>,
     /// Until this time, the message starts no batch, and later messages pass it.
     held_until: Time,
+    /// Whether the message has imported readings, and thus is a chunk by itself.
+    is_history: bool,
 }
 
 #[derive(Debug, Default)]
@@ -239,6 +241,7 @@ impl Backlog {
             bytes,
             member_bytes,
             held_until: Time::ZERO,
+            is_history: entry.content.is_history(),
         };
         let at = queue.waiting.partition_point(|other| other.id < entry.id);
         queue.waiting.insert(at, waiting);

@@ -47,7 +47,7 @@ pub(crate) fn next_body(entries: Vec<Entry>) -> Option<NextBody> {
     let first = entries.next()?;
     let (stream, single) = match &first.content {
         Content::Sealed(bytes) => return Some(NextBody::Sealed(bytes.clone(), first)),
-        Content::Private { .. } | Content::Fleet(_) => return None,
+        Content::Private { .. } | Content::Fleet(_) | Content::History { .. } => return None,
         Content::Reading { stream, content_type, time, bytes } => {
             let stream = stream.clone();
             let bytes = bytes.clone();

@@ -7,7 +7,7 @@ use weft_core::{
         Decode, DecodeError, Encode, Reader, encode_blob, encode_list, encode_option, encode_text,
     },
     device::AccountRef,
-    market::batch::Reading,
+    market::batch::{CHUNK_READINGS_MAX, Reading},
     time::Time,
     tx::{Bundle, ContentType, StreamName},
     units::Sequence,
@@ -51,6 +51,9 @@ pub(crate) enum Content {
     Private { device: AccountRef, stream: StreamName, reading: Reading },
     /// Reading for a fleet chunk. Older versions refuse such a record too.
     Fleet(FleetReading),
+    /// Imported readings of a private stream, which form one chunk. They count towards no quota,
+    /// and no follower gets them. Older versions refuse such a record too.
+    History { device: AccountRef, stream: StreamName, readings: Vec<Reading> },
 }
 
 impl Entry {
@@ -67,12 +70,19 @@ impl Entry {
 }
 
 impl Content {
-    /// Returns the size of the reading or body, in bytes.
-    pub(crate) const fn bytes(&self) -> u64 {
+    pub(crate) const fn is_history(&self) -> bool {
+        matches!(self, Self::History { .. })
+    }
+
+    /// Returns the size of the readings or of the body, in bytes.
+    pub(crate) fn bytes(&self) -> u64 {
         match self {
             Self::Reading { bytes, .. } | Self::Sealed(bytes) => bytes.len() as u64,
             Self::Private { reading, .. } | Self::Fleet(FleetReading { reading, .. }) => {
                 reading.bytes.len() as u64
+            }
+            Self::History { readings, .. } => {
+                readings.iter().map(|reading| reading.bytes.len() as u64).sum()
             }
         }
     }
@@ -107,6 +117,12 @@ impl Encode for Entry {
                 encode_text(stream.as_str(), out);
                 reading.encode(out);
             }
+            Content::History { device, stream, readings } => {
+                out.push(4);
+                device.encode(out);
+                encode_text(stream.as_str(), out);
+                encode_list(readings, out);
+            }
         }
     }
 }
@@ -134,6 +150,11 @@ impl Decode for Entry {
                 stream: StreamName::parse(reader.text("stream", STREAM_BYTES_MAX)?)?,
                 reading: Reading::decode(reader)?,
             }),
+            4 => Content::History {
+                device: AccountRef::decode(reader)?,
+                stream: StreamName::parse(reader.text("stream", STREAM_BYTES_MAX)?)?,
+                readings: reader.list("readings", CHUNK_READINGS_MAX)?,
+            },
             tag => return Err(DecodeError::UnknownTag { field: "content", actual: tag.into() }),
         };
         Ok(Self { id, device, received, content })
@@ -196,7 +217,10 @@ impl InFlightRecord {
     pub(super) fn outgoing(self, entries: Vec<Entry>) -> Option<Outgoing> {
         let sealed = match entries.first().map(|entry| &entry.content)? {
             Content::Sealed(bytes) => bytes.clone(),
-            Content::Reading { .. } | Content::Private { .. } | Content::Fleet(_) => self.sealed,
+            Content::Reading { .. }
+            | Content::Private { .. }
+            | Content::Fleet(_)
+            | Content::History { .. } => self.sealed,
         };
         let is_whole = entries.iter().map(|entry| entry.id).eq(self.messages);
         is_whole.then_some(Outgoing { sequence: self.sequence, sealed, entries })

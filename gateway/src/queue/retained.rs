@@ -68,7 +68,7 @@ impl RetainedChanges {
     ) -> Result<bool, StoreError> {
         let stream = match &entry.content {
             Content::Reading { stream, .. } => stream.as_str(),
-            Content::Private { stream, .. } => stream.as_str(),
+            Content::Private { stream, .. } | Content::History { stream, .. } => stream.as_str(),
             Content::Fleet(reading) => reading.stream.as_str(),
             // Only the ledger can tell whether such a body counts.
             Content::Sealed(_) => return Ok(true),
@@ -177,7 +177,7 @@ fn records_of(entry: &Entry, stream: &str, now: Time) -> BTreeMap<Vec<u8>, Vec<u
     let (content_type, stated, bytes) = match &entry.content {
         Content::Reading { content_type, time, bytes, .. } => (*content_type, *time, bytes),
         Content::Private { reading, .. } => (reading.content_type, reading.time, &reading.bytes),
-        Content::Fleet(_) | Content::Sealed(_) => return BTreeMap::new(),
+        Content::Fleet(_) | Content::Sealed(_) | Content::History { .. } => return BTreeMap::new(),
     };
     // MQTT-3.3.1-6
     if bytes.is_empty() {

@@ -299,9 +299,14 @@ impl Writer {
             self.dedup.add_repeat(delivery, id, at, writes);
             return Ok(Accepted { id, is_repeat: true, at, remarks });
         }
-        let before = self.usage(&entry.device, at, group);
-        let DeviceUsage { usage, work } =
-            before.charge(&entry.device, settings, &[payload_bytes], at)?;
+        // An import is no message of the device, and leaves the quota to live readings.
+        let charged = match entry.content {
+            Content::History { .. } => None,
+            _ => {
+                let before = self.usage(&entry.device, at, group);
+                Some(before.charge(&entry.device, settings, &[payload_bytes], at)?)
+            }
+        };
         let bytes = group.bytes + entry.bytes();
         if !is_admitted && !self.backlog().has_room(group.entries.len() + 1, bytes) {
             return Err(Refusal::Full { retry_after: FULL_PAUSE });
@@ -313,8 +318,10 @@ impl Writer {
         writes.add_message(&entry);
         self.dedup.add(delivery, id, at, writes);
         self.next_id += 1;
-        let usage = Usage { last: self.clock.date(at), ..usage };
-        group.devices.insert(entry.device.clone(), DeviceUsage { usage, work });
+        if let Some(DeviceUsage { usage, work }) = charged {
+            let usage = Usage { last: self.clock.date(at), ..usage };
+            group.devices.insert(entry.device.clone(), DeviceUsage { usage, work });
+        }
         group.bytes = bytes;
         group.entries.push((entry, packing));
         group.remarks.extend(finding.map(|_| (id, remarks)));

@@ -89,7 +89,7 @@ impl Sender {
                 Content::Reading { time, .. } => time,
                 Content::Private { reading, .. } => &mut reading.time,
                 Content::Fleet(fleet) => &mut fleet.reading.time,
-                Content::Sealed(_) => continue,
+                Content::Sealed(_) | Content::History { .. } => continue,
             };
             if *time != Time::ZERO && Clock::is_wrong(*time, latest) {
                 self.report(&entry.device, *time);

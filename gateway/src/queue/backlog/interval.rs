@@ -45,6 +45,14 @@ struct StreamQueue {
     waiting: VecDeque<Waiting>,
 }
 
+impl StreamQueue {
+    /// The number of messages that can form the next chunk.
+    fn chunk_length(&self) -> usize {
+        let mut first = self.waiting.iter().take(CHUNK_MESSAGES_MAX);
+        first.position(|one| one.is_history).map_or(CHUNK_MESSAGES_MAX, |before| before.max(1))
+    }
+}
+
 impl Gathered {
     pub(super) const fn new() -> Self {
         Self {
@@ -69,6 +77,7 @@ impl Gathered {
                 bytes: entry.bytes(),
                 member_bytes: None,
                 held_until: Time::ZERO,
+                is_history: entry.content.is_history(),
             },
         );
         if packing == Packing::Prompt || queue.len() >= CHUNK_MESSAGES_MAX {
@@ -121,7 +130,7 @@ impl Gathered {
         let mut bytes = 0;
         let mut count = 0;
         for (stream, queue) in due.into_iter().take(members_max) {
-            let taken = queue.waiting.iter().take(CHUNK_MESSAGES_MAX);
+            let taken = queue.waiting.iter().take(queue.chunk_length());
             bytes += MEMBER_BYTES + stream.as_str().len();
             count += taken.len();
             if bytes > Bundle::MEMBERS_BYTES_MAX || count > BODY_MESSAGES_MAX {
@@ -138,7 +147,10 @@ impl Gathered {
 impl Backlog {
     /// The stream of a message that waits for the proof interval.
     pub(super) fn gathered_stream<'a>(&self, entry: &'a Entry) -> Option<&'a StreamName> {
-        let Content::Private { stream, .. } = &entry.content else { return None };
+        let (Content::Private { stream, .. } | Content::History { stream, .. }) = &entry.content
+        else {
+            return None;
+        };
         let has_interval = !self.limits.proof_interval.is_zero();
         (has_interval && EventStream::parse(stream.as_str()).is_none()).then_some(stream)
     }
@@ -261,6 +273,20 @@ mod tests {
         backlog.end_proof_interval(5);
         assert_eq!(drain(&mut backlog, &later, 70_002), [[[4]]]);
         assert_eq!(backlog.stats().count, 1);
+    }
+
+    #[test]
+    fn imported_readings_are_a_chunk_of_their_own_among_live_ones() {
+        let mut backlog = backlog();
+        let imported = |id| {
+            let live = entry(id, 1, 5);
+            let Content::Private { device, stream, reading } = live.content else { panic!() };
+            Entry { content: Content::History { device, stream, readings: vec![reading] }, ..live }
+        };
+        let all = [entry(0, 1, 5), entry(1, 1, 5), imported(2), imported(3), entry(4, 1, 5)];
+        all.iter().for_each(|entry| backlog.add(entry, Packing::Prompt));
+        let chunks = drain(&mut backlog, &all, 5).concat();
+        assert_eq!(chunks, [vec![0, 1], vec![2], vec![3], vec![4]]);
     }
 
     proptest! {

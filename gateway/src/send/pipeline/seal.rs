@@ -138,7 +138,8 @@ impl DeliveryPipeline {
             count_chunks(body, &mut writes);
             store.flag_readings(&body.outgoing.entries, &mut writes)?;
         }
-        let tries = bodies.iter().map(|body| self.tries(body)).fold(0, u64::saturating_add);
+        let charged = bodies.iter().filter(|body| !is_history(&body.outgoing.entries));
+        let tries = charged.map(|body| self.tries(body)).fold(0, u64::saturating_add);
         self.charge(&batch.device, tries, &mut writes);
         writes.commit(bodies.iter().filter_map(|body| body.outgoing.sequence).max())?;
         let mut backlog = self.backlog();
@@ -338,8 +339,8 @@ impl DeliveryPipeline {
         }
         let members = entries.iter().map(member_of).collect::<Option<Vec<_>>>();
         let members = members.ok_or_else(|| SealFailure::of("a message is no public reading"))?;
-        let senders = entries.iter().map(|entry| entry.device.clone());
-        let members = senders.zip(members).collect();
+        let payers = entries.iter().map(|entry| Some(entry.device.clone()));
+        let members = payers.zip(members).collect();
         self.sign_bundle(members, entries, permit).map(Some)
     }
 
@@ -366,24 +367,25 @@ impl DeliveryPipeline {
                 chunk.ok_or_else(lacking)?;
             let stream = StreamName::parse(&stream).map_err(SealFailure::of)?;
             let data = Data { stream, content_type, bytes: bytes.into() };
-            members.push((device.clone(), BundleMember { time, data }));
+            let payer = (!is_history(&messages)).then(|| device.clone());
+            members.push((payer, BundleMember { time, data }));
             entries.extend(messages);
         }
         entries.sort_by_key(|entry| entry.id);
         self.sign_bundle(members, entries, permit)
     }
 
-    /// Signs `members`, which contain `entries`, and marks those in flight. Each device pays the
-    /// proof of work of its members.
+    /// Signs `members`, which contain `entries`, and marks those in flight. The quota of the
+    /// device beside a member pays its proof of work.
     fn sign_bundle(
         &self,
-        members: Vec<(DeviceName, BundleMember)>,
+        members: Vec<(Option<DeviceName>, BundleMember)>,
         entries: Vec<Entry>,
         permit: OwnedSemaphorePermit,
     ) -> Result<InFlightBody, SealFailure> {
-        let (senders, members): (Vec<_>, Vec<_>) = members.into_iter().unzip();
+        let (payers, members): (Vec<_>, Vec<_>) = members.into_iter().unzip();
         let mut shares = BTreeMap::<_, u64>::new();
-        for (device, member) in senders.into_iter().zip(&members) {
+        for (device, member) in payers.into_iter().zip(&members) {
             *shares.entry(device).or_default() += member.encoded_bytes() as u64;
         }
         let (bundle, time) = bundle_payload(members)?;
@@ -395,6 +397,7 @@ impl DeliveryPipeline {
         let tries = self.tries(&body);
         let total = shares.values().sum();
         for (device, bytes) in &shares {
+            let Some(device) = device else { continue };
             self.charge(device, tries.saturating_mul(*bytes).div_ceil(total), &mut writes);
         }
         writes.commit(body.outgoing.sequence)?;
@@ -529,6 +532,11 @@ impl DeliveryPipeline {
         }
         Ok(has_waiting)
     }
+}
+
+/// Whether the messages of a chunk are imported, so that no quota pays for them.
+fn is_history(messages: &[Entry]) -> bool {
+    messages.first().is_some_and(|entry| entry.content.is_history())
 }
 
 /// Notes the chunks of `body` in the queue, which reveals a private store from an older copy.

@@ -117,6 +117,11 @@ impl Candidate {
             Content::Reading { time, bytes, .. } => (*time, bytes),
             Content::Private { reading, .. } => (reading.time, &mut reading.bytes),
             Content::Fleet(fleet) => (fleet.reading.time, &mut fleet.reading.bytes),
+            Content::History { readings, .. } => {
+                readings.truncate(1);
+                let first = readings.first_mut()?;
+                (first.time, &mut first.bytes)
+            }
             Content::Sealed(_) => return None,
         };
         let digest = delivery_key(&[&std::mem::take(bytes)]);

@@ -72,6 +72,25 @@ impl PrivateStore {
         self.seal_with(stream, readings, |_| WriteBatch::default()).await
     }
 
+    /// Like [`Self::seal`], for the imported readings of one message. No follower gets them, because
+    /// [`Self::visit_messages`] omits the chunk.
+    #[doc(hidden)]
+    pub async fn seal_history(
+        &self,
+        stream: &PrivateStream,
+        message: u64,
+        readings: Vec<Reading>,
+    ) -> Result<PendingChunk, StoreError> {
+        let readings = readings.into_iter().map(|reading| (message, reading)).collect();
+        let without_numbers = |sequence| {
+            let mut writes = WriteBatch::default();
+            let key = numbered(&single(NUMBERS, &stream.key()), message);
+            writes.put(Table::Single, &key, encode_pending(sequence, &[]));
+            writes
+        };
+        self.seal_with(stream, readings, without_numbers).await
+    }
+
     /// Like [`Self::seal`]. `more` returns further writes for the sequence of the chunk.
     pub(super) async fn seal_with(
         &self,
@@ -82,7 +101,8 @@ impl PrivateStore {
         let _erasing = self.erasing.read().await;
         let key = stream.key();
         let sequence = self.length(stream).await?;
-        let (messages, readings): (Vec<_>, _) = readings.into_iter().unzip();
+        let (mut messages, readings): (Vec<_>, _) = readings.into_iter().unzip();
+        messages.dedup();
         let last = *messages.last().expect("a chunk has a reading");
         let (sealed, chunk_key) = seal_blinded(sequence, readings).expect("the readings fit");
         let numbers = encode_pending(sequence, &messages);
@@ -120,9 +140,12 @@ impl PrivateStore {
         let key = stream.key();
         let last = messages.last().copied().unwrap_or(message);
         let mut writes = WriteBatch::default();
-        if *stream != PrivateStream::fleet() {
-            let numbers = encode_pending(head.batch.chunk, &messages);
-            writes.put(Table::Single, &numbered(&single(NUMBERS, &key), last), numbers);
+        let numbers_key = numbered(&single(NUMBERS, &key), last);
+        let own = numbers_key.clone();
+        let stored = self.records.query(move |records| records.0.read(Table::Single, &own)).await?;
+        let is_history = stored.is_some_and(|it| it == encode_pending(head.batch.chunk, &[]));
+        if *stream != PrivateStream::fleet() && !is_history {
+            writes.put(Table::Single, &numbers_key, encode_pending(head.batch.chunk, &messages));
         }
         ChunkHead { body, ..head }.put(&key, &mut writes);
         writes.remove(Table::Single, &numbered(&single(PENDING, &key), last));

@@ -90,7 +90,7 @@ impl PrivateStore {
     }
 
     /// Visits the final chunks that have a message from `first` on, until `visit` returns false.
-    /// Omits the chunks that a program without these records has finished. Blocks.
+    /// Omits imported chunks, and those that a program without these records has finished. Blocks.
     #[doc(hidden)]
     pub fn visit_messages(
         &self,
@@ -100,7 +100,7 @@ impl PrivateStore {
     ) -> Result<(), StoreError> {
         self.records.scan(&single(NUMBERS, &stream.key()), first, |_, value| {
             let (sequence, messages) = parse_pending(value)?;
-            Ok(visit(ChunkMessages { sequence, messages }))
+            Ok(messages.is_empty() || visit(ChunkMessages { sequence, messages }))
         })
     }
 }
