@@ -14,6 +14,8 @@ mod intervals;
 mod mark;
 mod memory;
 mod query;
+#[doc(hidden)]
+pub mod repeats;
 mod row;
 mod source;
 mod summary;

@@ -31,14 +31,19 @@ pub fn marked_line(point: &Point<'_>) -> String {
     }
 }
 
+/// Whether the line of a point has the merge mark.
+pub(crate) fn is_marked(line: &str) -> bool {
+    line.rsplit_once(' ')
+        .is_some_and(|(_, time)| time.len() == TIME_DIGITS && time.starts_with('0'))
+}
+
 /// The cell for the mark of a reading, if the reading has one.
 pub(crate) fn cell_of(decoded: &Decoded) -> Option<Cell> {
     if decoded.content_type != ContentType::TEXT.0 {
         return None;
     }
     let line = decoded.text.as_deref()?;
-    let (_, digits) = line.rsplit_once(' ')?;
-    if digits.len() != TIME_DIGITS || !digits.starts_with('0') {
+    if !is_marked(line) {
         return None;
     }
     Some(Cell { column: COLUMN.clone(), value: Some(rest_ns(line, decoded.time)?), text: None })
