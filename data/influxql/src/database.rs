@@ -5,6 +5,9 @@
 //!
 //! At a site, patterns and lists then see only the measurements of the device, as in InfluxDB.
 //!
+//! A retention policy selects the streams below its level, such as `shop/rp.hourly/air`. The name
+//! of a policy without such a stream means the default policy, which a dashboard can call anything.
+//!
 //! Invariant: elsewhere, a name or a pattern that matches a stream means the same in each database,
 //! because existing data sources name any database.
 
@@ -62,12 +65,68 @@ impl Selection {
 }
 
 #[derive(Clone, Copy)]
-pub(crate) struct Database<'a>(pub(crate) &'a str);
+pub(crate) struct Database<'a> {
+    name: &'a str,
+    /// Empty for the default retention policy.
+    policy: &'a str,
+}
 
 impl<'a> Database<'a> {
+    pub(crate) fn new(name: &'a str, policy: &'a str) -> Self {
+        Self { name, policy: if stream_name::is_default_policy(policy) { "" } else { policy } }
+    }
+
     /// Prefers the database that a statement names. Grafana sends the empty name if it has none.
     pub(crate) fn or_stated(self, stated: Option<&'a str>) -> Self {
-        stated.filter(|name| !name.is_empty()).map_or(self, Self)
+        Self { name: stated.filter(|name| !name.is_empty()).unwrap_or(self.name), ..self }
+    }
+
+    /// The database and the retention policy that an item of `FROM` means.
+    fn of_item(self, source: &impl Source, item: &'a Measurement) -> Result<Self> {
+        let name = self.or_stated(item.database.as_deref()).name;
+        let database = Self::new(name, item.policy.as_deref().unwrap_or(self.policy));
+        let device = match (database.device(), &item.pattern) {
+            (None, Pattern::Name(stream)) => stream.split_once('/').map(|(device, _)| device),
+            (device, _) => device,
+        };
+        if let Some(device) = device
+            && !database.policy.is_empty()
+            && let Some(level) =
+                stream_name::whole(device, &stream_name::policy_topic(database.policy, ""))
+            && !source.streams(&level).map_err(Error::of)?.is_empty()
+        {
+            return Ok(Self { name: device, ..database });
+        }
+        Ok(Self::new(name, ""))
+    }
+
+    /// The retention policies of the device among `streams`, without the default.
+    pub(crate) fn further_policies(self, streams: &[String]) -> BTreeSet<&str> {
+        let topics = streams.iter().filter_map(|stream| self.shorten(stream));
+        let policies = topics.map(|topic| stream_name::split_policy(topic).0);
+        policies.filter(|policy| !policy.is_empty()).collect()
+    }
+
+    /// The matching measurements for a list. As in InfluxDB, these are of all retention policies.
+    pub(crate) fn list(
+        self,
+        source: &impl Source,
+        streams: &[String],
+        matches: impl Fn(&str) -> bool,
+    ) -> Result<Vec<NamedStream>> {
+        let mut found = Self::new(self.name, "").filter(source, streams, &matches)?;
+        for policy in self.further_policies(streams) {
+            for named in Database::new(self.name, policy).measurements(source, streams, &matches)? {
+                let is_listed = |it: &NamedStream| {
+                    it.measurement == named.measurement || it.stream == named.stream
+                };
+                if !found.iter().any(is_listed) {
+                    found.push(named);
+                }
+            }
+        }
+        found.sort();
+        Ok(found)
     }
 
     /// The streams that match any item of `from`.
@@ -75,8 +134,9 @@ impl<'a> Database<'a> {
         let has_regex = from.iter().any(|it| matches!(it.pattern, Pattern::Regex(_)));
         let streams = if has_regex { source.streams("").map_err(Error::of)? } else { Vec::new() };
         let mut selection = Selection::default();
-        for Measurement { database, pattern } in from {
-            let database = self.or_stated(database.as_deref());
+        for item in from {
+            let database = self.of_item(source, item)?;
+            let pattern = &item.pattern;
             if let Pattern::Name(name) = pattern {
                 let stream = database.resolve(source, name, &mut selection.candidates)?;
                 selection.streams.insert(NamedStream { measurement: name.clone(), stream });
@@ -98,7 +158,7 @@ impl<'a> Database<'a> {
     }
 
     /// The `streams` whose full name matches, or else the matching measurements of the device.
-    pub(crate) fn filter(
+    fn filter(
         self,
         source: &impl Source,
         streams: &[String],
@@ -107,7 +167,7 @@ impl<'a> Database<'a> {
         let named = |name: &String| NamedStream { measurement: name.clone(), stream: name.clone() };
         let found = Vec::from_iter(streams.iter().filter(|stream| matches(stream)).map(named));
         let is_separate = source.is_site() && streams.iter().any(|it| self.shorten(it).is_some());
-        if found.is_empty() || is_separate {
+        if found.is_empty() || is_separate || !self.policy.is_empty() {
             return self.measurements(source, streams, matches);
         }
         Ok(found)
@@ -122,7 +182,11 @@ impl<'a> Database<'a> {
         let mut found = Vec::new();
         for stream in streams {
             let Some(topic) = self.shorten(stream) else { continue };
-            let measurement = self.long_name(source, stream)?.unwrap_or_else(|| topic.to_owned());
+            let (policy, name) = stream_name::split_policy(topic);
+            if policy != self.policy {
+                continue;
+            }
+            let measurement = self.long_name(source, stream)?.unwrap_or_else(|| name.to_owned());
             if matches(&measurement) {
                 found.push(NamedStream { measurement, stream: stream.clone() });
             }
@@ -139,13 +203,18 @@ impl<'a> Database<'a> {
         let groups = source.groups(stream, &TimeRange::default().millis()).map_err(Error::of)?;
         let field = groups.iter().find_map(|group| group.fields.first()).map_or("", |it| &it.name);
         let mut starts = field.match_indices('.').filter_map(|(end, _)| field.get(..end));
-        let is_its =
-            |name: &&str| stream_name::candidates(self.0, name).iter().any(|it| it == stream);
+        let is_its = |name: &&str| self.streams_of(name).iter().any(|it| it == stream);
         Ok(starts.find(is_its).map(str::to_owned))
     }
 
+    /// The names under which the device can have written a measurement.
+    fn streams_of(self, measurement: &str) -> Vec<String> {
+        stream_name::candidates(self.name, &stream_name::policy_topic(self.policy, measurement))
+    }
+
     fn device(self) -> Option<&'a str> {
-        Some(self.0).filter(|name| !matches!(*name, "" | DEFAULT) && name.len() <= TEXT_BYTES_MAX)
+        Some(self.name)
+            .filter(|name| !matches!(*name, "" | DEFAULT) && name.len() <= TEXT_BYTES_MAX)
     }
 
     fn shorten(self, stream: &str) -> Option<&str> {
@@ -160,8 +229,13 @@ impl<'a> Database<'a> {
         candidates: &mut BTreeSet<String>,
     ) -> Result<String> {
         let require = |name: &str| source.require_name(name).map(|()| name.to_owned());
-        let Some(device) = self.device() else { return require(name).map_err(Error::of) };
-        for own in stream_name::candidates(device, name) {
+        if self.device().is_none() {
+            return require(name).map_err(Error::of);
+        }
+        if !self.policy.is_empty() {
+            return self.resolve_in_policy(source, name);
+        }
+        for own in self.streams_of(name) {
             if !exists(source, &own)? {
                 continue;
             }
@@ -173,18 +247,30 @@ impl<'a> Database<'a> {
         match require(name) {
             // With a token for the device, a measurement without points is empty and not closed.
             Err(error) if !name.contains('/') && !exists(source, name)? => {
-                let own = stream_name::candidates(device, name);
+                let own = self.streams_of(name);
                 own.first().and_then(|own| require(own).ok()).ok_or_else(|| Error::of(error))
             }
             result => result.map_err(Error::of),
         }
     }
+
+    /// Returns the stream of a further retention policy that a measurement or a full name means.
+    fn resolve_in_policy(self, source: &impl Source, name: &str) -> Result<String> {
+        let mut streams = self.streams_of(name);
+        streams.extend(self.shorten(name).into_iter().flat_map(|topic| self.streams_of(topic)));
+        for stream in &streams {
+            if exists(source, stream)? {
+                return source.require_name(stream).map(|()| stream.clone()).map_err(Error::of);
+            }
+        }
+        streams.into_iter().next().ok_or_else(|| "the name of the database is too long".into())
+    }
 }
 
-/// The default database, and then the first level of each stream that has several.
-pub(crate) fn names(streams: &[String]) -> impl Iterator<Item = &str> {
-    let devices = streams.iter().filter_map(|it| Database(it.split_once('/')?.0).device());
-    [DEFAULT].into_iter().chain(BTreeSet::from_iter(devices))
+/// The default database, and then each of the `devices` that can be a database.
+pub(crate) fn names<'a>(devices: impl IntoIterator<Item = &'a str>) -> Vec<&'a str> {
+    let devices = devices.into_iter().filter_map(|name| Database::new(name, "").device());
+    [DEFAULT].into_iter().chain(BTreeSet::from_iter(devices)).collect()
 }
 
 /// An ambiguous stream exists, and a closed one does not.

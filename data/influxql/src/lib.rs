@@ -85,7 +85,7 @@ pub fn answer(request: &Request, now: u64, source: &impl Source) -> Answer {
         Err(error) => return Answer::error(400, &format!("error parsing query: {error}")),
     };
     let now = time::of_millis(now);
-    let database = Database(&request.db);
+    let database = Database::new(&request.db, &request.rp);
     run_each(&statements, |statement, output| match statement {
         Statement::Select(select) => select::run(select, now, epoch, database, source, output),
         Statement::Show(show) => show::run(show, now, database, source, output),
@@ -107,13 +107,14 @@ pub fn answer_writer(request: &Request, device: &str) -> Answer {
         Ok((statements, _)) if statements.iter().all(is_allowed) => {
             run_each(&statements, |statement, output| match statement {
                 Statement::CreateDatabase => Ok(()),
-                _ => show::list_databases(&[format!("{device}/")], output),
+                _ => show::list_databases([device], output),
             })
         }
         _ => Answer::error(
             401,
-            "a device token allows only SHOW DATABASES and CREATE DATABASE NAME; to read, get a \
-             token with `weft token new`, or at a gateway with `weft grant token --private`",
+            "a device token allows only SHOW DATABASES and CREATE DATABASE without a duration; to \
+             read, get a token with `weft token new`, or at a gateway with `weft grant token \
+             --private`",
         ),
     }
 }

@@ -8,8 +8,7 @@ use crate::{
     time::{self, Nanos},
 };
 
-/// The parameters that have an effect. `rp`, `chunked` and `pretty` have none: an answer is one
-/// chunk.
+/// The parameters that have an effect. `chunked` and `pretty` have none: an answer is one chunk.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Request {
@@ -17,6 +16,8 @@ pub struct Request {
     pub q: String,
     /// Name of the database. A device's name adds its measurements; a server can select its source.
     pub db: String,
+    /// The retention policy of measurements that name none; empty for the default.
+    pub rp: String,
     /// Unit of the times in the answer; empty for RFC 3339.
     pub epoch: String,
     /// JSON object with the values of `$name`; can be empty.
@@ -33,6 +34,7 @@ impl Request {
             match &*name {
                 "q" => request.q = value.into_owned(),
                 "db" => request.db = value.into_owned(),
+                "rp" => request.rp = value.into_owned(),
                 "epoch" => request.epoch = value.into_owned(),
                 "params" => request.params = value.into_owned(),
                 _ => {}

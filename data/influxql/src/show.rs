@@ -30,10 +30,18 @@ pub(crate) fn run(
     let database = database.or_stated(show.database.as_deref());
     let listing = Listing { show, database, source, variables, condition, range };
     match &show.subject {
-        Subject::Databases => list_databases(&source.streams("").map_err(Error::of)?, output),
+        Subject::Databases => {
+            let streams = source.streams("").map_err(Error::of)?;
+            let devices = source.devices();
+            let first_levels = streams.iter().filter_map(|stream| Some(stream.split_once('/')?.0));
+            list_databases(first_levels.chain(devices.iter().map(String::as_str)), output)
+        }
         Subject::RetentionPolicies => {
             let columns = ["name", "duration", "shardGroupDuration", "replicaN", "default"];
-            output.add_series(&head("", &columns), [("autogen", "0s", "168h0m0s", 1, true)])
+            let streams = source.streams("").map_err(Error::of)?;
+            let policies = ["autogen"].into_iter().chain(database.further_policies(&streams));
+            let rows = policies.map(|name| (name, "0s", "168h0m0s", 1, name == "autogen"));
+            output.add_series(&head("", &columns), rows)
         }
         Subject::Measurements => listing.measurements(output),
         Subject::Series => listing.series(output),
@@ -67,8 +75,12 @@ pub(crate) fn run(
     }
 }
 
-pub(crate) fn list_databases(streams: &[String], output: &mut Output) -> Result<()> {
-    output.add_series(&head("databases", &["name"]), database::names(streams).map(|name| [name]))
+pub(crate) fn list_databases<'a>(
+    devices: impl IntoIterator<Item = &'a str>,
+    output: &mut Output,
+) -> Result<()> {
+    let rows = database::names(devices).into_iter().map(|name| [name]);
+    output.add_series(&head("databases", &["name"]), rows)
 }
 
 fn head<'a>(name: &'a str, columns: &'a [&'a str]) -> Head<'a> {
@@ -118,7 +130,7 @@ impl<S: Source> Listing<'_, S> {
     fn matching(&self) -> Result<Vec<NamedStream>> {
         let streams = self.source.streams("").map_err(Error::of)?;
         let matches = |name: &str| self.show.from.iter().all(|it| it.pattern.matches(name));
-        self.database.filter(self.source, &streams, matches)
+        self.database.list(self.source, &streams, matches)
     }
 
     fn each_stream(&self, mut list: impl FnMut(&Stream<S::Key>) -> Result<()>) -> Result<()> {

@@ -4,6 +4,8 @@
 //!
 //! Invariant: a short form depends only on device and topic. Readers rely on it, so it is frozen.
 
+use std::borrow::Cow;
+
 use aws_lc_rs::digest::{SHA256, digest};
 use data_encoding::HEXLOWER;
 use weft_series::STREAM_BYTES_MAX;
@@ -16,6 +18,29 @@ pub const DEVICE_BYTES_MAX: usize = STREAM_BYTES_MAX - "/~/".len() - HASH_DIGITS
 
 /// Maximum levels of a topic that a short form keeps apart. The last one stands for all further.
 const LEVELS_MAX: usize = 10;
+
+/// Start of the level that names a retention policy.
+const POLICY_MARK: &str = "rp.";
+
+/// Whether a name of a retention policy means the default. InfluxDB 0.13 called that one `default`.
+pub fn is_default_policy(policy: &str) -> bool {
+    matches!(policy, "" | "autogen" | "default")
+}
+
+/// Returns the topic of a measurement. Each further retention policy has a level of its own, so
+/// that its points replace none of another policy.
+pub fn policy_topic<'a>(policy: &str, measurement: &'a str) -> Cow<'a, str> {
+    if is_default_policy(policy) {
+        return measurement.into();
+    }
+    format!("{POLICY_MARK}{policy}/{measurement}").into()
+}
+
+/// Splits a topic into retention policy and measurement. The default policy is empty.
+pub(crate) fn split_policy(topic: &str) -> (&str, &str) {
+    let split = topic.strip_prefix(POLICY_MARK).and_then(|rest| rest.split_once('/'));
+    split.filter(|(policy, _)| !is_default_policy(policy)).unwrap_or(("", topic))
+}
 
 /// The names under which a gateway can have stored a topic.
 pub(crate) fn candidates(device: &str, topic: &str) -> Vec<String> {
@@ -115,6 +140,15 @@ mod tests {
                 prop_assert_eq!(name == plain, StreamName::parse(&plain).is_ok());
                 prop_assert_ne!(name, name_of(&other));
             }
+        }
+
+        #[test]
+        fn a_topic_shows_its_policy_and_measurement(
+            policy in "[a-z_.]{0,5}",
+            measurement in "[a-z/ ]{1,9}",
+        ) {
+            let topic = policy_topic(&policy, &measurement);
+            prop_assert_eq!(split_policy(&topic), (policy.as_str(), measurement.as_str()));
         }
 
         #[test]

@@ -110,8 +110,8 @@ fn result_in(streams: &[(&str, &str)], db: &str, query: &str) -> Value {
             source.add(stream, decoded, position);
         }
     }
-    let request =
-        Request { q: query.into(), db: db.into(), epoch: "s".into(), ..Request::default() };
+    let request = Request::from_forms(&format!("epoch=s&db={db}"), b"");
+    let request = Request { q: query.into(), ..request };
     let answer: Value = serde_json::from_slice(&answer(&request, AUTUMN, &source).body).unwrap();
     answer["results"][0].clone()
 }
@@ -160,6 +160,37 @@ fn database_of_a_device_adds_its_measurements() {
     }
     let databases = series_in(&streams, "", "SHOW DATABASES");
     assert_eq!(databases[0]["values"], json!([["weft"], ["hall"], ["shop"]]));
+}
+
+#[test]
+fn retention_policy_selects_its_own_measurements() {
+    let streams = [
+        ("shop/air", "air t=2"),
+        ("shop/door", "door t=3"),
+        ("shop/rp.hourly/air", "air t=4"),
+        ("shop/rp.hourly/means", "means t=5"),
+    ];
+    for (db, from, t) in [
+        ("shop", "air", json!(2)),
+        ("shop", "autogen.air", json!(2)),
+        ("shop", "one_year.air", json!(2)),
+        ("shop", "hourly.air", json!(4)),
+        ("shop", "hourly./^a/", json!(4)),
+        ("shop", "hourly.door", json!(null)),
+        ("shop", "means", json!(null)),
+        ("shop&rp=hourly", "air", json!(4)),
+        ("shop&rp=hourly", "autogen.air", json!(2)),
+        ("weft", "shop.hourly.air", json!(4)),
+        ("weft", r#"hourly."shop/air""#, json!(4)),
+        ("weft", r#""shop/rp.hourly/air""#, json!(4)),
+    ] {
+        let series = series_in(&streams, db, &format!("SELECT t FROM {from}"));
+        assert_eq!((&series[0]["values"][0][1], &series[1]), (&t, &json!(null)), "{db} {from}");
+    }
+    let listed = |query| series_in(&streams, "shop", query)[0]["values"].clone();
+    assert_eq!(listed("SHOW RETENTION POLICIES")[1][0], "hourly");
+    let names = listed("SHOW MEASUREMENTS WITH MEASUREMENT =~ /^(air|means)$/");
+    assert_eq!(names, json!([["air"], ["means"]]));
 }
 
 #[test]
@@ -225,7 +256,7 @@ fn database_changes_no_series_that_full_names_give() {
 #[test]
 fn writer_only_prepares_its_database() {
     let ask = |query: &str| answer_writer(&Request::from_forms(query, b""), "shop");
-    let prepared = ask("q=CREATE DATABASE home; SHOW DATABASES").body;
+    let prepared = ask("q=CREATE DATABASE home WITH NAME autogen; SHOW DATABASES").body;
     assert!(String::from_utf8(prepared).unwrap().contains(r#"[["weft"],["shop"]]"#));
     assert_eq!(ask("q=SHOW DATABASES; SHOW MEASUREMENTS").status, 401);
 }

@@ -112,6 +112,12 @@ pub trait Source {
         false
     }
 
+    /// The names of devices whose streams the reader may see, even before their first reading.
+    #[doc(hidden)]
+    fn devices(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// As [`Self::blocks`], row by row.
     fn rows<'a>(
         &'a self,

@@ -71,6 +71,7 @@ pub(crate) enum Subject {
 /// An item of `FROM` that selects streams.
 pub(crate) struct Measurement {
     pub(crate) database: Option<String>,
+    pub(crate) policy: Option<String>,
     pub(crate) pattern: Pattern,
 }
 

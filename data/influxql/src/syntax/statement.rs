@@ -61,7 +61,11 @@ impl Scanner<'_> {
         }
         self.name()?;
         if self.keyword("WITH") {
-            return Err(Error::unsupported("a retention policy in CREATE DATABASE"));
+            // An export of InfluxDB names each policy. A duration would be a promise to delete.
+            if !self.keyword("NAME") {
+                return Err(Error::unsupported("a setting of a retention policy other than NAME"));
+            }
+            self.name()?;
         }
         Ok(Statement::CreateDatabase)
     }
@@ -112,13 +116,17 @@ impl Scanner<'_> {
         Ok(select)
     }
 
-    /// Reads `name`, `rp.name`, `db.rp.name` or `db..name`, and skips the retention policy.
+    /// Reads `name`, `rp.name`, `db.rp.name` or `db..name`.
     fn measurement(&mut self) -> Result<Measurement> {
         let mut database = None;
         let mut policy = None;
         loop {
             if self.is_at("/") {
-                return Ok(Measurement { database, pattern: Pattern::Regex(self.regex()?) });
+                return Ok(Measurement {
+                    database,
+                    policy,
+                    pattern: Pattern::Regex(self.regex()?),
+                });
             }
             let name = self.name()?;
             if self.is_at("/") || self.is_at("-") {
@@ -129,7 +137,7 @@ impl Scanner<'_> {
             } else if self.symbol(".") {
                 database = policy.replace(name);
             } else {
-                return Ok(Measurement { database, pattern: Pattern::Name(name) });
+                return Ok(Measurement { database, policy, pattern: Pattern::Name(name) });
             }
         }
     }
