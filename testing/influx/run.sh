@@ -1,6 +1,7 @@
 #!/bin/sh
 # Writes the same points to Weft and to InfluxDB 1, and compares the answers to 2,000 generated
 # queries at a node, a gateway and a site. The Python client of InfluxDB writes and reads on all.
+# InfluxDB must also store each point of an export.
 #
 #     sh testing/influx/run.sh                  uses target/release/weft
 #     WEFT=FILE sh testing/influx/run.sh 7 100  with another build, another seed, and 100 queries
@@ -17,4 +18,5 @@ fi
 [ -x "$python/bin/pip" ] || python3 -m venv "$python"
 "$python/bin/pip" install --quiet --disable-pip-version-check influxdb==5.3.2
 export PYTHONPATH="$root/testing/compat"
+"$python/bin/python" -B "$root/testing/influx/export.py" "${WEFT:-$root/target/release/weft}"
 exec "$python/bin/python" -B "$root/testing/influx/compare.py" "${WEFT:-$root/target/release/weft}" "$@"
