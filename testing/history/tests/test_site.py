@@ -121,3 +121,20 @@ class PrivateReadings(WebhookTest):
         values = {message["id"]: message["value"] for message in self.received}
         self.assertEqual(sorted(values.values()), [0, 1, 2, 3, 4])
         self.assertLessEqual(len(self.received), 6)
+
+    def test_readings_that_expire_before_their_export_are_a_gap(self) -> None:
+        """The other streams are still exported."""
+        self.add_device("attic")
+        self.write(("air", 1))
+        export = "export --to archive --once --with-private"
+        self.weft(export)
+        self.write(("air", 2))
+        self.weft("export attic/air")
+        self.weft("device retention attic 1h --yes")
+        until("the retention", lambda: "v=2" not in self.weft("export attic/air --jsonl"))
+        self.add_device("cellar")
+        self.write(("air", 3))
+        self.assertIn("attic/air: the gateway has deleted", self.weft(export, code=5))
+        self.assertEqual(self.values("cellar/air", "archive"), [3])
+        self.assertIn("has gaps", self.weft(f"{export} --accept-gap"))
+        self.assertEqual(self.values("attic/air", "archive"), [1])

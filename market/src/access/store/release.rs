@@ -67,7 +67,12 @@ impl PrivateStore {
         next: u64,
     ) -> Result<Vec<Response>, StoreError> {
         let release = self.frames(stream.clone(), stream.clone(), Time::ZERO, next..u64::MAX, true);
-        Ok(release.await?.frames)
+        let frames = release.await?.frames;
+        // A session skips expired chunks as it skips erased ones. For the owner's own copy, they
+        // are a loss: the copy is meant to outlast the retention.
+        let key = stream.key();
+        let first = self.records.query(move |records| records.first(&key)).await?;
+        Ok(if next < first { vec![Response::Pruned { first }] } else { frames })
     }
 
     async fn frames(

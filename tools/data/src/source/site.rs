@@ -94,7 +94,11 @@ impl Site {
         }
         let client = client_of(&job.node)?;
         let (node, genesis) = open_node(&job.node).await?;
-        if job.once && call::<()>(&client, "POST", &["flush"], &[]).await.is_err() {
+        // The list of the streams reports a missing login.
+        if job.once
+            && let Err(failure) = call::<()>(&client, "POST", &["flush"], &[]).await
+            && failure.exit != Exit::Refused
+        {
             output.note("note: readings that the site has not proved yet are left out");
         }
         Ok(Some(Self { client, node, genesis, output }))
