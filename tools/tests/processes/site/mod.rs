@@ -2,6 +2,7 @@
 
 mod access;
 mod alarms;
+mod answers;
 mod backup;
 mod kills;
 mod owner;
