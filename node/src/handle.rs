@@ -11,9 +11,10 @@ use axum::{
     extract::Request,
     response::{IntoResponse as _, Response},
 };
+use weft_client::host::BodyPosition;
 use weft_core::{
     address::Address,
-    digest::NodeId,
+    digest::{BodyId, NodeId},
     machine::Archive,
     message::PeerAddress,
     time::{Span, Time},
@@ -93,6 +94,11 @@ impl NodeHandle {
         let Some(api) = self.api.get().and_then(Weak::upgrade) else { return false };
         let found = api.read(move |store| visitors::sells(Archive::new(store), &account));
         found.await.unwrap_or(false)
+    }
+
+    /// The ledger position of each body. `None` if the store cannot be read.
+    pub async fn body_positions(&self, bodies: BTreeSet<BodyId>) -> Option<Vec<BodyPosition>> {
+        self.api.get()?.upgrade()?.body_positions(bodies).await.ok()
     }
 
     /// Admits only `nodes` as peers, and disconnects all others. No limit and no ban keeps the

@@ -39,6 +39,7 @@ mod owner;
 mod pages;
 mod public_url;
 mod reach;
+mod readings;
 pub mod rejoined;
 pub mod renewal;
 pub mod restore;

@@ -115,6 +115,8 @@ pub struct Site {
     pub(crate) rights: Arc<Rights>,
     /// One permit, because a report can take some hundred megabytes of memory.
     pub(crate) reports: tokio::sync::Semaphore,
+    /// One permit for each open read of rows.
+    pub(crate) reads: Arc<tokio::sync::Semaphore>,
     /// Held while a link is given, whose Grants meanwhile look like those of a lost link.
     pub(crate) links: tokio::sync::Semaphore,
     /// Held during an approval, so that a repeat sees its result.
@@ -213,6 +215,7 @@ impl Site {
             signers: Signers::default(),
             rights: Rights::open(&plan, node, sales.clone())?,
             sales,
+            reads: Arc::new(tokio::sync::Semaphore::new(crate::readings::READS_MAX)),
             links: tokio::sync::Semaphore::new(1),
             reports: tokio::sync::Semaphore::new(1),
             approvals: tokio::sync::Semaphore::new(1),

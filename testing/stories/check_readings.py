@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import quote
 
 from program import Answer, Ended, StepError
-from rules import Case, Rule, Violation, when
+from rules import Case, Rule, Violation
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -212,8 +212,6 @@ def prove(story: Story, company: Company) -> None:
 def check_stream(story: Story, company: Company, stream: str, *, is_proved: bool) -> None:
     """Reads a stream as its owner, in each way."""
     readings = visible(story, company, stream)
-    device = company.folder.devices.get(stream.partition("/")[0])
-    is_halted = company not in story.world.live()
 
     def probe(reader: Reader) -> Iterable[Violation]:
         try:
@@ -222,9 +220,7 @@ def check_stream(story: Story, company: Company, stream: str, *, is_proved: bool
             # A site may refuse a stream that has nothing left to read.
             if "are sealed" in str(error) and not any(it.is_certain for it in readings):
                 return []
-            lacks_ledger = is_halted and "no current state" in str(error)
-            cases = when(lacks_ledger and device and device.has_switched, Case.SWITCHED_IN_HALT)
-            return [Violation(Rule.WORKS, str(error), cases)]
+            return [Violation(Rule.WORKS, str(error))]
         subject = f"{reader.name} of {stream} at {company.name}"
         expected = Expectation(subject, readings, story.world.sent)
         if reader.gives_statistics:

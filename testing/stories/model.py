@@ -69,7 +69,6 @@ class Device:
     is_public: bool
     token: str = ""
     is_removed: bool = False
-    has_switched: bool = False
 
 
 @dataclass(frozen=True)

@@ -192,6 +192,7 @@ def body_of(route: str, stream: str) -> Any:
         "PATCH /site/v1/devices/{name}": {"enabled": False},
         "POST /site/v1/keys/{name}/signatures": {"bytes": "00"},
         "POST /site/v1/readings/search": {"stream": stream, "since": 0},
+        "POST /site/v1/readings/rows": {"selection": {"stream": stream}},
         "POST /site/v1/reports": {"stream": stream},
         "POST /site/v1/links": {"device": device},
         "PATCH /site/v1/members/{name}": {"blocked": True},

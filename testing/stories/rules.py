@@ -44,7 +44,6 @@ class Case(Enum):
     """A circumstance that the model knows. It never changes what the model expects."""
 
     OLD_REPEAT = "a point was repeated after more than 131,072 others"
-    SWITCHED_IN_HALT = "the owner reads a device that was private, while the ledger stands still"
     FUTURE = "a private reading states a time that is hours ahead"
     FUTURE_REPORTED = "a report has a stream with such a reading"
     FUTURE_BOUGHT = "a buyer asks for a stream with such a reading"

@@ -64,7 +64,6 @@ def add_device(story: Story) -> None:
     if not is_lost:
         claimed[company.name, name] = story.number()
     device = Device(name, claimed[company.name, name], is_public=kind == "public")
-    device.has_switched = bool(removed and removed.has_switched)
     company.succeed(device, inherits=inherits)
     _replace_token(story, company, device, ended)
 
@@ -106,7 +105,6 @@ def toggle_public(story: Story) -> None:
     flag = "--private" if device.is_public else "--public"
     ended = story.host(company).weft("device", "set", device.name, flag, "--json")
     device.is_public = not device.is_public
-    device.has_switched = True
     _replace_token(story, company, device, ended)
 
 

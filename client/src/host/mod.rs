@@ -116,6 +116,8 @@ pub use poster::{
 };
 pub use resolution::{NameScope, Resolution, SignerCache, StreamSigner};
 pub use series_params::{SeriesParams, SeriesParamsError};
+#[doc(hidden)]
+pub use stream_answers::BodyPosition;
 pub use stream_answers::{
     FinalReading, IssuerSummary, StreamPage, StreamSummary, TimePage, TimeQuery,
 };

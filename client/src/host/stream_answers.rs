@@ -109,6 +109,55 @@ pub struct FinalReading {
     pub committed: u64,
 }
 
+/// The fields of a [`FinalReading`] that all readings of one body share.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BodyPosition {
+    #[serde(with = "text")]
+    pub id: TxId,
+    #[serde(with = "text")]
+    pub body: BodyId,
+    pub cursor: Cursor,
+    pub sequence: u64,
+    pub commit: u64,
+    pub leaf: u32,
+    pub committed: u64,
+}
+
+impl BodyPosition {
+    /// For a body that a node has pruned or withholds, and for a reading without a body.
+    pub const UNKNOWN: Self = Self {
+        id: TxId::ZERO,
+        body: BodyId::ZERO,
+        cursor: Cursor::START,
+        sequence: 0,
+        commit: 0,
+        leaf: 0,
+        committed: 0,
+    };
+}
+
+impl FinalReading {
+    /// A reading of the body at `position`, or of the chunk whose batch that body has.
+    #[doc(hidden)]
+    pub const fn at(
+        position: BodyPosition,
+        decoded: Decoded,
+        stream: String,
+        issuer: String,
+    ) -> Self {
+        let BodyPosition { id, body, cursor, sequence, commit, leaf, committed } = position;
+        Self { decoded, stream, issuer, id, body, cursor, sequence, commit, leaf, committed }
+    }
+
+    /// The position of the body.
+    #[doc(hidden)]
+    pub const fn position(&self) -> BodyPosition {
+        let Self { id, body, cursor, sequence, commit, leaf, committed, .. } = *self;
+        BodyPosition { id, body, cursor, sequence, commit, leaf, committed }
+    }
+}
+
 /// Stored readings of one issuer in one stream.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]

@@ -2,7 +2,8 @@
 //!
 //! ```text
 //! reader     joins the queue with the final chunks, for one operation
-//! selection  the rows of a query by time
+//! selection  the rows of a query by time, in memory
+//! parts      the rows of a range of any size, piece by piece
 //! source     the series, for the node of a site
 //! stored     the earlier readings, with which an import compares its own
 //! follower   the readings in the order of their arrival
@@ -17,6 +18,7 @@
 mod catch_up;
 mod chunks;
 mod follower;
+mod parts;
 mod reader;
 mod selection;
 mod source;
@@ -39,12 +41,20 @@ use weft_market::access::{PrivateStore, PrivateStream};
 use weft_series::FurtherSeries;
 
 use self::reader::LiveReader;
-pub use self::{follower::LiveFollower, stored::StoredReadings};
+pub use self::{
+    follower::LiveFollower,
+    parts::{LiveOutline, LivePart, LoadedPart},
+    stored::StoredReadings,
+};
+pub use crate::private::series::FinalBatch;
 use crate::{
     clock::Clock,
     device::{DeviceDirectory, DeviceName},
     lock::lock,
-    private::{ChunkStore, QueryError, series::Outlines},
+    private::{
+        ChunkStore, QueryError,
+        series::{Found, Outlines},
+    },
     queue::{Backlog, Content, CurrentStore, Entry, StoreError},
 };
 
@@ -74,6 +84,10 @@ pub struct LiveRow {
     pub decoded: Decoded,
     /// Whether the batch of the reading is final.
     pub is_proved: bool,
+    /// Place in the order of arrival within the stream. The rows of one chunk share it.
+    pub position: u64,
+    /// The batch of a proved reading.
+    pub batch: Option<FinalBatch>,
 }
 
 /// Selection of the readings of one stream. Times are in ms.
@@ -89,6 +103,8 @@ pub struct LiveQuery {
     pub per_series: bool,
     /// Tags and fields.
     pub selector: Selector,
+    /// Whether the readings that are not proved yet are left out.
+    pub proved_only: bool,
     /// More rows are an error. With 0, only the limit of memory applies.
     pub rows_max: usize,
 }
@@ -146,6 +162,23 @@ impl LiveReading {
     pub fn decode(&self) -> Vec<Decoded> {
         let Reading { time, content_type, bytes } = &self.reading;
         weft_formats::decode(self.stream.as_str(), *content_type, bytes, time.as_millis())
+    }
+}
+
+impl From<Found> for LiveRow {
+    fn from(Found { position, decoded, batch, .. }: Found) -> Self {
+        Self { decoded, is_proved: batch.is_some(), position, batch }
+    }
+}
+
+impl LiveQuery {
+    /// The range of times.
+    pub fn times(&self) -> Range<u64> {
+        self.since.unwrap_or(0)..self.until.unwrap_or(u64::MAX)
+    }
+
+    fn selects(&self, decoded: &Decoded) -> bool {
+        self.times().contains(&decoded.time) && self.selector.matches(decoded)
     }
 }
 

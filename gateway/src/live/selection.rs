@@ -9,7 +9,7 @@ use weft_series::{RowId, Tags};
 use super::{LiveError, LivePage, LiveQuery, LiveRow, reader::LiveReader};
 use crate::private::{
     QueryError,
-    series::{Found, MEMORY_BYTES_MAX, NAME_BYTES, Scanner, Scope, Segment, clip},
+    series::{MEMORY_BYTES_MAX, NAME_BYTES, Scanner, Scope, Segment, clip},
 };
 
 /// Approximate size of a row without its content and values, in bytes.
@@ -32,12 +32,14 @@ pub(super) fn read(
     stream: PrivateStream,
     query: &LiveQuery,
 ) -> Result<LivePage, LiveError> {
-    let times = query.since.unwrap_or(0)..query.until.unwrap_or(u64::MAX);
+    let times = query.times();
     let mut selection = Selection { query, times, groups: BTreeMap::new(), rows: 0, bytes: 0 };
     let layout = reader.with_queued(&stream, |rows| {
+        if query.proved_only {
+            return Ok(());
+        }
         for found in rows {
-            let Found { position, decoded, .. } = found?;
-            selection.add(position, LiveRow { decoded, is_proved: false })?;
+            selection.add(found?.into())?;
             selection.check_count()?;
         }
         Ok::<_, LiveError>(())
@@ -72,9 +74,9 @@ impl Selection<'_> {
             && self.needs(segment, RowId { position: unread.end, ..RowId::at(newest) })
         {
             let start = unread.end.saturating_sub(step).max(unread.start);
-            scanner.visit(scope, start..unread.end, |Found { position, decoded, .. }| {
-                newest = newest.min(decoded.time);
-                self.add(position, LiveRow { decoded, is_proved: true })
+            scanner.visit(scope, start..unread.end, |found| {
+                newest = newest.min(found.decoded.time);
+                self.add(found.into())
             })?;
             self.check_count()?;
             unread.end = start;
@@ -98,16 +100,16 @@ impl Selection<'_> {
         selected.any(|tags| has_room(if self.query.per_series { tags } else { &all }))
     }
 
-    fn add(&mut self, position: u64, row: LiveRow) -> Result<(), QueryError> {
+    fn add(&mut self, row: LiveRow) -> Result<(), QueryError> {
         let Decoded { time, item, part, .. } = row.decoded;
-        if !self.times.contains(&time) || !self.query.selector.matches(&row.decoded) {
+        if !self.query.selects(&row.decoded) {
             return Ok(());
         }
         let tags = if self.query.per_series { row.decoded.series().tags } else { Tags::default() };
         let rows = self.groups.entry(tags).or_default();
         self.rows += 1;
         self.bytes += size(&row.decoded);
-        rows.insert(RowId { time, position, item, part }, row);
+        rows.insert(RowId { time, position: row.position, item, part }, row);
         if self.query.last.is_some_and(|last| rows.len() > last as usize)
             && let Some((_, oldest)) = rows.pop_first()
         {

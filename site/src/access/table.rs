@@ -279,6 +279,7 @@ pub(crate) const TABLE: &[Row] = &[
             "GET /site/v1/series",
             "GET /site/v1/readings.csv",
             "POST /site/v1/readings/search",
+            "POST /site/v1/readings/rows",
             "GET /site/v1/readings/feed",
             "POST /site/v1/readings/signatures",
             "GET /site/v1/readings/streams",

@@ -3,41 +3,30 @@
 //! Invariants: private readings need no ledger. Only the site's gateway and the published signers
 //! of its devices supply public readings, so no other account can raise or end an alarm.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    convert::Infallible,
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeMap, convert::Infallible, sync::Arc, time::Duration};
 
-use tokio::{
-    task::spawn_blocking,
-    time::{Instant, sleep},
-};
+use tokio::time::{Instant, sleep};
 use weft_client::host::{FeedEvent, LedgerCursor, codes};
 use weft_gateway::live::{LiveFollower, LiveQuery};
-use weft_registry::{DeviceFiles, DeviceRecord};
-use weft_sdk::{Decoded, Error, ErrorKind, ReadOptions, SeriesSelector, query::is_sealed};
-use weft_watch::{Event, Finding, Report, SERIES_MAX, Sample, Sensor, selectors_per_field};
+use weft_registry::DeviceRecord;
+use weft_sdk::{Error, query::is_sealed};
+use weft_watch::{Event, Finding, Report, SERIES_MAX, Sample, selectors_per_field};
 
 use super::{
     definition::Definition,
     now,
     state::{LedgerPosition, Positions},
 };
-use crate::{signers, site::Site};
+use crate::{
+    readings::{self, RowQuery, Scope, StreamSearch},
+    signers,
+    site::Site,
+};
 
 /// Private messages gather for up to this time, or up to about this number. Each look at them costs
 /// a read of the erasures, and the gateway announces at most 512.
 const GATHER_TIME: Duration = Duration::from_millis(500);
 const GATHERED_MESSAGES: u32 = 128;
-
-/// The newest reading of each sensor for one field. Has at most one sensor more than a rule takes.
-struct Newest<'a> {
-    definition: &'a Definition,
-    selector: SeriesSelector,
-    samples: BTreeMap<Sensor, Sample>,
-}
 
 /// The positions after all present readings.
 pub(super) async fn end_positions(site: &Site) -> Result<Positions, Error> {
@@ -95,100 +84,45 @@ pub(crate) async fn rewind(site: &Site, commit: u64) -> Result<(), Error> {
 
 /// The devices that are not removed, and whose streams the rule can match.
 pub(super) async fn devices(site: &Site, rule: &Definition) -> Result<Vec<DeviceRecord>, Error> {
-    let registry = site.plan.registry.clone();
-    let files = spawn_blocking(move || DeviceFiles::load(&registry)).await;
-    let mut devices = files.map_err(Error::failed)??.page(None, usize::MAX).devices;
-    let filter = rule.filter()?;
-    let covering = filter.covering();
-    let prefix = covering.prefix();
-    devices.retain(|device| {
-        let start = format!("{}/", device.name);
-        !device.removed && (start.starts_with(prefix) || prefix.starts_with(&start))
-    });
+    let mut devices = readings::devices(site, &rule.filter()?).await?;
+    devices.retain(|device| !device.removed);
     Ok(devices)
 }
 
-/// The newest reading of each series of a rule.
+/// The newest reading of each series of a rule. Each field has at most one sensor more than a rule
+/// takes.
 pub(super) async fn newest(
     site: &Site,
     definition: &Definition,
     devices: &[DeviceRecord],
 ) -> Result<Vec<Sample>, Error> {
-    let mut issuers = BTreeSet::new();
-    for device in devices.iter().filter(|device| !device.private || device.was_public) {
-        issuers.insert(site.gateway.clone());
-        issuers.extend(signers::of_device(site, device.name.as_str()).await?);
-    }
-    let mut samples = Vec::new();
+    let filter = definition.filter()?;
+    let streams = StreamSearch::new(&filter, devices, Scope::Devices).run(site).await?;
+    let mut all = Vec::new();
     for selector in selectors_per_field(&definition.selector()) {
-        let mut newest = Newest { definition, selector, samples: BTreeMap::new() };
-        newest.add_private(site).await?;
-        for issuer in &issuers {
-            match Box::pin(newest.add_public(site, issuer)).await {
-                Err(error) if error.kind() == ErrorKind::NotFound => {}
-                result => result?,
+        let query = RowQuery::from(LiveQuery {
+            last: Some(1),
+            per_series: true,
+            selector: selector.clone(),
+            ..LiveQuery::default()
+        });
+        let mut samples = BTreeMap::new();
+        for stream in &streams {
+            for row in readings::newest(site, stream, &query).await? {
+                let series = row.decoded.series();
+                let time = row.decoded.time;
+                let sample = Sample::new(&row.stream, time, &series, &selector, &definition.when);
+                let Some(mut sample) = sample else { continue };
+                sample.arrived = if row.private { Some(now()) } else { None };
+                // The rows of a stream come oldest first.
+                if samples.len() <= SERIES_MAX || samples.contains_key(&sample.sensor) {
+                    samples.insert(sample.sensor.clone(), sample);
+                }
             }
         }
-        samples.extend(newest.samples.into_values());
+        all.extend(samples.into_values());
     }
-    samples.retain(|sample| {
-        let name = sample.sensor.stream.split('/').next();
-        devices.iter().any(|device| Some(device.name.as_str()) == name)
-    });
-    Ok(samples)
-}
-
-impl Newest<'_> {
-    async fn add_private(&mut self, site: &Site) -> Result<(), Error> {
-        let live = &site.parts()?.live;
-        let filter = self.definition.filter()?;
-        let mut streams = vec![self.definition.stream.clone()];
-        if filter.has_wildcard() {
-            streams = live.streams(filter.covering().prefix()).await.map_err(Error::failed)?;
-            streams.retain(|stream| filter.matches(stream));
-        }
-        for stream in streams {
-            let selector = self.selector.clone();
-            let query =
-                LiveQuery { last: Some(1), per_series: true, selector, ..LiveQuery::default() };
-            for row in live.read(&stream, query).await.map_err(Error::failed)?.rows {
-                self.add(&stream, &row.decoded, Some(now()));
-            }
-        }
-        Ok(())
-    }
-
-    async fn add_public(&mut self, site: &Site, issuer: &str) -> Result<(), Error> {
-        let mut options = ReadOptions::last(1);
-        options.issuer = Some(issuer.to_owned());
-        options.series = self.selector.clone();
-        options.per_series = true;
-        // Leaves the batches of private streams closed.
-        options.sealed = true;
-        let mut readings = site.client.read(&self.definition.stream, &options).await?;
-        while let Some(reading) = readings.next().await? {
-            if !is_sealed(&reading.decoded)
-                && signers::admits(site, &reading.stream, issuer).await?
-            {
-                self.add(&reading.stream, &reading.decoded, None);
-            }
-        }
-        Ok(())
-    }
-
-    fn add(&mut self, stream: &str, decoded: &Decoded, arrived: Option<u64>) {
-        let when = &self.definition.when;
-        let sample = Sample::new(stream, decoded.time, &decoded.series(), &self.selector, when);
-        let Some(mut sample) = sample else { return };
-        sample.arrived = arrived;
-        let is_wanted = match self.samples.get(&sample.sensor) {
-            Some(other) => other.time < sample.time,
-            None => self.samples.len() <= SERIES_MAX,
-        };
-        if is_wanted {
-            self.samples.insert(sample.sensor.clone(), sample);
-        }
-    }
+    Ok(all)
 }
 
 async fn relay_public(site: &Site) -> Result<Infallible, Error> {

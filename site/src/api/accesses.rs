@@ -14,8 +14,8 @@ use weft_gateway::hosted::LoggedAccess;
 use weft_registry::parse_address;
 use weft_sdk::{CommandResult, Error};
 
-use super::{Answer, devices::find_record, readings::failure};
-use crate::site::Site;
+use super::{Answer, devices::find_record};
+use crate::{readings::failure, site::Site};
 
 /// Entries of an answer. Older ones stay in the log.
 const ACCESSES_MAX: u64 = 100;

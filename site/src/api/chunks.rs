@@ -14,8 +14,8 @@ use serde::{Deserialize, Serialize};
 use weft_core::{address::Address, codec::Encode as _, device::AccountRef, digest::KeyId};
 use weft_sdk::Error;
 
-use super::{Answer, readings::failure};
-use crate::site::Site;
+use super::Answer;
+use crate::{readings::failure, site::Site};
 
 #[derive(Serialize)]
 pub(super) struct StreamList {

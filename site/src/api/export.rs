@@ -18,24 +18,26 @@ use axum::{
 use serde::Deserialize;
 use tokio::task::spawn_blocking;
 use weft_client::host::{
-    FinalReading,
     content::table::{CellStyle, WIDE_COLUMNS, parse_columns},
     machine_time,
     time_text::{self, TimeZone},
 };
 use weft_core::time::Time;
-use weft_gateway::live::{LiveError, LiveQuery};
-use weft_sdk::{Decoded, Error, ErrorKind, ReadOptions, query::is_sealed};
+use weft_gateway::live::LiveQuery;
+use weft_sdk::{Error, site::rows::SiteRow};
 use weft_text::parse::wildcard_filter;
 
 use super::{
     Refusal,
     devices::find_record,
-    readings::{READINGS_MAX, failure, parse_filter},
+    readings::{READINGS_MAX, parse_filter},
 };
-use crate::site::Site;
+use crate::{
+    readings::{self, Rows, Scope, StreamSearch},
+    site::Site,
+};
 
-/// Maximum length of a file, and of the public readings behind it, in bytes.
+/// Maximum length of a file, and of the readings behind it, in bytes.
 const BYTES_MAX: usize = 32 << 20;
 
 /// Parameters of `/v1/readings.csv` that ask for the positions or the accounts of the ledger.
@@ -62,12 +64,6 @@ struct TableParams {
     _partial: Option<String>,
 }
 
-struct Reading {
-    decoded: Decoded,
-    stream: String,
-    issuer: String,
-}
-
 enum Columns {
     /// These columns, and then all fields.
     AllAfter(&'static [&'static str]),
@@ -82,15 +78,14 @@ pub(super) async fn download(
     if parse_filter(&params.stream)?.has_wildcard() {
         return Err(Error::usage("a file has one stream").next("write its whole name").into());
     }
-    let readings = read(&site, &params, vec![params.stream.clone()]).await?;
+    let readings = read(&site, &params).await?;
     Ok(respond(readings, Columns::AllAfter(&["time"])).await?)
 }
 
 /// Answers the owner's `/v1/readings.csv` for the private streams of one device, of which the node
 /// has only digests. `None` leaves the request to the node.
-pub(crate) async fn private_table(site: &Site, uri: Uri) -> Result<Option<Response>, Error> {
-    let streams = private_streams(site, &uri).await?;
-    if streams.is_empty() {
+pub(crate) async fn private_table(site: &Arc<Site>, uri: Uri) -> Result<Option<Response>, Error> {
+    if !selects_private_streams(site, &uri).await? {
         return Ok(None);
     }
     let Query(params) = Query::<TableParams>::try_from_uri(&uri).map_err(|error| {
@@ -105,24 +100,22 @@ pub(crate) async fn private_table(site: &Site, uri: Uri) -> Result<Option<Respon
         Some(list) => Columns::Selected(parse_columns(&list)),
         None => Columns::AllAfter(&WIDE_COLUMNS),
     };
-    let readings = read(site, &range, streams).await?;
+    let readings = read(site, &range).await?;
     respond(readings, columns).await.map(Some)
 }
 
-/// The private streams that `uri` selects; none unless its stream begins with the name of a device.
-async fn private_streams(site: &Site, uri: &Uri) -> Result<Vec<String>, Error> {
+/// False unless the stream of `uri` begins with the name of a device.
+async fn selects_private_streams(site: &Site, uri: &Uri) -> Result<bool, Error> {
     let params = Query::<BTreeMap<String, String>>::try_from_uri(uri);
     let params = params.map(|query| query.0).unwrap_or_default();
     let stream = params.get("stream").map_or("", String::as_str);
-    let Ok(filter) = parse_filter(stream) else { return Ok(Vec::new()) };
+    let Ok(filter) = parse_filter(stream) else { return Ok(false) };
     let is_for_ledger = LEDGER_PARAMETERS.iter().any(|name| params.contains_key(*name));
     if is_for_ledger || wildcard_filter(device_of(stream)).is_some() {
-        return Ok(Vec::new());
+        return Ok(false);
     }
-    let live = &site.parts()?.live;
-    let mut names = live.streams(filter.covering().prefix()).await.map_err(failure)?;
-    names.retain(|name| filter.matches(name));
-    Ok(names)
+    let devices = readings::devices(site, &filter).await?;
+    Ok(!StreamSearch::new(&filter, &devices, Scope::Private).run(site).await?.is_empty())
 }
 
 fn device_of(stream: &str) -> &str {
@@ -134,55 +127,21 @@ fn parse_time(text: &str) -> Result<u64, Error> {
     time.map(Time::as_millis).map_err(Error::usage)
 }
 
-/// The private readings of `streams` and the public ones of `params`, the oldest first.
-async fn read(
-    site: &Site,
-    params: &ExportParams,
-    streams: Vec<String>,
-) -> Result<Vec<Reading>, Error> {
+/// The readings of `params`, the oldest first.
+async fn read(site: &Arc<Site>, params: &ExportParams) -> Result<Vec<SiteRow>, Error> {
     let ExportParams { since, until, .. } = *params;
-    let record = find_record(site, device_of(&params.stream)).await?;
-    let mut readings = Vec::new();
-    for stream in streams {
-        let query = LiveQuery { since, until, rows_max: READINGS_MAX, ..LiveQuery::default() };
-        let page = match site.parts()?.live.read(&stream, query).await {
-            Err(LiveError::TooManyRows(_)) => return Err(too_large()),
-            page => page.map_err(failure)?,
-        };
-        readings.extend(page.rows.into_iter().map(|row| Reading {
-            decoded: row.decoded,
-            stream: stream.clone(),
-            issuer: site.gateway.clone(),
-        }));
-        if readings.len() > READINGS_MAX {
-            return Err(too_large());
-        }
-    }
-    if !record.private || record.was_public {
-        match Box::pin(read_public(site, params)).await {
-            Err(error) if error.kind() == ErrorKind::NotFound => {}
-            public => readings.extend(public?),
-        }
-    }
-    readings.sort_by_key(|reading| reading.decoded.time);
-    Ok(readings)
-}
-
-async fn read_public(site: &Site, params: &ExportParams) -> Result<Vec<Reading>, Error> {
-    let mut options = ReadOptions::default();
-    options.since = Some(time_as_text(params.since.unwrap_or(0)));
-    options.until = params.until.map(time_as_text);
-    // Leaves the batches of private readings closed.
-    options.sealed = true;
-    let mut source = site.client.read(&params.stream, &options).await?;
+    let filter = parse_filter(&params.stream)?;
+    let device = [find_record(site, device_of(&params.stream)).await?];
+    let streams = StreamSearch::new(&filter, &device, Scope::Devices).run(site).await?;
+    let query = LiveQuery { since, until, ..LiveQuery::default() };
+    let mut rows = Rows::open(site, streams, query.into()).await?;
     let mut readings = Vec::new();
     let mut bytes = 0;
-    while let Some(reading) = source.next().await? {
-        let FinalReading { decoded, stream, issuer, .. } = reading;
-        if !is_sealed(&decoded) {
+    while let Some(page) = rows.next_page().await? {
+        for SiteRow { decoded, .. } in &page {
             bytes += decoded.text.as_ref().or(decoded.data.as_ref()).map_or(0, String::len);
-            readings.push(Reading { decoded, stream, issuer });
         }
+        readings.extend(page);
         if readings.len() > READINGS_MAX || bytes > BYTES_MAX {
             return Err(too_large());
         }
@@ -190,14 +149,14 @@ async fn read_public(site: &Site, params: &ExportParams) -> Result<Vec<Reading>,
     Ok(readings)
 }
 
-async fn respond(readings: Vec<Reading>, columns: Columns) -> Result<Response, Error> {
+async fn respond(readings: Vec<SiteRow>, columns: Columns) -> Result<Response, Error> {
     let file =
         spawn_blocking(move || encode(&readings, columns)).await.map_err(Error::failed)??;
     let headers = [(CONTENT_TYPE, "text/csv; charset=utf-8"), (CACHE_CONTROL, "no-store")];
     Ok((headers, file).into_response())
 }
 
-fn encode(readings: &[Reading], columns: Columns) -> Result<Vec<u8>, Error> {
+fn encode(readings: &[SiteRow], columns: Columns) -> Result<Vec<u8>, Error> {
     let style = CellStyle::Guarded;
     let (header, selected) = match columns {
         Columns::Selected(names) => (names.clone(), names),
@@ -212,7 +171,7 @@ fn encode(readings: &[Reading], columns: Columns) -> Result<Vec<u8>, Error> {
 
     let mut file = csv::Writer::from_writer(Vec::new());
     file.write_record(header.iter().map(|name| style.name(name))).map_err(Error::failed)?;
-    for Reading { decoded, stream, issuer } in readings {
+    for SiteRow { decoded, stream, issuer, .. } in readings {
         for mut row in style.wide_rows(decoded, &selected) {
             let origin = [time_as_text(decoded.time), style.name(stream), issuer.clone()];
             row.extend(WIDE_COLUMNS.map(str::to_owned).into_iter().zip(origin));

@@ -106,6 +106,7 @@ fn routes() -> Vec<Route> {
         Route::new(Method::GET, "/readings.csv", export::download),
         Route::new(Method::POST, "/counts", devices::count),
         Route::new(Method::POST, "/readings/search", readings::search),
+        Route::new(Method::POST, "/readings/rows", readings::rows),
         Route::new(Method::POST, "/readings/signatures", keys::sign_reader),
         Route::new(Method::GET, "/readings/feed", readings::feed),
         Route::new(Method::GET, "/readings/streams", chunks::list),

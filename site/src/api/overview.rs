@@ -2,25 +2,25 @@
 //!
 //! Invariant: size and number of reads of an answer have limits, whatever the site has.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, slice, sync::Arc};
 
 use axum::{
     Json,
     extract::{Path, Query, State, rejection::QueryRejection},
 };
 use serde::{Deserialize, Serialize};
-use weft_client::host::{NameScope, StreamPattern, content::NamedValue, machine_time};
+use weft_client::host::{content::NamedValue, machine_time};
 use weft_gateway::live::LiveQuery;
 use weft_registry::{CommandDefinition, CommandName, DeviceRecord};
-use weft_sdk::{Decoded, Error, Tags, query::is_sealed};
+use weft_sdk::{Error, Tags, site::rows::SiteRow};
 
-use super::{Answer, devices::find_record, readings::failure};
+use super::{Answer, devices::find_record, readings::parse_filter};
 use crate::{
     alarms::{
         ListedRule,
         views::{self, Limits, OpenAlarms},
     },
-    signers,
+    readings::{Scope, StreamSearch, newest},
     site::Site,
 };
 
@@ -146,18 +146,8 @@ async fn summarize(
     selection: &Selection,
     streams_max: usize,
 ) -> Result<DeviceSummary, Error> {
-    let mut streams = Vec::new();
-    if record.has_private_readings() {
-        streams.extend(newest_private(site, &record, selection, streams_max + 1).await?);
-    }
-    if !record.private || record.was_public {
-        streams.extend(newest_public(site, &record, selection).await?);
-    }
-    // A stream can have both kinds, of which the newer reading stays.
-    streams.sort_by(|a, b| {
-        a.stream.cmp(&b.stream).then(a.tags.cmp(&b.tags)).then(b.time.cmp(&a.time))
-    });
-    streams.dedup_by(|a, b| a.stream == b.stream && a.tags == b.tags);
+    let mut streams = newest_readings(site, &record, selection, streams_max + 1).await?;
+    streams.sort_by(|a, b| a.stream.cmp(&b.stream).then(a.tags.cmp(&b.tags)));
     let has_more_streams = streams.len() > streams_max;
     streams.truncate(streams_max);
     Ok(DeviceSummary {
@@ -173,56 +163,35 @@ async fn summarize(
     })
 }
 
-async fn newest_private(
+/// The newest reading of the first `count` streams, and for a private one of each set of tags.
+async fn newest_readings(
     site: &Site,
     record: &DeviceRecord,
     selection: &Selection,
     count: usize,
 ) -> Result<Vec<NewestReading>, Error> {
-    let live = &site.parts()?.live;
-    let mut names = live.streams(&format!("{}/", record.name)).await.map_err(failure)?;
-    names.retain(|name| selection.matches(name) && selection.is_later(name));
-    let mut newest = Vec::new();
-    for name in names.into_iter().take(count) {
-        let query = LiveQuery { last: Some(1), ..LiveQuery::default() };
-        let mut rows = live.read(&name, query.clone()).await.map_err(failure)?.rows;
+    let filter = parse_filter(&format!("{}/*", record.name))?;
+    let search = StreamSearch {
+        is_wanted: &|name| selection.matches(name),
+        after: &selection.after,
+        limit: count,
+        ..StreamSearch::new(&filter, slice::from_ref(record), Scope::Devices)
+    };
+    let of_stream = LiveQuery { last: Some(1), ..LiveQuery::default() };
+    let of_series = LiveQuery { per_series: true, rows_max: STREAMS_MAX, ..of_stream.clone() };
+    let mut found = Vec::new();
+    for stream in search.run(site).await? {
+        let mut rows = newest(site, &stream, &of_stream.clone().into()).await?;
         // Beyond the limits of such a query, the stream keeps its one newest reading.
-        if rows.iter().any(|row| !row.decoded.series().tags.is_empty())
-            && let Ok(page) = live
-                .read(&name, LiveQuery { per_series: true, rows_max: STREAMS_MAX, ..query })
-                .await
+        if stream.has_private
+            && rows.iter().any(|row| !row.decoded.series().tags.is_empty())
+            && let Ok(all) = newest(site, &stream, &of_series.clone().into()).await
         {
-            rows = page.rows;
+            rows = all;
         }
-        newest.extend(rows.iter().map(|row| NewestReading::new(name.clone(), None, &row.decoded)));
+        found.extend(rows.into_iter().map(NewestReading::new));
     }
-    Ok(newest)
-}
-
-/// Any account can post under the name of a device, so only its own key and its signers count.
-async fn newest_public(
-    site: &Site,
-    record: &DeviceRecord,
-    selection: &Selection,
-) -> Result<Vec<NewestReading>, Error> {
-    let mut signers = vec![site.gateway.clone()];
-    signers.extend(record.claim.as_ref().map(|claim| claim.address.clone()));
-    let scope = NameScope::of_callers([signers.clone(), vec![site.owner.clone()]].concat());
-    let pattern: StreamPattern = format!("{}/*", record.name).parse().map_err(Error::failed)?;
-    let after = Some(selection.after.as_str()).filter(|after| !after.is_empty());
-    let page = site.node_client().streams_in(&scope, Some(&pattern), after).await?;
-    let mut newest = Vec::new();
-    for stream in page.streams {
-        if let Some(last) = stream.last
-            && (signers.contains(&stream.issuer)
-                || signers::admits(site, &stream.name, &stream.issuer).await?)
-            && selection.matches(&stream.name)
-            && !is_sealed(&last.decoded)
-        {
-            newest.push(NewestReading::new(stream.name, Some(stream.issuer), &last.decoded));
-        }
-    }
-    Ok(newest)
+    Ok(found)
 }
 
 impl Selection {
@@ -236,7 +205,7 @@ impl Selection {
 }
 
 impl NewestReading {
-    fn new(stream: String, issuer: Option<String>, decoded: &Decoded) -> Self {
+    fn new(SiteRow { decoded, stream, issuer, private, .. }: SiteRow) -> Self {
         let series = decoded.series();
         let values = series.fields.into_iter().take(VALUES_MAX).map(|field| NamedValue {
             name: field.name,
@@ -246,7 +215,7 @@ impl NewestReading {
         });
         Self {
             stream,
-            issuer,
+            issuer: if private { None } else { Some(issuer) },
             time: decoded.time,
             age_ms: machine_time().as_millis().saturating_sub(decoded.time),
             tags: series.tags,

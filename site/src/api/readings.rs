@@ -2,28 +2,32 @@
 //!
 //! Invariant: these routes need no ledger, so the owner reads during a standstill.
 
-use std::{convert::Infallible, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use axum::{
     Json,
     body::Body,
     extract::{Query, State, rejection::QueryRejection},
-    http::header::CONTENT_TYPE,
     response::{IntoResponse as _, Response},
 };
-use futures_util::{StreamExt as _, stream};
-use serde::Deserialize;
-use tokio::{task::spawn_blocking, time::timeout};
+use futures_util::{Stream, StreamExt as _, stream};
+use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
 use weft_client::host::{SeriesParams, StreamFilter, machine_time, series::Selector};
-use weft_gateway::live::{LiveError, LiveFollower, LiveQuery};
-use weft_registry::DeviceFiles;
+use weft_gateway::live::{LiveFollower, LiveQuery};
 use weft_sdk::{
     Error, ErrorKind, SeriesPage,
-    site::api::{FeedLine, LiveStream, ReadingsPage, ReadingsRequest, SiteReading},
+    site::{
+        api::{FeedLine, LiveStream, ReadingsPage, ReadingsRequest, SiteProblem, SiteReading},
+        rows::{RowsHead, RowsLine, RowsRequest, order_by_ledger},
+    },
 };
 
 use super::{Answer, JsonBody, Refusal};
-use crate::site::{Site, stalled_since};
+use crate::{
+    readings::{self, RowQuery, Rows, Scope, StreamSearch, failure},
+    site::{Site, stalled_since},
+};
 
 /// Maximum readings of an answer: a month of one reading every 30 s.
 pub(super) const READINGS_MAX: usize = 100_000;
@@ -41,47 +45,66 @@ pub(super) struct FeedParams {
     after: Option<u64>,
 }
 
+/// Only private readings, in one document.
 pub(super) async fn search(
     State(site): State<Arc<Site>>,
     JsonBody(request): JsonBody<ReadingsRequest>,
 ) -> Answer<ReadingsPage> {
-    let live = &site.parts()?.live;
     let filter = parse_filter(&request.stream)?;
-    let mut names = live.streams(filter.covering().prefix()).await.map_err(failure)?;
-    names.retain(|name| filter.matches(name));
+    let devices = readings::devices(&site, &filter).await?;
+    let selection = selection_of(request);
     let stalled_since = stalled_since(&site.node);
     let mut page = ReadingsPage { stalled_since, ..ReadingsPage::default() };
-    if names.is_empty() {
-        return Ok(Json(page));
-    }
-
-    let registry = site.plan.registry.clone();
-    let files = spawn_blocking(move || DeviceFiles::load(&registry)).await;
-    let files = files.map_err(Error::failed)??;
-    let tags = request.tags.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
-    let selector = Selector::new(tags, request.fields);
-    for name in names {
-        let query = LiveQuery {
-            since: request.since,
-            until: request.until,
-            last: request.last,
-            per_series: request.per_series,
-            selector: selector.clone(),
-            rows_max: READINGS_MAX - page.readings.len(),
-        };
-        let found = live.read(&name, query).await.map_err(failure)?;
+    for stream in StreamSearch::new(&filter, &devices, Scope::Private).run(&site).await? {
+        let query = LiveQuery { rows_max: READINGS_MAX - page.readings.len(), ..selection.clone() };
+        let found = site.parts()?.live.read(&stream.name, query).await.map_err(failure)?;
         page.readings.extend(found.rows.into_iter().map(|row| SiteReading {
             decoded: row.decoded,
-            stream: name.clone(),
+            stream: stream.name.clone(),
             proved: row.is_proved,
         }));
-        let device = name.split('/').next().and_then(|device| device.parse().ok());
-        let record = device.and_then(|device| files.record(&device));
-        let has_public = record.is_none_or(|record| !record.private || record.was_public);
         let erased = found.erased.iter().map(|span| (span.start, span.end)).collect();
-        page.streams.push(LiveStream { name, has_public, erased });
+        page.streams.push(LiveStream {
+            has_public: stream.has_public(),
+            name: stream.name,
+            erased,
+        });
     }
     Ok(Json(page))
+}
+
+/// All readings of the streams that have private ones, in lines.
+pub(super) async fn rows(
+    State(site): State<Arc<Site>>,
+    JsonBody(request): JsonBody<RowsRequest>,
+) -> Result<Response, Refusal> {
+    let RowsRequest { selection, proved_only, positions } = request;
+    let filter = parse_filter(&selection.stream)?;
+    let mut devices = readings::devices(&site, &filter).await?;
+    devices.retain(|device| device.claim.is_some() && device.has_private_readings());
+    let streams = StreamSearch::new(&filter, &devices, Scope::Private).run(&site).await?;
+    let selection = LiveQuery { proved_only, ..selection_of(selection) };
+    let rows =
+        Rows::open(&site, streams, RowQuery { selection, with_positions: positions }).await?;
+    let head = RowsLine::Head(RowsHead {
+        streams: rows.streams.clone(),
+        devices: devices.iter().map(|device| device.name.to_string()).collect(),
+        stalled_since: stalled_since(&site.node),
+    });
+    let later = stream::unfold(Some(rows), move |rows| async move {
+        let mut rows = rows?;
+        Some(match rows.next_page().await {
+            Ok(Some(mut page)) => {
+                if proved_only && positions {
+                    order_by_ledger(&mut page);
+                }
+                (RowsLine::Rows(page), Some(rows))
+            }
+            Ok(None) => (RowsLine::End { pruned_before: rows.pruned_before }, None),
+            Err(error) => (RowsLine::Error(SiteProblem::from(&error)), None),
+        })
+    });
+    Ok(respond_in_lines(stream::iter([head]).chain(later)))
 }
 
 /// As `/v1/series`, for private streams only. The open node of a demo does not have them.
@@ -120,10 +143,7 @@ pub(super) async fn feed(
         }
         Some((line(&follower, readings), follower))
     });
-    let body = Body::from_stream(stream::iter([first]).chain(later).map(Ok::<_, Infallible>));
-    // By default, nginx would delay the lines until its buffer is full.
-    let unbuffered = [("x-accel-buffering", "no")];
-    Ok(([(CONTENT_TYPE, "application/x-ndjson")], unbuffered, body).into_response())
+    Ok(respond_in_lines(stream::iter([first]).chain(later)))
 }
 
 pub(super) async fn flush(State(site): State<Arc<Site>>) -> Answer<()> {
@@ -145,16 +165,24 @@ pub(crate) async fn prove_waiting(site: &Site) -> Result<(), Error> {
     }
 }
 
-fn line(follower: &LiveFollower, readings: Vec<SiteReading>) -> String {
-    let line = FeedLine { position: follower.position().to_string(), readings };
-    serde_json::to_string(&line).expect("a decoded reading is valid JSON") + "\n"
+fn line(follower: &LiveFollower, readings: Vec<SiteReading>) -> FeedLine {
+    FeedLine { position: follower.position().to_string(), readings }
+}
+
+fn respond_in_lines(lines: impl Stream<Item: Serialize> + Send + 'static) -> Response {
+    let lines = lines.map(|line| serde_json::to_string(&line).map(|text| text + "\n"));
+    // By default, nginx would delay the lines until its buffer is full.
+    let headers = [("content-type", "application/x-ndjson"), ("x-accel-buffering", "no")];
+    (headers, Body::from_stream(lines)).into_response()
+}
+
+fn selection_of(request: ReadingsRequest) -> LiveQuery {
+    let ReadingsRequest { since, until, last, per_series, tags, fields, .. } = request;
+    let tags = tags.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+    let selector = Selector::new(tags, fields);
+    LiveQuery { since, until, last, per_series, selector, ..LiveQuery::default() }
 }
 
 pub(crate) fn parse_filter(text: &str) -> Result<StreamFilter, Error> {
     text.parse().map_err(|error| Error::usage(format!("invalid stream {text:?}: {error}")))
-}
-
-pub(super) fn failure(error: LiveError) -> Error {
-    let kind = if error.is_temporary() { ErrorKind::Unreachable } else { ErrorKind::Usage };
-    Error::new(kind, error)
 }

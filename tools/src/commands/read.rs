@@ -68,12 +68,17 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     options.per_series |= args.per_series && options.last.is_some();
     let zone = time_zone(options.local)?;
     let has_all_issuers = options.issuer.as_deref() == Some(ALL_ISSUERS);
-    if args.is_live(output)
-        && let Some(readings) = client.internal().read_live(&args.stream, &options).await?
-    {
+    let mut rows = if args.is_live(output) {
+        client.internal().read_live(&args.stream, &options).await?
+    } else {
+        client.internal().read(&args.stream, &options, committee).await?
+    };
+    if rows.is_live() {
         let is_pattern = options.pattern || wildcard_filter(&args.stream).is_some();
-        for reading in &readings {
-            output.show(reading, || {
+        let mut count = 0;
+        while let Some(reading) = rows.next_live().await? {
+            count += 1;
+            output.show(&reading, || {
                 let mut cells =
                     vec![time_text::format(Time::from_millis(reading.decoded.time), &zone)];
                 cells.extend(is_pattern.then(|| foreign::line(&reading.stream).into()));
@@ -82,10 +87,9 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
                 cells.join("  ")
             })?;
         }
-        note_if_empty(readings.len(), &options, output);
+        note_if_empty(count, &options, output);
         return Ok(());
     }
-    let mut rows = client.internal().read(&args.stream, &options, committee).await?;
     while let Some(reading) = rows.next().await? {
         output.show(&reading, || {
             let mut cells = vec![time_text::format(Time::from_millis(reading.decoded.time), &zone)];

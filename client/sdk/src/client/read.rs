@@ -7,7 +7,8 @@ use weft_client::host::{FinalReading, StreamPage, StreamSummary, series::SeriesP
 use super::{Client, internal::read::Rows};
 use crate::{
     Error, ErrorKind,
-    query::{Query, ReadOptions, is_sealed, sealed_advice},
+    files::contexts,
+    query::{Query, ReadOptions, is_sealed, own_site::OwnSite, sealed_advice},
 };
 
 /// The readings of a query, oldest first. It fetches them page by page.
@@ -38,7 +39,8 @@ impl Client {
     /// fails with the code `ambiguous`; a pattern omits such a stream, with a note.
     ///
     /// The key of the owner, or one with a Grant, opens a private stream. A query that finds only
-    /// readings which it cannot open fails with the code `sealed`.
+    /// readings which it cannot open fails with the code `sealed`. With a login, the site sends its
+    /// own private readings in one answer of any size, unless a committee is set.
     pub async fn read(&self, stream: &str, options: &ReadOptions) -> Result<Readings, Error> {
         let rows = self.internal().read(stream, options, None).await?;
         Ok(Readings { rows, sealed: 0, has_readings: false, has_ended: false })
@@ -62,6 +64,10 @@ impl Client {
         let mut query =
             Query::new(self.node.clone(), stream, options, self.settings.key.clone()).await?;
         query.private.registry = self.registry_path();
+        query.site = self.internal().site().map(|client| {
+            let has_key_of_login = contexts::active().is_ok_and(|it| it.key == self.settings.key);
+            OwnSite { client, is_trusted: has_key_of_login && self.settings.committee.is_none() }
+        });
         Ok(query)
     }
 }

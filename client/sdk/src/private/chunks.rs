@@ -32,6 +32,9 @@ use crate::{Error, ErrorKind, Notes};
 /// Pause before a new connection of a reader that follows.
 const RECONNECT_PAUSE: Duration = Duration::from_secs(1);
 
+pub(crate) const CUT_NOTE: &str = "note: some readings are not proved: others in their batch are \
+                                   erased, or earlier than the grant allows";
+
 /// A session that reads chunks.
 pub struct ChunkReader {
     gateway: Arc<RemoteGateway>,
@@ -250,10 +253,7 @@ impl ChunkReader {
     pub async fn prove(&mut self, posted: &PostedBatch) -> Result<bool, Error> {
         if posted.is_cut {
             if !mem::replace(&mut self.has_noted_cut, true) {
-                self.notes.note(
-                    "note: some readings are not proved: others in their batch are erased, or \
-                     earlier than the grant allows",
-                );
+                self.notes.note(CUT_NOTE);
             }
             return Ok(false);
         }

@@ -1,7 +1,8 @@
 //! Stream patterns: runs one query per matching stream, and merges the readings by time.
 //!
 //! Invariant: each stream contributes the readings that its own name would select. The sensor
-//! of the name, `--last` and `--at` therefore apply per stream.
+//! of the name, `--last` and `--at` therefore apply per stream. The user's site answers for its
+//! private streams, which then have no query of their own.
 
 use std::{collections::BTreeMap, sync::Arc, vec};
 
@@ -12,8 +13,8 @@ use weft_client::host::{
 use weft_core::{time::Time, tx::StreamName};
 use weft_text::parse::wildcard_filter;
 
-use super::{PAGE_READINGS, Query};
-use crate::{Error, ErrorKind, Notes};
+use super::{PAGE_READINGS, Query, own_site::SiteRows};
+use crate::{Error, ErrorKind, Notes, site::rows::SiteRow};
 
 /// Maximum number of streams of a pattern. A wider pattern is refused.
 pub const STREAMS_MAX: usize = 10_000;
@@ -35,6 +36,9 @@ pub struct MergedQuery {
     heads: BTreeMap<ReadingOrder, FinalReading>,
     /// Numbers of the streams that need a head.
     unread: Vec<usize>,
+    /// The whole query, with the rows of the user's site. `None` unless that has such a stream.
+    pub(super) site: Option<Box<(Query, SiteRows)>>,
+    site_head: Option<SiteRow>,
     pub is_pattern: bool,
     /// The latest `pruned_before` of all pages so far.
     pub pruned_before: Option<u64>,
@@ -45,15 +49,48 @@ pub struct MergedQuery {
 impl MergedQuery {
     /// Finds the streams that the name in `query` stands for.
     pub async fn open(query: &Query, notes: Notes) -> Result<Self, Error> {
+        Self::open_with(query, true, notes).await
+    }
+
+    /// As [`Self::open`]. Without `positions`, the rows of a site lack their ledger positions.
+    pub(super) async fn open_with(
+        query: &Query,
+        positions: bool,
+        notes: Notes,
+    ) -> Result<Self, Error> {
         let filter = query.selector.pattern(query.is_forced_pattern, notes).await;
-        let (names, listed_pruning) = match &filter {
-            Some(filter) => list(query, filter, notes).await?,
+        // The site would read the name of a stream such as `a/*` as a pattern.
+        let is_misread = filter.is_none() && wildcard_filter(query.stream.as_str()).is_some();
+        let mut site = None;
+        if !is_misread {
+            site = Box::pin(SiteRows::open(query, positions, notes)).await?;
+        }
+        let is_answered = |name: &str| site.as_ref().is_some_and(|it| it.streams.contains(name));
+        let has_site_streams = site.as_ref().is_some_and(|site| !site.streams.is_empty());
+
+        let (mut names, listed_pruning) = match &filter {
             None => (vec![(query.stream.clone(), None)], None),
+            Some(filter) => match list(query, filter, notes).await {
+                // The ledger learns of a private stream with its first proof.
+                Err(error) if has_site_streams && error.kind() == ErrorKind::NotFound => {
+                    (Vec::new(), None)
+                }
+                Err(error) if has_site_streams && query.with_unproved => {
+                    notes.note(&format!("warning: other readings are missing: {error}"));
+                    (Vec::new(), None)
+                }
+                listed => listed?,
+            },
         };
-        let limit = (BUFFERED_READINGS / names.len()).min(PAGE_READINGS.into()).try_into().ok();
+        names.retain(|(name, _)| !is_answered(name.as_str()));
+        let limit = BUFFERED_READINGS / names.len().max(1);
+        let limit = limit.min(PAGE_READINGS.into()).try_into().ok();
         let start = |(stream, summary)| {
             let mut query = Query { stream, summary, ..query.clone() };
             query.selection.limit = limit;
+            // The gateway has nothing for this stream, and could not say so during a standstill.
+            query.private.sealed |=
+                site.as_ref().is_some_and(|site| site.has_device_of(query.stream.as_str()));
             (query, vec::IntoIter::default())
         };
         let unread = (0..names.len()).rev().collect();
@@ -63,11 +100,16 @@ impl MergedQuery {
             streams,
             heads: BTreeMap::new(),
             unread,
+            site: None,
+            site_head: None,
             is_pattern,
             pruned_before: None,
             listed_pruning,
         };
-        if is_pattern {
+        if has_site_streams {
+            merged.site = site.map(|rows| Box::new((query.clone(), rows)));
+        }
+        if is_pattern && !merged.streams.is_empty() {
             merged.take_listed_readings(query).await;
         }
         Ok(merged)
@@ -103,18 +145,12 @@ impl MergedQuery {
         }
     }
 
-    /// Leaves out the private readings of the streams for which `has_public` has an answer, and so
-    /// the whole stream if that answer is false.
-    pub(crate) fn leave_private(&mut self, has_public: impl Fn(&str) -> Option<bool>) {
-        for (query, _) in &mut self.streams {
-            if let Some(has_public) = has_public(query.stream.as_str()) {
-                query.private.sealed = true;
-                query.is_complete |= !has_public;
-            }
-        }
+    /// Whether the user's site answers for one of the streams.
+    pub const fn has_site_streams(&self) -> bool {
+        self.site.is_some()
     }
 
-    /// The query of each stream, sorted by name.
+    /// The query of each other stream, sorted by name.
     pub fn queries(&self) -> impl Iterator<Item = &Query> {
         self.streams.iter().map(|(query, _)| query)
     }
@@ -131,15 +167,54 @@ impl MergedQuery {
                 return false;
             }
         }
-        true
+        self.site.is_none()
     }
 
-    pub const fn stream_count(&self) -> usize {
-        self.streams.len()
+    pub fn stream_count(&self) -> usize {
+        self.streams.len() + self.site.as_deref().map_or(0, |(_, rows)| rows.streams.len())
     }
 
     /// Returns the next reading by time, then by ledger position.
     pub async fn next_reading(&mut self, notes: Notes) -> Result<Option<FinalReading>, Error> {
+        Ok(self.next_row(notes).await?.map(FinalReading::from))
+    }
+
+    /// As [`Self::next_reading`], with the mark of a reading that is not proved yet.
+    pub async fn next_row(&mut self, notes: Notes) -> Result<Option<SiteRow>, Error> {
+        let is_live = self.site.as_deref().is_some_and(|(query, _)| query.with_unproved);
+        while let Err(error) = self.fill_heads(notes).await {
+            if !is_live {
+                return Err(error);
+            }
+            // The owner's own readings must not depend on the ledger or on a partner.
+            if error.kind() != ErrorKind::NotFound {
+                notes.note(&format!("warning: other readings are missing: {error}"));
+                self.unread.clear();
+            }
+        }
+        if self.site_head.is_none()
+            && let Some((query, rows)) = self.site.as_deref_mut()
+        {
+            self.site_head = rows.next(query, notes).await?;
+        }
+        if let Some(SiteRow { decoded, position, .. }) = &self.site_head {
+            // A live reading can lack a position, so each of them follows the others of its time.
+            let (commit, leaf) = match position {
+                Some(position) if !is_live => (position.commit, position.leaf),
+                _ => (u64::MAX, 0),
+            };
+            let order = (decoded.time, commit, leaf, decoded.item, decoded.part, usize::MAX);
+            if self.heads.keys().next().is_none_or(|other| order < *other) {
+                return Ok(self.site_head.take());
+            }
+        }
+        let Some(((.., number), reading)) = self.heads.pop_first() else { return Ok(None) };
+        self.unread.push(number);
+        Ok(Some(reading.into()))
+    }
+
+    /// A stream that fails gets no further head.
+    async fn fill_heads(&mut self, notes: Notes) -> Result<(), Error> {
         while let Some(number) = self.unread.pop()
             && let Some((query, readings)) = self.streams.get_mut(number)
         {
@@ -153,9 +228,7 @@ impl MergedQuery {
                 self.unread.push(number);
             }
         }
-        let Some(((.., number), reading)) = self.heads.pop_first() else { return Ok(None) };
-        self.unread.push(number);
-        Ok(Some(reading))
+        Ok(())
     }
 }
 

@@ -3,12 +3,14 @@
 pub(crate) mod issuers;
 mod merge;
 mod mixed;
-pub(crate) mod newest;
+pub mod newest;
 mod options;
+pub(crate) mod own_site;
 pub(crate) mod proof;
 mod search;
 mod selector;
 mod shared;
+pub mod sorter;
 mod summaries;
 
 use std::{
@@ -65,6 +67,9 @@ pub struct Query {
     pub selection: TimeQuery,
     pub filter: SeriesFilter,
     pub private: PrivateAccess,
+    pub(crate) site: Option<own_site::OwnSite>,
+    /// Whether a [`MergedQuery`] has the readings that the user's site has not proved yet.
+    pub with_unproved: bool,
     /// Whether the name is a pattern, even if a stream has exactly this name.
     is_forced_pattern: bool,
     /// The entry in the list of a pattern. An ambiguous name then causes only a note.
@@ -123,6 +128,8 @@ impl Query {
             selection,
             filter: SeriesFilter::new(args.series.clone(), args.per_series),
             private,
+            site: None,
+            with_unproved: false,
             is_forced_pattern: args.pattern,
             summary: None,
             received: 0,

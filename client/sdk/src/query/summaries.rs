@@ -8,9 +8,11 @@ use weft_client::host::{
     FinalReading, SeriesRequest, codes,
     series::{Intervals, RunningSeries, SeriesPage, SeriesQuery},
 };
-use weft_core::time::Time;
+use weft_core::{time::Time, tx::StreamName};
 
-use super::{MergedQuery, PAGE_READINGS, Query, is_sealed, retry, sealed_advice};
+use super::{
+    MergedQuery, PAGE_READINGS, Query, is_sealed, own_site::SiteRows, retry, sealed_advice,
+};
 use crate::{
     Error, ErrorKind, Notes,
     argument::{AT, EVERY, LAST, SINCE, UNTIL},
@@ -61,7 +63,11 @@ impl Query {
             sealed: 0,
             notes,
         };
-        let merged = MergedQuery::open(self, notes).await?;
+        let mut merged = MergedQuery::open_with(self, false, notes).await?;
+        if let Some(site) = merged.site.take() {
+            let (_, rows) = *site;
+            Box::pin(summaries.add_from_site(self, rows)).await?;
+        }
         let mut shared = Vec::new();
         let mut single = Vec::new();
         for query in merged.queries() {
@@ -126,6 +132,28 @@ impl Summaries {
         }
         self.sealed += usize::from(has_sealed);
         self.add_page(running.finish())
+    }
+
+    /// Reads one stream at a time, so that the limit of intervals also bounds the memory.
+    async fn add_from_site(&mut self, whole: &Query, rows: SiteRows) -> Result<(), Error> {
+        let names = rows.streams.clone();
+        let mut only = if names.len() == 1 { Some(rows) } else { None };
+        for name in names {
+            let stream = StreamName::parse(&name).map_err(Error::failed)?;
+            let query = Query { stream, ..whole.clone() };
+            let rows = match only.take() {
+                Some(rows) => Some(rows),
+                None => SiteRows::open(&query, false, Notes::NONE).await?,
+            };
+            let Some(rows) = rows else {
+                self.add_stream(&query).await?;
+                continue;
+            };
+            let mut running = RunningSeries::new(self.query.clone(), &name);
+            rows.summarise(&query, &mut running, self.notes).await?;
+            self.add_page(running.finish())?;
+        }
+        Ok(())
     }
 
     /// Returns false unless the stream is bought, or is private and open to the user.

@@ -163,6 +163,16 @@ impl SiteClient {
         self.send(SiteRequest { method: "GET", path, query, body: None, timeout: None }).await
     }
 
+    /// As [`Self::download`], for a request with a body.
+    pub(super) async fn post_for_stream(
+        &self,
+        path: &[&str],
+        body: &(impl Serialize + Sync),
+    ) -> Result<SiteAnswer, Error> {
+        let body = Some(serde_json::to_vec(body).map_err(Error::usage)?);
+        self.send(SiteRequest { method: "POST", path, query: &[], body, timeout: None }).await
+    }
+
     /// Follows the private streams that match `stream`, from the return of this call on.
     pub async fn feed(&self, stream: &str, notes: Notes) -> Result<SiteFeed, Error> {
         self.feed_after(stream, None, notes).await

@@ -11,6 +11,7 @@ pub mod finder;
 pub(crate) mod key;
 pub mod reader;
 pub mod rights;
+pub mod rows;
 pub mod sales;
 
 pub use self::{

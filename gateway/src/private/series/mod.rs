@@ -43,6 +43,7 @@ use weft_market::{
 };
 use weft_series::SeriesError;
 
+pub use self::scanner::FinalBatch;
 pub(crate) use self::{
     catalog::NAME_BYTES,
     index::maintain_index,

@@ -5,7 +5,7 @@
 use std::{ops::Range, time::Instant};
 
 use tokio::{runtime::Handle, sync::watch};
-use weft_core::{market::batch::Reading, time::Time, tx::StreamName};
+use weft_core::{digest::BodyId, market::batch::Reading, time::Time, tx::StreamName};
 use weft_formats::Decoded;
 use weft_market::access::{PrivateStore, PrivateStream};
 
@@ -33,6 +33,17 @@ pub(crate) struct Found {
     /// Time of the message, in ms. SenML records and points have times of their own.
     pub(crate) sent: u64,
     pub(crate) decoded: Decoded,
+    /// `None` for a reading of the queue.
+    pub(crate) batch: Option<FinalBatch>,
+}
+
+/// The batch of a final chunk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FinalBatch {
+    /// The body that has the batch.
+    pub body: BodyId,
+    /// Whether the reader gets only some of its readings.
+    pub is_cut: bool,
 }
 
 impl Scope {
@@ -52,7 +63,7 @@ impl Found {
         let sent = reading.time.as_millis();
         let rows =
             weft_formats::decode(stream.as_str(), reading.content_type, &reading.bytes, sent);
-        rows.into_iter().map(move |decoded| Self { position, sent, decoded })
+        rows.into_iter().map(move |decoded| Self { position, sent, decoded, batch: None })
     }
 }
 
@@ -80,7 +91,7 @@ impl Scanner {
 
     /// Visits the readings of the first page of `chunks`. Returns the sequence after that page;
     /// `None` if the first chunk is not final.
-    pub(super) fn visit_page(
+    pub(crate) fn visit_page(
         &self,
         Scope { stream, since }: &Scope,
         chunks: Range<u64>,
@@ -88,9 +99,12 @@ impl Scanner {
     ) -> Result<Option<u64>, QueryError> {
         let page = self.wait(self.store.read_remaining(stream, *since, chunks.clone()))?;
         for chunk in &page.chunks {
+            // The count of a batch includes its blinding.
+            let is_cut = chunk.readings.len() + 1 < usize::from(chunk.batch.count);
             for (item, reading) in &chunk.readings {
                 for mut found in Found::all_of(&stream.name, reading, chunk.batch.chunk) {
                     found.decoded.item = *item;
+                    found.batch = Some(FinalBatch { body: chunk.body, is_cut });
                     visit(found)?;
                 }
             }

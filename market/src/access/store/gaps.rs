@@ -59,6 +59,28 @@ impl PrivateStore {
         self.records.query(read).await
     }
 
+    /// Returns the runs of sequences that a restore has lost, and that end after `first`.
+    #[doc(hidden)]
+    pub async fn lost(
+        &self,
+        stream: &PrivateStream,
+        first: u64,
+    ) -> Result<Vec<Range<u64>>, StoreError> {
+        let key = stream.key();
+        let read = move |records: &Records| {
+            let mut lost = Vec::new();
+            let mut next = first;
+            while let Some(gap) = records.gap_from(&key, next)? {
+                next = gap.sequences.end;
+                if !gap.is_erased {
+                    lost.push(gap.sequences);
+                }
+            }
+            Ok(lost)
+        };
+        self.records.query(read).await
+    }
+
     /// Returns the number of the first message of each pending chunk.
     pub async fn pending_messages(&self) -> Result<Vec<u64>, StoreError> {
         let pending = self.records.query(|records| records.all(PENDING)).await?;

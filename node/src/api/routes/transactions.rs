@@ -1,5 +1,7 @@
 //! Queries of the store: tips, transactions and bodies.
 
+use std::collections::BTreeSet;
+
 use axum::{
     Extension, Json,
     extract::State,
@@ -7,19 +9,20 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use serde::Deserialize;
-use weft_client::host::{LogLine, LogPage, TipsAnswer};
+use weft_client::host::{BodyPosition, LogLine, LogPage, TipsAnswer};
 use weft_core::{
     codec::Decode as _,
     digest::{BodyId, TxId},
     machine::{Archive, LogEntry, SubmitRefusal},
     tx::Transaction,
+    units::CommitIndex,
 };
 use weft_storage::Store;
 
 use super::table::{Routes, routes};
 use crate::api::{
     context::{
-        SharedApi,
+        Api, SharedApi,
         wait::{FinalityWait, WaitParams},
     },
     http::{
@@ -181,12 +184,8 @@ async fn body(
     }
     let as_of = api.as_of();
     let found = api.read(move |store| {
-        let attachments = store.attachments(&id);
+        let attachments = shown_attachments(store, &id)?;
         let first = attachments.first()?;
-        let archive = Archive::new(store);
-        if attachments.iter().all(|id| archive.is_below(id)) || is_body_pruned(store, &id) {
-            return None;
-        }
         let tx_status = as_of.body_status(store, &attachments);
         let entry = store.entry(first)?;
         let bytes = store.transaction(first)?;
@@ -199,6 +198,47 @@ async fn body(
             .ok_or_else(unreadable)?;
     let described = if reader.reads_all() { described } else { described.redacted() };
     Ok(Json(described.with_attachments(&attachments)))
+}
+
+/// The attachments of a body; `None` if the node has pruned it.
+fn shown_attachments(store: &dyn Store, id: &BodyId) -> Option<Vec<TxId>> {
+    let attachments = store.attachments(id);
+    let archive = Archive::new(store);
+    if attachments.iter().all(|id| archive.is_below(id)) || is_body_pruned(store, id) {
+        return None;
+    }
+    Some(attachments)
+}
+
+impl Api {
+    /// The position of each body, as [`body`] and the route of its commit state it.
+    pub(crate) async fn body_positions(
+        &self,
+        bodies: BTreeSet<BodyId>,
+    ) -> ApiResult<Vec<BodyPosition>> {
+        let as_of = self.as_of();
+        let find = move |store: &dyn Store, body| {
+            let Located { id, member } = locate_body(store, body)?;
+            let attachments = shown_attachments(store, &id)?;
+            let entry = store.entry(attachments.first()?)?;
+            let status = as_of.body_status(store, &attachments);
+            let record = status.commit.and_then(|it| Archive::new(store).record(CommitIndex(it)));
+            Some(BodyPosition {
+                id: entry.id.member(member),
+                body,
+                cursor: Cursor::of(entry.position).into(),
+                sequence: stored_body(store, &entry)?.body.sequence.0,
+                commit: status.commit.unwrap_or(0),
+                leaf: status.leaf.unwrap_or(0),
+                committed: record.map_or(0, |record| record.time.as_millis()),
+            })
+        };
+        self.read(move |store| {
+            let unknown = |body| BodyPosition { body, ..BodyPosition::UNKNOWN };
+            bodies.into_iter().map(|id| find(store, id).unwrap_or_else(|| unknown(id))).collect()
+        })
+        .await
+    }
 }
 
 fn is_authentic(store: &dyn Store, entry: &LogEntry) -> bool {

@@ -226,14 +226,19 @@ impl Feed {
     async fn read_samples(&self, options: &ReadOptions) -> Result<Vec<Sample>, weft_sdk::Error> {
         let Definition { stream, rules, .. } = &self.definition;
         let series = &options.series;
-        if let Some(readings) = self.client.internal().read_live(stream, options).await? {
-            let readings = readings.into_iter();
-            let live =
-                readings.filter_map(|it| live_sample(&it.stream, &it.decoded, series, rules));
-            return Ok(live.take(SERIES_MAX + 1).collect());
+        let mut samples = Vec::new();
+        if self.client.internal().site().is_some()
+            && let mut rows = self.client.internal().read_live(stream, options).await?
+            && rows.is_live()
+        {
+            while samples.len() <= SERIES_MAX
+                && let Some(reading) = rows.next_live().await?
+            {
+                samples.extend(live_sample(&reading.stream, &reading.decoded, series, rules));
+            }
+            return Ok(samples);
         }
         let mut readings = self.client.read(stream, options).await?;
-        let mut samples = Vec::new();
         while samples.len() <= SERIES_MAX
             && let Some(reading) = readings.next().await?
         {

@@ -1,17 +1,19 @@
 //! Each way of reading gives the recorded answer for public, private, mixed, erased and unproved
-//! readings.
+//! readings, and the owner's query needs two requests.
 
 use std::{
     fmt::Write as _,
     fs,
     io::{Read as _, Write as _},
     net::TcpStream,
+    sync::{Arc, Mutex},
 };
 
 use rumqttc::{Client, Event, MqttOptions, Packet, QoS};
 use serde_json::json;
 
 use super::*;
+use crate::support::proxy;
 
 /// The stated time of the first reading: 2026-01-01 00:00 UTC, in s.
 const START: u64 = 1_767_225_600;
@@ -207,4 +209,41 @@ fn each_way_of_reading_gives_the_recorded_answer() {
     fs::write(&actual, &record.text).unwrap();
     let recorded = include_str!("answers.txt").lines();
     assert!(record.text.lines().eq(recorded), "compare answers.txt with {}", actual.display());
+}
+
+#[test]
+fn the_owner_gets_in_two_requests_what_the_protocol_for_readers_proves() {
+    let site = TestSite::start("--name acme --set gateway.queue.proof_interval=1h");
+    let sensor = add_sensor(&site, "shop", "");
+    // The batches overlap in time, and both streams have each time.
+    for (air, door) in [([3, 1], [1, 3]), ([2, 3], [0, 2])] {
+        air.into_iter().for_each(|minute| send(&site, &sensor, "air", minute, "a", 0.1 + 0.2));
+        door.into_iter().for_each(|minute| send(&site, &sensor, "door", minute, "b", 1e-7));
+        site.flush();
+    }
+    send(&site, &sensor, "air", 4, "a", 4.5);
+
+    let requests = Arc::new(Mutex::new(Vec::new()));
+    let seen = requests.clone();
+    let url = format!("http://127.0.0.1:{}", site.port);
+    let counting = proxy(&url, move |line, forward| {
+        seen.lock().unwrap().push(line.to_owned());
+        forward()
+    });
+    let url_file = site.folder().join("site.url");
+    fs::write(&url_file, fs::read_to_string(&url_file).unwrap().replace(&url, &counting)).unwrap();
+
+    let line = "read shop/air --since 2025-12-31 --json";
+    assert_eq!(site.run(line).ok().lines().count(), 4);
+    let expected = ["GET /site/v1/keys/owner HTTP/1.1", "POST /site/v1/readings/rows HTTP/1.1"];
+    assert_eq!(*requests.lock().unwrap(), expected);
+
+    // A named issuer selects the protocol for readers, which proves each batch.
+    let issuer = gateway_of(&site);
+    for selection in ["shop/air --since 2025-12-31", "shop/* --since 2025-12-31", "shop/* --last 3"]
+    {
+        let verified = site.run(&format!("read {selection} --json --issuer {issuer}")).ok();
+        assert_eq!(site.run(&format!("read {selection} --json")).ok(), verified);
+    }
+    assert!(requests.lock().unwrap().iter().any(|line| line.contains("/v1/bodies/")));
 }

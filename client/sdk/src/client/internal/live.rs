@@ -1,17 +1,16 @@
-//! Live readings: joins the private readings of a site, proved or not, with those of the ledger.
+//! Live readings: summaries and feeds with the private readings that a site has not proved yet.
 //!
-//! Invariant: each reading has one source. The site supplies its own private readings, and the
-//! ledger all others, so the sealed batches of the site's gateway are left out.
+//! Invariant: each reading has one feed. The site supplies its own private readings, and the ledger
+//! all others, so the sealed batches of the site's gateway are left out.
 
 use std::{
     cell::{Cell, RefCell},
-    collections::BTreeMap,
     future::pending,
 };
 
 use tokio::sync::Notify;
 use weft_client::host::{SeriesRequest, series::SeriesPage};
-use weft_text::{format::date, parse::wildcard_filter};
+use weft_text::parse::wildcard_filter;
 
 use super::{
     Internal,
@@ -19,9 +18,9 @@ use super::{
     tail::{TailOptions, TailReading},
 };
 use crate::{
-    Error, ErrorKind, FollowOptions, Follower, ReadOptions,
+    Error, FollowOptions, Follower, ReadOptions,
     devices::resolver::full_name,
-    query::{MergedQuery, Query, is_sealed},
+    query::{Query, own_site::unproved_note},
     site::{
         SiteClient, SiteFeed,
         api::{ReadingsPage, ReadingsRequest, SiteReading, SiteStatus},
@@ -29,39 +28,6 @@ use crate::{
 };
 
 impl Internal<'_> {
-    /// The readings of a query, oldest first. `None` if the query selects no private stream of a
-    /// site, so that the ledger has the whole answer.
-    pub async fn read_live(
-        &self,
-        stream: &str,
-        options: &ReadOptions,
-    ) -> Result<Option<Vec<SiteReading>>, Error> {
-        let Some((site, query)) = self.live_query(stream, options).await? else { return Ok(None) };
-        let page = search(&site, &request_of(&query)).await?;
-        let notes = self.client.notes;
-        if let Some(since) = page.stalled_since {
-            notes.note(&format!(
-                "warning: the ledger stands still since {}, so later readings are not proved, and \
-                 public or shared ones are missing; `weft doctor` names the cause",
-                date(since)
-            ));
-        }
-        if page.streams.is_empty() {
-            return Ok(None);
-        }
-        for stream in &page.streams {
-            for (since, until) in &stream.erased {
-                let span = format!("from {} until {}", query.format(*since), query.format(*until));
-                notes.note(&format!("note: the owner erased {} {span}", stream.name));
-            }
-        }
-        let mut readings = self.others(&query, &page).await?;
-        readings.extend(page.readings);
-        readings.sort_by_key(|reading| reading.decoded.time);
-        keep_newest(&mut readings, &query);
-        Ok(Some(readings))
-    }
-
     /// The summaries of the site's own private streams, with the readings that are not proved yet.
     /// `None` unless the name begins with a device that has such streams.
     pub async fn series_live(
@@ -113,15 +79,14 @@ impl Internal<'_> {
         }
     }
 
-    /// Tells the reader of final readings that a site has newer ones.
-    pub(super) async fn note_unproved(&self, stream: &str) {
+    /// Tells the reader of final readings that a site has newer ones, unless its answer does.
+    pub(super) async fn note_unproved(&self, stream: &str, query: &Query) {
+        if query.answering_site().is_some() {
+            return;
+        }
         let newest = self.newest_live(stream).await.unwrap_or_default();
         if let Some(reading) = newest.iter().find(|reading| !reading.proved) {
-            self.client.notes.note(&format!(
-                "note: the newest readings of {} are not proved yet, and are left out; `weft read \
-                 --live` has them",
-                reading.stream
-            ));
+            self.client.notes.note(&unproved_note(&reading.stream));
         }
     }
 
@@ -204,74 +169,13 @@ impl Internal<'_> {
     ) -> Result<Option<(SiteClient, Query)>, Error> {
         let is_plain = options.issuer.is_none() && options.share.is_none() && !options.sealed;
         let Some(site) = self.site().filter(|_| is_plain) else { return Ok(None) };
-        let mut query = self.client.query(stream, options).await?;
-        if options.at.is_some() {
-            query.selection.last.get_or_insert(1);
-        }
+        let query = self.client.query(stream, options).await?;
         Ok(query.selector.issuer.is_none().then_some((site, query)))
     }
-
-    /// The readings of `query` that `page` cannot have: public ones, and those of partners.
-    async fn others(&self, query: &Query, page: &ReadingsPage) -> Result<Vec<SiteReading>, Error> {
-        let notes = self.client.notes;
-        let own = BTreeMap::from_iter(page.streams.iter().map(|it| (&*it.name, it.has_public)));
-        let mut readings = Vec::new();
-        let read = async {
-            let mut merged = MergedQuery::open(query, notes).await?;
-            merged.leave_private(|stream| own.get(stream).copied());
-            while let Some(reading) = merged.next_reading(notes).await? {
-                if !(is_sealed(&reading.decoded) && own.contains_key(&*reading.stream)) {
-                    let weft_client::host::FinalReading { decoded, stream, .. } = reading;
-                    readings.push(SiteReading { decoded, stream, proved: true });
-                }
-            }
-            Ok::<_, Error>(())
-        };
-        match read.await {
-            // The ledger learns of a private stream with its first proof.
-            Err(error) if error.kind() == ErrorKind::NotFound => {}
-            Err(error) => notes.note(&format!("warning: other readings are missing: {error}")),
-            Ok(()) => {}
-        }
-        Ok(readings)
-    }
-}
-
-fn request_of(query: &Query) -> ReadingsRequest {
-    let selection = &query.selection;
-    let selector = &query.filter.selector;
-    let tags = selector.tags.iter().map(|(name, value)| (name.to_owned(), value.to_owned()));
-    let after_at = selection.at.map(|at| at.as_millis().saturating_add(1));
-    ReadingsRequest {
-        stream: query.stream.to_string(),
-        since: selection.since.map(|time| time.as_millis()),
-        until: after_at.or(selection.until.map(|time| time.as_millis())),
-        last: selection.last,
-        per_series: query.filter.per_series,
-        tags: tags.collect(),
-        fields: selector.fields.clone(),
-    }
-}
-
-async fn search(site: &SiteClient, request: &ReadingsRequest) -> Result<ReadingsPage, Error> {
-    site.post(&["readings", "search"], request).await
 }
 
 async fn newest(site: &SiteClient, stream: &str) -> Result<ReadingsPage, Error> {
     let stream = stream.to_owned();
-    search(site, &ReadingsRequest { stream, last: Some(1), ..ReadingsRequest::default() }).await
-}
-
-/// Applies `last` to sorted readings, of which a stream can have some from each source.
-fn keep_newest(readings: &mut Vec<SiteReading>, query: &Query) {
-    let Some(last) = query.selection.last else { return };
-    let mut counts = BTreeMap::<_, u32>::new();
-    readings.reverse();
-    readings.retain(|reading| {
-        let tags = query.filter.per_series.then(|| reading.decoded.series().tags);
-        let count = counts.entry((reading.stream.clone(), tags)).or_default();
-        *count = count.saturating_add(1);
-        *count <= last
-    });
-    readings.reverse();
+    let request = ReadingsRequest { stream, last: Some(1), ..ReadingsRequest::default() };
+    site.post(&["readings", "search"], &request).await
 }

@@ -17,6 +17,7 @@ use crate::{
     counts::{download, report},
     files::committee_file,
     query::{MergedQuery, Query, Selector},
+    site::{api::SiteReading, rows::SiteRow},
 };
 
 /// The rows of a query, oldest first. A sealed batch that the key cannot open is a row too.
@@ -70,8 +71,9 @@ impl Internal<'_> {
         options: &ReadOptions,
         committee: Option<&Path>,
     ) -> Result<Query, Error> {
-        self.note_unproved(stream).await;
-        self.client.query(stream, options).await?.with_proofs(committee).await
+        let query = self.client.query(stream, options).await?.with_proofs(committee).await?;
+        self.note_unproved(stream, &query).await;
+        Ok(query)
     }
 
     pub async fn read(
@@ -80,9 +82,20 @@ impl Internal<'_> {
         options: &ReadOptions,
         committee: Option<&Path>,
     ) -> Result<Rows, Error> {
+        self.rows(self.query(stream, options, committee).await?).await
+    }
+
+    /// As [`Self::read`], with the readings that the user's site has not proved yet.
+    pub async fn read_live(&self, stream: &str, options: &ReadOptions) -> Result<Rows, Error> {
+        let mut query = self.client.query(stream, options).await?;
+        query.with_unproved = true;
+        self.note_unproved(stream, &query).await;
+        self.rows(query).await
+    }
+
+    async fn rows(&self, mut query: Query) -> Result<Rows, Error> {
         let notes = self.client.notes;
-        let mut query = self.query(stream, options, committee).await?;
-        if options.at.is_some() {
+        if query.selection.at.is_some() {
             query.selection.last.get_or_insert(1);
         }
         let merged = MergedQuery::open(&query, notes).await?;
@@ -148,6 +161,21 @@ impl Internal<'_> {
 impl Rows {
     pub const fn is_pattern(&self) -> bool {
         self.merged.is_pattern
+    }
+
+    /// Whether the rows can have readings that are not proved yet.
+    pub const fn is_live(&self) -> bool {
+        self.query.with_unproved && self.merged.has_site_streams()
+    }
+
+    /// As [`Self::next`], with the mark of a reading that is not proved yet.
+    pub async fn next_live(&mut self) -> Result<Option<SiteReading>, Error> {
+        let row = self.merged.next_row(self.notes).await?;
+        Ok(row.map(|SiteRow { decoded, stream, proved, .. }| SiteReading {
+            decoded,
+            stream,
+            proved,
+        }))
     }
 
     pub async fn next(&mut self) -> Result<Option<FinalReading>, Error> {

@@ -103,8 +103,8 @@ impl PrivateAccess {
             }
         }
         let rows = if forms.is_empty() { Vec::new() } else { reading.decode() };
-        let row = |decoded: Decoded| LiveRow { decoded, is_proved: reading.is_proved };
-        let messages = rows.into_iter().flat_map(|it| self.messages_of(stream, row(it), &forms));
+        let convert = |decoded| self.messages_of(stream, decoded, reading.is_proved, &forms);
+        let messages = rows.into_iter().flat_map(convert);
         let private_id = Some(MessageId(reading.message - 1));
         Ok(messages.map(|message| ReadingMessage { private_id, ..message }).collect())
     }
@@ -136,7 +136,8 @@ impl PrivateAccess {
         let query = LiveQuery { last: Some(1), per_series: form.has_tags, ..LiveQuery::default() };
         let rows = skip_unreadable(stream, self.live.read(stream, query).await)?.rows;
         let forms = [form.clone()];
-        Ok(rows.into_iter().rev().flat_map(|row| self.messages_of(stream, row, &forms)).collect())
+        let convert = |row: LiveRow| self.messages_of(stream, row.decoded, row.is_proved, &forms);
+        Ok(rows.into_iter().rev().flat_map(convert).collect())
     }
 
     /// Returns the reading `part` of the message `number`, if that reading still exists.
@@ -155,14 +156,20 @@ impl PrivateAccess {
             return Ok(None);
         };
         let decoded = reading.decode().into_iter().find(|decoded| decoded.part == part);
-        let row = decoded.map(|decoded| LiveRow { decoded, is_proved: reading.is_proved });
-        Ok(row.and_then(|row| self.messages_of(stream, row, slice::from_ref(form)).pop()))
+        let forms = slice::from_ref(form);
+        Ok(decoded.and_then(|it| self.messages_of(stream, it, reading.is_proved, forms).pop()))
     }
 
-    fn messages_of(&self, stream: &str, row: LiveRow, forms: &[TopicForm]) -> Vec<ReadingMessage> {
-        let mut messages = ReadingMessage::all_of(stream, &self.issuer, row.decoded, forms);
+    fn messages_of(
+        &self,
+        stream: &str,
+        decoded: Decoded,
+        is_proved: bool,
+        forms: &[TopicForm],
+    ) -> Vec<ReadingMessage> {
+        let mut messages = ReadingMessage::all_of(stream, &self.issuer, decoded, forms);
         for message in &mut messages {
-            message.properties.push(("proved", row.is_proved.to_string()));
+            message.properties.push(("proved", is_proved.to_string()));
         }
         messages
     }

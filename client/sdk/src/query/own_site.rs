@@ -1,0 +1,177 @@
+//! Own site: the streams of a query that the reading service of the user's site answers.
+//!
+//! Invariant: the site supplies all readings of such a stream, also the public ones.
+
+use std::{collections::BTreeSet, mem};
+
+use weft_client::host::{StreamFilter, series::RunningSeries};
+use weft_core::time::Time;
+use weft_text::format::{date, time_span};
+
+use super::Query;
+use crate::{
+    Error, ErrorKind, Notes,
+    private::chunks::CUT_NOTE,
+    site::{
+        SiteClient,
+        api::ReadingsRequest,
+        rows::{RowsAnswer, RowsHead, RowsRequest, SiteRow, StreamState},
+    },
+};
+
+/// The site of a login.
+#[derive(Clone)]
+pub(crate) struct OwnSite {
+    pub(crate) client: SiteClient,
+    /// Whether the word of the site counts as a proof. It does not for a user who has set a
+    /// committee, or who reads with another key than that of the login.
+    pub(crate) is_trusted: bool,
+}
+
+/// The rows that the site gives to a query.
+pub(super) struct SiteRows {
+    answer: RowsAnswer,
+    /// The streams of which the answer has all readings.
+    pub(super) streams: BTreeSet<String>,
+    devices: BTreeSet<String>,
+    has_noted_cut: bool,
+}
+
+impl Query {
+    /// The site that answers for its private streams; `None` if they need the protocol for readers.
+    pub(crate) fn answering_site(&self) -> Option<&SiteClient> {
+        let site = self.site.as_ref()?;
+        let is_plain = self.selector.issuer.is_none()
+            && self.private.share.is_none()
+            && !self.private.sealed
+            && self.prover.is_none()
+            && self.stream.as_str().parse::<StreamFilter>().is_ok();
+        if is_plain && (site.is_trusted || self.with_unproved) { Some(&site.client) } else { None }
+    }
+
+    fn site_selection(&self) -> ReadingsRequest {
+        let selection = &self.selection;
+        let selector = &self.filter.selector;
+        let tags = selector.tags.iter().map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let after_at = selection.at.map(|at| at.as_millis().saturating_add(1));
+        ReadingsRequest {
+            stream: self.stream.to_string(),
+            since: selection.since.map(Time::as_millis),
+            until: after_at.into_iter().chain(selection.until.map(Time::as_millis)).min(),
+            last: selection.last,
+            per_series: self.filter.per_series,
+            tags: tags.collect(),
+            fields: selector.fields.clone(),
+        }
+    }
+}
+
+impl SiteRows {
+    /// Asks the site, and passes on what it says about its streams. `None` without such a site.
+    pub(super) async fn open(
+        query: &Query,
+        positions: bool,
+        notes: Notes,
+    ) -> Result<Option<Self>, Error> {
+        let Some(site) = query.answering_site() else { return Ok(None) };
+        let proved_only = !query.with_unproved;
+        let request = RowsRequest { selection: query.site_selection(), proved_only, positions };
+        let mut answer = match RowsAnswer::open(site, &request).await {
+            Ok(Some(answer)) => answer,
+            Ok(None) => return Ok(None),
+            // The protocol for readers takes a larger `last` than the memory of the site does.
+            Err(error)
+                if error.kind() == ErrorKind::Usage
+                    && proved_only
+                    && query.selection.last.is_some() =>
+            {
+                return Ok(None);
+            }
+            Err(error) => return Err(error),
+        };
+        let mut head = mem::take(&mut answer.head);
+        report_state(&head, proved_only, notes);
+        // Without a batch, the ledger has the whole final answer, such as "unknown stream".
+        head.streams.retain(|stream| stream.has_batches || !proved_only);
+        Ok(Some(Self {
+            answer,
+            streams: head.streams.into_iter().map(|stream| stream.name).collect(),
+            devices: head.devices.into_iter().collect(),
+            has_noted_cut: !proved_only,
+        }))
+    }
+
+    /// Whether `stream` is of a private device of the site.
+    pub(super) fn has_device_of(&self, stream: &str) -> bool {
+        stream.split_once('/').is_some_and(|(device, _)| self.devices.contains(device))
+    }
+
+    /// Returns the next row by time.
+    pub(super) async fn next(
+        &mut self,
+        query: &Query,
+        notes: Notes,
+    ) -> Result<Option<SiteRow>, Error> {
+        while let Some(row) = self.answer.next().await? {
+            if self.streams.contains(&row.stream) {
+                if row.cut && !mem::replace(&mut self.has_noted_cut, true) {
+                    notes.note(CUT_NOTE);
+                }
+                return Ok(Some(row));
+            }
+        }
+        query.report_pruning(self.answer.pruned_before.take(), notes);
+        Ok(None)
+    }
+
+    /// Adds the rows of the one stream of `query` to `series`.
+    pub(super) async fn summarise(
+        mut self,
+        query: &Query,
+        series: &mut RunningSeries,
+        notes: Notes,
+    ) -> Result<(), Error> {
+        // The site reads a name with a wildcard as a pattern.
+        self.streams.retain(|name| name == query.stream.as_str());
+        self.has_noted_cut = true;
+        while let Some(row) = self.next(query, notes).await? {
+            series.add(&row.decoded).map_err(Error::usage)?;
+        }
+        Ok(())
+    }
+}
+
+fn report_state(head: &RowsHead, proved_only: bool, notes: Notes) {
+    if proved_only {
+        if let Some(stream) = head.streams.iter().find(|stream| stream.has_unproved) {
+            notes.note(&unproved_note(&stream.name));
+        }
+    } else if let Some(since) = head.stalled_since {
+        notes.note(&format!(
+            "warning: the ledger stands still since {}, so later readings are not proved, and \
+             public or shared ones are missing; `weft doctor` names the cause",
+            date(since)
+        ));
+    }
+    for StreamState { name, erased, lost, .. } in &head.streams {
+        for (start, end) in erased {
+            let span = time_span(&(Time::from_millis(*start)..Time::from_millis(*end)));
+            notes.note(&format!("note: the owner has erased readings of {name} {span}"));
+        }
+        for (first, end) in lost {
+            notes.note(&format!(
+                "note: gap in {name}: the site has lost the chunks {first} to {} in a restore; \
+                 their readings are missing",
+                end.saturating_sub(1)
+            ));
+        }
+    }
+}
+
+/// Tells the reader of final readings that its site has newer ones.
+pub(crate) fn unproved_note(stream: &str) -> String {
+    format!(
+        "note: the newest readings of {stream} are not proved yet, and are left out; `weft read \
+         --live` has them"
+    )
+}

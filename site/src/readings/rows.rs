@@ -1,0 +1,228 @@
+//! Rows: the readings of several streams by time, in bounded memory for a range of any size.
+//!
+//! Readings arrive in any order, so the chunks of a stream can overlap in time. Each source names
+//! its parts with their earliest times. A part is loaded once, when the sorted rows reach its time.
+//!
+//! Invariant: a row leaves only if it is older than each part that is not loaded.
+
+use std::{
+    collections::BTreeMap,
+    io,
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
+
+use tokio::{sync::OwnedSemaphorePermit, task::spawn_blocking, time::timeout};
+use weft_gateway::live::{LiveError, LivePart, LiveRow};
+use weft_sdk::{
+    Error, ErrorKind,
+    query::sorter::{Sorter, decoded_bytes},
+    site::rows::{SiteRow, StreamState},
+};
+
+use super::{RowQuery, SiteStream, failure, newest, private_row, public::PublicPages};
+use crate::site::Site;
+
+/// Number of reads that are open at the same time, because each one has a sorter.
+pub(crate) const READS_MAX: usize = 32;
+
+/// Longest wait for the end of another read.
+const TURN_TIME: Duration = Duration::from_secs(20);
+
+/// Size at which a page ends with the rows of one time, and at which it ends anyway, in bytes.
+const PAGE_BYTES: usize = 512 << 10;
+const PAGE_BYTES_MAX: usize = 8 << 20;
+
+/// Time, number of the stream, and place in the order of arrival. Public rows have the place 0.
+type RowKey = (u64, usize, u64);
+
+/// The sorter of a read, for the threads that may block.
+#[derive(Clone)]
+struct SharedSorter(Arc<Mutex<Sorter<RowKey, SiteRow>>>);
+
+/// Rows of one stream that are not loaded yet.
+enum Part {
+    Private(LivePart),
+    Public(Box<PublicPages>),
+}
+
+/// An open read. Rows of equal times come by the name of their stream, and then by arrival.
+pub(crate) struct Rows {
+    site: Arc<Site>,
+    query: RowQuery,
+    /// The streams, in the order in which the caller has given them.
+    pub(crate) streams: Vec<StreamState>,
+    /// The latest ledger time before which the node has deleted public readings of the range.
+    pub(crate) pruned_before: Option<u64>,
+    /// Each part with the number of its stream, by its earliest time and then by a serial number.
+    parts: BTreeMap<(u64, u64), (usize, Part)>,
+    serial: u64,
+    sorter: SharedSorter,
+    _turn: Option<OwnedSemaphorePermit>,
+}
+
+impl Rows {
+    /// Notes the present state of each stream. Later private readings are not part of the read.
+    pub(crate) async fn open(
+        site: &Arc<Site>,
+        streams: Vec<SiteStream>,
+        query: RowQuery,
+    ) -> Result<Self, Error> {
+        let sorter = Sorter::new(site.plan.folder.path().to_owned());
+        let mut rows = Self {
+            site: site.clone(),
+            query,
+            streams: Vec::new(),
+            pruned_before: None,
+            parts: BTreeMap::new(),
+            serial: 0,
+            sorter: SharedSorter(Arc::new(Mutex::new(sorter))),
+            _turn: if streams.is_empty() { None } else { Some(take_turn(site).await?) },
+        };
+        for stream in streams {
+            rows.add_stream(stream).await?;
+        }
+        Ok(rows)
+    }
+
+    /// Returns the next rows; `None` after the last ones. A page can be empty. Not cancel safe.
+    pub(crate) async fn next_page(&mut self) -> Result<Option<Vec<SiteRow>>, Error> {
+        let page = self.take_due().await?;
+        if !page.is_empty() {
+            return Ok(Some(page));
+        }
+        let Some((_, (stream, part))) = self.parts.pop_first() else { return Ok(None) };
+        self.load(stream, part).await?;
+        self.take_due().await.map(Some)
+    }
+
+    async fn add_stream(&mut self, stream: SiteStream) -> Result<(), Error> {
+        let number = self.streams.len();
+        let mut state = StreamState { name: stream.name.clone(), ..StreamState::default() };
+        if stream.has_private {
+            let sorter = self.sorter.clone();
+            let name = stream.name.clone();
+            let gateway = self.site.gateway.clone();
+            let add_queued = move |row: LiveRow| {
+                let added = sorter.push(number, row.position, private_row(&name, &gateway, row));
+                added.map_err(|error| LiveError::Unavailable(cannot_sort(&error).to_string()))
+            };
+            let live = &self.site.parts()?.live;
+            let outline = live.outline(&stream.name, &self.query.selection, add_queued).await;
+            let outline = outline.map_err(failure)?;
+            state.has_batches = outline.has_chunks;
+            state.has_unproved = outline.has_unproved;
+            state.erased.extend(outline.erased.iter().map(|span| (span.start, span.end)));
+            state.lost.extend(outline.lost.iter().map(|chunks| (chunks.start, chunks.end)));
+            outline.parts.into_iter().for_each(|part| self.add_part(number, Part::Private(part)));
+        }
+        self.streams.push(state);
+
+        if self.query.selection.last.is_some() {
+            let rows = newest(&self.site, &stream, &self.query).await?;
+            self.sort(number, rows.into_iter().map(|row| (0, row)).collect()).await?;
+        } else if let Some(source) = &stream.public {
+            let pages = source.pages(&stream.name, &self.query.selection);
+            self.add_part(number, Part::Public(Box::new(pages)));
+        }
+        Ok(())
+    }
+
+    fn add_part(&mut self, stream: usize, part: Part) {
+        let earliest = match &part {
+            Part::Private(part) => part.earliest,
+            Part::Public(pages) if pages.has_more => pages.earliest,
+            Part::Public(_) => return,
+        };
+        self.serial += 1;
+        self.parts.insert((earliest, self.serial), (stream, part));
+    }
+
+    /// Sorts the first rows of `part` in, and keeps its rest.
+    async fn load(&mut self, stream: usize, part: Part) -> Result<(), Error> {
+        let Self { site, query, streams, .. } = &*self;
+        match part {
+            Part::Private(part) => {
+                let loaded = site.parts()?.live.load(part, &query.selection).await;
+                let loaded = loaded.map_err(failure)?;
+                let places = Vec::from_iter(loaded.rows.iter().map(|row| row.position + 1));
+                let name = &streams.get(stream).expect("each part has a stream").name;
+                let rows = query.private_rows(site, name, loaded.rows).await?;
+                if let Some(rest) = loaded.rest {
+                    self.add_part(stream, Part::Private(rest));
+                }
+                self.sort(stream, places.into_iter().zip(rows).collect()).await
+            }
+            Part::Public(mut pages) => {
+                let rows = pages.next(site).await?;
+                self.pruned_before = self.pruned_before.max(pages.pruned_before);
+                self.add_part(stream, Part::Public(pages));
+                self.sort(stream, rows.into_iter().map(|row| (0, row)).collect()).await
+            }
+        }
+    }
+
+    /// Adds rows of one stream, each with its place in the order of arrival.
+    async fn sort(&self, stream: usize, rows: Vec<(u64, SiteRow)>) -> Result<(), Error> {
+        let add = move |sorter: &SharedSorter| {
+            rows.into_iter().try_for_each(|(place, row)| sorter.push(stream, place, row))
+        };
+        self.sorter.run(add).await
+    }
+
+    /// Removes a page of the rows that no further part can precede.
+    async fn take_due(&self) -> Result<Vec<SiteRow>, Error> {
+        let end = self.parts.keys().next().map(|(earliest, _)| *earliest);
+        self.sorter.run(move |sorter| sorter.take_before(end)).await
+    }
+}
+
+impl SharedSorter {
+    async fn run<T: Send + 'static>(
+        &self,
+        task: impl FnOnce(&Self) -> io::Result<T> + Send + 'static,
+    ) -> Result<T, Error> {
+        let sorter = self.clone();
+        let result = spawn_blocking(move || task(&sorter)).await.map_err(Error::failed)?;
+        result.map_err(|error| cannot_sort(&error))
+    }
+
+    fn push(&self, stream: usize, place: u64, row: SiteRow) -> io::Result<()> {
+        let key = (row.decoded.time, stream, place);
+        let bytes = decoded_bytes(&row.decoded);
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(key, row, bytes)
+    }
+
+    fn take_before(&self, end: Option<u64>) -> io::Result<Vec<SiteRow>> {
+        let mut sorter = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut page = Vec::<SiteRow>::new();
+        let mut bytes = 0;
+        while let Some(&(time, ..)) = sorter.peek()
+            && end.is_none_or(|end| time < end)
+        {
+            let is_tie = page.last().is_some_and(|last| last.decoded.time == time);
+            if bytes >= if is_tie { PAGE_BYTES_MAX } else { PAGE_BYTES } {
+                break;
+            }
+            let Some(row) = sorter.pop()? else { break };
+            bytes += decoded_bytes(&row.decoded);
+            page.push(row);
+        }
+        Ok(page)
+    }
+}
+
+async fn take_turn(site: &Site) -> Result<OwnedSemaphorePermit, Error> {
+    match timeout(TURN_TIME, site.reads.clone().acquire_owned()).await {
+        Ok(Ok(turn)) => Ok(turn),
+        _ => {
+            Err(Error::new(ErrorKind::Unreachable, format!("the site has {READS_MAX} open reads"))
+                .next("end a long read or export, or retry later"))
+        }
+    }
+}
+
+fn cannot_sort(error: &io::Error) -> Error {
+    Error::failed(format!("cannot sort the readings in the folder of the site: {error}"))
+        .next("free disk space there, or select a shorter range")
+}
