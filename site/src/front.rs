@@ -9,7 +9,10 @@
 mod admission;
 mod devices;
 
-use std::sync::{Arc, Weak};
+use std::{
+    sync::{Arc, Weak},
+    task::Poll,
+};
 
 use axum::{
     Router,
@@ -21,7 +24,7 @@ use axum::{
     },
     response::{IntoResponse as _, Redirect, Response},
 };
-use futures_util::StreamExt as _;
+use futures_util::{StreamExt as _, stream};
 use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
 use weft_client::host::market::BuyerRoutes;
@@ -98,10 +101,20 @@ async fn handle(
         Some(LoggedIn { token, .. }) if response.body().size_hint().exact().is_none() => {
             let mut changes = site.access.changes();
             let ended = async move { changes.wait_for(|it| !it.has_login(&token)).await.is_ok() };
-            response.map(|body| Body::from_stream(body.into_data_stream().take_until(ended)))
+            response.map(|body| abort_at(body, ended))
         }
         _ => response,
     })
+}
+
+/// Fails `body` once `ended` is ready. A clean end would make a cut download look complete.
+fn abort_at(body: Body, ended: impl Future + Send + 'static) -> Body {
+    let mut pieces = body.into_data_stream();
+    let mut ended = Box::pin(ended);
+    Body::from_stream(stream::poll_fn(move |context| match ended.as_mut().poll(context) {
+        Poll::Ready(_) => Poll::Ready(Some(Err(axum::Error::new("the login has ended")))),
+        Poll::Pending => pieces.poll_next_unpin(context),
+    }))
 }
 
 /// On this port, each caller is a buyer and nothing else, whatever token it sends.
