@@ -1,22 +1,65 @@
-// Downloads: the readings of a chart as CSV, and a report for an auditor.
+// Downloads: the readings of a chart as CSV, all readings, and a report for an auditor.
 
 import { el } from "../shared/dom.js";
 import { saveFile } from "../shared/download.js";
+import { Trouble } from "../shared/node.js";
+import { bytes } from "../shared/words.js";
 import { isoTime, localTime } from "../streams/range.js";
 import { post, request } from "./api.js";
 import {
   ask, field, menu, note, notices, numberField, optionalNumber, sideBySide, toast,
 } from "./forms.js";
-import { plainName } from "./wording.js";
+import { plainName, when } from "./wording.js";
 
 /** @import { Selection } from "../streams/readings.js" */
 
+const FORMATS = [["csv", "CSV"], ["jsonl", "JSON Lines"], ["lp", "Line protocol for InfluxDB"]];
+
+/** The last line of a complete answer. A proxy can hide that the site has aborted one. */
+const END_MARK = "# end of weft export\n";
+
 /** @param {Selection} selection */
 export async function saveCsv(selection) {
-  const file = await (await request("GET", "readings.csv", { query: selection })).blob();
+  const { rows } = await download("readings.csv", selection);
   const name = `${plainName(selection.stream)}.csv`;
-  saveFile(name, file);
+  saveFile(name, rows);
   toast(`Saved ${name}, with times in UTC.`);
+}
+
+/** @param {string} site */
+export function askToExport(site) {
+  ask("Export all readings", {
+    fields: [
+      note("One file with the readings of all your devices, as they were sent. Another site can"
+        + " import it without loss. Later erasures do not reach the file."),
+      menu("Format", "format", FORMATS),
+    ],
+    action: "Export",
+    submit: async ({ format }) => {
+      const { whole, rows, prunedBefore } = await download("readings/export", { format });
+      const name = `${site}-${isoTime(Date.now()).slice(0, 10)}.${format}`;
+      const file = format === "lp" ? whole : rows;
+      saveFile(name, file);
+      const pruning = `the site has deleted its public readings from before ${when(prunedBefore)}`;
+      return [el("p", {}, `Saved ${name} (${bytes(file.size)}).`),
+        notices(prunedBefore ? [pruning] : [])];
+    },
+  });
+}
+
+/**
+ * Returns a complete file, with and without its end mark.
+ * @type {(path: string, query: object) => Promise<{whole: Blob, rows: Blob, prunedBefore: number}>}
+ */
+async function download(path, query) {
+  const answer = await request("GET", path, { query: { ...query, end_mark: true } });
+  const whole = await answer.blob().catch(() => new Blob());
+  if (await whole.slice(-END_MARK.length).text() !== END_MARK) {
+    throw new Trouble(0, "unreachable", "the download was interrupted, so no file is saved; retry,"
+      + " or use `weft export`");
+  }
+  const prunedBefore = Number(answer.headers.get("weft-pruned-before"));
+  return { whole, rows: whole.slice(0, -END_MARK.length), prunedBefore };
 }
 
 /**

@@ -8,6 +8,7 @@ import { get, post } from "./api.js";
 import { backupSection, downloadBackup } from "./backups.js";
 import { committeeSections } from "./committee.js";
 import { credentialSection } from "./credentials.js";
+import { askToExport } from "./downloads.js";
 import { button, confirm, note, section } from "./forms.js";
 import { slot } from "./page.js";
 import { askToInvite, partnerList } from "./partners.js";
@@ -28,6 +29,7 @@ export function showSite({ page, status }) {
   page.show(
     el("div", { class: "title" }, el("h1", {}, "Site"), isOwner && el("div", { class: "row" },
       !isDemo && button("Download backup", () => downloadBackup(status.name)),
+      button("Export readings", () => askToExport(status.name)),
       el("a", { class: "button", href: status.demo_node ?? "explorer" }, "Open explorer"))),
     isDemo && el("p", { class: "notice" }, sentence("this is a demo. For partners, sales, backups"
       + " and logins from other machines, start a site with `weft up`")),

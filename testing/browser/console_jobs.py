@@ -130,6 +130,23 @@ def zoom_and_export(tab: Tab, site: Site, token: str) -> None:
     tab.sees(f"{len(rows)} readings from")
     tab.click("Reset zoom")
     tab.sees(f"{HISTORY_READINGS + 3} readings")
+    export_all(tab)
+
+
+def export_all(tab: Tab) -> None:
+    """The file has each reading, and a cut answer saves none."""
+    tab.open("site")
+    tab.click("Export readings")
+    cut = "time,stream,type,content,data\n"
+    tab.page.route("**/readings/export?*", lambda route: route.fulfill(body=cut), times=1)
+    tab.click("Export")
+    tab.sees("was interrupted")
+    with tab.page.expect_download() as download:
+        tab.click("Export")
+    text = Path(download.value.path()).read_text()
+    assert text.count(",cold-room/temp,") == HISTORY_READINGS + 3, text[:2000]
+    assert "# end" not in text
+    tab.click("Done")
 
 
 def find_gap(tab: Tab, site: Site) -> None:

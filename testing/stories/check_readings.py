@@ -5,6 +5,7 @@ from __future__ import annotations
 import csv
 import json
 import math
+import re
 from collections import Counter
 from dataclasses import dataclass
 from datetime import datetime
@@ -28,6 +29,8 @@ EVER = "400d"
 # Longer streams are checked by their statistics alone.
 ROWS_MAX = 10_000
 NOT_FOUND = 5
+EXPORT = "/site/v1/readings/export"
+POINT_FIELD = re.compile(rf"[ ,]{FIELD}=([^ ,]+)")
 
 
 class Row(NamedTuple):
@@ -120,6 +123,29 @@ def csv_rows(text: str) -> list[Row]:
     return rows
 
 
+def sent_rows(readings: Iterable[tuple[str, Any]]) -> list[Row]:
+    """Takes the rows from the time and the content as sent."""
+    rows = []
+    for time, content in readings:
+        at = round(datetime.fromisoformat(time.replace("Z", "+00:00")).timestamp() * 1000)
+        if isinstance(content, str):
+            content = next(iter(POINT_FIELD.findall(content)), content)
+        elif isinstance(content, list):
+            content = content[0]["v"]
+        elif isinstance(content, dict):
+            content = content[FIELD]
+        rows.append(Row(float(content), at))
+    return rows
+
+
+def point_rows(text: str) -> list[Row]:
+    """Takes the rows from line protocol, which must have its last line."""
+    if text and not text.endswith("# end of weft export\n"):
+        raise StepError("the export lacks its last line")
+    points = [line for line in text.splitlines() if not line.startswith("#")]
+    return [Row(float(POINT_FIELD.findall(it)[0]), int(it.split()[-1]) // 10**6) for it in points]
+
+
 def query_path(stream: str) -> str:
     """Returns the request of a dashboard."""
     return "/query?epoch=ms&q=" + quote(f'SELECT {FIELD} FROM "{stream}"')
@@ -151,6 +177,24 @@ def _export(host: Machine, stream: str) -> list[Row]:
     return csv_rows(output(host.weft("export", stream)))
 
 
+def _export_points(host: Machine, stream: str) -> list[Row]:
+    return point_rows(output(host.weft("export", stream, "--line-protocol")))
+
+
+def _download_sent(host: Machine, stream: str) -> list[Row]:
+    text = output(host.ask_own_site("GET", f"{EXPORT}?stream={stream}&format=csv"))
+    readings = []
+    for row in csv.DictReader(text.splitlines()):
+        content = json.loads(row["content"]) if row["type"] == "json" else row["content"]
+        readings.append((row["time"], content))
+    return sent_rows(readings)
+
+
+def _download_lines(host: Machine, stream: str) -> list[Row]:
+    text = output(host.ask_own_site("GET", f"{EXPORT}?stream={stream}&format=jsonl"))
+    return sent_rows((line["time"], line["content"]) for line in objects(text))
+
+
 def _query(host: Machine, stream: str) -> list[Row]:
     return query_rows(output(host.ask_own_site("GET", query_path(stream))))
 
@@ -180,9 +224,12 @@ READERS = (
     Reader("weft read --live", _read_live),
     Reader("/query", _query),
     Reader("/v1/readings.csv", _download),
+    Reader("the export as CSV", _download_sent),
+    Reader("the export as JSON Lines", _download_lines),
     Reader("/v1/series", _chart, gives_statistics=True),
     Reader("weft read --json", _read_proved, needs_proofs=True),
     Reader("weft export", _export, needs_proofs=True),
+    Reader("weft export --line-protocol", _export_points, needs_proofs=True),
     Reader("weft read --sum", _summarise, needs_proofs=True, gives_statistics=True),
 )
 

@@ -278,6 +278,7 @@ pub(crate) const TABLE: &[Row] = &[
             "GET /site/v1/devices/{name}",
             "GET /site/v1/series",
             "GET /site/v1/readings.csv",
+            "GET /site/v1/readings/export",
             "POST /site/v1/readings/search",
             "POST /site/v1/readings/rows",
             "GET /site/v1/readings/feed",

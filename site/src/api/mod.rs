@@ -12,6 +12,7 @@ mod chunks;
 mod committee;
 mod credentials;
 pub(crate) mod devices;
+mod download;
 pub(crate) mod export;
 mod grants;
 mod guests;
@@ -103,7 +104,8 @@ fn routes() -> Vec<Route> {
         Route::new(Method::POST, "/commands", devices::send_command),
         Route::new(Method::POST, "/commands/signatures", keys::sign_command),
         Route::new(Method::GET, "/series", readings::series),
-        Route::new(Method::GET, "/readings.csv", export::download),
+        Route::new(Method::GET, "/readings.csv", export::table),
+        Route::new(Method::GET, "/readings/export", export::content),
         Route::new(Method::POST, "/counts", devices::count),
         Route::new(Method::POST, "/readings/search", readings::search),
         Route::new(Method::POST, "/readings/rows", readings::rows),

@@ -30,7 +30,7 @@ use crate::{
 };
 
 /// Maximum readings of an answer: a month of one reading every 30 s.
-pub(super) const READINGS_MAX: usize = 100_000;
+const READINGS_MAX: usize = 100_000;
 
 /// Longest silence of a feed.
 const BEAT: Duration = Duration::from_secs(10);
