@@ -240,4 +240,7 @@ def _arguments(story: Story, company: Company, stream: str) -> dict[str, str]:
         "index": str(newest.get("commit") or 1),
         "epoch": "1",
         "kind": "reader",
+        "format": "jsonl",
+        "generation": "1",
+        "next": "0",
     }
