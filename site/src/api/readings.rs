@@ -81,11 +81,11 @@ pub(super) async fn rows(
     let RowsRequest { selection, proved_only, positions } = request;
     let filter = parse_filter(&selection.stream)?;
     let mut devices = readings::devices(&site, &filter).await?;
-    devices.retain(|device| device.claim.is_some() && device.has_private_readings());
     let streams = StreamSearch::new(&filter, &devices, Scope::Private).run(&site).await?;
     let selection = LiveQuery { proved_only, ..selection_of(selection) };
     let rows =
         Rows::open(&site, streams, RowQuery { selection, with_positions: positions }).await?;
+    devices.retain(|device| device.claim.is_some() && device.has_private_readings());
     let head = RowsLine::Head(RowsHead {
         streams: rows.streams.clone(),
         devices: devices.iter().map(|device| device.name.to_string()).collect(),

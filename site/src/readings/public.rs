@@ -3,7 +3,10 @@
 //! Invariant: any account can post under the name of a device, so a reading counts only if the
 //! gateway, the device, or a signer that the owner has published for it has signed it.
 
-use weft_client::host::{FinalReading, NameScope, Resolution, SeriesFilter, TimeQuery};
+use weft_client::host::{
+    ClientError, FinalReading, NameScope, Resolution, SeriesFilter, TimePage, TimeQuery, codes,
+    series::Selector,
+};
 use weft_core::time::Time;
 use weft_gateway::live::LiveQuery;
 use weft_registry::DeviceRecord;
@@ -27,6 +30,8 @@ pub(super) struct PublicPages {
     source: PublicSource,
     stream: String,
     query: TimeQuery,
+    selector: Selector,
+    /// The selection that the node applies.
     filter: SeriesFilter,
     pub(super) has_more: bool,
     /// No row of a further page is older, in ms.
@@ -79,6 +84,7 @@ impl PublicSource {
             source: self.clone(),
             stream: stream.to_owned(),
             query,
+            selector: selection.selector.clone(),
             filter: SeriesFilter::new(selection.selector.clone(), per_series),
             has_more: !selection.times().is_empty(),
             earliest: selection.times().start,
@@ -89,18 +95,27 @@ impl PublicSource {
 }
 
 impl PublicPages {
-    /// The rows of the next page, the oldest first. Waits while the node builds its index.
+    /// The rows of the next page, the oldest first. With `last`, there can be earlier ones too.
     pub(super) async fn next(&mut self, site: &Site) -> Result<Vec<SiteRow>, Error> {
-        let Self { source, stream, query, filter, .. } = &*self;
-        let scope = source.scope(site);
-        let request = || site.node_client().readings_of_series(&scope, stream, query, filter);
-        let page = Box::pin(retry(false, Notes::NONE, request)).await?;
+        let page = match self.request(site).await {
+            // The index of times has the same readings, and is built first.
+            Err(error) if error.has_code(codes::INDEXING) => {
+                if !self.filter.is_all() {
+                    self.filter = SeriesFilter::default();
+                    self.query.last = None;
+                }
+                Box::pin(retry(false, Notes::NONE, || self.request(site))).await?
+            }
+            page => page?,
+        };
         let mut rows = Vec::new();
         for reading in page.readings {
             self.earliest = reading.decoded.time;
             if is_sealed(&reading.decoded) {
                 self.has_sealed = true;
-            } else if self.source.has_signed(site, &reading, page.resolution.as_ref()).await? {
+            } else if self.selector.matches(&reading.decoded)
+                && self.source.has_signed(site, &reading, page.resolution.as_ref()).await?
+            {
                 rows.push(reading.into());
             }
         }
@@ -108,5 +123,10 @@ impl PublicPages {
         self.pruned_before = page.pruned_before;
         self.query.after = Some(page.next);
         Ok(rows)
+    }
+
+    async fn request(&self, site: &Site) -> Result<TimePage, ClientError> {
+        let Self { source, stream, query, filter, .. } = self;
+        site.node_client().readings_of_series(&source.scope(site), stream, query, filter).await
     }
 }

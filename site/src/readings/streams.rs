@@ -85,12 +85,10 @@ impl<'a> StreamSearch<'a> {
             let public = self.list_public(site, &select).await?;
             found.extend(public.into_iter().map(|stream| (stream.name.clone(), stream)));
         }
-        if self.devices.iter().any(DeviceRecord::has_private_readings) {
-            let covering = self.filter.covering();
-            for name in site.parts()?.live.streams(covering.prefix()).await.map_err(failure)? {
-                if let Some(stream) = select(&name) {
-                    found.entry(name).or_insert(stream).has_private = true;
-                }
+        let covering = self.filter.covering();
+        for name in site.parts()?.live.streams(covering.prefix()).await.map_err(failure)? {
+            if let Some(stream) = select(&name) {
+                found.entry(name).or_insert(stream).has_private = true;
             }
         }
         Ok(found.into_values().take(self.limit).collect())
