@@ -210,8 +210,9 @@ impl Probe<'_> {
         let query = TimeQuery { issuer, last: Some(TESTED_MAX), ..TimeQuery::default() };
         let private = PrivateAccess::of_key(ledger.resolver().into_key());
         let all = SeriesFilter::default();
-        let page = Box::pin(private.page(&ledger.node, &stream, &query, &all, ledger.notes));
-        let readings = timeout(OPENING_TIME, page).await.ok()?.ok()??.readings;
+        let opening = Box::pin(private.readings(&ledger.node, &stream, &query, &all, ledger.notes));
+        let mut opened = timeout(OPENING_TIME, opening).await.ok()?.ok()??;
+        let readings = opened.next_page(usize::MAX).ok()?.readings;
         (!readings.is_empty()).then(|| readings.into_iter().map(|one| one.decoded).collect())
     }
 

@@ -7,3 +7,4 @@ pub(crate) mod lookup;
 pub(crate) mod opener;
 pub(crate) mod page;
 pub(crate) mod share;
+pub(crate) mod sorted;

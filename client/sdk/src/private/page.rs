@@ -1,11 +1,13 @@
 //! Queries by time on a private stream: selects and sorts the opened readings as a node would.
 //!
-//! A gateway releases chunks in the order of arrival, so a query keeps its readings in memory.
+//! A gateway releases chunks in the order of arrival, so a query receives all of them first.
+//!
+//! Invariant: a batch is proved and located once, however the times of the batches overlap.
 
-use std::{path::PathBuf, sync::Arc};
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
 use weft_client::host::{
-    FinalReading, NodeClient, SeriesFilter, TimePage, TimeQuery,
+    BodyPosition, FinalReading, NodeClient, SeriesFilter, TimeQuery,
     content::{CLOCK_AHEAD_MAX, Decoded},
     machine_time,
     series::Tags,
@@ -18,6 +20,7 @@ use super::{
     chunks::{ChunkReader, PostedBatch},
     lookup,
     share::Share,
+    sorted::SortedReadings,
 };
 use crate::{
     Error, ErrorKind, Notes,
@@ -30,7 +33,7 @@ use crate::{
     },
 };
 
-/// Readings of one query. A query with more fails, and asks for a shorter range.
+/// Readings that a query selects in memory: those of `last`, and bought ones.
 const READINGS_MAX: usize = 500_000;
 
 /// Time before the end of the range in which a query for the newest readings searches first, in ms.
@@ -61,6 +64,15 @@ pub struct PrivateAccess {
 struct Selection<T> {
     query: TimeQuery,
     rows: NewestRows<T>,
+}
+
+/// Gives the rows of one stream their ledger positions, and sorts them.
+struct Locator<'a> {
+    node: &'a NodeClient,
+    stream: &'a StreamName,
+    /// The batches of the rows so far.
+    positions: BTreeMap<BodyId, BodyPosition>,
+    sorted: SortedReadings,
 }
 
 impl PrivateAccess {
@@ -127,14 +139,14 @@ impl PrivateAccess {
         Ok(bought)
     }
 
-    async fn bought_page(
+    async fn bought_readings(
         &self,
         node: &NodeClient,
         stream: &StreamName,
         query: &TimeQuery,
         filter: &SeriesFilter,
         notes: Notes,
-    ) -> Result<Option<TimePage>, Error> {
+    ) -> Result<Option<SortedReadings>, Error> {
         let Some(bought) = self.bought(node, stream, query).await? else { return Ok(None) };
         let mut selection = Selection::new(query.clone());
         bought.read(notes, |body, row| match group_of(filter, &row) {
@@ -145,11 +157,11 @@ impl PrivateAccess {
         if self.requires_proofs {
             bought.prove(node, &rows.iter().map(|(body, _)| *body).collect()).await?;
         }
-        let mut readings = Vec::new();
+        let mut locator = Locator::new(node, stream, bought.issuer);
         for (body, row) in rows {
-            append(node, stream, &bought.issuer, body, row, &mut readings).await?;
+            locator.add(body, row).await?;
         }
-        Ok(Some(TimePage::complete(bought.issuer, readings)))
+        Ok(Some(locator.sorted))
     }
 
     /// The chunks that can have readings of `query`; `None` if the node must answer the query.
@@ -201,17 +213,17 @@ impl PrivateAccess {
         Ok((self.share.is_some() || !is_other).then_some(reader))
     }
 
-    /// All readings of `query` as one page; `None` if the node must answer the query.
-    pub async fn page(
+    /// All readings of `query`; `None` if the node must answer the query.
+    pub(crate) async fn readings(
         &self,
         node: &NodeClient,
         stream: &StreamName,
         query: &TimeQuery,
         filter: &SeriesFilter,
         notes: Notes,
-    ) -> Result<Option<TimePage>, Error> {
+    ) -> Result<Option<SortedReadings>, Error> {
         let Some(access) = self.find_for(node, stream, query, notes).await? else {
-            return self.bought_page(node, stream, query, filter, notes).await;
+            return self.bought_readings(node, stream, query, filter, notes).await;
         };
         let kind = node.kind().await?;
         let since = query.since.unwrap_or_default();
@@ -225,16 +237,52 @@ impl PrivateAccess {
             let Some(mut reader) = self.open(&access, first, query, kind).await? else {
                 return Ok(None);
             };
-            let issuer = reader.issuer().text(kind);
+            let mut locator = Locator::new(node, stream, reader.issuer().text(kind));
+            if query.last.is_none() {
+                self.receive_range(&mut reader, query, filter, &mut locator).await?;
+                return Ok(Some(locator.sorted));
+            }
             let mut selection = Selection::new(TimeQuery { since: Some(start), ..query.clone() });
             selection.receive(&mut reader, filter).await?;
             if start == since || selection.rows.is_full() {
-                let page =
-                    selection.into_page(node, &mut reader, stream, issuer, self.requires_proofs);
-                return page.await.map(Some);
+                for (posted, row) in selection.rows.into_rows() {
+                    if !locator.positions.contains_key(&posted.body) {
+                        self.prove(&mut reader, &posted).await?;
+                    }
+                    locator.add(posted.body, row).await?;
+                }
+                return Ok(Some(locator.sorted));
             }
             start = since;
         }
+    }
+
+    async fn receive_range(
+        &self,
+        reader: &mut ChunkReader,
+        query: &TimeQuery,
+        filter: &SeriesFilter,
+        locator: &mut Locator<'_>,
+    ) -> Result<(), Error> {
+        reader.set_window(query);
+        while let Some((posted, readings)) = reader.next().await? {
+            let mut rows = Vec::from_iter(readings.iter().flat_map(|reading| reading.decode()));
+            rows.retain(|row| is_in_range(query, row.time) && filter.selector.matches(row));
+            if !rows.is_empty() {
+                self.prove(reader, &posted).await?;
+            }
+            for row in rows {
+                locator.add(posted.body, row).await?;
+            }
+            // No later chunk has this batch.
+            locator.positions.clear();
+        }
+        Ok(())
+    }
+
+    async fn prove(&self, reader: &mut ChunkReader, posted: &PostedBatch) -> Result<(), Error> {
+        let is_proved = reader.prove(posted).await?;
+        if !is_proved && self.requires_proofs { Err(unproved(posted)) } else { Ok(()) }
     }
 }
 
@@ -265,20 +313,15 @@ impl<T> Selection<T> {
     }
 
     fn offer(&mut self, group: Tags, time_ms: u64, row: T) -> Result<(), Error> {
-        let TimeQuery { at, since, until, .. } = &self.query;
-        let time = Time::from_millis(time_ms);
-        if since.is_some_and(|since| time < since)
-            || until.is_some_and(|until| time >= until)
-            || at.is_some_and(|at| time > at)
-        {
+        if !is_in_range(&self.query, time_ms) {
             return Ok(());
         }
         self.rows.offer(group, time_ms, row);
         if self.rows.count() > READINGS_MAX {
             return Err(Error::usage(format!(
-                "the range has more than {READINGS_MAX} private or bought readings"
+                "the query selects more than {READINGS_MAX} bought or newest readings"
             ))
-            .next(format!("split it with {SINCE} and {UNTIL}, or use `weft grant read`")));
+            .next(format!("split it with {SINCE} and {UNTIL}")));
         }
         Ok(())
     }
@@ -301,47 +344,31 @@ impl Selection<(Arc<PostedBatch>, Decoded)> {
         }
         Ok(())
     }
+}
 
-    /// Proves the batch of each row, and adds its position in the ledger.
-    async fn into_page(
-        self,
-        node: &NodeClient,
-        reader: &mut ChunkReader,
-        stream: &StreamName,
-        issuer: String,
-        requires_proofs: bool,
-    ) -> Result<TimePage, Error> {
-        let mut readings: Vec<FinalReading> = Vec::new();
-        for (posted, decoded) in self.rows.into_rows() {
-            let is_next_batch = readings.last().is_none_or(|last| last.body != posted.body);
-            if is_next_batch && !reader.prove(&posted).await? && requires_proofs {
-                return Err(unproved(&posted));
-            }
-            append(node, stream, &issuer, posted.body, decoded, &mut readings).await?;
-        }
-        Ok(TimePage::complete(issuer, readings))
+impl<'a> Locator<'a> {
+    fn new(node: &'a NodeClient, stream: &'a StreamName, issuer: String) -> Self {
+        Self { node, stream, positions: BTreeMap::new(), sorted: SortedReadings::new(issuer) }
+    }
+
+    /// Adds a row of the batch in `body`.
+    async fn add(&mut self, body: BodyId, row: Decoded) -> Result<(), Error> {
+        let stream = self.stream.as_str();
+        let issuer = &self.sorted.issuer;
+        let reading = match self.positions.get(&body) {
+            Some(known) => FinalReading::at(*known, row, stream.to_owned(), issuer.clone()),
+            None => self.node.locate_reading(row, stream, issuer, body).await?,
+        };
+        self.positions.insert(body, reading.position());
+        self.sorted.push(reading)
     }
 }
 
-/// Adds a row of the batch in `body`, with the ledger position of that body.
-async fn append(
-    node: &NodeClient,
-    stream: &StreamName,
-    issuer: &str,
-    body: BodyId,
-    decoded: Decoded,
-    readings: &mut Vec<FinalReading>,
-) -> Result<(), Error> {
-    let reading = match readings.last().filter(|last| last.body == body) {
-        Some(last) => {
-            let mut next = last.clone();
-            next.decoded = decoded;
-            next
-        }
-        None => node.locate_reading(decoded, stream.as_str(), issuer, body).await?,
-    };
-    readings.push(reading);
-    Ok(())
+fn is_in_range(query: &TimeQuery, time_ms: u64) -> bool {
+    let time = Time::from_millis(time_ms);
+    query.since.is_none_or(|since| since <= time)
+        && query.until.is_none_or(|until| time < until)
+        && query.at.is_none_or(|at| time <= at)
 }
 
 fn unproved(posted: &PostedBatch) -> Error {

@@ -1,5 +1,8 @@
 //! Mixed streams: a device that changed between private and public has readings in two places.
 //!
+//! This join serves readers with a Grant, and the owner of a separate gateway. A site joins its own
+//! streams itself.
+//!
 //! Invariant: a query returns both parts, or a note names the omitted one. The registry of the
 //! owner notes each change. Other readers search the ledger for a public reading.
 
@@ -17,22 +20,24 @@ use crate::{
     argument::{SINCE, UNTIL},
     devices::registry::RegistryAccess,
     market::bought_file::BoughtFile,
+    private::sorted::SortedReadings,
 };
 
-/// Readings of one query that has both parts. A query with more fails.
+/// The newest readings of one query that has both parts. A query with more fails.
 const READINGS_MAX: usize = 500_000;
 
 impl Query {
-    /// All readings of a private or bought stream as one page, with those from a time in which its
-    /// device was public. `None` if the node must answer the query.
-    pub(super) async fn opened_page(
+    /// All readings of a private or bought stream, with those from a time in which its device was
+    /// public. `None` if the node must answer the query.
+    pub(super) async fn opened_readings(
         &self,
         filter: &SeriesFilter,
         notes: Notes,
-    ) -> Result<Option<TimePage>, Error> {
+    ) -> Result<Option<SortedReadings>, Error> {
         let Self { private, selector, stream, selection, .. } = self;
-        let page = match private.page(&selector.node, stream, selection, filter, notes).await {
-            Ok(Some(page)) => page,
+        let opening = private.readings(&selector.node, stream, selection, filter, notes);
+        let mut opened = match opening.await {
+            Ok(Some(opened)) => opened,
             Ok(None) => return Ok(None),
             Err(error) => {
                 if error.kind() != ErrorKind::Unreachable || self.has_changed().await != Some(true)
@@ -44,27 +49,33 @@ impl Query {
                 return Ok(None);
             }
         };
-        let issuer = page.issuer.clone().unwrap_or_default();
+        let issuer = opened.issuer.clone();
         let has_changed = self.has_changed().await;
-        if has_changed == Some(true) && page.readings.is_empty() && selection.last.is_none() {
+        if has_changed == Some(true) && opened.count() == 0 && selection.last.is_none() {
             return Ok(None);
         }
         // No earlier reading can displace those of a full page of the newest ones.
-        let is_full = selection.last.is_some_and(|last| page.readings.len() >= last as usize);
-        let oldest = page.readings.iter().map(|one| Time::from_millis(one.decoded.time)).min();
-        let since = if is_full { oldest } else { selection.since };
+        let is_full = selection.last.is_some_and(|last| opened.count() >= last as usize);
+        let since = if is_full { opened.oldest().map(Time::from_millis) } else { selection.since };
         if !self.has_public_part(has_changed, &issuer, since).await {
-            return Ok(Some(page));
+            return Ok(Some(opened));
         }
         if private.requires_proofs {
             notes.note(&format!(
                 "note: omitted the readings of {stream} from the time in which its device was \
                  public; prove them with --sealed"
             ));
-            return Ok(Some(page));
+            return Ok(Some(opened));
         }
-        let readings = self.merge(page.readings, &issuer, filter, notes).await?;
-        Ok(Some(TimePage::complete(issuer, readings)))
+        if selection.last.is_some() {
+            let private = opened.next_page(usize::MAX)?.readings;
+            let newest = self.merge(private, &issuer, filter, notes).await?;
+            newest.into_iter().try_for_each(|reading| opened.push(reading))?;
+        } else {
+            let add = |reading| opened.push(reading);
+            self.visit_public(self.range(&issuer), filter, notes, add).await?;
+        }
+        Ok(Some(opened))
     }
 
     /// Passes each public reading in the range to `visit`, if the private stream that `issuer`
@@ -151,7 +162,7 @@ impl Query {
         }
     }
 
-    /// Joins the `private` readings of the query with its public ones.
+    /// Joins the newest `private` readings of the query with its public ones.
     async fn merge(
         &self,
         private: Vec<FinalReading>,
@@ -220,6 +231,6 @@ impl Query {
 }
 
 fn too_many() -> Error {
-    Error::usage(format!("the range has more than {READINGS_MAX} private and public readings"))
+    Error::usage(format!("the query selects more than {READINGS_MAX} newest readings"))
         .next(format!("split it with {SINCE} and {UNTIL}"))
 }

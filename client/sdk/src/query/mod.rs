@@ -15,7 +15,7 @@ mod summaries;
 
 use std::{
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, Mutex, PoisonError},
     time::{Duration, Instant},
 };
 
@@ -38,7 +38,7 @@ use crate::{
     counts::QueryProver,
     files::committee_file,
     market::DIRECTORY_DEFAULT,
-    private::page::PrivateAccess,
+    private::{page::PrivateAccess, sorted::SortedReadings},
 };
 
 pub use self::{
@@ -74,6 +74,8 @@ pub struct Query {
     is_forced_pattern: bool,
     /// The entry in the list of a pattern. An ambiguous name then causes only a note.
     summary: Option<Arc<StreamSummary>>,
+    /// The readings of a private or bought stream, from the first page on.
+    opened: Option<Arc<Mutex<SortedReadings>>>,
     received: usize,
     is_complete: bool,
     /// Checks each page, if the user has asked for proofs.
@@ -132,6 +134,7 @@ impl Query {
             with_unproved: false,
             is_forced_pattern: args.pattern,
             summary: None,
+            opened: None,
             received: 0,
             is_complete: false,
             prover: None,
@@ -218,8 +221,16 @@ impl Query {
         filter: &SeriesFilter,
         notes: Notes,
     ) -> Result<(TimePage, bool), Error> {
-        if let Some(page) = Box::pin(self.opened_page(filter, notes)).await? {
-            self.is_complete = true;
+        if self.opened.is_none()
+            && let Some(mut opened) = Box::pin(self.opened_readings(filter, notes)).await?
+        {
+            opened.compact()?;
+            self.opened = Some(Arc::new(Mutex::new(opened)));
+        }
+        if let Some(opened) = &self.opened {
+            let limit = self.selection.limit.unwrap_or(PAGE_READINGS).into();
+            let page = opened.lock().unwrap_or_else(PoisonError::into_inner).next_page(limit)?;
+            self.is_complete = !page.more;
             return Ok((page, true));
         }
         let has_begun = self.selection.after.is_some();

@@ -19,6 +19,9 @@ use weft_client::host::content::Decoded;
 /// Size of the rows in memory from which they move to a file, in bytes.
 const HELD_BYTES_MAX: usize = 16 << 20;
 
+/// A compact sorter holds at most this fraction of that size.
+const COMPACT_SHARE: usize = 8;
+
 /// Number of open runs at which the shorter half becomes one run.
 const RUNS_MAX: usize = 32;
 
@@ -73,9 +76,7 @@ impl<K: Ord + Serialize + DeserializeOwned, T: Serialize + DeserializeOwned> Sor
         if self.held_bytes <= self.bytes_max {
             return Ok(());
         }
-        self.held_bytes = 0;
-        let held = mem::take(&mut self.held).into_iter();
-        self.add_run(held.map(|(rank, (row, _))| Ok((rank, row))))?;
+        self.store_held()?;
         if self.runs.0.len() >= RUNS_MAX {
             self.merge_short_runs()?;
         }
@@ -98,6 +99,24 @@ impl<K: Ord + Serialize + DeserializeOwned, T: Serialize + DeserializeOwned> Sor
             return Ok(Some(row));
         }
         Ok(self.runs.pop()?.map(|(_, row)| row))
+    }
+
+    /// Leaves at most one file, and a small part of the usual memory.
+    pub fn compact(&mut self) -> io::Result<()> {
+        if self.held_bytes > self.bytes_max / COMPACT_SHARE {
+            self.store_held()?;
+        }
+        if self.runs.0.len() > 1 {
+            let mut all = Runs(mem::take(&mut self.runs.0));
+            self.add_run(iter::from_fn(|| all.pop().transpose()))?;
+        }
+        Ok(())
+    }
+
+    fn store_held(&mut self) -> io::Result<()> {
+        self.held_bytes = 0;
+        let held = mem::take(&mut self.held).into_iter();
+        self.add_run(held.map(|(rank, (row, _))| Ok((rank, row))))
     }
 
     /// Leaves the long runs alone, so that a row is rewritten only a few times.
@@ -163,6 +182,7 @@ mod tests {
         fn rows_leave_by_key_and_then_in_their_order_within_the_limits(
             steps in vec(option::weighted(0.8, 0..20_u8), 0..400),
             bytes_max in 0..8_usize,
+            compacted_at in 0..400_usize,
         ) {
             let mut sorter = Sorter { bytes_max, ..Sorter::new(std::env::temp_dir()) };
             let mut model = BTreeSet::new();
@@ -174,6 +194,10 @@ mod tests {
                 } else {
                     prop_assert_eq!(sorter.peek(), model.first().map(|(key, _)| key));
                     prop_assert_eq!(sorter.pop().unwrap(), model.pop_first().map(|(_, row)| row));
+                }
+                if number == compacted_at {
+                    sorter.compact().unwrap();
+                    prop_assert!(sorter.held.is_empty() && sorter.runs.0.len() <= 1);
                 }
                 prop_assert!(sorter.held.len() <= bytes_max && sorter.runs.0.len() < RUNS_MAX);
             }

@@ -38,6 +38,21 @@ async fn first_chunks(store: &PrivateStore) -> Vec<u64> {
     layout.segments.iter().map(|head| head.chunks.start).collect()
 }
 
+/// Loads all parts of the stream, and sorts their rows as the site does.
+async fn read_in_parts(live: &LiveReadings, query: &LiveQuery) -> Vec<(String, bool)> {
+    let mut parts = live.outline("hall/t", query, |_| Ok(())).await.unwrap().parts;
+    let mut rows = Vec::new();
+    while let Some(part) = parts.pop() {
+        let earliest = part.earliest;
+        let loaded = live.load(part, query).await.unwrap();
+        assert!(loaded.rows.iter().all(|row| row.decoded.time >= earliest));
+        rows.extend(loaded.rows);
+        parts.extend(loaded.rest);
+    }
+    rows.sort_by_key(|row| (row.decoded.time, row.position));
+    rows.into_iter().map(|row| (row.decoded.text.unwrap(), row.is_proved)).collect()
+}
+
 /// Compares each kind of query with the readings of these `numbers`.
 async fn assert_has(live: &LiveReadings, numbers: impl Iterator<Item = u32>) {
     let mut numbers = Vec::from_iter(numbers);
@@ -45,6 +60,9 @@ async fn assert_has(live: &LiveReadings, numbers: impl Iterator<Item = u32>) {
     let rows = Vec::from_iter(numbers.iter().map(|number| (point(*number), true)));
     assert_eq!(read(live, "hall/t", LiveQuery::default()).await, rows);
     let until = Some(time(numbers[100]));
+    assert_eq!(read_in_parts(live, &LiveQuery::default()).await, rows);
+    let range = LiveQuery { since: Some(time(numbers[70])), until, ..LiveQuery::default() };
+    assert_eq!(read_in_parts(live, &range).await, rows[70..100]);
     let last = LiveQuery { until, last: Some(30), ..LiveQuery::default() };
     assert_eq!(read(live, "hall/t", last).await, rows[70..100]);
     let rooms = [SECRET, "a", "b"].map(|room| {

@@ -245,5 +245,28 @@ fn the_owner_gets_in_two_requests_what_the_protocol_for_readers_proves() {
         let verified = site.run(&format!("read {selection} --json --issuer {issuer}")).ok();
         assert_eq!(site.run(&format!("read {selection} --json")).ok(), verified);
     }
-    assert!(requests.lock().unwrap().iter().any(|line| line.contains("/v1/bodies/")));
+    requests.lock().unwrap().clear();
+    site.run(&format!("{line} --issuer {issuer}")).ok();
+    let proofs = requests.lock().unwrap().iter().filter(|it| it.contains("/v1/proofs/")).count();
+    assert_eq!(proofs, 2, "one for each batch");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_range_beyond_the_memory_of_a_read_comes_by_time_from_any_order() {
+    const POINTS: u64 = 24_000;
+    let site = TestSite::start("--name acme");
+    let sensor = site.add_sensor("shop");
+    // The step is coprime with the count, so each time occurs once, and all batches overlap.
+    let numbers = Vec::from_iter((0..POINTS).map(|number| number * 7_919 % POINTS));
+    for numbers in numbers.chunks(4_000) {
+        let lines = Vec::from_iter(numbers.iter().map(|it| format!("air t={it} {}", START + it)));
+        let written = site.http("POST", "/write?precision=s", &sensor.token, &lines.join("\n"));
+        assert_eq!(written.unwrap().0, 204);
+    }
+    let expected = Vec::from_iter((0..POINTS).map(|number| number.to_string()));
+    for flags in [String::new(), format!("--issuer {}", gateway_of(&site))] {
+        let table = site.run(&format!("export shop/air --columns t {flags}")).ok();
+        assert!(table.lines().skip(1).eq(&expected), "{flags}");
+    }
 }
