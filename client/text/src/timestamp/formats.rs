@@ -88,6 +88,12 @@ impl ParsedTimestamp {
         Ok(Self { dates, time, offset, abbreviation: abbreviation.map(str::to_owned), is_day_end })
     }
 
+    /// The date and time that the text means with one of its possible dates.
+    pub(super) fn on(&self, date: Date) -> DateTime {
+        let date = if self.is_day_end { date.tomorrow().unwrap_or(date) } else { date };
+        date.to_datetime(self.time)
+    }
+
     fn certain(moment: DateTime, offset: Option<Offset>) -> Self {
         Self {
             dates: certain(moment.date()),

@@ -1,4 +1,4 @@
-//! Timestamps of the readings in a file: converts texts to milliseconds since 1970.
+//! Timestamps of readings, in files and in messages: converts texts to milliseconds since 1970.
 //!
 //! Invariant: an ambiguous time is refused with its line and the option that decides it. Other
 //! lines may decide the order of day and month, and which of two equal hours is meant when clocks
@@ -7,6 +7,7 @@
 mod clock;
 mod folds;
 mod formats;
+mod message;
 mod zone;
 
 use jiff::{
@@ -23,6 +24,7 @@ use self::{
 use crate::error::TextError;
 
 pub use formats::TimeFormat;
+pub use message::{MessageTime, message_time};
 pub use zone::{parse_zone, zone_of_name};
 
 const ORDERS: [TimeFormat; 3] =
@@ -78,8 +80,7 @@ impl TimestampReader {
             let next = "set the order: --time-format day-first, month-first or year-first";
             return Err(TextError::usage(cause).next(next));
         }
-        let date = if parsed.is_day_end { date.tomorrow().unwrap_or(*date) } else { *date };
-        let moment = date.to_datetime(parsed.time);
+        let moment = parsed.on(*date);
         let instant = match (parsed.offset, parsed.abbreviation) {
             (Some(offset), _) => offset.to_timestamp(moment).ok(),
             (None, Some(name)) => {
