@@ -10,6 +10,7 @@ mod error;
 mod new_entry;
 mod privacy;
 mod profile;
+mod quota;
 mod retention;
 #[cfg(test)]
 mod tests;
@@ -24,8 +25,13 @@ use weft_core::{
 };
 
 pub use self::{
-    commands::CommandChange, error::ChangeError, new_entry::NewEntry, privacy::PrivacyChange,
-    profile::ProfileChange, retention::RetentionChange,
+    commands::CommandChange,
+    error::ChangeError,
+    new_entry::NewEntry,
+    privacy::PrivacyChange,
+    profile::ProfileChange,
+    quota::{QuotaChange, QuotaRequest},
+    retention::RetentionChange,
 };
 use crate::{
     Claim, Claims, Device, DeviceName, InputSettings, Inputs, Partner, PrivateDevices, Profile,

@@ -24,7 +24,7 @@ pub mod used;
 pub use self::{
     change::{
         ChangeError, CommandChange, DeviceChange, NewEntry, PrivacyChange, ProfileChange,
-        RetentionChange,
+        QuotaChange, QuotaRequest, RetentionChange,
     },
     claims::{Claim, Claims, parse_address},
     commands::{CommandDefinition, CommandName, Commands, Decimal, DeviceCommands, ValueRange},

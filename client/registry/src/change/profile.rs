@@ -60,7 +60,7 @@ impl ProfileChange {
     }
 }
 
-fn is_known(registry: &Path, name: &DeviceName) -> Result<bool, ChangeError> {
+pub(super) fn is_known(registry: &Path, name: &DeviceName) -> Result<bool, ChangeError> {
     Ok(Registry::load(registry)?.devices.contains_key(name)
         || Claims::load(registry)?.devices.contains_key(name))
 }

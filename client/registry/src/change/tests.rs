@@ -180,3 +180,20 @@ fn no_change_of_a_device_renames_its_streams() {
         assert_eq!(files.record().input.keep_levels, is_set.then_some(true));
     }
 }
+
+#[test]
+fn a_change_of_the_quota_keeps_all_else() {
+    let files = Files::claimed();
+    let entry = || Registry::load(&files.registry).unwrap().devices[&files.name].clone();
+    let mut expected = entry();
+    let bytes = QuotaChange { bytes_per_day: Some(5), ..QuotaChange::default() };
+    let messages = QuotaChange { messages_per_day: Some(7), ..QuotaChange::default() };
+    for change in [bytes, messages] {
+        change.apply(&files.registry, &files.name).unwrap();
+    }
+    expected.quota.bytes_per_day = 5;
+    expected.quota.messages_per_day = 7;
+    assert_eq!(entry(), expected);
+    let unknown = bytes.apply(&files.registry, &"other".parse().unwrap());
+    assert_eq!(unknown.unwrap_err().code(), ChangeError::UNKNOWN);
+}

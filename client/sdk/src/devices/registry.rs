@@ -21,8 +21,8 @@ use weft_client::host::{FixedPeer, machine_time};
 use weft_core::{address::Address, message::PeerAddress};
 use weft_registry::{
     ChangeError, Claim, CommandChange, DeviceChange, DeviceFiles, DeviceName, DeviceRecord,
-    NewEntry, OperatorToken, PrivacyChange, PrivateDevices, ProfileChange, Profiles, Registry,
-    RetentionChange, parse_address,
+    NewEntry, OperatorToken, PrivacyChange, PrivateDevices, ProfileChange, Profiles, QuotaChange,
+    Registry, RetentionChange, parse_address,
 };
 
 use self::remote::Remote;
@@ -53,6 +53,7 @@ pub(crate) enum Request {
     Commands(CommandChange),
     Privacy(PrivacyChange),
     Profile(ProfileChange),
+    Quota(QuotaChange),
 }
 
 impl RegistryAccess {
@@ -333,6 +334,7 @@ impl RegistryAccess {
             Request::Commands(change) => change.apply(&registry, &device),
             Request::Privacy(change) => change.apply(&registry, &device, machine_time()),
             Request::Profile(change) => change.apply(&registry, &device),
+            Request::Quota(change) => change.apply(&registry, &device),
             Request::Retention(change) => change.apply(&registry, &device, machine_time()),
         });
         task.await.map_err(Error::failed)?.map_err(|error| explain(&error, name))?;

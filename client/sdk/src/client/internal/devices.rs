@@ -8,8 +8,8 @@ use std::{
 use weft_client::host::FixedPeer;
 use weft_core::device::DisableReason;
 use weft_registry::{
-    CommandChange, DeviceChange, DeviceName, DeviceRecord, InputSettings, Retention,
-    RetentionChange,
+    CommandChange, DeviceChange, DeviceName, DeviceRecord, InputSettings, Quota, QuotaChange,
+    Retention, RetentionChange,
 };
 use weft_text::{ids::ShortId, labels};
 
@@ -237,6 +237,18 @@ impl Internal<'_> {
         registry.change(name, change).await?;
         let record = registry.record(name).await.map_err(|error| error.during("changed, but"))?;
         Ok(record.map(|record| record.input).unwrap_or_default())
+    }
+
+    /// Changes the daily quota of a device, and returns the new one.
+    pub async fn set_device_quota(
+        &self,
+        name: &DeviceName,
+        change: QuotaChange,
+    ) -> Result<Option<Quota>, Error> {
+        let registry = self.registry()?;
+        registry.send(name, Request::Quota(change)).await?;
+        let record = registry.record(name).await.map_err(|error| error.during("changed, but"))?;
+        Ok(record.and_then(|record| record.entry).map(|entry| entry.quota))
     }
 
     /// The endpoint for readers with its socket, which first moves to `listen`.

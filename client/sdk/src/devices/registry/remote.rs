@@ -9,7 +9,9 @@ use serde::{Deserialize, de::DeserializeOwned};
 use tokio::time::sleep;
 use weft_client::host::{Authorities, ClientError, GatewayClient, codes};
 use weft_core::{address::Address, message::PeerAddress};
-use weft_registry::{ChangeError, DeviceName, DevicePage, DeviceRecord, OperatorToken};
+use weft_registry::{
+    ChangeError, DeviceName, DevicePage, DeviceRecord, OperatorToken, QuotaRequest,
+};
 
 use super::{Request, refusal, running};
 use crate::{
@@ -167,6 +169,9 @@ impl Remote {
             Request::Commands(change) => client.admin_write(device, false, change).await,
             Request::Privacy(change) => client.admin_write(device, false, change).await,
             Request::Profile(change) => client.admin_write(device, false, change).await,
+            Request::Quota(quota) => {
+                client.admin_write(device, false, &QuotaRequest { quota: *quota }).await
+            }
             Request::Retention(change) => client.admin_write(device, false, change).await,
         };
         let Err(error) = sent else { return Ok(Ok(())) };
