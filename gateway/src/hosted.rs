@@ -35,7 +35,7 @@ pub use crate::ingest::history::{
     HistoryHandle, HistoryStream, HistoryWriter,
 };
 use crate::{
-    device::{Claims, DeviceName, Registry, RetainMode},
+    device::{Claims, DeviceName, DeviceProblem, DeviceProblems, Registry, RetainMode},
     lock::lock,
     private::{ChunkStore, DeletionRules, chunk_stream, purge_erased},
     queue::{Backlog, CurrentStore, Store, StoreError},
@@ -190,6 +190,7 @@ pub struct QueueHandle {
     pub(crate) backlog: Arc<Mutex<Backlog>>,
     pub(crate) wakeup: Arc<Notify>,
     pub(crate) chunks: Arc<ChunkStore>,
+    problems: Arc<DeviceProblems>,
 }
 
 /// Lets a stream wait for the proof interval despite one follower, until the drop.
@@ -212,12 +213,14 @@ impl QueueHandle {
         backlog: &Arc<Mutex<Backlog>>,
         wakeup: &Arc<Notify>,
         chunks: &Arc<ChunkStore>,
+        problems: &Arc<DeviceProblems>,
     ) -> Self {
         Self {
             current: current.clone(),
             backlog: backlog.clone(),
             wakeup: wakeup.clone(),
             chunks: chunks.clone(),
+            problems: problems.clone(),
         }
     }
 
@@ -235,6 +238,12 @@ impl QueueHandle {
     /// Returns why the queue refuses messages, if it does.
     pub fn problem(&self) -> Option<String> {
         self.current.problem(&self.backlog)
+    }
+
+    /// Returns why readings of single devices were lately refused, or got another time.
+    #[doc(hidden)]
+    pub fn device_problems(&self) -> Vec<DeviceProblem> {
+        self.problems.list()
     }
 
     /// Returns once no read can begin that has a reading of the present erasures.

@@ -49,6 +49,7 @@ mod preflight;
 mod private;
 mod queue;
 mod receipt;
+mod repeats;
 mod resources;
 mod run;
 mod send;

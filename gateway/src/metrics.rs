@@ -186,6 +186,10 @@ impl Metrics {
         self.refused.get_or_create(&Reason { reason: refusal.code() }).inc();
     }
 
+    pub(crate) fn repeated(&self) {
+        self.repeated.inc();
+    }
+
     pub(crate) fn ignored(&self) {
         self.ignored.inc();
     }

@@ -154,7 +154,8 @@ impl Gateway {
         let live = shared.live.clone();
         let commands = CommandHandle(Arc::downgrade(&shared.control.commands));
         let Shared { ingest, metrics, logins, current, backlog, clock, incoming, .. } = shared;
-        let queue = QueueHandle::new(&current, &backlog, &engine.wakeup, &engine.chunks);
+        let queue =
+            QueueHandle::new(&current, &backlog, &engine.wakeup, &engine.chunks, &ingest.problems);
         let access = AccessHandle::new(&queue, &reported);
         let history = HistoryHandle::new(&ingest, &queue);
         let files = files.watch(metrics.clone(), stuck.clone());

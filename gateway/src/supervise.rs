@@ -90,6 +90,7 @@ impl QueueSupervisor {
             let opened = Instant::now();
             let Some(sender) = self.sender(store.clone()) else { return };
             let pacer = sender.ingest.pacer.clone();
+            let problems = sender.ingest.problems.clone();
             let mut stop = self.stop.clone();
             let sender = runtime.spawn(async move {
                 tokio::select! {
@@ -99,7 +100,8 @@ impl QueueSupervisor {
             });
             let failure = match self.writer(store.clone()) {
                 Ok(writer) => {
-                    incoming = writer.run(incoming, &self.current.arrivals, &pacer, runtime);
+                    incoming =
+                        writer.run(incoming, &self.current.arrivals, &pacer, &problems, runtime);
                     store.failure()
                 }
                 Err(error) => Some(error),

@@ -43,8 +43,9 @@ pub(crate) enum UploadKind {
     Point {
         /// Checked time.
         time: Option<Time>,
-        /// Number of equal points before this one in its request.
-        equal_before: u32,
+        /// Number of equal points before this one in its request; `None` if the point was compared
+        /// with all stored points, and is new.
+        equal_before: Option<u32>,
         /// Whether the request is so long that its points are batched.
         is_bulk: bool,
     },
@@ -193,7 +194,10 @@ pub(crate) enum Refusal {
     #[error("{0}")]
     Signed(Rejection),
     /// The device has used its quota of the day.
-    #[error("quota exceeded: {device} has used its {what} of this day; retry after midnight UTC")]
+    #[error(
+        "quota exceeded: {device} has used its {what} of this day; retry after midnight UTC, or \
+        raise the limit with `weft device set {device} --{what} NUMBER`"
+    )]
     Quota { device: DeviceName, what: &'static str, retry_after: Duration },
     /// The queue is full.
     #[error("queue full: retry in {} s", .retry_after.as_secs())]

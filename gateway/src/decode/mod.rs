@@ -23,6 +23,7 @@ mod json;
 mod sealed;
 mod senml;
 mod text;
+mod times;
 
 use std::time::Duration;
 
@@ -38,6 +39,7 @@ use weft_formats::{
 };
 
 pub(crate) use declared::Declared;
+pub(crate) use times::{has_wrong_time, replace_wrong_times};
 pub use weft_formats::detect_content_type;
 
 /// Maximum payload, in bytes.

@@ -3,10 +3,16 @@
 mod directory;
 mod file_watch;
 mod logins;
+mod problems;
 
 pub(crate) use directory::{CommandSets, DeviceDirectory, REGISTRY_POLL_PERIOD};
 pub(crate) use file_watch::FileWatch;
 pub(crate) use logins::{Login, Logins};
+#[doc(hidden)]
+pub use problems::DeviceProblem;
+pub(crate) use problems::{DeviceProblems, Mishap, TimeFault};
+#[doc(hidden)]
+pub use weft_registry::QuotaChange;
 pub(crate) use weft_registry::{
     COMPANIONS, EndpointSeed, EventStream, PrivateDevices, SourceTarget, TOKEN_PREFIX,
     lock_registry, parse_address, used,

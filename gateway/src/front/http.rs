@@ -84,6 +84,7 @@ use crate::{
     management::Management,
     metrics::Metrics,
     queue::{Backlog, CurrentStore},
+    repeats::StoredPoints,
     upload::{MessageId, Refusal},
 };
 
@@ -108,6 +109,7 @@ pub(crate) struct Http {
     pub(crate) receipts: FinalWait,
     pub(crate) payments: PaymentProofs,
     pub(crate) ingest: Arc<Ingest>,
+    pub(crate) points: StoredPoints,
     /// Whether the points of a device without that setting merge.
     pub(crate) merges_points: bool,
     pub(crate) control: Arc<Control>,

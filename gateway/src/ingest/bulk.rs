@@ -6,7 +6,7 @@ use tokio::sync::oneshot;
 
 use super::{BUSY_PAUSE, Ingest, Pending};
 use crate::{
-    device::{Device, DeviceName, Quota, TokenHash},
+    device::{Device, DeviceName, Mishap, Quota, TokenHash},
     queue::{Content, Incoming, Packing, Store, check_quota},
     upload::{Delivery, MessageId, Refusal},
 };
@@ -28,7 +28,12 @@ impl Ingest {
             check_quota(queue, device, &settings.ok_or(Refusal::Login)?, &sizes, self.clock.now())?;
             self.has_room(&sizes).then_some(()).ok_or(Refusal::Full { retry_after: BUSY_PAUSE })
         };
-        check().inspect_err(|refusal| self.refused(refusal))
+        check().inspect_err(|refusal| {
+            self.refused(refusal);
+            if let Refusal::Quota { what, .. } = refusal {
+                self.problems.note(device, Mishap::Quota(what));
+            }
+        })
     }
 
     /// Stores admitted messages durably and in order, and returns their numbers. After an error, a
@@ -50,6 +55,7 @@ impl Ingest {
                 payload_bytes: content.bytes(),
                 packing: if content.is_history() { Packing::Prompt } else { Packing::Single },
                 content,
+                earlier: Vec::new(),
                 delivery: Delivery::Untracked,
                 finding: None,
                 is_admitted: true,

@@ -21,7 +21,9 @@ use crate::{
     decode::PAYLOAD_BYTES_MAX,
     device::{DeviceName, EventStream, InputSettings},
     hosted::QueueHandle,
+    lock::lock,
     queue::{Content, StoreError},
+    repeats::StreamKey,
     upload::MessageId,
 };
 
@@ -206,6 +208,11 @@ impl HistoryWriter {
         for (HistoryStream { device, account, name, .. }, readings) in self.gathered.drain(..) {
             if private_account(&ingest, &device)? != account {
                 return Err(HistoryError::Replaced(device));
+            }
+            let times = readings.iter().map(|reading| reading.time.as_millis());
+            if let Some((first, last)) = times.clone().min().zip(times.max()) {
+                let key = StreamKey::new(name.as_str(), Some(account));
+                lock(&ingest.known_times).add_imported(&key, first..last.saturating_add(1));
             }
             let content = Content::History { device: account, stream: name, readings };
             devices.entry(device).or_default().push(content);

@@ -8,6 +8,7 @@ mod bridge_topics;
 mod bulk;
 pub(crate) mod history;
 mod privacy;
+mod records;
 pub(crate) mod secrets;
 mod submission;
 mod time_field;
@@ -34,12 +35,13 @@ use crate::{
     agreements::ReportedStreams,
     clock::Clock,
     config::SealMode,
-    device::{DeviceDirectory, DeviceName},
+    device::{DeviceDirectory, DeviceName, DeviceProblems},
     final_wait::Waiters,
     lock::lock,
     metrics::Metrics,
     private::ChunkStore,
     queue::{Backlog, ConfirmedAcks, Content, Incoming, Packing, SyncPacer},
+    repeats::KnownTimes,
     signed::{Finding, Lookup},
     upload::{Accepted, Refusal, Upload},
 };
@@ -47,6 +49,9 @@ use crate::{
 /// Maximum wait for the writer. Sufficient for all devices reconnecting at once; a slower disk has
 /// failed.
 const BUSY_TIME: Duration = Duration::from_secs(10);
+
+/// Readings of one request or message above which they are batched, even if their device is not.
+pub(crate) const BULK_READINGS: usize = 64;
 
 /// Retry delay for clients while the disk is overloaded.
 const BUSY_PAUSE: Duration = Duration::from_secs(1);
@@ -78,8 +83,8 @@ pub(crate) struct Ingest {
     pub(crate) pacer: Arc<SyncPacer>,
     /// Set after the first contact with a node.
     network: OnceLock<NetworkId>,
-    /// Devices whose unusable time was logged.
-    wrong_times: Mutex<BTreeSet<DeviceName>>,
+    pub(crate) problems: Arc<DeviceProblems>,
+    pub(crate) known_times: Arc<Mutex<KnownTimes>>,
     /// Devices whose dropped management topic was logged.
     bridges: Mutex<BTreeSet<DeviceName>>,
     /// For each device, the streams whose masked values were logged.
@@ -186,6 +191,7 @@ impl Ingest {
         let fleet_except = (seal == SealMode::Fleet).then(|| reported.clone());
         Self {
             privacy: PrivacyFilter { devices: devices.clone(), fleet_except },
+            problems: Arc::new(DeviceProblems::new(devices.clone(), clock.clone())),
             reported,
             devices,
             queue,
@@ -196,7 +202,7 @@ impl Ingest {
             waiters: Waiters::default(),
             pacer: Arc::default(),
             network: OnceLock::new(),
-            wrong_times: Mutex::default(),
+            known_times: Arc::default(),
             bridges: Mutex::default(),
             masked_streams: Mutex::default(),
             short_streams: Mutex::default(),

@@ -3,14 +3,23 @@
 use std::sync::Arc;
 
 use tokio::sync::oneshot;
-use weft_core::{digest::BodyId, time::Time, tx::SealedBody};
-use weft_formats::series::DeclarationError;
+use weft_core::{
+    digest::BodyId,
+    time::Time,
+    tx::{ContentType, SealedBody},
+};
+use weft_formats::{check::check_time, series::DeclarationError};
 use weft_influxql::stream_name;
 
-use super::{Ingest, Pending, Submission, bridge_topics, secrets, time_field};
+use super::{
+    BULK_READINGS, Ingest, Pending, Submission, bridge_topics, records, secrets, time_field,
+};
 use crate::{
-    decode::{Decoded, FormatError, PAYLOAD_BYTES_MAX, decode, is_identity},
-    device::{DeviceName, InputSettings, NAME_BYTES_MAX},
+    clock::Clock,
+    decode::{
+        Declared, Decoded, FormatError, PAYLOAD_BYTES_MAX, decode, has_wrong_time, is_identity,
+    },
+    device::{DeviceName, InputSettings, Mishap, NAME_BYTES_MAX, TimeFault},
     lock::lock,
     queue::{Content, Incoming, Packing, has_derived_name},
     upload::{Delivery, PacketDelivery, Refusal, Upload, UploadKind, delivery_key},
@@ -37,7 +46,6 @@ impl Ingest {
         // The device may have been disabled since it logged in.
         let settings = self.devices.device(&upload.device).filter(|device| device.enabled);
         let settings = settings.ok_or(Refusal::Login)?;
-        let is_bulk = matches!(upload.kind, UploadKind::Point { is_bulk: true, .. });
         let input = self.devices.input(&upload.device);
         let Some(stream) = self.stream_of(&upload, input.as_deref()) else {
             self.metrics.ignored();
@@ -47,7 +55,24 @@ impl Ingest {
             self.note_withheld(&upload);
             return Ok(None);
         }
-        let (content, delivery, sealed) = self.content(&upload, stream, input.as_deref())?;
+        let mut records = self.records(&upload, input.as_deref());
+        // The last record stands for the message, in its receipt and among its repeats.
+        let last = records.pop();
+        let mut earlier = Vec::new();
+        for record in &records {
+            earlier.push(self.content(record, stream.clone(), input.as_deref())?.0);
+        }
+        let (content, delivery, sealed) =
+            self.content(last.as_ref().unwrap_or(&upload), stream, input.as_deref())?;
+        let delivery = match delivery {
+            // Two lists can end with the same record.
+            Delivery::Once(key) if !earlier.is_empty() => {
+                Delivery::Once(delivery_key(&[&key, upload.payload]))
+            }
+            delivery => delivery,
+        };
+        let is_bulk = earlier.len() >= BULK_READINGS
+            || matches!(upload.kind, UploadKind::Point { is_bulk: true, .. });
         let device = upload.device;
         let payload_bytes = upload.payload.len() as u64;
         let now = self.clock.date(self.clock.now());
@@ -55,8 +80,11 @@ impl Ingest {
         let is_transfer = sealed.as_ref().is_some_and(|it| !it.body.payload.has_readings());
         let content =
             if is_transfer { content } else { self.privacy.protect(&device, content, now)? };
+        let earlier = earlier.into_iter().map(|it| self.privacy.protect(&device, it, now));
+        let earlier = earlier.collect::<Result<Vec<_>, _>>()?;
         // A connection can outlast the change of its device from private to public.
-        let is_public = !matches!(content, Content::Private { .. }) && !is_transfer;
+        let is_private = |it: &Content| matches!(it, Content::Private { .. });
+        let is_public = !is_transfer && !earlier.iter().chain([&content]).all(is_private);
         if is_public && !self.devices.may_publish(&device, upload.token) {
             return Err(Refusal::Login);
         }
@@ -68,6 +96,7 @@ impl Ingest {
             device,
             settings,
             content,
+            earlier,
             packing,
             payload_bytes,
             delivery,
@@ -79,6 +108,35 @@ impl Ingest {
         };
         let lookup = sealed.map(|sealed| self.lookup.spawn(sealed));
         Ok(Some(Submission { incoming, pending: Pending(pending), lookup }))
+    }
+
+    /// Returns the records of a list of timed records; none for any other message.
+    fn records<'a>(&self, upload: &Upload<'a>, input: Option<&InputSettings>) -> Vec<Upload<'a>> {
+        let Some(field) = input.and_then(|input| input.time_field.as_ref()) else {
+            return Vec::new();
+        };
+        let found =
+            records::split(upload.payload, upload.declared, field, self.clock.payload_time());
+        let as_message = |record: &'a str| Upload {
+            device: upload.device.clone(),
+            payload: record.as_bytes(),
+            declared: Declared::Type(ContentType::JSON),
+            ..*upload
+        };
+        found.into_iter().flatten().map(as_message).collect()
+    }
+
+    /// Returns the stream of a point of the write API, and its line as it would be stored. `None`
+    /// if its topic is ignored.
+    pub(crate) fn stored_point(&self, upload: &Upload<'_>) -> Option<(String, Vec<u8>)> {
+        let input = self.devices.input(&upload.device);
+        let stream = self.stream_of(upload, input.as_deref())?;
+        let mut bytes = upload.payload.to_vec();
+        secrets::remove(&stream, ContentType::TEXT, &mut bytes, upload.token);
+        let declaration = input.as_deref().map(InputSettings::declaration).unwrap_or_default();
+        // The submission logs a declaration without effect.
+        let _ = declaration.mark(&stream, ContentType::TEXT, &mut bytes, PAYLOAD_BYTES_MAX);
+        Some((stream, bytes))
     }
 
     /// Returns the stream of a message; `None` if its topic is ignored.
@@ -222,6 +280,10 @@ impl Ingest {
                     return Err(FormatError::Sealed { cause });
                 }
                 Decoded::Sealed(sealed, id) => {
+                    let time = sealed.body.time;
+                    if sealed.body.payload.has_readings() && time != Time::ZERO {
+                        self.check_clock(&upload.device, Some(time), ContentType::RAW, &[]);
+                    }
                     let delivery = self.sealed_delivery(&upload.device, &sealed, id);
                     return Ok((Content::Sealed(payload.to_vec()), delivery, Some(sealed)));
                 }
@@ -229,23 +291,36 @@ impl Ingest {
         if secrets::remove(&stream, content_type, &mut bytes, token) {
             self.note_masked(&upload.device, &stream);
         }
+        let device = &upload.device;
         let stated = match (kind, time_error, input) {
             (UploadKind::Point { time, .. }, ..) => Ok(time),
             (_, Some(error), _) => Err(*error),
             (_, None, Some(input)) if time.is_none() => {
-                time_field::read(input, &stream, content_type, &bytes, now)
+                time_field::read(input, &stream, content_type, &bytes, now).map(|found| {
+                    if found?.is_guessed {
+                        self.problems.note(device, Mishap::TimeGuessed);
+                    }
+                    Some(found?.time)
+                })
             }
             (_, None, _) => Ok(time),
         };
         let time = match stated {
+            // The write API has checked its times.
+            Ok(time) if matches!(kind, UploadKind::Point { .. }) => time,
+            Ok(time) => {
+                self.check_clock(device, time, content_type, &bytes);
+                time
+            }
             Err(error) if kind == UploadKind::Unanswered => {
                 self.metrics.device_clock_wrong();
-                if lock(&self.wrong_times).insert(upload.device.clone()) {
-                    tracing::warn!(device = %upload.device, %error, "reading dated at its arrival");
-                }
+                self.problems.note(device, Mishap::TimeReplaced(time_fault(&error)));
                 None
             }
-            stated => stated?,
+            Err(error) => {
+                self.problems.note(device, Mishap::TimeRefused(time_fault(&error)));
+                return Err(error);
+            }
         };
         let delivery = identify(upload, &stream, &bytes, time, now, input);
         // After the key of repeats, which a changed declaration must not change.
@@ -256,6 +331,33 @@ impl Ingest {
         // A reading without a time is dated by the sender, with its current clock offset.
         let time = time.unwrap_or(Time::ZERO);
         Ok((Content::Reading { stream, content_type, time, bytes }, delivery, None))
+    }
+
+    /// Tells the owner of a reading that will get the time of its arrival, because its `stated`
+    /// time or one inside of its payload is impossible. A wrong clock must not cost the reading.
+    fn check_clock(
+        &self,
+        device: &DeviceName,
+        stated: Option<Time>,
+        content_type: ContentType,
+        bytes: &[u8],
+    ) {
+        let now = self.clock.date(self.clock.now());
+        let is_impossible =
+            |time| Clock::is_wrong(time, Time::ZERO) || check_time(time, now).is_err();
+        if now != Time::ZERO
+            && (stated.is_some_and(is_impossible) || has_wrong_time(content_type, bytes, now))
+        {
+            self.problems.note(device, Mishap::TimeReplaced(TimeFault::WrongClock));
+        }
+    }
+}
+
+/// The fault behind the error of a time field or of the times of SenML.
+const fn time_fault(error: &FormatError) -> TimeFault {
+    match error {
+        FormatError::Time { cause, .. } => TimeFault::Unreadable(cause),
+        _ => TimeFault::Unreadable("send the times of SenML in seconds since 1970"),
     }
 }
 
@@ -277,7 +379,8 @@ fn identify(
     let is_compared = input.is_some_and(|input| input.deduplicate == Some(true));
     match (upload.kind, upload.delivery) {
         (_, version @ Delivery::Version(_)) => version,
-        (UploadKind::Point { time: Some(_), equal_before, .. }, _) => {
+        (UploadKind::Point { equal_before: None, .. }, _) => Delivery::Untracked,
+        (UploadKind::Point { time: Some(_), equal_before: Some(equal_before), .. }, _) => {
             let key = delivery_key(&content);
             let number = equal_before.to_le_bytes();
             Delivery::Once(if equal_before == 0 { key } else { delivery_key(&[&key, &number]) })

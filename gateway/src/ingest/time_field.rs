@@ -1,21 +1,24 @@
 //! Time field: reads the time of a reading from the value that the device's settings name.
 //!
-//! Invariant: a text with two meanings is an error, such as `03/04/2026` or a time without a zone.
+//! Invariant: a message that has the field gets a time or an error, wherever the field stands.
 
-use jiff::{Timestamp, civil::DateTime, fmt::rfc2822, tz::TimeZone};
+use jiff::tz::TimeZone;
 use weft_core::{time::Time, tx::ContentType};
+use weft_formats::{Decoded, NamedValue};
+use weft_text::timestamp::{MessageTime, message_time};
 
 use crate::{decode::FormatError, device::InputSettings};
-
-/// Formats of local times beyond ISO 8601. Their numbers need no leading zeros.
-const LOCAL_FORMATS: [&str; 3] =
-    ["%Y-%m-%d %H:%M:%S%.f", "%Y/%m/%d %H:%M:%S%.f", "%d.%m.%Y %H:%M:%S%.f"];
 
 /// Maximum length of a time in an error, in characters.
 const SHOWN_MAX: usize = 64;
 
-const UNKNOWN: &str = "send a Unix time, or a time such as 2026-12-31T21:00:00Z";
-const NO_ZONE: &str = "it has no time zone; set one with `weft device set NAME --zone ZONE`";
+/// Largest difference of the times in a list that are one time, in ms. A LoRaWAN server lists the
+/// time of each receiver.
+const SAME_TIME_MS: u64 = 1_000;
+
+const LIST: &str = "the message has several records with times; send them as a JSON array, without \
+    an object around it";
+const TABLE: &str = "the message is a table; send each row as JSON, or use `weft import`";
 
 /// Returns the stated time; `None` for a message without one, such as a status or a will.
 pub(super) fn read(
@@ -24,65 +27,67 @@ pub(super) fn read(
     content_type: ContentType,
     bytes: &[u8],
     now: Time,
-) -> Result<Option<Time>, FormatError> {
+) -> Result<Option<MessageTime>, FormatError> {
     let Some(field) = &input.time_field else { return Ok(None) };
     let rows = weft_formats::decode(stream, content_type, bytes, now.as_millis());
-    let value = rows.first().and_then(|row| row.find(field)).map(ToString::to_string);
-    let text = value.as_deref().unwrap_or_default().trim();
-    if text.is_empty() || text.eq_ignore_ascii_case("now") {
-        return Ok(None);
-    }
-    let named_zone = || field.to_ascii_lowercase().contains("utc").then_some(TimeZone::UTC);
-    let ms = parse(text, input.zone.clone().or_else(named_zone), now).map_err(|cause| {
+    let Some(row) = rows.first() else { return Ok(None) };
+    let refuse = |text: &str, cause| {
         let actual = text.chars().take(SHOWN_MAX).collect();
         FormatError::Time { field: field.clone(), actual, cause }
-    })?;
-    Ok(u64::try_from(ms).ok().map(Time::from_millis))
+    };
+    let values = row.find(field).map_or_else(|| in_lists(row, field), |value| vec![value]);
+    if values.is_empty()
+        && let Some(header) = table_header(row, field)
+    {
+        return Err(refuse(header, TABLE));
+    }
+    let named_zone = || field.to_ascii_lowercase().contains("utc").then_some(TimeZone::UTC);
+    let zone = input.zone.clone().or_else(named_zone);
+    let mut first: Option<MessageTime> = None;
+    for text in values.into_iter().filter_map(stated) {
+        let found =
+            message_time(&text, zone.as_ref(), now).map_err(|cause| refuse(&text, cause))?;
+        let first = first.get_or_insert(found);
+        if first.time.as_millis().abs_diff(found.time.as_millis()) > SAME_TIME_MS {
+            return Err(refuse(&text, LIST));
+        }
+    }
+    Ok(first)
 }
 
-/// Returns milliseconds since 1970.
-fn parse(text: &str, zone: Option<TimeZone>, now: Time) -> Result<i64, &'static str> {
-    // 20261231210000.000, as GNSS modules write it.
-    let is_compact = text.starts_with("20") && text.find('.').unwrap_or(text.len()) == 14;
-    let compact = is_compact.then(|| DateTime::strptime("%Y%m%d%H%M%S%.f", text).ok()).flatten();
-    if compact.is_none()
-        && let Some(ms) = unix_millis(text)
-    {
-        return Ok(ms);
+/// The text of a time; `None` if the value states none.
+fn stated(value: &NamedValue) -> Option<String> {
+    let text = value.to_string();
+    let text = text.trim();
+    match text.parse::<f64>() {
+        // Devices without a time send -1, which counts as a clock that was never set.
+        Ok(number) if number < 0.0 => Some("0".to_owned()),
+        // A file with `1.76E12` has lost digits in a spreadsheet, but Java writes all of them so.
+        Ok(number) if text.contains(['e', 'E']) => Some(number.to_string()),
+        _ if text.is_empty() || text.eq_ignore_ascii_case("now") => None,
+        _ => Some(text.to_owned()),
     }
-    let iso = text.replace(" UTC", "Z").replace(" +", "+").replace(" -", "-");
-    if let Ok(instant) = iso.parse::<Timestamp>().or_else(|_| rfc2822::parse(text).map(Into::into))
-    {
-        return Ok(instant.as_millisecond());
-    }
-    let other = || LOCAL_FORMATS.iter().find_map(|format| DateTime::strptime(format, text).ok());
-    let local = compact.or_else(|| text.parse().ok()).or_else(other);
-    // A year with two digits leaves the order of a date open.
-    let local = local.filter(|local| local.year() >= 100).ok_or(UNKNOWN)?;
-    // An hour occurs twice when clocks are set back. The time of arrival decides.
-    let found = zone.ok_or(NO_ZONE)?.to_ambiguous_timestamp(local);
-    let instants = [found.earlier(), found.later()].into_iter().flatten();
-    let distance = |ms: &i64| i128::from(*ms).abs_diff(now.as_millis().into());
-    instants.map(Timestamp::as_millisecond).min_by_key(distance).ok_or(UNKNOWN)
 }
 
-/// Reads seconds, milliseconds, microseconds or nanoseconds. The digits decide the unit, so the
-/// result does not depend on the clock of the gateway.
-fn unix_millis(text: &str) -> Option<i64> {
-    let number = text.parse::<f64>().ok().filter(|number| number.is_finite())?;
-    let plain = if text.contains(['e', 'E']) { &number.to_string() } else { text };
-    let (whole, fraction) = plain.split_once('.').unwrap_or((plain, ""));
-    let count: i64 = whole.parse().ok()?;
-    match count.checked_ilog10() {
-        None | Some(..=10) => format!("{count}{fraction:0<3.3}").parse().ok(),
-        Some(11..=13) => Some(count),
-        Some(14..=16) => Some(count / 1_000),
-        Some(_) => Some(count / 1_000_000),
-    }
+/// The values of `field` in the elements of arrays, such as `data.0.ts`.
+fn in_lists<'a>(row: &'a Decoded, field: &str) -> Vec<&'a NamedValue> {
+    let is_in_element = |value: &&NamedValue| {
+        let path = value.name.strip_suffix(field).and_then(|path| path.strip_suffix('.'));
+        path.and_then(|path| path.rsplit('.').next()).is_some_and(|it| it.parse::<usize>().is_ok())
+    };
+    row.values.iter().filter(is_in_element).collect()
+}
+
+/// The first line of a text, if `field` is one of its columns and rows follow.
+fn table_header<'a>(row: &'a Decoded, field: &str) -> Option<&'a str> {
+    let (header, _) = row.text.as_ref()?.trim().split_once('\n')?;
+    let mut columns = header.split([',', ';', '\t']);
+    columns.any(|name| name.trim_matches(['"', ' ', '\r', '\u{feff}']) == field).then_some(header)
 }
 
 #[cfg(test)]
 mod tests {
+    use jiff::Timestamp;
     use proptest::prelude::*;
 
     use super::*;
@@ -96,7 +101,8 @@ mod tests {
         input.time_field = Some(field.to_owned());
         input.zone = TimeZone::get(zone).ok();
         let bytes = payload.as_bytes();
-        read(&input, "a/b", detect_content_type(bytes), bytes, now).map_err(|it| it.to_string())
+        let found = read(&input, "a/b", detect_content_type(bytes), bytes, now);
+        found.map(|found| found.map(|it| it.time)).map_err(|error| error.to_string())
     }
 
     #[test]
@@ -107,6 +113,7 @@ mod tests {
             ("Ruuvi", "data.timestamp", "", r#"{"data":{"timestamp":"1760000000"}}"#),
             ("TTN", "received_at", "", r#"{"received_at":"2025-10-09T08:53:20.000412345Z"}"#),
             ("ChirpStack", "rx.0.time", "", r#"{"rx":[{"time":"2025-10-09T08:53:20+00:00"}]}"#),
+            ("ChirpStack", "time", "", r#"{"rx":[{"time":1760000000},{"time":1760000000.1}]}"#),
             ("Tasmota", "Time", "Europe/Berlin", r#"{"Time":"2025-10-09T10:53:20"}"#),
             ("rtl_433", "time", "", r#"{"time":"2025-10-09 03:53:20-0500"}"#),
             ("Ecowitt", "dateutc", "", "dateutc=2025-10-9+8%3A53%3A20&tempf=4"),
@@ -125,16 +132,18 @@ mod tests {
         for payload in ["offline", r#"{"v":1}"#, r#"{"t":null}"#, "t=now&v=1"] {
             assert_eq!(time("t", "", payload, THEN), Ok(None), "{payload}");
         }
-        for (text, cause) in [
-            ("2025-10-09 10:53:20", NO_ZONE),
-            ("03/04/2025 10:00:00", UNKNOWN),
-            ("03/04/25 10:00:00", UNKNOWN),
-            ("09.10.25 10:00:00", UNKNOWN),
-            ("10:53", UNKNOWN),
+        for (payload, cause) in [
+            (r#"{"t":"2025-10-09 10:53:20"}"#, "--zone"),
+            (r#"{"t":"03/04/2025 10:00:00"}"#, "day and month"),
+            (r#"{"t":"03/04/25 10:00:00"}"#, "day and month"),
+            (r#"{"t":"10:53"}"#, "Unix time"),
+            (r#"{"data":[{"t":1760000000},{"t":1760000600}]}"#, LIST),
+            ("t;v\r\n1760000000;1\r\n", TABLE),
         ] {
-            let error = time("t", "", &format!(r#"{{"t":"{text}"}}"#), THEN).unwrap_err();
-            assert!(error.ends_with(cause), "{error}");
+            let error = time("t", "", payload, THEN).unwrap_err();
+            assert!(error.contains(cause), "{error}");
         }
+        assert_eq!(time("t", "", r#"{"t":-1}"#, THEN), Ok(Some(Time::ZERO)));
     }
 
     proptest! {

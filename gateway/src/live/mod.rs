@@ -9,6 +9,7 @@
 //! follower   the readings in the order of their arrival
 //! catch_up   the readings that a follower has missed
 //! chunks     the final chunks, for history tables and connectors
+//! repeats    the readings that the write API compares with new points
 //! ```
 //!
 //! Invariants: each reading appears once, whichever store has it. No read needs the node. Only the
@@ -20,6 +21,7 @@ mod chunks;
 mod follower;
 mod parts;
 mod reader;
+mod repeats;
 mod selection;
 mod source;
 mod stored;
@@ -49,6 +51,7 @@ pub use self::{
 pub use crate::private::series::FinalBatch;
 use crate::{
     clock::Clock,
+    decode::replace_wrong_times,
     device::{DeviceDirectory, DeviceName},
     lock::lock,
     private::{
@@ -290,8 +293,9 @@ impl LiveReadings {
         };
         let Content::Private { device, stream, mut reading } = entry.content else { return None };
         let latest = clock.date(entry.received);
+        let is_of_earlier_clock = stamp > loaded && entry.id.0 < first_new;
+        replace_wrong_times(&mut reading, if is_of_earlier_clock { stamp } else { latest });
         if reading.time == Time::ZERO || Clock::is_wrong(reading.time, latest) {
-            let is_of_earlier_clock = stamp > loaded && entry.id.0 < first_new;
             reading.time = if is_of_earlier_clock {
                 Clock::date_earlier(stamp, loaded, latest)
             } else {

@@ -84,6 +84,13 @@ impl Source for LiveSource {
         reader.streams(prefix).map_err(failure)
     }
 
+    fn devices(&self) -> Vec<String> {
+        let Some(reader) = &self.reader else { return Vec::new() };
+        let enabled =
+            reader.devices().filter(|name| reader.live.0.context.devices.is_enabled(name));
+        enabled.map(|name| name.to_string()).collect()
+    }
+
     fn groups(
         &self,
         stream: &str,

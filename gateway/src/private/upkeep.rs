@@ -120,6 +120,7 @@ impl Upkeep<'_> {
                 time: Time::ZERO,
                 bytes,
             },
+            earlier: Vec::new(),
             packing: Packing::Single,
             finding: None,
             is_admitted: false,

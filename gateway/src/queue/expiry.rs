@@ -4,7 +4,7 @@
 
 use weft_core::{codec::Decode as _, time::Time};
 
-use super::{MqttSession, Store, StoreError, quotas, retained, store::key};
+use super::{MqttSession, Store, StoreError, policies, quotas, retained, store::key};
 use crate::device::DeviceName;
 
 /// Most records of one write. Further ones wait for the next run.
@@ -32,6 +32,7 @@ impl Store {
             }
             if record.starts_with(&[quotas::USAGE]) {
                 writes.remove(key(quotas::WORK, name.as_str().as_bytes()));
+                writes.remove(key(policies::POLICY, name.as_str().as_bytes()));
             }
             writes.remove(record);
             count += 1;

@@ -15,6 +15,7 @@
 //! p | login 32 | client 32   -> position 8   of that session in the private readings
 //! c | stream               -> next chunk of a private stream (`restored`)
 //! d | stream               -> origin 8 | last 8   progress of a derived stream (`derived`)
+//! y | device               -> policy     that keeps its earlier streams (`policies`)
 //! a, j                     -> retained MQTT messages (`retained`)
 //! g, i                     -> RETAIN flags of recent messages (`retain_flags`)
 //! m | name                 -> counters, the format number (`migrate`), rights (`commands`)
@@ -46,7 +47,7 @@ use super::{
     entry::InFlightRecord,
     free_space::memtable_bytes,
     group_commit::GroupCommit,
-    migrate,
+    migrate, policies,
     quotas::{QuotaChange, Quotas},
 };
 use crate::{device::DeviceName, lock::lock, signed::QueuedBodies, upload::MessageId};
@@ -163,6 +164,7 @@ impl Store {
         let keyspace = ("gateway", KeyspaceCreateOptions::default());
         let (database, records) = Database::open(dir, keyspace, CACHE_BYTES, memtable_bytes(dir))?;
         migrate::run(&database, &records)?;
+        policies::mark_earlier_devices(&database, &records)?;
         let deliveries =
             records.prefix(b"n").map(|item| DeliveryRecord::from_bytes(&item.value()?));
         let deliveries = Mutex::new(DeliveryIndex::of(deliveries.collect::<Result<_, _>>()?));

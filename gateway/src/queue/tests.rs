@@ -36,7 +36,10 @@ fn outgoing(entries: Vec<Entry>, sequence: u64) -> Outgoing {
         Content::Sealed(sealed) => {
             Outgoing { sequence: None, sealed: sealed.clone(), entries: entries[..1].to_vec() }
         }
-        Content::Reading { .. } | Content::Private { .. } | Content::Fleet(_) => {
+        Content::Reading { .. }
+        | Content::Private { .. }
+        | Content::Fleet(_)
+        | Content::History { .. } => {
             let sequence = Some(Sequence(sequence));
             Outgoing { sequence, sealed: vec![1, 2, 3], entries }
         }

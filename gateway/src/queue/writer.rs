@@ -31,7 +31,7 @@ use crate::{
     agreements::Deriver,
     clock::Clock,
     decode::FormatError,
-    device::{Device, DeviceName},
+    device::{Device, DeviceName, DeviceProblems, Mishap},
     lock::lock,
     receipt::{Downlink, Receipt, Stage, shows_effect},
     signed::{Finding, Remarks},
@@ -61,6 +61,8 @@ pub(crate) struct Incoming {
     pub(crate) device: DeviceName,
     pub(crate) settings: Arc<Device>,
     pub(crate) content: Content,
+    /// The readings that precede `content`, if the message was a list. All are stored, or none.
+    pub(crate) earlier: Vec<Content>,
     pub(crate) packing: Packing,
     /// Payload size, which counts towards the quota.
     pub(crate) payload_bytes: u64,
@@ -80,6 +82,7 @@ pub(crate) struct Incoming {
 /// Parameters of the admission check.
 struct Admission<'a> {
     settings: &'a Device,
+    earlier: Vec<Content>,
     packing: Packing,
     payload_bytes: u64,
     delivery: Delivery,
@@ -146,6 +149,7 @@ impl Writer {
         mut incoming: mpsc::Receiver<Incoming>,
         arrivals: &Arrivals,
         pacer: &SyncPacer,
+        problems: &DeviceProblems,
         runtime: &Handle,
     ) -> mpsc::Receiver<Incoming> {
         arrivals.reopen(self.next_id);
@@ -173,12 +177,12 @@ impl Writer {
                 group.push(next);
             }
             last_sync = Instant::now();
-            self.write(group, arrivals);
+            self.write(group, arrivals, problems);
         }
         incoming
     }
 
-    fn write(&mut self, incoming: Vec<Incoming>, arrivals: &Arrivals) {
+    fn write(&mut self, incoming: Vec<Incoming>, arrivals: &Arrivals, problems: &DeviceProblems) {
         let store = self.store.clone();
         let mut writes = store.write_batch();
         let mut group = Group::default();
@@ -197,6 +201,7 @@ impl Writer {
             let settings = &settings;
             let admission = Admission {
                 settings,
+                earlier: message.earlier,
                 packing,
                 payload_bytes,
                 delivery,
@@ -207,6 +212,9 @@ impl Writer {
             let result = self.admit(entry, admission, &mut group, &mut writes);
             if result.as_ref().is_ok_and(|accepted| !accepted.is_repeat) {
                 self.derive_from_last(&mut group, &mut writes);
+            }
+            if let Err(Refusal::Quota { device, what, .. }) = &result {
+                problems.note(device, Mishap::Quota(what));
             }
             group.answers.push((message.answer, result));
         }
@@ -276,7 +284,7 @@ impl Writer {
     /// Checks one message: repeats first, then quotas, then space in the queue.
     fn admit(
         &mut self,
-        entry: Entry,
+        mut entry: Entry,
         admission: Admission<'_>,
         group: &mut Group,
         writes: &mut WriteBatch<'_>,
@@ -299,33 +307,53 @@ impl Writer {
             self.dedup.add_repeat(delivery, id, at, writes);
             return Ok(Accepted { id, is_repeat: true, at, remarks });
         }
+        let count = 1 + admission.earlier.len();
         // An import is no message of the device, and leaves the quota to live readings.
         let charged = match entry.content {
             Content::History { .. } => None,
             _ => {
                 let before = self.usage(&entry.device, at, group);
-                Some(before.charge(&entry.device, settings, &[payload_bytes], at)?)
+                Some(before.charge(&entry.device, settings, count, payload_bytes, at)?)
             }
         };
-        let bytes = group.bytes + entry.bytes();
-        if !is_admitted && !self.backlog().has_room(group.entries.len() + 1, bytes) {
+        let earlier_bytes: u64 = admission.earlier.iter().map(Content::bytes).sum();
+        let bytes = group.bytes + earlier_bytes + entry.bytes();
+        if !is_admitted && !self.backlog().has_room(group.entries.len() + count, bytes) {
             return Err(Refusal::Full { retry_after: FULL_PAUSE });
+        }
+        for content in admission.earlier {
+            let record =
+                Entry { id: entry.id, device: entry.device.clone(), received: at, content };
+            self.enqueue(record, packing, group, writes);
+            self.derive_from_last(group, writes);
+            entry.id = MessageId(self.next_id);
         }
         if admission.is_retained {
             self.retain(&entry, group, writes);
         }
         let id = entry.id;
-        writes.add_message(&entry);
         self.dedup.add(delivery, id, at, writes);
-        self.next_id += 1;
         if let Some(DeviceUsage { usage, work }) = charged {
             let usage = Usage { last: self.clock.date(at), ..usage };
             group.devices.insert(entry.device.clone(), DeviceUsage { usage, work });
         }
-        group.bytes = bytes;
-        group.entries.push((entry, packing));
+        self.enqueue(entry, packing, group, writes);
         group.remarks.extend(finding.map(|_| (id, remarks)));
         Ok(Accepted { id, is_repeat: false, at, remarks })
+    }
+
+    /// Adds the message with the next number to the group.
+    fn enqueue(
+        &mut self,
+        entry: Entry,
+        packing: Packing,
+        group: &mut Group,
+        writes: &mut WriteBatch<'_>,
+    ) {
+        writes.add_message(&entry);
+        self.next_id += 1;
+        group.bytes += entry.bytes();
+        group.entries.push((entry, packing));
     }
 
     /// Notes the RETAIN of an admitted message. A failed read fails the whole group.
@@ -401,7 +429,9 @@ pub(crate) fn check_quota(
     sizes: &[u64],
     now: Time,
 ) -> Result<(), Refusal> {
-    DeviceUsage::read(store, device, now).charge(device, settings, sizes, now).map(drop)
+    DeviceUsage::read(store, device, now)
+        .charge(device, settings, sizes.len(), sizes.iter().sum(), now)
+        .map(drop)
 }
 
 impl DeviceUsage {
@@ -410,18 +440,19 @@ impl DeviceUsage {
         Self { usage: store.usage(device).on(day), work: store.work(device, day) }
     }
 
-    /// Returns the usage after messages with these payload `sizes`, unless that exceeds the quota.
+    /// Returns the usage after `count` messages with these payload `bytes`, within the quota.
     fn charge(
         self,
         device: &DeviceName,
         settings: &Device,
-        sizes: &[u64],
+        count: usize,
+        bytes: u64,
         now: Time,
     ) -> Result<Self, Refusal> {
         let Self { usage, work } = self;
         let quota = settings.quota;
-        let messages = usage.messages.saturating_add(sizes.len() as u64);
-        let bytes = usage.bytes.saturating_add(sizes.iter().sum());
+        let messages = usage.messages.saturating_add(count as u64);
+        let bytes = usage.bytes.saturating_add(bytes);
         if messages > quota.messages_per_day {
             return Err(quota_exceeded(device, "messages", now));
         }

@@ -40,6 +40,7 @@ use crate::{
     preflight::Tls,
     private::{ChunkStore, DeletionRules},
     queue::{Backlog, CurrentStore, Incoming},
+    repeats::{PublicPoints, StoredPoints},
     signed::Lookup,
     start_error::StartError,
 };
@@ -190,11 +191,17 @@ impl Shared {
         let receipts = |requests_max| {
             FinalWait::new(self.ingest.clone(), self.current.clone(), requests_max, stop.clone())
         };
+        let public = PublicPoints {
+            account: self.account.signs_for(),
+            node: self.node.clone(),
+            current: self.current.clone(),
+        };
         let http = HttpHandler::new(Http {
             receipts: receipts(config.http.connections_max),
             account: self.account.clone(),
             payments: PaymentProofs::new(self.node.clone()),
             ingest: self.ingest.clone(),
+            points: StoredPoints::new(self.live.clone(), public, self.ingest.known_times.clone()),
             merges_points: host.merges_points,
             control: self.control.clone(),
             logins: self.logins.clone(),

@@ -2,18 +2,20 @@
 //!
 //! A body has the time that the device stated. Without one, it has the time of arrival at the
 //! gateway, corrected to the network's time. This also applies to impossible times, which lie in
-//! the future or before any clock was set. SenML payloads keep the time of the device, so that
-//! readers see both.
+//! the future or before any clock was set. A public payload keeps the time of the device, so that
+//! readers see both. In a sealed one, the gateway replaces the times that nodes would replace.
 
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 use weft_client::host::ClockComparison;
 use weft_core::time::Time;
+use weft_market::access::FleetReading;
 
 use super::Sender;
 use crate::{
     clock::Clock,
+    decode::replace_wrong_times,
     device::DeviceName,
     lock::lock,
     queue::{Content, Entry},
@@ -80,15 +82,19 @@ impl Sender {
                 entry.received = *received;
             }
             let latest = self.clock.date(entry.received);
-            let arrival = if stamp > loaded && entry.id.0 < self.store.first_new_id {
+            let is_of_earlier_clock = stamp > loaded && entry.id.0 < self.store.first_new_id;
+            let arrival = if is_of_earlier_clock {
                 Clock::date_earlier(stamp, loaded, latest)
             } else {
                 latest
             };
             let time = match &mut entry.content {
                 Content::Reading { time, .. } => time,
-                Content::Private { reading, .. } => &mut reading.time,
-                Content::Fleet(fleet) => &mut fleet.reading.time,
+                Content::Private { reading, .. } | Content::Fleet(FleetReading { reading, .. }) => {
+                    // A machine that starts with an old time must not rewrite what waits.
+                    replace_wrong_times(reading, if is_of_earlier_clock { stamp } else { latest });
+                    &mut reading.time
+                }
                 Content::Sealed(_) | Content::History { .. } => continue,
             };
             if *time != Time::ZERO && Clock::is_wrong(*time, latest) {

@@ -23,7 +23,7 @@ use serde_json::json;
 use weft_formats::form;
 use weft_registry::{
     ChangeError, CommandChange, DeviceChange, DeviceFiles, DeviceName, NewEntry, PrivacyChange,
-    PrivateDevices, ProfileChange, RetentionChange,
+    PrivateDevices, ProfileChange, QuotaRequest, RetentionChange,
 };
 
 use super::{Http, json_answer, login, problem_text, read_body};
@@ -51,6 +51,7 @@ struct Members {
     private: Option<IgnoredAny>,
     shown_name: Option<IgnoredAny>,
     remove: Option<IgnoredAny>,
+    quota: Option<IgnoredAny>,
 }
 
 fn table() -> [Route; 5] {
@@ -175,6 +176,8 @@ async fn change(
         change_privacy(&http, name, parse_json(&bytes).map_err(refused)?).await
     } else if members.shown_name.or(members.remove).is_some() {
         change_profile(&http, name, parse_json(&bytes).map_err(refused)?).await
+    } else if members.quota.is_some() {
+        change_quota(&http, name, parse_json(&bytes).map_err(refused)?).await
     } else {
         change_device(&http, name, parse_json(&bytes).map_err(refused)?).await
     };
@@ -227,6 +230,19 @@ async fn change_profile(
     let changed = http.management.change(move |registry| {
         change.apply(registry, &name)?;
         tracing::info!(device = %name, ?change, "the operator renamed or removed a device");
+        Ok(())
+    });
+    changed.await
+}
+
+async fn change_quota(
+    http: &Http,
+    name: DeviceName,
+    QuotaRequest { quota }: QuotaRequest,
+) -> Result<(), ChangeError> {
+    let changed = http.management.change(move |registry| {
+        quota.apply(registry, &name)?;
+        tracing::info!(device = %name, ?quota, "the operator changed the quota of a device");
         Ok(())
     });
     changed.await

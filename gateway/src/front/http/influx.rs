@@ -4,8 +4,10 @@
 //! so an invalid point does not keep the other points from being stored. Clients repeat a request
 //! after 503, and from version 2 on after 429, so a point with a time is stored once.
 //!
-//! Organisation, bucket and database have no effect. The points of a device with `merge_points`
-//! get a mark, by which queries merge their [versions](super::point_versions).
+//! Organisation, bucket and database have no effect, but each retention policy has streams of its
+//! own. The points of a device with `merge_points` get a mark, by which queries merge their
+//! versions. [`crate::repeats`] finds the stored points, and [delivery keys](super::point_versions)
+//! stand in for a node that is not asked.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -18,13 +20,21 @@ use axum::{
     routing::{get, post},
 };
 use serde_json::json;
-use tokio::{task::yield_now, time::timeout};
-use weft_core::{time::Time, tx::ContentType};
+use tokio::{
+    task::{spawn_blocking, yield_now},
+    time::timeout,
+};
+use weft_core::{
+    time::{Span, Time},
+    tx::ContentType,
+};
 use weft_formats::{
     check::{TimeUnit, check_time},
     form,
     line_protocol::{self, LineError, Point, Precision, PrecisionError},
 };
+use weft_influxql::stream_name::policy_topic;
+use weft_series::repeats::Version;
 
 use super::{
     Http,
@@ -37,8 +47,10 @@ use super::{
 };
 use crate::{
     decode::{Declared, FormatError, PAYLOAD_BYTES_MAX},
-    device::DeviceName,
-    ingest::{Ingest, Pending, Submission},
+    device::{DeviceName, Mishap, TimeFault},
+    ingest::{BULK_READINGS, Ingest, Pending, Submission},
+    queue::next_policy,
+    repeats::{NewPoints, Repeats},
     upload::{Delivery, PointVersion, Refusal, Upload, UploadKind},
 };
 
@@ -52,11 +64,13 @@ const BUSY_TIME: Duration = Duration::from_secs(5);
 /// Points that wait for the disk together. Other senders are served between two groups.
 const GROUP_POINTS: usize = 1_024;
 
-/// Lines above which a request is batched, even if its device has no batching.
-const BULK_LINES: usize = 64;
-
-/// Different lines of a request that are compared. Equal points that lie further apart count once.
+/// Lines of a request that are compared with each other. Equal points that lie further apart count
+/// once.
 const COMPARED_LINES_MAX: usize = 1 << 16;
+
+/// Age up to which a point shows the present use of a retention policy. A client has buffered its
+/// points during an upgrade.
+const PRESENT_AGE_MAX: Span = Span::from_secs(86_400);
 
 /// Start of the year 2100, which replaces the present time while the gateway's clock is not set.
 const UNSET_CLOCK: Time = Time::from_millis(4_102_444_800_000);
@@ -100,24 +114,43 @@ async fn write(
     RawQuery(query): RawQuery,
     headers: HeaderMap,
     body: Body,
+) -> Response {
+    // A client that gives up repeats its request, which must then find the points of this one.
+    let task = tokio::spawn(async move {
+        let query = query.unwrap_or_default();
+        write_points(&http, api, &slots, &query, &headers, body).await.into_response()
+    });
+    task.await.unwrap_or_else(|_| problem(&Refusal::Storage))
+}
+
+async fn write_points(
+    http: &Http,
+    api: Api,
+    slots: &RequestSlots,
+    query: &str,
+    headers: &HeaderMap,
+    body: Body,
 ) -> Result<StatusCode, Response> {
     let refused = |refusal| api.problem(&refusal);
     let invalid = |detail: String| problem_text(StatusCode::BAD_REQUEST, "format", &detail, None);
     let ingest = &*http.ingest;
-    let query = query.unwrap_or_default();
-    let (device, token) = authenticate(ingest, &headers, &query).map_err(refused)?;
-    let precision = api.precision(&query).map_err(|error| invalid(error.to_string()))?;
+    let (device, token) = authenticate(ingest, headers, query).map_err(refused)?;
+    let precision = api.precision(query).map_err(|error| invalid(error.to_string()))?;
     let slot = timeout(BUSY_TIME, slots.acquire(&device)).await;
     let _slot = slot.map_err(|_| refused(Refusal::Full { retry_after: BUSY_TIME }))?;
-    let body = read_unpacked(&headers, body, REQUEST_BYTES_MAX, too_long).await?;
+    let body = read_unpacked(headers, body, REQUEST_BYTES_MAX, too_long).await?;
     let text = str::from_utf8(&body)
         .map_err(|error| invalid(format!("{error}; send line protocol in UTF-8")))?;
     let now = Some(http.clock.date(http.clock.now())).filter(|now| *now != Time::ZERO);
     let merges = ingest.devices.input(&device).and_then(|input| input.merge_points);
     let merges = merges.unwrap_or(http.merges_points);
-    let is_bulk = text.lines().nth(BULK_LINES).is_some();
-    let request = WriteRequest { ingest, device, token, now, merges, is_bulk, precision };
-    if api == Api::V3 && parameter(&query, "accept_partial").is_some_and(|it| it == "false") {
+    let is_bulk = text.lines().nth(BULK_READINGS).is_some();
+    let is_private = ingest.devices.is_private(device.as_str());
+    let policy = api.policy(query);
+    let mut request =
+        WriteRequest { http, device, token, now, merges, is_private, is_bulk, precision, policy };
+    request.keep_earlier_policy(text).await.map_err(refused)?;
+    if api == Api::V3 && parameter(query, "accept_partial").is_some_and(|it| it == "false") {
         request.check_all(text).await.map_err(refused)?;
     }
     request.store(text).await.map_err(refused)?;
@@ -132,6 +165,17 @@ impl Api {
             (_, None) => Ok(Some(Precision::NANOSECONDS)),
             (_, Some(text)) => text.parse().map(Some),
         }
+    }
+
+    /// Returns the retention policy, which later versions append to the name of the database.
+    fn policy(self, query: &str) -> String {
+        let appended = |name| Some(parameter(query, name)?.split_once('/')?.1.to_owned());
+        let policy = match self {
+            Self::V1 => parameter(query, "rp"),
+            Self::V2 => appended("bucket"),
+            Self::V3 => appended("db"),
+        };
+        policy.unwrap_or_default()
     }
 
     /// Telegraf's output for version 1 drops its points after each status from 400 to 499.
@@ -204,20 +248,64 @@ impl<'a> LineCounts<'a> {
 
 /// Request of an authenticated device.
 struct WriteRequest<'a> {
-    ingest: &'a Ingest,
+    http: &'a Http,
     device: DeviceName,
     token: String,
     /// `None` while the clock is not set.
     now: Option<Time>,
     merges: bool,
+    is_private: bool,
     is_bulk: bool,
     precision: Option<Precision>,
+    /// Empty for the default retention policy.
+    policy: String,
 }
 
+/// The state of a request that is being stored.
+#[derive(Default)]
+struct Progress<'a> {
+    /// `None` if the points do not merge.
+    versions: Option<PointVersions<'a>>,
+    lines: LineCounts<'a>,
+    /// The points that wait for the disk.
+    group: Vec<Pending>,
+    dropped: usize,
+    first_error: Option<(usize, FormatError)>,
+}
+
+/// A point or an invalid line, with its number in the request.
+type Numbered<'a> = (usize, Result<Point<'a>, LineError>);
+
 impl WriteRequest<'_> {
+    fn points<'t>(&self, text: &'t str) -> impl Iterator<Item = Numbered<'t>> + use<'t> {
+        (1..).zip(line_protocol::parse(text, self.precision))
+    }
+
+    /// Replaces the policy by the default, if the device used it before policies had an effect.
+    async fn keep_earlier_policy(&mut self, text: &str) -> Result<(), Refusal> {
+        let store = self.http.current.store().map_err(|_| Refusal::Storage)?;
+        let earlier = store.earlier_policy(&self.device).map_err(|_| Refusal::Storage)?;
+        let Some(earlier) = earlier else { return Ok(()) };
+        let is_present = || {
+            let first = self.points(text).find_map(|(_, point)| point.ok());
+            let now = self.now.unwrap_or(Time::ZERO);
+            first.is_some_and(|point| point.time().is_none_or(|time| now < time + PRESENT_AGE_MAX))
+        };
+        let next = next_policy(&earlier, &self.policy, is_present).map(str::to_owned);
+        if next.as_ref() == Some(&self.policy) {
+            self.policy.clear();
+        }
+        if next != Some(earlier) {
+            let device = self.device.clone();
+            let task = spawn_blocking(move || store.set_earlier_policy(&device, next.as_deref()));
+            task.await.ok().and_then(Result::ok).ok_or(Refusal::Storage)?;
+        }
+        Ok(())
+    }
+
     /// Refuses `text` if one of its points is invalid.
     async fn check_all(&self, text: &str) -> Result<(), Refusal> {
-        for (number, point) in (1..).zip(line_protocol::parse(text, self.precision)) {
+        for (number, point) in self.points(text) {
             if let Err(cause) = self.check(point) {
                 return Err(self.refuse(format!("nothing written, point {number}: {cause}")));
             }
@@ -228,11 +316,13 @@ impl WriteRequest<'_> {
         Ok(())
     }
 
-    /// Notes the valid points of `text`, if they merge.
+    /// Notes the valid points of `text` that need a delivery key, if they merge.
     async fn versions(&self, text: &str) -> Option<PointVersions<'_>> {
         let mut versions = self.merges.then(|| PointVersions::new(&self.device, self.now))?;
-        for (number, point) in (1..).zip(line_protocol::parse(text, self.precision)) {
-            if let Ok(point) = self.check(point) {
+        for (number, point) in self.points(text) {
+            if !point.as_ref().is_ok_and(|point| self.is_compared(point))
+                && let Ok(point) = self.check(point)
+            {
                 versions.add(&point);
             }
             if number % GROUP_POINTS == 0 {
@@ -242,47 +332,98 @@ impl WriteRequest<'_> {
         Some(versions)
     }
 
+    /// Whether the comparison with the stored points decides alone that a point is new.
+    const fn is_compared(&self, point: &Point<'_>) -> bool {
+        self.is_private && point.time_ns.is_some()
+    }
+
     /// Stores the valid points of `text` in their order.
     async fn store(&self, text: &str) -> Result<(), Refusal> {
-        let mut group = Vec::new();
-        let mut dropped = 0;
-        let mut first_error = None;
-        let mut lines = LineCounts::default();
-        let mut versions = self.versions(text).await;
-        for (number, point) in (1..).zip(line_protocol::parse(text, self.precision)) {
-            let point = self.check(point).map_err(|cause| self.refuse(cause));
-            let decoded = point.and_then(|mut point| match &mut versions {
-                Some(versions) => {
-                    let delivery = versions.identify(&mut point);
-                    self.decode(&point, delivery, 0)
-                }
-                None => self.decode(&point, Delivery::Untracked, lines.add(point.line)),
-            });
-            match decoded {
-                Ok(Some(submission)) => group.push(self.ingest.submit(submission).await?),
-                Ok(None) => {}
-                Err(Refusal::Format(error)) => {
-                    dropped += 1;
-                    first_error.get_or_insert((number, error));
-                }
-                Err(refusal) => return Err(refusal),
-            }
-            if number % GROUP_POINTS == 0 {
-                self.wait_for(&mut group).await?;
-                yield_now().await;
-            }
+        let mut progress = Progress { versions: self.versions(text).await, ..Progress::default() };
+        // Two passes, because a parsed point needs many times the memory of its line.
+        let mut ahead = self.points(text);
+        let mut points = self.points(text).peekable();
+        while points.peek().is_some() {
+            let repeats = self.find_repeats(ahead.by_ref().take(COMPARED_LINES_MAX)).await?;
+            let part = points.by_ref().take(COMPARED_LINES_MAX);
+            let submitted = self.submit(part, &repeats, &mut progress).await;
+            let stored = self.wait_for(&mut progress.group).await;
+            drop(repeats);
+            submitted.and(stored)?;
         }
-        self.wait_for(&mut group).await?;
-        let Some((number, error)) = first_error else { return Ok(()) };
+        let Progress { dropped, first_error: Some((number, error)), .. } = progress else {
+            return Ok(());
+        };
         // Telegraf recognises the first two words.
         let cause = format!("partial write: {dropped} dropped, first point {number}: {error}");
         Err(FormatError::Points(cause).into())
     }
 
+    async fn find_repeats(
+        &self,
+        points: impl Iterator<Item = Numbered<'_>>,
+    ) -> Result<Repeats, Refusal> {
+        let mut new = NewPoints::new(self.is_private, self.now.unwrap_or(Time::ZERO));
+        for (number, point) in points {
+            if point.as_ref().is_ok_and(|point| new.takes(point))
+                && let Ok(point) = self.check(point)
+            {
+                self.add_stored_form(number, &point, &mut new);
+            }
+            if number % GROUP_POINTS == 0 {
+                yield_now().await;
+            }
+        }
+        let found = self.http.points.find_repeats(&self.device, new).await;
+        found.inspect_err(|refusal| self.http.ingest.refused(refusal))
+    }
+
+    fn add_stored_form(&self, number: usize, point: &Point<'_>, new: &mut NewPoints) {
+        let topic = policy_topic(&self.policy, &point.measurement);
+        let line = self.stored_line(point);
+        let upload = self.upload(&topic, &line, Delivery::Untracked, UploadKind::Answered);
+        let Some((stream, stored)) = self.http.ingest.stored_point(&upload) else { return };
+        // A masked secret or a series mark changes the line.
+        let changed = str::from_utf8(&stored).ok().filter(|stored| *stored != line);
+        let changed = changed.and_then(|line| line_protocol::parse(line, None).next()?.ok());
+        let point = changed.as_ref().unwrap_or(point);
+        if let Some(version) = Version::of_point(point, self.merges) {
+            new.add(number, stream, point, version);
+        }
+    }
+
+    /// Passes the points that are valid and new to the queue.
+    async fn submit<'t>(
+        &self,
+        points: impl Iterator<Item = Numbered<'t>>,
+        repeats: &Repeats,
+        progress: &mut Progress<'t>,
+    ) -> Result<(), Refusal> {
+        for (number, point) in points {
+            let point = self.check(point).map_err(|cause| self.refuse(cause));
+            match point.and_then(|point| self.decode(point, repeats.contains(number), progress)) {
+                Ok(Some(submission)) => {
+                    progress.group.push(self.http.ingest.submit(submission).await?);
+                }
+                Ok(None) => {}
+                Err(Refusal::Format(error)) => {
+                    progress.dropped += 1;
+                    progress.first_error.get_or_insert((number, error));
+                }
+                Err(refusal) => return Err(refusal),
+            }
+            if number % GROUP_POINTS == 0 {
+                self.wait_for(&mut progress.group).await?;
+                yield_now().await;
+            }
+        }
+        Ok(())
+    }
+
     async fn wait_for(&self, group: &mut Vec<Pending>) -> Result<(), Refusal> {
         let mut result = Ok(());
         for pending in group.drain(..) {
-            result = result.and(self.ingest.accepted(pending).await.map(drop));
+            result = result.and(self.http.ingest.accepted(pending).await.map(drop));
         }
         result
     }
@@ -295,7 +436,11 @@ impl WriteRequest<'_> {
             let count = point.line.split_whitespace().next_back().and_then(|it| it.parse().ok());
             return Err(match count.and_then(|it| TimeUnit::detect(it, now)) {
                 Some(unit) => format!("the time looks like {unit} since 1970; set that precision"),
-                None => format!("{error}; correct the clock, or omit the time"),
+                None => {
+                    let mishap = Mishap::TimeRefused(TimeFault::WrongClock);
+                    self.http.ingest.problems.note(&self.device, mishap);
+                    format!("{error}; correct the clock, or omit the time")
+                }
             });
         }
         let line = self.stored_line(&point);
@@ -309,27 +454,50 @@ impl WriteRequest<'_> {
         if self.merges { weft_series::marked_line(point) } else { point.to_line() }
     }
 
-    fn decode(
+    /// Returns the message of a valid point; `None` for a repeat and for an ignored measurement.
+    fn decode<'t>(
         &self,
-        point: &Point<'_>,
-        delivery: Delivery,
-        equal_before: u32,
+        mut point: Point<'t>,
+        is_repeat: bool,
+        progress: &mut Progress<'t>,
     ) -> Result<Option<Submission>, Refusal> {
-        self.ingest.decode(Upload {
+        // A repeat is counted too, so that the other lines keep their delivery keys in a retry.
+        let (delivery, equal_before) = match &mut progress.versions {
+            _ if self.is_compared(&point) => (Delivery::Untracked, None),
+            Some(versions) => (versions.identify(&mut point), Some(0)),
+            None => (Delivery::Untracked, Some(progress.lines.add(point.line))),
+        };
+        if is_repeat {
+            self.http.metrics.repeated();
+            return Ok(None);
+        }
+        let topic = policy_topic(&self.policy, &point.measurement);
+        let kind = UploadKind::Point { time: point.time(), equal_before, is_bulk: self.is_bulk };
+        self.http.ingest.decode(self.upload(&topic, &self.stored_line(&point), delivery, kind))
+    }
+
+    fn upload<'u>(
+        &'u self,
+        topic: &'u str,
+        line: &'u str,
+        delivery: Delivery,
+        kind: UploadKind,
+    ) -> Upload<'u> {
+        Upload {
             device: self.device.clone(),
             token: self.token.as_bytes(),
-            topic: &point.measurement,
-            payload: self.stored_line(point).as_bytes(),
+            topic,
+            payload: line.as_bytes(),
             declared: Declared::Type(ContentType::TEXT),
             delivery,
-            kind: UploadKind::Point { time: point.time(), equal_before, is_bulk: self.is_bulk },
-        })
+            kind,
+        }
     }
 
     /// Counts an invalid point.
     fn refuse(&self, cause: String) -> Refusal {
         let refusal = FormatError::Points(cause).into();
-        self.ingest.refused(&refusal);
+        self.http.ingest.refused(&refusal);
         refusal
     }
 }

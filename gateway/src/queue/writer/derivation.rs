@@ -86,11 +86,7 @@ impl Writer {
             }
             let device = origin.device.clone();
             let received = origin.received;
-            let entry = Entry { id, device, received, content };
-            writes.add_message(&entry);
-            self.next_id += 1;
-            group.bytes += entry.bytes();
-            group.entries.push((entry, packing));
+            self.enqueue(Entry { id, device, received, content }, packing, group, writes);
         }
         marks.into_iter().for_each(|(stream, mark)| writes.set_derived_mark(&stream, mark));
     }

@@ -13,6 +13,7 @@ use weft_core::tx::ContentType;
 use super::Session;
 use crate::{
     decode::{Declared, FormatError},
+    device::Mishap,
     front::mqtt::{
         link::{CloseReason, Link},
         packets::{DisconnectReason, Outbound, Publish},
@@ -126,7 +127,11 @@ impl Session<'_> {
             | Refusal::Control(_) => {}
         }
         self.refusals.warn(&topic, &refusal);
-        if !link.is_v5() || id.is_none() || matches!(refusal, Refusal::Signed(_)) {
+        let is_unanswered = !link.is_v5() || id.is_none();
+        if is_unanswered && matches!(refusal, Refusal::Format(_)) {
+            self.ingest.problems.note(&self.device, Mishap::Dropped);
+        }
+        if is_unanswered || matches!(refusal, Refusal::Signed(_)) {
             self.publish_refused(&topic, &refusal);
         }
         let Some(id) = id else { return Ok(()) };

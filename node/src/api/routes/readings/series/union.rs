@@ -157,6 +157,12 @@ impl Source for UnionSource<'_> {
         self.private.is_some()
     }
 
+    fn devices(&self) -> Vec<String> {
+        let mut devices = self.private.as_ref().map(|it| it.devices()).unwrap_or_default();
+        devices.retain(|device| self.public.reader.reads(&format!("{device}/")));
+        devices
+    }
+
     fn check_time(&self) -> ApiResult<()> {
         self.public.check_time()
     }

@@ -1,0 +1,119 @@
+//! Earlier policies: keeps the streams of a device that wrote to a retention policy up to 0.3.0.
+//!
+//! That version ignored the policy, so alarms and dashboards expect `DEVICE/MEASUREMENT`. The first
+//! policy in which such a device writes present points stays in those streams, until the device
+//! also names the default policy.
+//!
+//! ```text
+//! y | device -> the policy; empty until the device has written. No record: all policies are apart
+//! ```
+
+use fjall::Keyspace;
+use weft_durable::Database;
+use weft_influxql::stream_name::is_default_policy;
+
+use super::{
+    Store, StoreError,
+    quotas::USAGE,
+    store::{counter, key},
+};
+use crate::device::DeviceName;
+
+pub(super) const POLICY: u8 = b'y';
+
+/// Set once each device of an earlier version has its record.
+const HAS_POLICIES: &[u8] = b"mpolicies";
+
+/// Gives each device that has sent to an earlier version an open record.
+pub(super) fn mark_earlier_devices(
+    database: &Database,
+    records: &Keyspace,
+) -> Result<(), StoreError> {
+    if counter(records, HAS_POLICIES)? > 0 {
+        return Ok(());
+    }
+    let mut batch = database.batch();
+    for item in records.prefix([USAGE]) {
+        batch.insert(records, key(POLICY, item.key()?.get(1..).unwrap_or_default()), "");
+    }
+    batch.insert(records, HAS_POLICIES, 1_u64.to_le_bytes());
+    // The sync of the first message covers this write.
+    Ok(database.write(batch)?)
+}
+
+impl Store {
+    /// Returns the policy that a device keeps in its earlier streams; empty if that is still open.
+    pub(crate) fn earlier_policy(&self, device: &DeviceName) -> Result<Option<String>, StoreError> {
+        let value = self.records.get(key(POLICY, device.as_str().as_bytes()))?;
+        Ok(value.map(|value| String::from_utf8_lossy(&value).into_owned()))
+    }
+
+    /// Replaces the result of [`Self::earlier_policy`]. Blocks.
+    pub(crate) fn set_earlier_policy(
+        &self,
+        device: &DeviceName,
+        policy: Option<&str>,
+    ) -> Result<(), StoreError> {
+        let key = key(POLICY, device.as_str().as_bytes());
+        let mut writes = self.write_batch();
+        match policy {
+            Some(policy) => writes.insert(key, policy),
+            None => writes.remove(key),
+        }
+        writes.commit(None)
+    }
+}
+
+/// Returns the record that follows `earlier` after a request for `policy`. An import of history
+/// decides nothing, because an export lists its policies in any order.
+pub(crate) fn next_policy<'a>(
+    earlier: &'a str,
+    policy: &'a str,
+    is_present: impl FnOnce() -> bool,
+) -> Option<&'a str> {
+    match (earlier, is_default_policy(policy)) {
+        ("", true) => None,
+        ("", false) if is_present() => Some(policy),
+        // A request without a policy can mean the earlier one.
+        (_, true) if !policy.is_empty() => None,
+        _ => Some(earlier),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::queue::store::Usage;
+
+    #[test]
+    fn a_device_keeps_its_only_policy() {
+        for (earlier, policy, is_present, next) in [
+            ("", "year", true, Some("year")),
+            ("", "hourly", false, Some("")),
+            ("", "", true, None),
+            ("year", "hourly", true, Some("year")),
+            ("year", "", true, Some("year")),
+            ("year", "autogen", false, None),
+        ] {
+            assert_eq!(next_policy(earlier, policy, || is_present), next, "{earlier} {policy}");
+        }
+    }
+
+    #[test]
+    fn only_the_devices_of_an_earlier_version_have_a_record() {
+        let dir = tempfile::tempdir().unwrap();
+        let [old, new] = ["old", "new"].map(|name| name.parse::<DeviceName>().unwrap());
+        for device in [&old, &new] {
+            let store = Store::open(dir.path()).unwrap();
+            let mut writes = store.write_batch();
+            writes.set_usage(device, Usage::default());
+            if *device == old {
+                writes.remove(HAS_POLICIES);
+            }
+            writes.commit(None).unwrap();
+        }
+        let store = Store::open(dir.path()).unwrap();
+        assert_eq!(store.earlier_policy(&old).unwrap().as_deref(), Some(""));
+        assert_eq!(store.earlier_policy(&new).unwrap(), None);
+    }
+}
