@@ -3,6 +3,7 @@
 use weft_client::host::machine_time;
 use weft_core::{genesis::Genesis, keys::Sign as _};
 use weft_durable::DiskSpace;
+use weft_gateway::device::DeviceProblem;
 use weft_node::config::{ByteSize, Retention};
 use weft_sdk::Error;
 use weft_text::format::span;
@@ -27,6 +28,9 @@ const FREE_BYTES_MIN: u64 = 1 << 30;
 
 /// Waiting messages from which the queue counts as filling: a tenth of its default limit.
 const FILLING_MESSAGES: usize = 100_000;
+
+/// Maximum problems of devices that are named. One further warning counts the others.
+const DEVICE_PROBLEMS_MAX: usize = 16;
 
 /// Checks the files of a stopped site, and returns its warnings.
 pub fn of_stopped(folder: &Folder) -> Result<Vec<String>, Error> {
@@ -56,6 +60,24 @@ pub(crate) fn of_queue(site: &Site) -> Option<String> {
         )
     });
     queue.problem().or(filling)
+}
+
+/// The devices whose readings were lately refused, or got another time.
+pub(crate) fn of_devices(site: &Site) -> Vec<DeviceProblem> {
+    let mut problems = site.parts().map(|it| it.queue.device_problems()).unwrap_or_default();
+    if let further @ 1.. = problems.len().saturating_sub(DEVICE_PROBLEMS_MAX) {
+        problems.truncate(DEVICE_PROBLEMS_MAX);
+        let text = format!(
+            "further devices have {further} problems with quotas, formats or times; the log of the \
+             site names them"
+        );
+        problems.push(DeviceProblem {
+            device: "further devices".to_owned(),
+            subject: "readings",
+            text,
+        });
+    }
+    problems
 }
 
 /// The warnings after a restore. They explain a standstill, so they precede all others.

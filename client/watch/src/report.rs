@@ -74,6 +74,8 @@ pub enum Finding {
     SecondHistory,
     /// The queue of a site fills up, or refuses readings.
     Queue { cause: String },
+    /// A site has refused readings of a device, or replaced their times.
+    Device { device: String, subject: String, cause: String },
     /// A site has dropped so many reports from the full outbox of a receiver.
     Dropped { count: u64 },
     /// A receiver has refused a report with this event.
@@ -302,7 +304,12 @@ impl Report {
             Finding::Backup { .. } if is_recovery => {
                 (subject.into(), "no daily backup is missing any more".into())
             }
-            Finding::Queue { cause } | Finding::Backup { cause } => (subject.into(), cause.clone()),
+            Finding::Device { device, subject: problem, .. } if is_recovery => {
+                (subject.into(), format!("the warning about the {problem} of {device} has ended"))
+            }
+            Finding::Queue { cause }
+            | Finding::Backup { cause }
+            | Finding::Device { cause, .. } => (subject.into(), cause.clone()),
             Finding::Test => (subject.into(), "this is a test; alarms will arrive here".into()),
         };
         foreign::line(&format!("{name}: {text}")).into()

@@ -1,6 +1,7 @@
-//! Health of a site: the alarms about its ledger, queue, feed and backups, for each receiver.
+//! Health of a site: the alarms about its ledger, queue, devices, feed and backups.
 
 use serde::{Deserialize, Serialize};
+use weft_gateway::device::DeviceProblem;
 use weft_watch::{Event, Finding, Report};
 
 use crate::{backup::BackupHealth, site::STALLED_MS};
@@ -10,6 +11,10 @@ const STANDSTILL_ALARM_MS: u64 = 300_000;
 
 /// Time without a problem after which the queue has recovered. A full queue flaps.
 const QUEUE_RECOVERY_MS: u64 = 300_000;
+
+/// Time without its problem after which a device has recovered. A restart ends all problems, and
+/// the next reading brings one back.
+const DEVICE_RECOVERY_MS: u64 = 3_600_000;
 
 /// Time for which the private feed must fail before an alarm, and work before the recovery.
 const FEED_CHANGE_MS: u64 = 60_000;
@@ -30,6 +35,19 @@ pub(super) struct Health {
     /// The reported problem of the daily backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     backup: Option<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    devices: Vec<DeviceAlarm>,
+}
+
+/// A reported problem of a device.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct DeviceAlarm {
+    device: String,
+    subject: String,
+    cause: String,
+    /// The time at which the gateway last listed the problem.
+    listed: u64,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -60,6 +78,7 @@ impl Health {
             queue: None,
             feed: None,
             backup: None,
+            devices: Vec::new(),
         }
     }
 
@@ -105,6 +124,24 @@ impl Health {
         }
     }
 
+    pub(super) fn check_devices(&mut self, now: u64, problems: Vec<DeviceProblem>) -> Vec<Report> {
+        let mut reports = Vec::new();
+        for DeviceProblem { device, subject, text } in problems {
+            let is_same = |it: &&mut DeviceAlarm| it.device == device && it.subject == subject;
+            if let Some(alarm) = self.devices.iter_mut().find(is_same) {
+                alarm.listed = now;
+            } else {
+                let alarm =
+                    DeviceAlarm { device, subject: subject.to_owned(), cause: text, listed: now };
+                reports.push(alarm.report(Event::Alarm, now));
+                self.devices.push(alarm);
+            }
+        }
+        let ended = self.devices.extract_if(.., |alarm| now > alarm.listed + DEVICE_RECOVERY_MS);
+        reports.extend(ended.map(|alarm| alarm.report(Event::Recovery, now)));
+        reports
+    }
+
     pub(super) fn handle_feed_failure(&mut self, cause: &str) {
         let failure = self.feed.get_or_insert_default();
         cause.clone_into(&mut failure.cause);
@@ -142,5 +179,16 @@ impl Health {
         self.queue.as_mut()?.healthy_ms += passed_ms;
         let ended = self.queue.take_if(|alarm| alarm.healthy_ms > QUEUE_RECOVERY_MS)?;
         Some(report(Event::Recovery, ended.cause))
+    }
+}
+
+impl DeviceAlarm {
+    fn report(&self, event: Event, time: u64) -> Report {
+        let finding = Finding::Device {
+            device: self.device.clone(),
+            subject: self.subject.clone(),
+            cause: self.cause.clone(),
+        };
+        Report { event, time, finding }
     }
 }

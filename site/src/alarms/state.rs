@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use weft_gateway::device::DeviceProblem;
 use weft_sdk::{Decoded, Error, ErrorKind};
 use weft_watch::{Clock, Erasures, LedgerTime, Monitor, Report, SERIES_MAX, Sample};
 
@@ -200,6 +201,12 @@ impl State {
     /// Reports the discovery of a second history, and the end of the rejoin after it.
     pub(super) fn handle_history(&mut self, now: u64, has_second: bool) {
         if let Some(report) = self.health.check_history(now, has_second) {
+            self.report_to_all(report);
+        }
+    }
+
+    pub(super) fn handle_devices(&mut self, now: u64, problems: Vec<DeviceProblem>) {
+        for report in self.health.check_devices(now, problems) {
             self.report_to_all(report);
         }
     }

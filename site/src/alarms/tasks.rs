@@ -110,6 +110,8 @@ async fn keep_time(site: &Site) -> Infallible {
         }
         let queue_problem = warnings::of_queue(site);
         site.alarms.state().handle_tick(now(), queue_problem);
+        let device_problems = warnings::of_devices(site);
+        site.alarms.state().handle_devices(now(), device_problems);
         let has_second = site.history.second().is_some() || site.history.is_rejoining();
         site.alarms.state().handle_history(now(), has_second);
         site.alarms.report_backups(site.backups.health());

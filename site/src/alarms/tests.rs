@@ -305,3 +305,25 @@ fn a_failed_backup_is_one_alarm_until_a_backup_succeeds() {
     let events = Vec::from_iter(entries.map(|entry| entry["report"]["event"].clone()));
     assert_eq!(events, ["alarm", "recovery"]);
 }
+
+#[test]
+fn each_problem_of_a_device_is_reported_once_and_ends() {
+    let mut site = VirtualSite::new(&json!({ "above": 8 }));
+    let problem = |device: &str, subject| {
+        let text = format!("{device} has a problem; repair it");
+        weft_gateway::device::DeviceProblem { device: device.to_owned(), subject, text }
+    };
+    for (passed_ms, problems) in [
+        (0, vec![problem("a", "quota")]),
+        (1_000, vec![problem("a", "quota"), problem("b", "time")]),
+        // After a restart.
+        (60_000, vec![]),
+        (HOUR / 2, vec![problem("b", "time")]),
+        (HOUR + 2_000, vec![problem("b", "time")]),
+    ] {
+        site.state.handle_devices(START + passed_ms, problems);
+    }
+    let reports = site.receive("b", &["event", "kind", "device", "subject"]).join("\n");
+    let expected = "alarm device a quota\nalarm device b time\nrecovery device a quota";
+    assert_eq!(reports, expected);
+}

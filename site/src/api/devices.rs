@@ -9,7 +9,9 @@ use axum::{
 use serde::Deserialize;
 use tokio::task::spawn_blocking;
 use weft_core::device::DeviceState;
-use weft_registry::{CommandChange, CommandDefinition, CommandName, DeviceFiles, DeviceRecord};
+use weft_registry::{
+    CommandChange, CommandDefinition, CommandName, DeviceFiles, DeviceRecord, QuotaChange,
+};
 use weft_sdk::{
     Command, CommandReport, CountOptions, DeviceToken, DisableReason, Error, ErrorKind,
     ListedDevice, NewDevice, StreamCount,
@@ -25,6 +27,7 @@ use crate::{access::caller::LoggedIn, credentials, site::Site};
 pub(super) enum DeviceUpdate {
     Enabled(bool),
     ShownName(String),
+    Quota(QuotaChange),
     /// Defines each command, or removes it with `None`.
     Commands(BTreeMap<CommandName, Option<CommandDefinition>>),
 }
@@ -87,6 +90,9 @@ pub(super) async fn change(
         DeviceUpdate::Enabled(false) => disable(&site, &record).await?,
         DeviceUpdate::ShownName(shown) => {
             site.client.internal().rename_device(&record.name, &shown).await?;
+        }
+        DeviceUpdate::Quota(change) => {
+            site.client.internal().set_device_quota(&record.name, change).await?;
         }
         DeviceUpdate::Commands(commands) => {
             let mut change = CommandChange::default();

@@ -17,7 +17,7 @@ use crate::{
     reach::{self, ReachReport},
     sales,
     site::{Role, Site, stalled_since},
-    warnings::{of_owner_key, of_queue, of_restore, of_running},
+    warnings::{of_devices, of_owner_key, of_queue, of_restore, of_running},
 };
 
 pub(super) async fn show(State(site): State<Arc<Site>>) -> Answer<SiteStatus> {
@@ -60,6 +60,7 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
             date(since)
         )
     }));
+    warnings.extend(of_devices(site).into_iter().map(|problem| problem.text));
     warnings.extend(of_owner_key(site).await);
     warnings.extend(site.renewal.warning());
     warnings.extend(site.sales.warnings());
