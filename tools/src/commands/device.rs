@@ -37,7 +37,7 @@ pub(crate) struct Args {
 enum Action {
     /// Add a device and print its token, its password for MQTT, HTTP and CoAP
     New(entry::NewArgs),
-    /// Make a device private or public; change or show its time field, topic rules and reply
+    /// Make a device private or public; change its quota; change or show its time field and topics
     Set(entry::SetArgs),
     /// Change the name that lists show; token, topics and streams stay
     Rename(correct::RenameArgs),

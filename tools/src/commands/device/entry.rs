@@ -7,7 +7,9 @@ use jiff::tz::TimeZone;
 use serde_json::json;
 use weft_client::host::NodeClient;
 use weft_core::{address::NetworkKind, tx::NetworkId};
-use weft_gateway::device::{DeviceName, InputSettings, RetainMode, TopicPattern, TopicRule};
+use weft_gateway::device::{
+    DeviceName, InputSettings, Quota, QuotaChange, RetainMode, TopicPattern, TopicRule,
+};
 use weft_sdk::{
     Client, DeviceToken, NewDevice, Notes,
     addresses::remembered_kind,
@@ -57,16 +59,8 @@ pub(super) struct NewArgs {
     /// transaction
     #[arg(long)]
     batch: bool,
-    /// Maximum number of messages per day [default: 1000000]
-    #[arg(long, value_name = "COUNT")]
-    messages: Option<u64>,
-    /// Maximum number of bytes per day [default: 536870912]
-    #[arg(long, value_name = "BYTES")]
-    bytes: Option<u64>,
-    /// Maximum proof of work that the gateway spends per day, in hash attempts: about 4096 per
-    /// transaction on a `weft dev` network [default: 8589934592]
-    #[arg(long, value_name = "TRIES")]
-    work: Option<u64>,
+    #[command(flatten)]
+    quota: QuotaArgs,
     /// Keep the readings at the gateway, and post only sealed batches. Readers need a grant, and
     /// each access leaves a receipt. The device must be claimed under this name
     #[arg(long)]
@@ -95,6 +89,39 @@ pub(super) struct NewArgs {
     signer: SignerArgs,
 }
 
+/// Options for the daily quota of one device.
+#[derive(Debug, clap::Args)]
+struct QuotaArgs {
+    /// Maximum number of messages per day [default for a new device: 1000000]
+    #[arg(long, value_name = "COUNT")]
+    messages: Option<u64>,
+    /// Maximum number of bytes per day [default for a new device: 536870912]
+    #[arg(long, value_name = "BYTES")]
+    bytes: Option<u64>,
+    /// Maximum proof of work that the gateway spends per day, in hash attempts: about 4096 per
+    /// transaction on a `weft dev` network [default for a new device: 8589934592]
+    #[arg(long, value_name = "TRIES")]
+    work: Option<u64>,
+}
+
+impl QuotaArgs {
+    fn change(&self) -> QuotaChange {
+        let mut change = QuotaChange::default();
+        change.messages_per_day = self.messages;
+        change.bytes_per_day = self.bytes;
+        change.work_per_day = self.work;
+        change
+    }
+
+    /// Changes the quota of a device, unless no option is set. Returns the new quota.
+    async fn apply(&self, client: &Client, name: &DeviceName) -> Result<Option<Quota>, Failure> {
+        if self.change() == QuotaChange::default() {
+            return Ok(None);
+        }
+        Ok(client.internal().set_device_quota(name, self.change()).await?)
+    }
+}
+
 pub(super) fn parse_listen(text: &str) -> Result<SocketAddr, &'static str> {
     let address = text.parse().ok().filter(|address: &SocketAddr| address.port() != 0);
     address.ok_or("expected an IP address with a port other than 0, such as 0.0.0.0:4884")
@@ -117,10 +144,7 @@ pub(super) async fn add(
     device.listen = args.listen;
     device.input = args.input.into_settings();
     device.input.keep_levels = args.keep_levels.then_some(true);
-    let quota = &mut device.quota;
-    quota.messages_per_day = args.messages.unwrap_or(quota.messages_per_day);
-    quota.bytes_per_day = args.bytes.unwrap_or(quota.bytes_per_day);
-    quota.work_per_day = args.work.unwrap_or(quota.work_per_day);
+    device.quota = args.quota.change().applied_to(device.quota);
     let location = client.internal().gateway_location()?;
     if args.inherit {
         client.internal().require_site()?;
@@ -413,9 +437,11 @@ pub(super) struct SetArgs {
     /// Post later readings to the ledger, where anybody can read them, and print a new token
     #[arg(long)]
     public: bool,
-    /// Remove the settings that this command does not repeat
+    /// Remove the settings that this command does not repeat; the quota stays
     #[arg(long)]
     reset: bool,
+    #[command(flatten)]
+    quota: QuotaArgs,
     #[command(flatten)]
     input: InputArgs,
     #[command(flatten)]
@@ -462,19 +488,23 @@ pub(super) async fn set_with_privacy(
     if args.reset || input != InputSettings::default() {
         set_input(&client, &name, input, args.reset, output).await?;
     }
+    args.quota.apply(&client, &name).await?;
     set_privacy(&client, &name, privacy, output).await
 }
 
 /// Changes and prints the settings of a device.
 pub(super) async fn set(client: &Client, args: SetArgs, output: Output) -> Result<(), Failure> {
-    let SetArgs { name, reset, input, .. } = args;
+    let SetArgs { name, reset, quota, input, .. } = args;
     let name = parse_name(&name)?;
-    let settings = set_input(client, &name, input.into_settings(), reset, output).await?;
-    let settings = json!(settings);
-    output.show(&json!({ "device": name, "settings": settings }), || {
+    let settings = json!(set_input(client, &name, input.into_settings(), reset, output).await?);
+    let quota = quota.apply(client, &name).await?.map(|quota| json!(quota));
+    let mut fields = vec![("device", json!(name)), ("settings", settings.clone())];
+    fields.extend(quota.clone().map(|quota| ("quota", quota)));
+    output.show(&serde_json::Value::from_iter(fields), || {
         let set = settings.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
-        let lines = set.map(|(key, value)| format!("\n{key:<12}{value}"));
-        format!("{:<12}{name}{}", "device", String::from_iter(lines))
+        let mut lines = String::from_iter(set.map(|(key, value)| format!("\n{key:<12}{value}")));
+        lines.extend(quota.map(|quota| format!("\n{:<12}{quota}", "quota")));
+        format!("{:<12}{name}{lines}", "device")
     })
 }
 
