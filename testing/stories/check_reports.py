@@ -6,7 +6,7 @@ import math
 from typing import TYPE_CHECKING, Any
 
 from model import NEVER, Reading
-from rules import Case, Rule, Violation, when
+from rules import Case, Rule, Violation
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -30,8 +30,7 @@ def compare_report(report: Any, readings: list[Reading]) -> Iterator[Violation]:
     figures = report["figures"]
     since = figures["period"]["from"]
     until = figures["period"]["to"]
-    cases = when(any(Case.FUTURE in it.cases for it in readings), Case.FUTURE_REPORTED)
-    cases |= when(any(Case.OLD_REPEAT in it.cases for it in readings), Case.OLD_REPEAT)
+    cases = frozenset[Case]()
 
     def differs(name: str, shown: object, expected: object) -> Violation:
         text = f"the report says {report['verdict']!r}, with {name} {shown}, not {expected}"

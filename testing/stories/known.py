@@ -30,47 +30,6 @@ class Fault:
 
 KNOWN = (
     Fault(
-        Case.OLD_REPEAT,
-        (Rule.ONCE, Rule.STATISTICS, Rule.FIGURES),
-        """
-        add_device site=acme device=truck kind=private
-        send_late site=acme device=truck stream=air degrees=-18 hours=2 form=influx
-        import_history site=acme device=truck days=100
-        send_again site=acme stream=truck/air
-        """,
-    ),
-    Fault(
-        Case.FUTURE,
-        (Rule.TIME, Rule.SECRECY, Rule.STATISTICS),
-        """
-        add_device site=acme device=truck kind=private
-        send_future site=acme device=truck stream=air degrees=-18 form=senml
-        """,
-    ),
-    Fault(
-        Case.FUTURE_REPORTED,
-        (Rule.FIGURES, Rule.WORKS),
-        """
-        add_device site=acme device=truck kind=private
-        send site=acme device=truck stream=air degrees=-18 form=http
-        send_future site=acme device=truck stream=air degrees=-18 form=senml
-        pass_hours hours=2
-        report site=acme stream=truck/air hours=1 length=0 witness=acme by=acme
-        """,
-    ),
-    Fault(
-        Case.FUTURE_BOUGHT,
-        (Rule.COMPLETE,),
-        """
-        add_device site=acme device=truck kind=private
-        send_future site=acme device=truck stream=air degrees=-18 form=senml
-        send site=acme device=truck stream=air degrees=-18 form=mqtt
-        sell site=acme device=truck by=acme
-        buy site=acme stream=truck/air by=visitor
-        """,
-        is_avoided=True,
-    ),
-    Fault(
         Case.BEGINS_OUTSIDE,
         (Rule.FIGURES,),
         """

@@ -127,7 +127,6 @@ class Message:
     name: str
     token: str
     command: tuple[str, ...]
-    values: frozenset[float]
     # The number of readings that the site had taken before.
     position: int
 

@@ -32,6 +32,7 @@ class Rule(Enum):
     FIGURES = "reports: verdict and figures follow from the readings"
     LISTS = "honesty: the lists of a site show the effect of each successful request"
     DOCTOR = "honesty: the doctor of a site without a working ledger says so"
+    WARNED = "honesty: a site warns of a used-up quota, and of a sensor with a wrong clock"
     WORKS = "honesty: a request that the guides describe succeeds, and the site keeps running"
 
 
@@ -43,10 +44,6 @@ IMMEDIATE |= {Rule.ONE_HISTORY, Rule.REFUSAL, Rule.RENEWED}
 class Case(Enum):
     """A circumstance that the model knows. It never changes what the model expects."""
 
-    OLD_REPEAT = "a point was repeated after more than 131,072 others"
-    FUTURE = "a private reading states a time that is hours ahead"
-    FUTURE_REPORTED = "a report has a stream with such a reading"
-    FUTURE_BOUGHT = "a buyer asks for a stream with such a reading"
     BEGINS_OUTSIDE = "the value at the start of a report is outside the limits"
 
 
@@ -57,8 +54,3 @@ class Violation:
     rule: Rule
     text: str
     cases: frozenset[Case] = frozenset()
-
-
-def when(condition: object, case: Case) -> frozenset[Case]:
-    """Returns the case if the condition holds."""
-    return frozenset([case] if condition else [])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from dataclasses import replace
+from datetime import datetime, timezone
 from random import Random
 from typing import TYPE_CHECKING
 
@@ -11,7 +12,7 @@ from check_readings import FIELD, ROWS_MAX, check_stream
 from clock import HOUR, MINUTE
 from lab import HTTP_PORT, LOOPBACK
 from model import HOUR_MS, Company, Credential, Device, Kind, Message, Reading
-from rules import Case, when
+from rules import Rule, Violation
 from story import Story, step
 
 if TYPE_CHECKING:
@@ -28,6 +29,8 @@ CURL_REFUSED = 22
 # The reference promises to recognise an Idempotency-Key among that many deliveries.
 DELIVERIES_MAX = 131_072
 LINES_PER_REQUEST = 5_000
+TIME_FIELD = "ts"
+DEFAULT_MESSAGES = 1_000_000
 
 
 def active_devices(company: Company) -> list[Device]:
@@ -137,17 +140,21 @@ def _pick_reading(story: Story, companies: list[Company]) -> tuple[Company, Devi
 
 
 def _command(device: Device, reading: Reading, form: str, time_s: int = 0) -> tuple[str, ...]:
-    """Returns the command of a sensor. Only the forms `senml` and `influx` state the time."""
+    """Returns the command of a sensor. The forms `mqtt` and `http` state no time."""
     plain = json.dumps({FIELD: reading.value})
     curl = ("curl", "-sS", "--fail-with-body", "--oauth2-bearer", device.token)
     post = (*curl, f"{URL}/up/{reading.stream}", "-H", f"Idempotency-Key: key{reading.value}")
     pack = json.dumps([{"n": FIELD, "v": reading.value, "t": time_s}])
+    stated = datetime.fromtimestamp(time_s, timezone.utc).isoformat()
+    records = json.dumps([{TIME_FIELD: stated, FIELD: reading.value}])
     point = f"{reading.stream.partition('/')[2]} {FIELD}={reading.value} {time_s}"
     login = ("-h", LOOPBACK, "-u", device.name, "-P", device.token)
     return {
         "mqtt": ("mosquitto_pub", *login, "-q", "1", "-t", f"up/{reading.stream}", "-m", plain),
         "http": (*post, "--json", plain),
         "senml": (*post, "-H", "Content-Type: application/senml+json", "-d", pack),
+        "list": (*post, "--json", records),
+        "line": ("mosquitto_pub", *login, "-q", "1", "-t", f"up/{reading.stream}", "-m", point),
         "influx": (*curl, f"{URL}/write?precision=s", "-d", point),
     }[form]
 
@@ -159,8 +166,7 @@ def _store(story: Story, company: Company, command: tuple[str, ...], sent: list[
     # MQTT recognises a repeat only within a session.
     if command[0] != "mosquitto_pub":
         token = folder.devices[first.device].token
-        values = frozenset(reading.value for reading in sent)
-        folder.messages.append(Message(first.stream, token, command, values, folder.taken))
+        folder.messages.append(Message(first.stream, token, command, folder.taken))
     folder.add(sent)
     story.world.sent |= {reading.value: reading for reading in sent}
     if len(sent) <= ROWS_MAX:
@@ -186,7 +192,10 @@ def send_late(story: Story) -> None:
     """A sensor sends a reading from its buffer."""
     company, device, reading = _pick_reading(story, story.world.running())
     time_s = story.lab.start_s - story.pick("hours", HOURS_AGO) * HOUR + story.number()
-    command = _command(device, reading, story.pick("form", ["senml", "influx"]), time_s)
+    form = story.pick("form", ["senml", "influx", "list"])
+    if form == "list":
+        story.host(company).weft("device", "set", device.name, "--time-field", TIME_FIELD).ok()
+    command = _command(device, reading, form, time_s)
     story.host(company).run(*command).ok()
     dated = replace(reading, earliest=time_s * 1000, latest=time_s * 1000)
     _store(story, company, command, [dated])
@@ -194,12 +203,14 @@ def send_late(story: Story) -> None:
 
 @step("history", 1.5)
 def send_future(story: Story) -> None:
-    """The clock of a sensor is hours ahead. The site refuses the reading, or dates it itself."""
+    """The clock of a sensor is hours ahead. The site warns, and refuses or dates the reading."""
     company, device, reading = _pick_reading(story, story.world.live())
     time_s = reading.earliest // 1000 + 3 * HOUR + story.number()
-    command = _command(device, reading, story.pick("form", ["senml", "influx"]), time_s)
+    form = story.pick("form", ["senml", "influx", "line"])
+    command = _command(device, reading, form, time_s)
     ended = story.host(company).run(*command)
-    if ended.code == CURL_REFUSED:
+    _require_warning(story, company, f"a reading of {device.name} ")
+    if form == "influx" and ended.code == CURL_REFUSED:
         return
     ended.ok()
     dated = replace(
@@ -207,9 +218,25 @@ def send_future(story: Story) -> None:
         # The time of the ledger lags a little.
         earliest=reading.earliest - MINUTE * 1000,
         latest=story.lab.now_ms() + MINUTE * 1000,
-        cases=when(not device.is_public, Case.FUTURE),
     )
     _store(story, company, command, [dated])
+
+
+@step("devices", 0.5)
+def exhaust_quota(story: Story) -> None:
+    """A quota drops a reading that MQTT acknowledges. The owner learns of it, and raises it."""
+    company, device, reading = _pick_reading(story, story.world.running())
+    host = story.host(company)
+    host.weft("device", "set", device.name, "--messages", "0").ok()
+    host.run(*_command(device, reading, "mqtt")).ok()
+    _require_warning(story, company, f"`weft device set {device.name} --messages")
+    host.weft("device", "set", device.name, "--messages", str(DEFAULT_MESSAGES)).ok()
+    send_now(story, company, replace(reading, earliest=story.lab.now_ms()), "mqtt")
+
+
+def _require_warning(story: Story, company: Company, text: str) -> None:
+    if not any(text in warning for warning in story.get(company, "/site/v1/status")["warnings"]):
+        story.report(Violation(Rule.WARNED, f"no warning of {company.name} has {text!r}"))
 
 
 @step("history", 0.5)
@@ -252,10 +279,6 @@ def send_again(story: Story) -> None:
     newest = {message.name: message for message in folder.messages}
     message = story.pick("stream", filter(is_recognised, newest.values()))
     story.host(company).run(*message.command).ok()
-    if is_old(message):
-        sent = story.world.sent
-        for value in message.values:
-            sent[value] = replace(sent[value], cases=sent[value].cases | {Case.OLD_REPEAT})
     check_stream(story, company, message.name, is_proved=False)
 
 

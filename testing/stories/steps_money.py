@@ -11,7 +11,7 @@ from check_network import settle
 from check_readings import EVER, ROWS_MAX, Expectation, csv_rows, prove
 from lab import Machine, finish
 from model import VISITOR, Company, Invoice, Right
-from rules import Case, Rule, Violation, when
+from rules import Rule, Violation
 from steps_access import confirmed
 from steps_devices import private_devices
 from story import Story, step
@@ -160,8 +160,6 @@ def buy(story: Story) -> None:
     if not seller.is_on_island:
         buyers.append(VISITOR)
     buyer = story.lab.machines[story.pick("by", buyers)]
-    has_future = any(Case.FUTURE in reading.cases for reading in folder.of_stream(stream))
-    story.enter(when(has_future, Case.FUTURE_BOUGHT))
     prove(story, seller)
     check_offers(story, seller)
     host = story.host(seller)

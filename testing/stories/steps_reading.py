@@ -12,7 +12,7 @@ from check_readings import ROWS_MAX, Expectation, Row, check_partner, check_stre
 from check_reports import LIMIT, compare_report
 from clock import HOUR
 from model import NEVER, VISITOR, Company, Kind, Reading, Right, Share
-from rules import Case, Rule, Violation, when
+from rules import Rule, Violation
 from steps_access import confirmed, visitable
 from steps_devices import active_devices, new_reading, private_devices, send_now
 from story import Story, step
@@ -164,9 +164,7 @@ def report(story: Story) -> None:
     span = (since_s * 1000, until_s * 1000 if is_past else NEVER)
     if ended.code in REFUSALS and (is_damaged or not any(it.is_within(*span) for it in stored)):
         return
-    is_future = ended.code in REFUSALS and any(Case.FUTURE in it.cases for it in stored)
-    if not story.succeeds(ended, when(is_future, Case.FUTURE_REPORTED)):
-        return
+    ended.ok()
     witness.weft("committee", "save", f"{file}.toml").ok()
     auditor = story.lab.machines[VISITOR]
     verified = auditor.weft("verify", f"{file}.html", "--committee", f"{file}.toml", "--json")

@@ -9,7 +9,7 @@ from random import Random
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from model import Company, World
-from program import Ended, StepError
+from program import StepError
 from rules import IMMEDIATE, Case, Rule, Violation
 
 if TYPE_CHECKING:
@@ -126,13 +126,6 @@ class Story:
         if answer.status != 200:
             raise StepError(f"GET {path} at {company.name}: {answer.status} {answer.body[:300]!r}")
         return json.loads(answer.body)
-
-    def succeeds(self, ended: Ended, cases: frozenset[Case]) -> bool:
-        """Requires exit code 0. Returns false only for a known fault."""
-        if ended.code != 0:
-            text = f"{ended.command}: ended with {ended.code}: {ended.err}"
-            self.report(Violation(Rule.WORKS, text, cases))
-        return ended.code == 0
 
     def name_at(self, viewer: Company, member: str) -> str:
         """Returns the word by which the owner of a live site selects another company."""
