@@ -89,6 +89,8 @@ pub(super) async fn erase(client: &Client, args: EraseArgs, output: Output) -> R
     let preview = format!(
         "erase      {described}\n\
          with them  all other readings of their messages, such as those of one SenML pack\n\
+         unproved   the other readings of their chunks, so that reports of that time fail: one day \
+         of an import, or the whole span of a backlog that arrived at once\n\
          kept by    backups, trace stores, and readers and buyers who have a copy"
     );
     output.require_consent(yes, &preview, "Erase these readings for good?")?;
