@@ -269,6 +269,18 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_sample_of_an_imported_chunk_is_read_and_written() {
+        let sample = include_bytes!("../../../testing/compat/files/imported-chunk.record");
+        let entry = Entry::from_bytes(sample).unwrap();
+        assert_eq!(entry.to_bytes(), sample);
+        let Content::History { stream, readings, .. } = entry.content else { panic!() };
+        assert_eq!(stream.as_str(), "shop/air");
+        let time = Time::from_millis(1_704_067_200_000);
+        let bytes = b"air t=-18 01704067200000000001".to_vec();
+        assert_eq!(readings, [Reading { time, content_type: ContentType::TEXT, bytes }]);
+    }
+
+    #[test]
     fn records_are_decoded_as_encoded() {
         let reading = Content::Reading {
             stream: "thermo-1/temp".to_owned(),
