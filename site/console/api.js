@@ -45,7 +45,7 @@ import { parametersOf } from "../streams/readings.js";
 /**
  * @typedef {object} Options
  * @property {object} [query]
- * @property {object} [body]
+ * @property {object} [body] sent as JSON, unless it is a blob
  * @property {string} [secret] replaces the login of this browser
  * @property {AbortSignal} [signal]
  */
@@ -79,7 +79,8 @@ export async function request(method, path, options = {}) {
   url.search = String(parametersOf(query));
   const headers = new Headers({ "weft-protocol": PROTOCOL });
   if (secret) headers.set("authorization", `Bearer ${encodeURIComponent(secret)}`);
-  const answer = await fetch(url, { method, headers, signal, body: JSON.stringify(body) })
+  const content = body instanceof Blob ? body : JSON.stringify(body);
+  const answer = await fetch(url, { method, headers, signal, body: content })
     .catch(() => undefined);
   if (answer?.ok) return answer;
   const problem = await answer?.json().catch(() => undefined);

@@ -6,7 +6,8 @@ import { el, empty, refresh, replace } from "../shared/dom.js";
 import { pill } from "../shared/words.js";
 import { describeAlarms, openAlarms } from "./alarms.js";
 import { get } from "./api.js";
-import { note } from "./forms.js";
+import { button, note } from "./forms.js";
+import { askForImport } from "./imports.js";
 import { slot } from "./page.js";
 import { quantitiesOf, quantityParts } from "./quantities.js";
 import { hasRole } from "./session.js";
@@ -38,6 +39,7 @@ export function showHome({ page, query }) {
   page.show(alarms.element,
     el("div", { class: "title" }, el("h1", {}, "Devices"), count,
       el("div", { class: "row" }, search,
+        hasRole("owner") && button("Import", () => askForImport()),
         hasRole("operator") && el("a", { class: "button", href: "#/add" }, "Add device"))),
     grid, foot.element, attention.element);
 

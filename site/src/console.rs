@@ -35,6 +35,7 @@ static ASSETS: &[Asset] = &assets![
     "guest.js" SCRIPT,
     "history.js" SCRIPT,
     "home.js" SCRIPT,
+    "imports.js" SCRIPT,
     "index.html" HTML,
     "login.js" SCRIPT,
     "money.js" SCRIPT,

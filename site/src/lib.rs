@@ -31,6 +31,7 @@ mod front;
 mod guest_accounts;
 mod history;
 mod hosts;
+mod imports;
 mod join;
 mod later_payments;
 mod members;

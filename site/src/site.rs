@@ -11,7 +11,7 @@ use weft_client::host::{NodeClient, market::BuyerRoutes};
 use weft_core::{address::NetworkKind, digest::NodeId, epoch::PROTOCOL_BUNDLES};
 use weft_gateway::{
     Gateway,
-    hosted::{AccessHandle, CommandHandle, Host, QueueHandle},
+    hosted::{AccessHandle, CommandHandle, HistoryHandle, Host, QueueHandle},
     live::LiveReadings,
 };
 use weft_node::{Node, NodeHandle};
@@ -43,6 +43,7 @@ use crate::{
     guest_accounts::GuestAccounts,
     history::{self, History},
     hosts::own_hosts,
+    imports::Imports,
     members::{self, Members, Network},
     owner::{self, Signer},
     public_url::PublicUrl,
@@ -113,6 +114,7 @@ pub struct Site {
     pub(crate) signers: Signers,
     pub(crate) sales: Arc<Sales>,
     pub(crate) rights: Arc<Rights>,
+    pub(crate) imports: Imports,
     /// One permit, because a report can take some hundred megabytes of memory.
     pub(crate) reports: tokio::sync::Semaphore,
     /// One permit for each open read of rows.
@@ -132,6 +134,7 @@ pub(crate) struct GatewayParts {
     pub(crate) queue: QueueHandle,
     pub(crate) commands: CommandHandle,
     pub(crate) access: AccessHandle,
+    pub(crate) history: HistoryHandle,
     pub(crate) ports: SitePorts,
 }
 
@@ -217,6 +220,7 @@ impl Site {
             sales,
             reads: Arc::new(tokio::sync::Semaphore::new(crate::readings::READS_MAX)),
             links: tokio::sync::Semaphore::new(1),
+            imports: Imports::new(),
             reports: tokio::sync::Semaphore::new(1),
             approvals: tokio::sync::Semaphore::new(1),
             certificate,
@@ -304,6 +308,7 @@ impl Site {
             queue: gateway.queue(),
             commands: gateway.commands(),
             access: gateway.access(),
+            history: gateway.history(),
             ports,
         });
     }

@@ -12,9 +12,9 @@ use crate::{
     commands::{
         address, agree, alarm, backup, balance, bench, clock, command, committee, completions,
         config, context, count, credentials, dev, device, doctor, export, faucet, firmware,
-        forward, gateway, get, grant, history, init, invite, key, label, login, market, network,
-        node, org, peer, post, proof, read, recovery, renew, restore, rotate, send, share, sql,
-        statement, status, streams, tail, token, trace, up, verify, watch,
+        forward, gateway, get, grant, history, import, init, invite, key, label, login, market,
+        network, node, org, peer, post, proof, read, recovery, renew, restore, rotate, send, share,
+        sql, statement, status, streams, tail, token, trace, up, verify, watch,
     },
     failure::Failure,
     help,
@@ -108,6 +108,8 @@ pub(crate) enum Command {
     Read(read::Args),
     /// Write the readings of a stream as CSV, JSON Lines or Parquet, or all streams into tables
     Export(export::Args),
+    /// Bring earlier readings into a private device: CSV, JSON Lines, or an export of InfluxDB
+    Import(import::Args),
     /// Send readings to NATS, Kafka, MQTT, a webhook or Prometheus (needs the program weft-data)
     Forward(forward::Args),
     /// Query exported tables with SQL (needs the program weft-data)

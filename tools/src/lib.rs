@@ -136,6 +136,7 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         Command::Token(args) => token::run(&args, output).await,
         Command::Key(args) => key::run(args, output).await,
         Command::Market(args) => commands::market::run(args, output).await,
+        Command::Import(args) => commands::import::run(args, output).await,
         Command::Post(args) => post::run(args, output).await,
         Command::Streams(args) => streams::run(args, output).await,
         Command::Read(args) => read::run(args, output).await,

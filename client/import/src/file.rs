@@ -4,7 +4,7 @@
 
 use std::{fs::File, io::BufReader};
 
-use weft_core::tx::ContentType;
+use weft_core::{time::Time, tx::ContentType};
 use weft_sdk::Error;
 use weft_text::{
     parse::Item,
@@ -89,6 +89,18 @@ impl ReadingFile {
     pub fn items(&self) -> Result<impl Iterator<Item = Result<Item, Error>> + Send + use<>, Error> {
         let clock = self.clock.clone();
         Ok(timed(self.entries()?, clock))
+    }
+
+    /// All readings of a file that [has times](Self::has_times), each with its line and its time.
+    pub(crate) fn timed_entries(
+        &self,
+    ) -> Result<impl Iterator<Item = Result<(Entry, Time), Error>> + use<>, Error> {
+        let mut clock = self.clock.clone();
+        Ok(self.entries()?.map(move |entry| {
+            let entry = entry?;
+            let time = clock.time(entry.line, entry.stamp.as_deref().unwrap_or_default())?;
+            Ok((entry, time))
+        }))
     }
 
     fn entries(&self) -> Result<Box<dyn Iterator<Item = Result<Entry, Error>> + Send>, Error> {

@@ -5,6 +5,7 @@
 //! table, lines           splits text into rows or lines
 //! file                   validates a whole file before its first reading is posted
 //! known_rows             recognizes the rows of an earlier export
+//! history                reads and sorts the file of an import into a site
 //! ```
 //!
 //! All items are internal to the program `weft` and its site.
@@ -16,6 +17,7 @@
 mod entry;
 pub mod file;
 pub mod fuzz;
+pub mod history;
 pub mod known_rows;
 mod line_limit;
 pub mod lines;

@@ -1,7 +1,9 @@
 //! Options for the format of a file of readings, where detection is not possible.
 
+use clap::ValueEnum;
 use encoding_rs::Encoding;
-use jiff::tz::TimeZone;
+use jiff::{Timestamp, tz::TimeZone};
+use weft_sdk::{Error, argument::parse_optional, site::imports::ImportSettings};
 use weft_text::timestamp::{TimeFormat, parse_zone};
 
 use super::table::Decimal;
@@ -34,6 +36,59 @@ pub struct FormatOptions {
     /// Line number of the column names
     #[arg(long, value_name = "LINE", requires = "csv")]
     pub(crate) header: Option<u64>,
+    /// Whether the row of a table is stored without the columns of its time.
+    #[arg(skip)]
+    pub(crate) omits_time: bool,
+}
+
+impl FormatOptions {
+    /// Parses the options of an import into a site.
+    pub fn from_settings(settings: &ImportSettings) -> Result<Self, Error> {
+        Ok(Self {
+            time: settings.time.clone(),
+            zone: parse_optional("zone", settings.zone.as_deref(), parse_zone)?,
+            time_format: parse_optional(
+                "time format",
+                settings.time_format.as_deref(),
+                parse_choice,
+            )?,
+            encoding: parse_optional("encoding", settings.encoding.as_deref(), parse_encoding)?,
+            separator: parse_optional("separator", settings.separator.as_deref(), parse_separator)?,
+            decimal: parse_optional("decimal mark", settings.decimal.as_deref(), parse_choice)?,
+            header: settings.header,
+            omits_time: false,
+        })
+    }
+
+    /// The settings for an import of rows into `stream`.
+    pub fn to_settings(&self, stream: &str) -> ImportSettings {
+        let zone_name = |zone: &TimeZone| match zone.iana_name() {
+            Some(name) => name.to_owned(),
+            None => zone.to_offset(Timestamp::UNIX_EPOCH).to_string(),
+        };
+        ImportSettings {
+            to: Some(stream.to_owned()),
+            from: None,
+            time: self.time.clone(),
+            zone: self.zone.as_ref().map(zone_name),
+            time_format: self.time_format.as_ref().and_then(choice_name),
+            encoding: self.encoding.map(|encoding| encoding.name().to_owned()),
+            separator: self.separator.map(|byte| char::from(byte).to_string()),
+            decimal: self.decimal.as_ref().and_then(choice_name),
+            header: self.header,
+        }
+    }
+}
+
+fn parse_choice<T: ValueEnum>(text: &str) -> Result<T, String> {
+    T::from_str(text, true).map_err(|_| {
+        let names = T::value_variants().iter().filter_map(choice_name);
+        format!("expected one of {:?}", Vec::from_iter(names))
+    })
+}
+
+fn choice_name(choice: &impl ValueEnum) -> Option<String> {
+    choice.to_possible_value().map(|value| value.get_name().to_owned())
 }
 
 fn parse_encoding(name: &str) -> Result<&'static Encoding, String> {
@@ -48,5 +103,28 @@ fn parse_separator(text: &str) -> Result<u8, String> {
         _ if text.eq_ignore_ascii_case("tab") || text == "\\t" => Ok(b'\t'),
         [byte] if byte.is_ascii() && !byte.is_ascii_alphanumeric() && *byte != b'"' => Ok(*byte),
         _ => Err("expected one character, such as \";\", or tab".to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn options_survive_the_request_to_a_site() {
+        for zone in ["Europe/Berlin", "UTC", "+01:00", "-05:30"] {
+            let options = FormatOptions {
+                time: vec!["Date".to_owned(), "Time".to_owned()],
+                zone: parse_zone(zone).ok(),
+                time_format: Some(TimeFormat::DayFirst),
+                encoding: Some(encoding_rs::WINDOWS_1252),
+                separator: Some(b'\t'),
+                decimal: Some(Decimal::Comma),
+                header: Some(3),
+                omits_time: false,
+            };
+            let parsed = FormatOptions::from_settings(&options.to_settings("a/b")).unwrap();
+            assert_eq!(format!("{parsed:?}"), format!("{options:?}"));
+        }
     }
 }

@@ -74,6 +74,18 @@ impl TextFile {
         Ok(Text::new(bytes, self.encoding))
     }
 
+    /// As [`Self::text`], but UTF-8 keeps each `\r`, which can be a part of a value.
+    pub(crate) fn exact_text(&self) -> Result<Box<dyn Read>, Error> {
+        let mut bytes = BufReader::with_capacity(CHUNK_BYTES, self.bytes().map_err(Error::failed)?);
+        let head = bytes.fill_buf().map_err(Error::failed)?;
+        if self.encoding != UTF_8 || !head.contains(&b'\n') {
+            return Ok(Box::new(self.text()?));
+        }
+        let mark = Encoding::for_bom(head).map_or(0, |(_, length)| length);
+        bytes.consume(mark);
+        Ok(Box::new(bytes))
+    }
+
     fn bytes(&self) -> io::Result<LimitedLines<Take<File>>> {
         let mut file = self.file.try_clone()?;
         file.seek(SeekFrom::Start(self.start))?;

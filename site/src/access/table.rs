@@ -345,6 +345,18 @@ pub(crate) const TABLE: &[Row] = &[
         ],
     },
     Row {
+        subject: "importing readings, which passes quotas and alarms",
+        open_to: &[OWNER],
+        routes: &[
+            "POST /site/v1/imports",
+            "GET /site/v1/imports/{id}",
+            "DELETE /site/v1/imports/{id}",
+            "POST /site/v1/imports/{id}/pieces",
+            "POST /site/v1/imports/{id}/checks",
+            "POST /site/v1/imports/{id}/confirmation",
+        ],
+    },
+    Row {
         subject: "shares and sales",
         open_to: &[OWNER],
         routes: &[

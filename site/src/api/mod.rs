@@ -16,6 +16,7 @@ mod download;
 pub(crate) mod export;
 mod grants;
 mod guests;
+mod imports;
 mod keys;
 pub(crate) mod links;
 mod logins;
@@ -114,6 +115,12 @@ fn routes() -> Vec<Route> {
         Route::new(Method::GET, "/readings/streams", chunks::list),
         Route::new(Method::GET, "/readings/chunks", chunks::read),
         Route::new(Method::POST, "/flush", readings::flush),
+        Route::new(Method::POST, "/imports", imports::begin),
+        Route::new(Method::GET, "/imports/{id}", imports::show),
+        Route::new(Method::DELETE, "/imports/{id}", imports::end),
+        Route::new(Method::POST, "/imports/{id}/pieces", imports::add_piece),
+        Route::new(Method::POST, "/imports/{id}/checks", imports::check),
+        Route::new(Method::POST, "/imports/{id}/confirmation", imports::confirm),
         Route::new(Method::POST, "/reports", reports::make),
         Route::new(Method::POST, "/alarms", alarms::add),
         Route::new(Method::GET, "/alarms", alarms::list),

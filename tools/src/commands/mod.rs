@@ -25,6 +25,7 @@ pub(crate) mod gateway;
 pub(crate) mod get;
 pub(crate) mod grant;
 pub(crate) mod history;
+pub(crate) mod import;
 pub(crate) mod init;
 pub(crate) mod invite;
 pub(crate) mod key;

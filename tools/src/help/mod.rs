@@ -43,7 +43,7 @@ const ALL_FLAG: &str = "help-all";
 
 /// The commands of the first screen, in the order in which a new user needs them.
 const EVERYDAY: Groups =
-    &[("", "up device read tail alarm export invite share market proof backup doctor dev")];
+    &[("", "up device read tail alarm import export invite share market proof backup doctor dev")];
 
 /// Titles, each with the names of its commands.
 type Groups = &'static [(&'static str, &'static str)];
@@ -54,7 +54,7 @@ const GROUPS: [(&str, Groups); 2] = [
         "weft",
         &[
             ("Start", "up login credentials dev faucet context completions"),
-            ("Readings", "post streams read tail watch alarm export forward sql"),
+            ("Readings", "post streams read tail watch alarm import export forward sql"),
             ("Devices", "device command gateway peer firmware"),
             ("Sharing, sale and payment", "invite share grant token market agree"),
             ("Goods", "trace"),

@@ -164,7 +164,12 @@ impl Survey {
 
     /// The first column with dates or times of day.
     pub(super) fn time_column(&self) -> Option<usize> {
-        self.columns.iter().position(Column::has_times)
+        self.time_columns().next()
+    }
+
+    /// All columns with dates or times of day.
+    pub(super) fn time_columns(&self) -> impl Iterator<Item = usize> {
+        self.columns.iter().enumerate().filter(|(_, column)| column.has_times()).map(|(at, _)| at)
     }
 
     /// Refuses rows that are no readings: totals, and remarks in a first column of times.

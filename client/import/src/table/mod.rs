@@ -5,6 +5,7 @@
 //! layout    separator and column names; header: the line of the names
 //! columns   types, decimal mark, totals; units: the unit of each column
 //! object    rows as JSON; sheet: rows as text, for known columns
+//! time_column   the column with the time, unless the user names it
 //! cell      kinds of fields; number: number formats
 //! ```
 
@@ -16,6 +17,7 @@ mod number;
 mod object;
 mod records;
 mod sheet;
+mod time_column;
 mod units;
 
 use std::io::{BufRead, BufReader, Read};
@@ -30,8 +32,10 @@ use self::{
 };
 use super::{entry::Entry, options::FormatOptions, text::TextFile};
 
+pub(crate) use layout::SEPARATORS;
 pub(crate) use number::Decimal;
 pub use sheet::Sheet;
+pub(crate) use time_column::find_time;
 pub(crate) use units::UNIT_SUFFIX;
 
 /// Size of the text that is examined to find the layout.
@@ -48,6 +52,8 @@ pub(crate) struct Table {
     captions: Vec<Record>,
     /// Columns with the time.
     times: Vec<usize>,
+    /// Whether an object lacks the columns with the time.
+    omits_time: bool,
 }
 
 impl Table {
@@ -72,14 +78,14 @@ impl Table {
         let mut notes = survey.notes(decimal);
         if layout.has_lines_above(&head) {
             let line = layout.header;
-            notes.push(format!("the table begins on line {line}; the lines above are not posted"));
+            notes.push(format!("the table begins on line {line}; the lines above are left out"));
         }
         for row @ Record { line, .. } in survey.captions() {
             notes.push(match survey.units() {
                 Some(units) if units == row => {
-                    format!("line {line} holds units, which are posted with their numbers")
+                    format!("line {line} holds units, which are stored with their numbers")
                 }
-                _ => format!("line {line} holds no reading and is not posted"),
+                _ => format!("line {line} holds no reading and is left out"),
             });
         }
         if times.is_empty()
@@ -88,7 +94,8 @@ impl Table {
             notes
                 .push(format!("readings get the time of posting, not that of the column {name:?}"));
         }
-        Ok((Self::new(layout, times, &survey, decimal)?, notes))
+        let table = Self::new(layout, times, &survey, decimal)?;
+        Ok((Self { omits_time: options.omits_time, ..table }, notes))
     }
 
     fn new(
@@ -99,7 +106,15 @@ impl Table {
     ) -> Result<Self, Error> {
         let captions = survey.captions().to_vec();
         let units = Units::new(&layout, survey.units())?;
-        Ok(Self { layout, decimal, types: survey.types(), units, captions, times })
+        Ok(Self {
+            layout,
+            decimal,
+            types: survey.types(),
+            units,
+            captions,
+            times,
+            omits_time: false,
+        })
     }
 
     /// The readings of the examined file.

@@ -14,7 +14,8 @@ impl Table {
         let mut units = Vec::new();
         let mut nameless = 0;
         for (column, (name, field)) in self.layout.names.iter().zip(&row.fields).enumerate() {
-            if name.is_empty() && field.is_empty() {
+            let is_omitted = self.omits_time && self.times.contains(&column);
+            if is_omitted || name.is_empty() && field.is_empty() {
                 continue;
             }
             nameless += u32::from(name.is_empty());

@@ -16,7 +16,7 @@ use super::credentials::{LoginRole, ROLE_CODE};
 use crate::{ChangeResult, Error, ErrorKind};
 
 /// A refusal: a problem document (RFC 9457) with the parts of an [`Error`].
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SiteProblem {
     pub status: u16,
     pub code: String,

@@ -8,6 +8,7 @@ mod client;
 pub mod code;
 pub mod credentials;
 pub mod finder;
+pub mod imports;
 pub(crate) mod key;
 pub mod reader;
 pub mod rights;

@@ -1,6 +1,7 @@
 //! `weft post`: posts a reading, lines, the readings of a file, or the digests of files.
 //!
 //! `import` posts a file without the rows that the stream has, and resumes from its `journal`.
+//! A file of timed rows for a private device of a site is imported instead, as by `weft import`.
 //!
 //! Invariant: ids are printed in the order of the readings, each after the node has stored its
 //! reading. The first error ends the command, and so does a reading that the ledger refused.
@@ -27,7 +28,7 @@ use weft_core::{
 };
 use weft_import::{file::Form, options::FormatOptions};
 use weft_sdk::{
-    CountOptions,
+    CountOptions, ErrorKind,
     account::Account,
     clock::clock_correction,
     content::Destination,
@@ -49,7 +50,10 @@ use crate::{
     args::declaration::DeclarationArgs,
     failure::Failure,
     files::digest::{FileDigest, hash_all},
-    import::source::{self, Items, Source},
+    import::{
+        site::{self, Consent},
+        source::{self, Items, Source},
+    },
     output::Output,
     signals::shutdown_signal,
     target::Target,
@@ -135,7 +139,15 @@ enum AttachAt {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     StreamName::parse(&args.stream).map_err(Failure::usage)?;
     let node = args.target.client()?;
-    args.target.library(None, output)?.internal().check_public(&args.stream).await?;
+    let library = args.target.library(None, output)?;
+    match (library.internal().check_public(&args.stream).await, history_file(&args)?) {
+        (Err(error), Some(path)) if error.kind() == ErrorKind::Usage => {
+            let settings = args.options.to_settings(&args.stream);
+            let site = library.internal().require_site()?;
+            return site::import(&site, path, &settings, Consent::Given, output).await;
+        }
+        (checked, _) => checked?,
+    }
     let clock = clock_correction(&node, output.notes()).await;
     let destination = Destination {
         stream: &args.stream,
@@ -195,6 +207,15 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     // Other commands can use the key during the wait.
     drop(account);
     conclude(&args, &mut sender, key, import, output).await
+}
+
+/// The file of timed rows, if a private device can import them with all given options.
+fn history_file(args: &Args) -> Result<Option<&PathBuf>, Failure> {
+    let is_importable = !args.options.time.is_empty()
+        && args.content_type.is_none()
+        && args.declaration.declaration()?.is_empty();
+    let path = args.csv.as_ref().or(args.lines.as_ref());
+    Ok(path.filter(|path| is_importable && path.is_file()))
 }
 
 /// Waits for the outcomes. A refused reading fails the command, and an open one gives a warning.

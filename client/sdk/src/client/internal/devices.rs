@@ -45,8 +45,8 @@ impl Internal<'_> {
             Ok(true) => {
                 let cause = format!("{name} is a private device, but a post is public");
                 Err(Error::usage(cause).next(
-                    "send private readings over MQTT or HTTP with the token of the device, or \
-                     choose another stream name to publish them",
+                    "send private readings over MQTT or HTTP with the token of the device, or from \
+                     a file with `weft import`; to publish them, choose another stream name",
                 ))
             }
             Err(error) if error.kind() == ErrorKind::Unreachable => Err(error),

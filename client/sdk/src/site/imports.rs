@@ -1,0 +1,159 @@
+//! JSON types of the routes `/site/v1/imports`.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::{SiteClient, api::SiteProblem};
+use crate::Error;
+
+/// Maximum length of a piece of an upload, in bytes.
+pub const PIECE_BYTES_MAX: usize = 256 << 10;
+
+/// Request of `POST /imports`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct NewImport {
+    /// Length of the file.
+    pub bytes: u64,
+}
+
+/// Request of `POST /imports/{id}/checks`. The members are the options of `weft import`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct ImportSettings {
+    /// `DEVICE/STREAM` for rows, and `DEVICE` for a file that names its streams.
+    pub to: Option<String>,
+    /// The only database or device of the file that is imported.
+    pub from: Option<String>,
+    pub time: Vec<String>,
+    pub zone: Option<String>,
+    pub time_format: Option<String>,
+    pub encoding: Option<String>,
+    pub separator: Option<String>,
+    pub decimal: Option<String>,
+    pub header: Option<u64>,
+}
+
+/// Answer of all routes.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ImportStatus {
+    pub id: String,
+    pub stage: ImportStage,
+    /// Number of the bytes that have arrived.
+    pub uploaded: u64,
+    /// Number of the readings that the running check has passed.
+    pub checked: u64,
+    /// Set after a successful check.
+    pub preview: Option<ImportPreview>,
+    pub counts: ImportCounts,
+    /// Set in the stage `failed`.
+    pub problem: Option<SiteProblem>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ImportStage {
+    Uploading,
+    Checking,
+    /// Nothing is stored before the confirmation.
+    Checked,
+    Storing,
+    /// All readings are proved, and can be read.
+    Done,
+    /// After a failed check, another one can follow.
+    Failed,
+}
+
+/// The readings of a valid file.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ImportPreview {
+    pub format: FileFormat,
+    /// The columns or members with the time; none if the format fixes its place.
+    pub time: Vec<String>,
+    pub readings: u64,
+    pub streams: Vec<PreviewStream>,
+    /// The first readings of the file.
+    pub samples: Vec<PreviewReading>,
+    pub notes: Vec<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FileFormat {
+    Csv,
+    JsonLines,
+    LineProtocol,
+    InfluxExport,
+    WeftCsv,
+    WeftJsonLines,
+    WeftLineProtocol,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct PreviewStream {
+    pub name: String,
+    pub readings: u64,
+    /// The earliest and the latest time, in ms.
+    pub first: u64,
+    pub last: u64,
+    /// The first names of fields and of tags.
+    pub fields: Vec<String>,
+    pub tags: Vec<String>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct PreviewReading {
+    pub line: u64,
+    pub stream: String,
+    /// In ms.
+    pub time: u64,
+    /// The values for people.
+    pub values: String,
+}
+
+/// The results of the readings so far. Each row or line of the file counts once.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ImportCounts {
+    pub stored: u64,
+    /// Left out, because the stream has them already.
+    pub repeated: u64,
+    /// Left out, because their time lies in a span that the owner has erased.
+    pub erased: u64,
+    /// Left out, because they are older than the retention of their device.
+    pub expired: u64,
+    /// Readings with a value that is named like a PIN or a password, and is masked.
+    pub masked: u64,
+}
+
+impl SiteClient {
+    /// Sends the piece of the file of an import that begins at `offset`.
+    pub async fn send_piece(
+        &self,
+        id: &str,
+        offset: u64,
+        piece: Vec<u8>,
+    ) -> Result<ImportStatus, Error> {
+        let query = [("offset", offset.to_string())];
+        self.call("POST", &["imports", id, "pieces"], &query, Some(piece)).await
+    }
+}
+
+impl ImportCounts {
+    /// Number of the readings that are stored or left out.
+    pub const fn total(&self) -> u64 {
+        self.stored + self.repeated + self.erased + self.expired
+    }
+}
+
+impl fmt::Display for FileFormat {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Csv => "CSV",
+            Self::JsonLines => "JSON Lines",
+            Self::LineProtocol => "line protocol",
+            Self::InfluxExport => "export of InfluxDB",
+            Self::WeftCsv | Self::WeftJsonLines | Self::WeftLineProtocol => "export of a site",
+        })
+    }
+}
