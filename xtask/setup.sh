@@ -157,5 +157,8 @@ unpack wireguard-go usr/bin/wireguard-go
 unpack lego usr/bin/lego
 unpack pebble usr/bin/pebble
 unpack influxdb usr/bin/influxd
+unpack influxdb-client usr/bin/influx
+has influx_inspect || [ -d /usr/share/gocode/src/github.com/influxdata/influxdb ] ||
+    want "build influx_inspect" golang-go golang-github-influxdb-influxdb-dev
 unpack nats-server usr/sbin/nats-server
 unpack prometheus usr/bin/prometheus

@@ -52,6 +52,7 @@ def check_site(run: Run, program: Path, folder: Path) -> None:
         )
         jobs.include_device(tab, site)
         jobs.save_report(tab, site)
+        jobs.import_file(tab, site)
         jobs.approve_proposal(tab, site)
         if run.is_full:
             jobs.manage_device(tab, site, relay)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import layout
 from console_money import pay_member
-from console_site import Site, Tab, other_server
+from console_site import MARKUP, Site, Tab, other_server
 from playwright.sync_api import expect
 from program import poll
 
@@ -254,6 +254,28 @@ def save_report(tab: Tab, site: Site) -> None:
         tab.click("Done")
     download.value.save_as(site.weft.folder / "report.html")
     site.weft.run("verify", "report.html", "--committee", "site/genesis.toml").ok()
+
+
+def import_file(tab: Tab, site: Site) -> None:
+    """A file without a zone is refused at first. Its rows then have their own times."""
+    file = site.weft.folder / "logger.csv"
+    file.write_text(f"Time;Temp;Note\n15.01.2025 14:00;21,4;{MARKUP}\n15.01.2025 14:10;21,6;\n")
+    with tab.job("import a file"):
+        tab.click("Import")
+        tab.front().get_by_label("File", exact=True).set_input_files(file)
+        tab.fill("Into", "cold-room/old")
+        tab.click("Check file")
+        tab.sees("has no time zone")
+        tab.look("import")
+        tab.fill("Time zone", "Europe/Berlin")
+        tab.click("Check file")
+        # The browser is in India.
+        tab.sees("Line 3: 15 Jan 2025, 18:40:00")
+        tab.look("import-preview")
+        tab.click("Import 2 readings")
+        tab.sees("Imported 2 readings")
+        tab.click("Done")
+    assert site.weft.value("read", "cold-room/old")["time"] == 1_736_946_600_000
 
 
 def manage_device(tab: Tab, site: Site, token: str) -> None:

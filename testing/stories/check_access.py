@@ -243,4 +243,5 @@ def _arguments(story: Story, company: Company, stream: str) -> dict[str, str]:
         "format": "jsonl",
         "generation": "1",
         "next": "0",
+        "offset": "0",
     }

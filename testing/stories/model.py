@@ -131,6 +131,22 @@ class Message:
     position: int
 
 
+@dataclass(frozen=True)
+class ImportedFile:
+    """The file of an import, which the owner can repeat."""
+
+    # The name of its stream.
+    name: str
+    generation: int
+    target: str
+    lines: tuple[str, ...]
+
+    @property
+    def device(self) -> str:
+        """The name of its device."""
+        return self.name.partition("/")[0]
+
+
 @dataclass
 class Folder:
     """The state that a backup of a site has."""
@@ -139,6 +155,8 @@ class Folder:
     readings: list[Reading] = field(default_factory=list)
     taken: int = 0
     messages: list[Message] = field(default_factory=list)
+    # The last file that was imported into each stream.
+    imports: dict[str, ImportedFile] = field(default_factory=dict)
     erasures: list[tuple[str, int, int]] = field(default_factory=list)
     # Streams in which an erasure or a restore may have cost other readings their proof.
     damaged: set[str] = field(default_factory=set)

@@ -194,6 +194,7 @@ def body_of(route: str, stream: str) -> Any:
         "POST /site/v1/readings/search": {"stream": stream, "since": 0},
         "POST /site/v1/readings/rows": {"selection": {"stream": stream}},
         "POST /site/v1/reports": {"stream": stream},
+        "POST /site/v1/imports": {"bytes": 1},
         "POST /site/v1/links": {"device": device},
         "PATCH /site/v1/members/{name}": {"blocked": True},
         "POST /site/v1/sales": {"stream": stream, "price": 1},

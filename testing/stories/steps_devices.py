@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from check_readings import FIELD, ROWS_MAX, check_stream
 from clock import HOUR, MINUTE
 from lab import HTTP_PORT, LOOPBACK
-from model import HOUR_MS, Company, Credential, Device, Kind, Message, Reading
+from model import HOUR_MS, Company, Credential, Device, ImportedFile, Kind, Message, Reading
 from rules import Rule, Violation
 from story import Story, step
 
@@ -260,6 +260,55 @@ def import_history(story: Story) -> None:
         for value, time in enumerate(times, first_value)
     ]
     _store(story, company, command, readings)
+
+
+@step("history", 3)
+def import_file(story: Story) -> None:
+    """The owner imports the file of a logger or of a database, also beside live readings."""
+    company = story.pick_site(story.world.live())
+    device = story.pick("device", private_devices(company))
+    topic = story.pick("stream", STREAMS)
+    form = story.pick("form", ["csv", "jsonl", "influx"])
+    readings = []
+    for hours in HOURS_AGO:
+        time = (story.lab.start_s - hours * HOUR + story.number()) * 1000
+        reading = new_reading(story, device, topic, DEGREES[hours % len(DEGREES)])
+        readings.append(replace(reading, earliest=time, latest=time))
+    rows = [(it.earliest // 1000, it.value) for it in readings]
+    lines = {
+        "csv": [f"time;{FIELD}", *(f"{time};{value}".replace(".", ",") for time, value in rows)],
+        "jsonl": [json.dumps({"time": _as_text(time), FIELD: value}) for time, value in rows],
+        "influx": [f"{topic} {FIELD}={value} {time}" for time, value in rows],
+    }[form]
+    stream = f"{device.name}/{topic}"
+    target = device.name if form == "influx" else stream
+    file = ImportedFile(stream, device.generation, target, tuple(lines))
+    _import(story, company, file)
+    company.folder.imports[stream] = file
+    company.folder.add(readings)
+    story.world.sent |= {reading.value: reading for reading in readings}
+    check_stream(story, company, stream, is_proved=False)
+
+
+@step("history", 2)
+def import_again(story: Story) -> None:
+    """The owner repeats an import, which doubles no reading, and brings no erased one back."""
+    company = story.pick_site(story.world.live())
+    present = {(it.name, it.generation) for it in private_devices(company)}
+    files = company.folder.imports.values()
+    file = story.pick("stream", [it for it in files if (it.device, it.generation) in present])
+    _import(story, company, file)
+    check_stream(story, company, file.name, is_proved=False)
+
+
+def _as_text(time_s: int) -> str:
+    return datetime.fromtimestamp(time_s, timezone.utc).isoformat()
+
+
+def _import(story: Story, company: Company, file: ImportedFile) -> None:
+    host = story.host(company)
+    host.run("sh", "-c", 'printf "%s\\n" "$@" > old.txt', "sh", *file.lines).ok()
+    host.weft("import", "old.txt", "--to", file.target, "--yes").ok()
 
 
 @step("always", 1.5)

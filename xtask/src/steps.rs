@@ -221,7 +221,7 @@ pub(crate) const STEPS: &[Step] = &[
     release("proxy", "results are true whichever request fails", behaviours::full_step)
         .after(&["programs", "npm-archive"]),
     release("history", "real engines and servers read tables and messages", suites::history),
-    release("influx", "a node answers queries as InfluxDB does", suites::influx),
+    release("influx", "queries and imported values match InfluxDB", suites::influx),
     release("all-guides", "the commands of all guides work", guides::all_step),
     release("operators", "operators, partners, members and payments", suites::operators),
     release("upgrade", "a running network of each release upgrades", suites::upgrade),
