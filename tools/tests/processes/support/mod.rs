@@ -101,5 +101,20 @@ pub(crate) fn http(
     stream.read_to_end(&mut answer).ok()?;
     let answer = String::from_utf8_lossy(&answer);
     let status = answer.split(' ').nth(1)?.parse().ok()?;
-    Some((status, answer.split("\r\n\r\n").nth(1)?.to_owned()))
+    let (head, body) = answer.split_once("\r\n\r\n")?;
+    let is_chunked = head.contains("transfer-encoding: chunked");
+    Some((status, if is_chunked { join_chunks(body) } else { body.to_owned() }))
+}
+
+/// The text of a chunked body, up to its first chunk that is incomplete or not text.
+fn join_chunks(mut rest: &str) -> String {
+    let mut text = String::new();
+    while let Some((length, later)) = rest.split_once("\r\n")
+        && let Ok(length) = usize::from_str_radix(length, 16)
+        && let Some((chunk, later)) = later.split_at_checked(length)
+    {
+        text += chunk;
+        rest = later.strip_prefix("\r\n").unwrap_or_default();
+    }
+    text
 }
