@@ -4,6 +4,7 @@ mod access;
 mod alarms;
 mod answers;
 mod backup;
+mod export;
 mod kills;
 mod owner;
 mod partners;
