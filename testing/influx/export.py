@@ -1,4 +1,4 @@
-"""Checks that InfluxDB stores each point of an export with odd names and types. Argument: PROGRAM."""
+"""Checks that InfluxDB stores each point of an export with odd names. Argument: PROGRAM."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def export(stack: ExitStack, folder: Path) -> Path:
 
 
 def count(influx: Any, database: str) -> int:
-    """Counts the points of the devices. One query for all would hide the fields of a second type."""
+    """Counts the points of the devices. One query for all would hide fields of a second type."""
     names = influx.query(r"SHOW MEASUREMENTS WITH MEASUREMENT =~ /\//", database=database)
     statements = [f'SELECT * FROM "{it["name"]}"' for it in names.get_points()]
     return sum(len(list(influx.query(it, database=database).get_points())) for it in statements)
@@ -84,7 +84,7 @@ def main() -> int:
         influx.request("write", "POST", {"db": "steps"}, file.read_bytes(), False, 204)
         counts = {"/write": count(influx, "steps")}
         if shutil.which("influx"):
-            address = ["-host", "127.0.0.1", "-port", str(influx._port)]  # noqa: SLF001
+            address = ["-host", "127.0.0.1", "-port", str(influx._port)]
             subprocess.run(["influx", *address, "-import", "-path", file], check=True)
             counts["influx -import"] = count(influx, "weft")
     print(f"points in InfluxDB of an export with {READINGS} readings: {counts}")

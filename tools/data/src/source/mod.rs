@@ -154,7 +154,7 @@ impl Record {
     /// Whether the rows of another feed can have the same commit, leaf, item and part.
     pub(crate) const fn shares_row_keys(&self) -> bool {
         match &self.content {
-            // Without a commit, the leaf is the sequence of the chunk, which each feed counts from 0.
+            // Without a commit, the leaf is the number of the chunk, which counts from 0.
             Content::Chunk(opened) => opened.is_member || self.mark.is_none(),
             Content::Cut(_) => true,
             Content::Empty | Content::Transaction(_) => false,
