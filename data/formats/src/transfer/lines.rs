@@ -54,7 +54,7 @@ impl LineWriter {
             let json = serde_json::json!(cells).to_string().replace('=', "\\u003d");
             lines = format!("{READING}{json}\n");
         }
-        writeln!(lines, "{} {}", point.untimed, point.time_ns).expect("a string takes any text");
+        writeln!(lines, "{} {}", point.untimed, point.time).expect("a string takes any text");
         lines
     }
 }

@@ -28,7 +28,8 @@ pub(super) struct PointWriter {
 pub(super) struct WrittenPoint {
     /// The line up to the end of its fields.
     pub(super) untimed: String,
-    pub(super) time_ns: u64,
+    /// The digits of the time, in ns.
+    pub(super) time: String,
     /// Whether the line is the reading itself, apart from the device in its measurement.
     pub(super) is_as_sent: bool,
 }
@@ -68,7 +69,11 @@ impl PointWriter {
             None => self.push_series(&mut line, stream, decoded),
         }
         let time_ns = stated.unwrap_or(decoded.time.saturating_mul(NS_PER_MS));
-        WrittenPoint { untimed: line, time_ns, is_as_sent }
+        // A time with 20 digits is the mark of a point that merges, which an import must keep.
+        let marked = format!("{time_ns:020}");
+        let is_marked = is_as_sent && decoded.text.as_ref().is_some_and(|it| it.ends_with(&marked));
+        let time = if is_marked { marked } else { time_ns.to_string() };
+        WrittenPoint { untimed: line, time, is_as_sent }
     }
 
     /// Writes the tags and fields that `/query` shows.

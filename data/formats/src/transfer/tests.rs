@@ -19,7 +19,7 @@ fn point() -> impl Strategy<Value = String> {
     ];
     let tags = prop::collection::vec((name, name).prop_map(|(k, v)| format!(",{k}={v}")), 0..3);
     let fields = prop::collection::vec((name, literal).prop_map(|(k, v)| format!("{k}={v}")), 1..4);
-    ("air|other", tags, fields, "| 17040672001[0-9]{8}").prop_map(|(name, tags, fields, time)| {
+    ("air|other", tags, fields, "| 0?17040672001[0-9]{8}").prop_map(|(name, tags, fields, time)| {
         format!("{name}{} {}{time}", tags.concat(), fields.join(","))
     })
 }
