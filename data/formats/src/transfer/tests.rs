@@ -47,7 +47,7 @@ fn content() -> impl Strategy<Value = (ContentType, Vec<u8>)> {
     ]
 }
 
-/// What a user can see of a reading.
+/// The parts of a reading that a user can see.
 fn essence(row: &Decoded) -> (u64, &Option<String>, &Option<String>, &[NamedValue]) {
     (row.time, &row.text, &row.data, &row.values)
 }
