@@ -213,12 +213,9 @@ def send_future(story: Story) -> None:
     if form == "influx" and ended.code == CURL_REFUSED:
         return
     ended.ok()
-    dated = replace(
-        reading,
-        # The time of the ledger lags a little.
-        earliest=reading.earliest - MINUTE * 1000,
-        latest=story.lab.now_ms() + MINUTE * 1000,
-    )
+    # A public reading gets the time of the ledger, which lags a little.
+    lag = MINUTE * 1000 if device.is_public else 0
+    dated = replace(reading, earliest=reading.earliest - lag, latest=story.lab.now_ms() + lag)
     _store(story, company, command, [dated])
 
 
