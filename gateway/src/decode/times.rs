@@ -111,7 +111,11 @@ mod tests {
         #[test]
         fn a_sealed_reading_gets_the_times_that_nodes_give_a_public_one(
             seconds in vec(
-                prop_oneof![NOW_S - 9..NOW_S + 9_000, NOW_S + 3_598..NOW_S + 3_603, 3 << 27..1_u64 << 32],
+                prop_oneof![
+                    NOW_S - 9..NOW_S + 9_000,
+                    NOW_S + 3_598..NOW_S + 3_603,
+                    3 << 27..1_u64 << 32,
+                ],
                 1..6,
             ),
         ) {
