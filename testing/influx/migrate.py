@@ -191,6 +191,10 @@ class Receiver(http.server.HTTPServer):
         threading.Thread(target=self.serve_forever, daemon=True).start()
         stack.callback(self.shutdown)
 
+    def alarms(self) -> list[str]:
+        """The messages about values. A new rule also says that it has no reading yet."""
+        return [text for text in self.messages if "matches" not in text]
+
 
 def start_influx(stack: ExitStack, home: Path) -> Server:
     """Starts InfluxDB with an empty database. Its import cannot create a second policy."""
@@ -291,7 +295,7 @@ def interrupt(site: Site, dump: Path, receiver: Receiver) -> None:
         time.sleep(0.05)
     site.ask("/write", b"air,room=freezer t=5", site.device_token)
     assert site.query("SELECT last(t) FROM air WHERE time > now() - 1h")
-    poll("the alarm", lambda: receiver.messages)
+    poll("the alarm", receiver.alarms)
     site.process.send_signal(signal.SIGKILL)
     site.process.wait()
     assert command.wait() != 0, "the import has ended before the kill; use more values"
@@ -302,16 +306,18 @@ def main(program: str, values: int, folder: Path, stack: ExitStack) -> None:
     """Runs the migration."""
     days = min(DAYS_MAX, math.ceil(values / VALUES_PER_DAY))
     dump = folder / "dump.gz"
-    with ExitStack() as source:
-        old = start_influx(source, folder / "old")
-        fill(old, values, days)
-    stores = [f"-datadir={old.home}/data", f"-waldir={old.home}/wal"]
+    influx = start_influx(stack, folder / "influx")
+    fill(influx, values, days)
+    influx.process.terminate()
+    influx.process.wait()
+    stores = [f"-datadir={influx.home}/data", f"-waldir={influx.home}/wal"]
     export = ["influx_inspect", "export", *stores, "-compress", f"-out={dump}"]
     subprocess.run(export, check=True, stdout=subprocess.DEVNULL)
 
-    influx = start_influx(stack, folder / "influx")
-    address = ["-host=127.0.0.1", f"-port={influx.port}"]
-    theirs = influx.measure("influx", *address, "-import", "-compressed", f"-path={dump}")
+    with ExitStack() as trial:
+        rival = start_influx(trial, folder / "rival")
+        address = ["-host=127.0.0.1", f"-port={rival.port}"]
+        theirs = rival.measure("influx", *address, "-import", "-compressed", f"-path={dump}")
     print(f"influx: InfluxDB imports {values} values: {theirs}")
     with ExitStack() as trial:
         site = Site(trial, folder / "measured", program)
@@ -319,6 +325,8 @@ def main(program: str, values: int, folder: Path, stack: ExitStack) -> None:
         readings = site.result()["stored"]
     print(f"influx: a site imports them: {ours}; {ours.cpu_s / theirs.cpu_s:.1f} times InfluxDB")
 
+    # The answers come from the source, because InfluxDB's own import doubles line ends in texts.
+    influx.start()
     with ExitStack() as trial:
         receiver = Receiver(trial)
         first = Site(trial, folder / "first", program)
@@ -331,8 +339,8 @@ def main(program: str, values: int, folder: Path, stack: ExitStack) -> None:
         assert first.result()["stored"] == 0, first.result()
         print(f"influx: a further repeat stores nothing: {again}")
         compare(first, influx, days)
-        assert {"t=5" in text for text in receiver.messages} == {True}, receiver.messages
-        print(f"influx: only the live reading has raised an alarm: {receiver.messages[0]}")
+        assert {"t=5" in text for text in receiver.alarms()} == {True}, receiver.messages
+        print(f"influx: only the live reading has raised an alarm: {receiver.alarms()[0]}")
         exported = folder / "site.lp"
         cost = first.measure(program, "export", "#", "--line-protocol", "--out", exported)
         print(f"influx: the site exports them: {cost}")
