@@ -30,6 +30,11 @@ impl CutChunk {
         let readings = (0..).zip(chunk.open()?).collect();
         Ok(Self { body: chunk.body, batch: chunk.batch.clone(), readings })
     }
+
+    /// Approximate size of the readings, in bytes.
+    pub(super) fn bytes(&self) -> usize {
+        self.readings.iter().map(|(_, one)| one.bytes.len() + 16).sum()
+    }
 }
 
 impl Encode for CutChunk {

@@ -41,7 +41,9 @@ mod token_session;
 
 pub(crate) use self::erasure::is_outside;
 #[doc(hidden)]
-pub use self::store::{ChunkMessages, ErasureFilter, SegmentHead, StreamLayout};
+pub use self::store::{
+    ChunkMessages, CopiedPart, CopyState, ErasureFilter, SegmentHead, StreamLayout,
+};
 pub use self::{
     audit::{Finding, ReceiptAudit},
     client::{AccessClient, AccessClientError, ChunkEvent, ReceiptEvent},

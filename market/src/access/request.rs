@@ -1,4 +1,4 @@
-//! Requests to a gateway: frames 5, 7 and 8 of a reader, and frame 6 `GetReceipts` of an owner.
+//! Requests to a gateway: frames 5, 7, 8 and 13 of a reader, and frame 6 `GetReceipts` of an owner.
 //!
 //! Invariant: the signature covers all fields and the keying material of the connection, so a
 //! request is valid on one connection only.
@@ -43,6 +43,11 @@ pub enum Query {
     /// A token for queries over HTTP. A gateway of an earlier version answers with
     /// [`Denial::Malformed`](super::Denial::Malformed).
     Token(TokenQuery),
+    /// As [`Self::Readings`], for a reader that keeps a copy: the session ends no proof interval,
+    /// and one receipt covers a period. A gateway of an earlier version answers with
+    /// [`Denial::Malformed`](super::Denial::Malformed).
+    #[doc(hidden)]
+    Copy(ChunkQuery),
 }
 
 /// Selection of chunks.
@@ -86,7 +91,7 @@ impl Request {
     /// The Grant that the request names.
     pub const fn grant(&self) -> Option<BodyId> {
         match &self.query {
-            Query::Chunks(query) | Query::Readings(query) => query.grant,
+            Query::Chunks(query) | Query::Readings(query) | Query::Copy(query) => query.grant,
             Query::Token(query) => query.grant,
             Query::Receipts => None,
         }
@@ -98,6 +103,7 @@ impl Request {
             Query::Receipts => tag::GET_RECEIPTS,
             Query::Readings(_) => tag::GET_READINGS,
             Query::Token(_) => tag::GET_TOKEN,
+            Query::Copy(_) => tag::GET_COPY,
         }
     }
 
@@ -105,7 +111,7 @@ impl Request {
         self.account.encode(out);
         self.device.encode(out);
         match &self.query {
-            Query::Chunks(query) | Query::Readings(query) => {
+            Query::Chunks(query) | Query::Readings(query) | Query::Copy(query) => {
                 query.grant.unwrap_or(BodyId::ZERO).encode(out);
                 query.next.to_le_bytes().encode(out);
                 out.push(query.follow.into());
@@ -137,7 +143,10 @@ impl Encode for SignedRequest {
 impl Decode for SignedRequest {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let tag = reader.u8()?;
-        if !matches!(tag, tag::ACCESS | tag::GET_RECEIPTS | tag::GET_READINGS | tag::GET_TOKEN) {
+        if !matches!(
+            tag,
+            tag::ACCESS | tag::GET_RECEIPTS | tag::GET_READINGS | tag::GET_TOKEN | tag::GET_COPY
+        ) {
             return Err(DecodeError::UnknownTag { field: "frame of a reader", actual: tag.into() });
         }
         let mut body = sized(reader, REQUEST_BYTES_MAX)?;
@@ -146,6 +155,7 @@ impl Decode for SignedRequest {
         let query = match tag {
             tag::ACCESS => Query::Chunks(decode_chunk_query(&mut body)?),
             tag::GET_READINGS => Query::Readings(decode_chunk_query(&mut body)?),
+            tag::GET_COPY => Query::Copy(decode_chunk_query(&mut body)?),
             tag::GET_TOKEN => Query::Token(TokenQuery::decode(&mut body)?),
             _ => Query::Receipts,
         };

@@ -14,7 +14,8 @@ use weft_core::{codec::Encode as _, time::Time};
 
 use super::{
     AccessService, ChunkQuery, Denial, LedgerView, PrivateStream, Query, ReceiptLog, Response,
-    SignedRequest, TokenQuery, permit::Permit, response::SPANS_MAX, token::Claims,
+    SignedRequest, TokenQuery, permit::Permit, response::SPANS_MAX, store::ReaderKind,
+    token::Claims,
 };
 use crate::store::StoreError;
 
@@ -44,8 +45,9 @@ struct Selection<'a> {
     stream: PrivateStream,
     /// The stream whose chunks contain the readings: the same stream, or that of the fleet.
     source: PrivateStream,
-    /// The erased spans that the reader knows; `None` for a reader that gets gaps in their place.
-    erased: Option<Vec<Range<Time>>>,
+    kind: ReaderKind,
+    /// The erased spans that the reader knows.
+    erased: Vec<Range<Time>>,
 }
 
 impl<'a> Session<'a> {
@@ -63,14 +65,15 @@ impl<'a> Session<'a> {
     /// Sends the requested data. The error ends the session.
     pub(super) async fn run(mut self) -> Result<(), Denial> {
         match &self.signed.request.query {
-            Query::Chunks(query) => self.send_chunks(query, false).await,
-            Query::Readings(query) => self.send_chunks(query, true).await,
+            Query::Chunks(query) => self.send_chunks(query, ReaderKind::Whole).await,
+            Query::Readings(query) => self.send_chunks(query, ReaderKind::Remaining).await,
+            Query::Copy(query) => self.send_chunks(query, ReaderKind::Copy).await,
             Query::Receipts => self.send_receipts().await,
             Query::Token(query) => self.send_token(query).await,
         }
     }
 
-    async fn send_chunks(&mut self, query: &ChunkQuery, knows_cuts: bool) -> Result<(), Denial> {
+    async fn send_chunks(&mut self, query: &ChunkQuery, kind: ReaderKind) -> Result<(), Denial> {
         let store = &self.service.store;
         let fleet = PrivateStream::fleet();
         let stream = self.permit(query)?.stream().clone();
@@ -84,8 +87,11 @@ impl<'a> Session<'a> {
         if source == fleet && query.next > length {
             return Err(Denial::NoChunk);
         }
-        let mut finished = store.follow(&source);
-        let mut selection = Selection { query, stream, source, erased: knows_cuts.then(Vec::new) };
+        let mut finished = match kind {
+            ReaderKind::Whole | ReaderKind::Remaining => store.follow(&source),
+            ReaderKind::Copy => store.follow_for_copy(&source),
+        };
+        let mut selection = Selection { query, kind, stream, source, erased: Vec::new() };
         let mut next = self.send_readable(&mut selection, query.next).await?;
         self.send(Response::UpToDate { next }).await?;
         if !query.follow {
@@ -111,13 +117,12 @@ impl<'a> Session<'a> {
         self.refresh().await?;
         loop {
             let permit = self.check(selection).await?;
-            let knows_cuts = selection.erased.is_some();
             let mut release =
-                store.release(permit, &selection.source, next..end, knows_cuts).await?;
+                store.release(permit, &selection.source, next..end, selection.kind).await?;
             release.erased.truncate(SPANS_MAX);
-            if selection.erased.as_ref().is_some_and(|known| *known != release.erased) {
+            if selection.kind.knows_cuts() && selection.erased != release.erased {
                 self.send(Response::Erased(release.erased.clone())).await?;
-                selection.erased = Some(release.erased);
+                selection.erased = release.erased;
             }
             for frame in release.frames {
                 // A slow reader can take longer for one release than its Grant lasts.

@@ -106,6 +106,7 @@ pub(crate) mod tag {
     pub(super) const ASK_PROOF: u8 = 10;
     pub(super) const ASK_SUPPLY: u8 = 11;
     pub(super) const ASK_MEASURED: u8 = 12;
+    pub(crate) const GET_COPY: u8 = 13;
     pub(super) const QUOTE: u8 = 17;
     pub(super) const WELCOME: u8 = 18;
     pub(super) const CHUNK: u8 = 19;
@@ -150,9 +151,12 @@ const fn extent(tag: u8) -> Option<Extent> {
         tag::WELCOME | tag::PERIOD => Extent::Whole(49),
         tag::CHUNK | tag::SAMPLE | tag::PROOF => Extent::Upto(SEALED_BYTES_MAX),
         tag::ERROR => Extent::Whole(14),
-        tag::ACCESS | tag::GET_RECEIPTS | tag::GET_READINGS | tag::GET_TOKEN | tag::TOKEN => {
-            Extent::Upto(REQUEST_BYTES_MAX)
-        }
+        tag::ACCESS
+        | tag::GET_RECEIPTS
+        | tag::GET_READINGS
+        | tag::GET_TOKEN
+        | tag::GET_COPY
+        | tag::TOKEN => Extent::Upto(REQUEST_BYTES_MAX),
         tag::ACCEPTED | tag::ASK_SUPPLY => Extent::Whole(33),
         tag::RELEASED | tag::RECEIPTS | tag::EXCERPT | tag::ERASED | tag::CUT => {
             Extent::Upto(SEALED_BYTES_MAX)

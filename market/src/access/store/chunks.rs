@@ -18,8 +18,8 @@ use weft_core::{
 };
 
 use super::{
-    PAGE, PrivateStore, Records, erasures::SWEPT, fleet::FIRST, layout::NUMBERS, numbered, single,
-    split, split_array,
+    Followers, PAGE, PrivateStore, Records, erasures::SWEPT, fleet::FIRST, layout::NUMBERS,
+    numbered, single, split, split_array,
 };
 use crate::{
     access::blinding::seal_blinded,
@@ -155,8 +155,10 @@ impl PrivateStore {
     }
 
     pub(super) fn notify(&self, stream: &[u8]) {
-        let followers = self.followers.lock().unwrap_or_else(PoisonError::into_inner);
-        followers.get(stream).into_iter().for_each(|followers| followers.send_replace(()));
+        for followers in [&self.followers, &self.copiers] {
+            let followers = followers.lock().unwrap_or_else(PoisonError::into_inner);
+            followers.get(stream).into_iter().for_each(|followers| followers.send_replace(()));
+        }
     }
 
     /// Returns all streams that have chunks.
@@ -221,13 +223,22 @@ impl PrivateStore {
 
     /// Notifies of each chunk of `stream` that becomes readable.
     pub fn follow(&self, stream: &PrivateStream) -> watch::Receiver<()> {
-        let mut followers = self.followers.lock().unwrap_or_else(PoisonError::into_inner);
-        followers.retain(|_, sender| !sender.is_closed());
-        followers.entry(stream.key()).or_insert_with(|| watch::channel(()).0).subscribe()
+        subscribe(&self.followers, stream)
+    }
+
+    /// As [`Self::follow`], but [`Self::follower_count`] omits the receiver.
+    pub(in crate::access) fn follow_for_copy(&self, stream: &PrivateStream) -> watch::Receiver<()> {
+        subscribe(&self.copiers, stream)
     }
 }
 
-fn encode_pending(sequence: u64, messages: &[u64]) -> Vec<u8> {
+fn subscribe(followers: &Followers, stream: &PrivateStream) -> watch::Receiver<()> {
+    let mut followers = followers.lock().unwrap_or_else(PoisonError::into_inner);
+    followers.retain(|_, sender| !sender.is_closed());
+    followers.entry(stream.key()).or_insert_with(|| watch::channel(()).0).subscribe()
+}
+
+pub(super) fn encode_pending(sequence: u64, messages: &[u64]) -> Vec<u8> {
     [sequence].iter().chain(messages).copied().flat_map(u64::to_le_bytes).collect()
 }
 
@@ -247,7 +258,7 @@ pub(super) struct ChunkHead {
 }
 
 impl ChunkHead {
-    fn put(&self, stream: &[u8], writes: &mut WriteBatch) {
+    pub(super) fn put(&self, stream: &[u8], writes: &mut WriteBatch) {
         let value = [self.batch.to_bytes(), self.key.to_vec(), self.body.to_bytes()].concat();
         writes.put(Table::Chunk, &numbered(stream, self.batch.chunk), value);
     }

@@ -24,7 +24,7 @@ use crate::{
     store::{StoreError, Table, WriteBatch},
 };
 
-const ERASURES: u8 = b'x';
+pub(super) const ERASURES: u8 = b'x';
 pub(super) const SWEPT: u8 = b'w';
 const REMNANT: u8 = b'c';
 
@@ -128,7 +128,7 @@ impl Records {
             self.remove_segments(&key, &(sequence..part.end()), &mut writes)?;
             Gap { sequences: sequence..part.end(), is_erased: true }.put(&key, &mut writes);
             if let Part::Cut(chunk) = left {
-                put_remnant(&key, chunk, &mut writes);
+                put_remnant(&key, chunk, &mut writes)?;
             }
             Deletion::Erasure.mark(&mut writes);
             Deletion::Expiry.mark(&mut writes);
@@ -173,12 +173,19 @@ pub(super) fn remove_chunk(stream: &[u8], sequence: u64, writes: &mut WriteBatch
 
 /// The record with the key is short, so the database keeps it out of its blob files, which a purge
 /// does not rewrite.
-fn put_remnant(stream: &[u8], chunk: CutChunk, writes: &mut WriteBatch) {
+pub(super) fn put_remnant(
+    stream: &[u8],
+    chunk: CutChunk,
+    writes: &mut WriteBatch,
+) -> Result<(), StoreError> {
     let CutChunk { body, batch, readings } = chunk;
     let (items, readings): (Vec<u16>, _) = readings.into_iter().unzip();
-    let (sealed, key) = seal_blinded(batch.chunk, readings).expect("fewer readings fit too");
+    // Fewer readings than in a chunk fit, but a copy gets those that another gateway states.
+    let sealed = seal_blinded(batch.chunk, readings);
+    let (sealed, key) = sealed.map_err(|_| StoreError::Damaged { what: "a cut chunk" })?;
     let head = [body.to_bytes(), batch.to_bytes(), key.to_vec(), sealed.batch.to_bytes()];
     writes.put(Table::Single, &numbered(&single(REMNANT, stream), batch.chunk), head.concat());
     let value = items.into_iter().flat_map(u16::to_le_bytes).chain(sealed.ciphertext);
     writes.put(Table::Ciphertext, &numbered(stream, batch.chunk), Vec::from_iter(value));
+    Ok(())
 }

@@ -17,6 +17,7 @@
 //! Single      y | stream 68 | last sequence segment: chunks 16 | times 16 | erasures 8 | pieces 8
 //!                                           | summary
 //! Single      z | stream 68 | chunks 16 | erasures | number   piece of a segment
+//! Single      b | stream 68                 of a copy: bytes 8 | end of the arrival numbers 8
 //! Single      d | reason 1                  1, while the files hold deleted readings
 //! Single      e | stream 68                 sequence 8 after the fleet chunks that were read
 //! Single      k | device 36 | account 32 | login   secret 32 of the query tokens
@@ -36,6 +37,7 @@
 
 mod chunks;
 mod commands;
+mod copy;
 mod erasures;
 mod fleet;
 mod gaps;
@@ -62,9 +64,11 @@ use tokio::{
 };
 use weft_core::codec::{Decode, Reader};
 
+pub(super) use self::release::ReaderKind;
 pub use self::{
     chunks::{PendingChunk, PrivateStream},
     commands::{CommandPage, StoredCommand},
+    copy::{CopiedPart, CopyState},
     layout::{ChunkMessages, ErasureFilter, StreamLayout},
     local::LocalChunk,
     parts::RemainingPage,
@@ -78,6 +82,8 @@ use crate::{
 
 /// Number of records per read, and of deleted chunks per write.
 const PAGE: usize = 1_024;
+
+type Followers = Mutex<BTreeMap<Vec<u8>, watch::Sender<()>>>;
 
 /// Store of a gateway's private streams. Cheap to clone.
 #[derive(Clone)]
@@ -93,7 +99,9 @@ pub struct PrivateStore {
     /// Taken after `erasing`.
     rewriting: Arc<RwLock<()>>,
     /// Notifications of final chunks, by the key of the stream.
-    followers: Arc<Mutex<BTreeMap<Vec<u8>, watch::Sender<()>>>>,
+    followers: Arc<Followers>,
+    /// The same for readers that end no proof interval.
+    copiers: Arc<Followers>,
     /// Held while the secret of a token is created.
     issuing: Arc<AsyncMutex<()>>,
     recent_receipts: Arc<AsyncMutex<queries::RecentReceipts>>,
@@ -117,6 +125,7 @@ impl PrivateStore {
             erasing: Arc::default(),
             rewriting: Arc::default(),
             followers: Arc::default(),
+            copiers: Arc::default(),
             issuing: Arc::default(),
             recent_receipts: Arc::default(),
         }

@@ -67,10 +67,10 @@ impl Part {
         }
     }
 
-    fn bytes(&self) -> usize {
+    pub(super) fn bytes(&self) -> usize {
         match self {
             Self::Whole(chunk) => chunk.ciphertext.len(),
-            Self::Cut(chunk) => chunk.readings.iter().map(|(_, one)| one.bytes.len() + 16).sum(),
+            Self::Cut(chunk) => chunk.bytes(),
             Self::Hidden { .. } | Self::Lost { .. } => 0,
         }
     }

@@ -25,12 +25,29 @@ pub(in crate::access) struct Release {
     pub(in crate::access) next: u64,
 }
 
+/// The request by which a reader gets chunks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::access) enum ReaderKind {
+    /// Frame 5.
+    Whole,
+    /// Frame 7.
+    Remaining,
+    /// Frame 13.
+    Copy,
+}
+
+impl ReaderKind {
+    /// Whether the reader knows frames 29 to 31. Other readers get a gap in their place.
+    pub(in crate::access) const fn knows_cuts(self) -> bool {
+        !matches!(self, Self::Whole)
+    }
+}
+
 /// A reader, and the chunks that have its readings.
 struct Audience {
     stream: PrivateStream,
     source: PrivateStream,
     filter: Filter,
-    /// Whether the reader knows frames 29 to 31. Other readers get a gap in their place.
     knows_cuts: bool,
 }
 
@@ -42,15 +59,22 @@ impl PrivateStore {
         permit: Permit,
         source: &PrivateStream,
         sequences: Range<u64>,
-        knows_cuts: bool,
+        kind: ReaderKind,
     ) -> Result<Release, StoreError> {
+        let knows_cuts = kind.knows_cuts();
         let stream = permit.stream().clone();
         let since = permit.since();
         let is_whole_fleet = stream == PrivateStream::fleet() && since == Time::ZERO;
         let release = self.frames(stream, source.clone(), since, sequences, knows_cuts).await?;
         let released = release.frames.iter().filter_map(chunk_with_readings);
         if let Some((first, last)) = released.clone().min().zip(released.max()) {
-            self.append_receipt(permit, first, last).await?;
+            match kind {
+                // A receipt for each chunk would cost the owner a root per device and minute.
+                ReaderKind::Copy => self.cover_queries(vec![(permit, first)]).await?,
+                ReaderKind::Whole | ReaderKind::Remaining => {
+                    self.append_receipt(permit, first, last).await?;
+                }
+            }
             if is_whole_fleet {
                 self.mark_read(last).await?;
             }

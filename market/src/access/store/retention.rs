@@ -24,9 +24,11 @@ pub enum Deletion {
 }
 
 /// The deletion of the oldest chunks of a stream.
-struct ExpiredChunks {
-    writes: WriteBatch,
-    count: u64,
+pub(super) struct ExpiredChunks {
+    pub(super) writes: WriteBatch,
+    pub(super) count: u64,
+    /// Size of their readings.
+    pub(super) bytes: u64,
     /// The sequence after these chunks.
     end: u64,
 }
@@ -49,7 +51,7 @@ impl PrivateStore {
         loop {
             let _rewriting = self.rewriting.write().await;
             let own = stream.clone();
-            let (writes, deleted) =
+            let ExpiredChunks { writes, count: deleted, .. } =
                 self.records.query(move |records| records.expire_page(&own, limit)).await?;
             if deleted == 0 {
                 return Ok(count);
@@ -97,19 +99,18 @@ impl Records {
         Ok(split(split_array::<8>(&value, what)?.1, what)?.0)
     }
 
-    /// Returns the writes that delete one page of chunks with their index, and the number of those
-    /// chunks.
-    fn expire_page(
+    /// Returns the deletion of one page of chunks with their index.
+    pub(super) fn expire_page(
         &self,
         stream: &PrivateStream,
         limit: Time,
-    ) -> Result<(WriteBatch, u64), StoreError> {
-        let ExpiredChunks { mut writes, count, end } = self.expired_chunks(stream, limit)?;
-        if count > 0 {
-            self.remove_segments(&stream.key(), &(0..end), &mut writes)?;
-            self.remove_numbers(&stream.key(), end, &mut writes)?;
+    ) -> Result<ExpiredChunks, StoreError> {
+        let mut page = self.expired_chunks(stream, limit)?;
+        if page.count > 0 {
+            self.remove_segments(&stream.key(), &(0..page.end), &mut page.writes)?;
+            self.remove_numbers(&stream.key(), page.end, &mut page.writes)?;
         }
-        Ok((writes, count))
+        Ok(page)
     }
 
     /// A gap stays until a chunk after it expires.
@@ -124,6 +125,7 @@ impl Records {
         let mut writes = WriteBatch::default();
         let mut passed = WriteBatch::default();
         let mut count = 0;
+        let mut bytes = 0;
         let mut end = next;
         while count == 0 {
             let parts = self.parts(stream, next..u64::MAX)?;
@@ -135,14 +137,14 @@ impl Records {
                 if !matches!(part, Part::Whole(_)) {
                     remove_gap(&key, next, &mut passed);
                 }
-                let newest = match part {
+                let newest = match &part {
                     Part::Whole(chunk) => Some(chunk.batch.last),
                     Part::Cut(chunk) => chunk.readings.iter().map(|(_, one)| one.time).max(),
                     Part::Hidden { .. } | Part::Lost { .. } => None,
                 };
                 let Some(newest) = newest else { continue };
                 if newest >= limit {
-                    return Ok(ExpiredChunks { writes, count, end });
+                    return Ok(ExpiredChunks { writes, count, bytes, end });
                 }
                 before = before.max(Time::from_millis(newest.as_millis() + 1));
                 writes.extend(std::mem::take(&mut passed));
@@ -151,9 +153,10 @@ impl Records {
                 writes.put(Table::Single, &single(FIRST, &key), first);
                 Deletion::Expiry.mark(&mut writes);
                 count += 1;
+                bytes += part.bytes() as u64;
                 end = next;
             }
         }
-        Ok(ExpiredChunks { writes, count, end })
+        Ok(ExpiredChunks { writes, count, bytes, end })
     }
 }

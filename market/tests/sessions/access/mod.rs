@@ -1,6 +1,7 @@
 //! Sessions with a gateway: a store that can fail at each write, and a ledger that tests change.
 
 mod audits;
+mod copies;
 mod crashes;
 mod erasures;
 mod fleet;
