@@ -53,6 +53,8 @@ mod repeats;
 mod resources;
 mod run;
 mod send;
+#[doc(hidden)]
+pub mod shared;
 mod signed;
 mod start_error;
 mod supervise;

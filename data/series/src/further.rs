@@ -17,6 +17,20 @@ pub trait FurtherSeries: Send + Sync {
 pub trait FurtherSource: Source<Key = (String, Tags), Error = FurtherError> {
     /// The sensor of a stream; `None` if this source lacks the stream.
     fn sensor(&self, stream: &str) -> Result<Option<FurtherSensor>, FurtherError>;
+
+    /// Whether the name lies below a device that a partner shares, as `PARTNER/DEVICE/..`.
+    #[doc(hidden)]
+    fn is_shared(&self, _stream: &str) -> bool {
+        false
+    }
+}
+
+/// Whether a name, pattern or filter can select the shared stream `PARTNER/..`: it must spell out
+/// the partner. So a pattern such as `#` gets no readings that its author did not expect.
+#[doc(hidden)]
+pub fn names_partner(pattern: &str, stream: &str) -> bool {
+    let partner = |name| str::split_once(name, '/').map(|(partner, _)| partner);
+    partner(stream).is_some() && partner(pattern) == partner(stream)
 }
 
 /// The accounts behind a further stream.

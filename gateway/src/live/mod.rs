@@ -48,6 +48,11 @@ pub use self::{
     parts::{LiveOutline, LivePart, LoadedPart},
     stored::StoredReadings,
 };
+pub(crate) use self::{
+    parts::{load_part, outline_final},
+    selection::read_final,
+    source::failure as series_failure,
+};
 pub use crate::private::series::FinalBatch;
 use crate::{
     clock::Clock,

@@ -5,10 +5,12 @@
 
 use std::{ops::Range, sync::Arc};
 
+use weft_market::access::{PrivateStream, StreamLayout};
+
 use super::{LiveError, LiveQuery, LiveReadings, LiveRow, reader::LiveReader};
 use crate::private::{
     QueryError,
-    series::{Scope, Segment},
+    series::{Scanner, Scope, Segment},
 };
 
 /// The state of a private stream at one moment.
@@ -34,6 +36,13 @@ pub struct LivePart {
     scope: Arc<Scope>,
     chunks: Range<u64>,
     is_ordered: bool,
+}
+
+impl LivePart {
+    /// Whether the part is one of `stream`.
+    pub(crate) fn is_of(&self, stream: &PrivateStream) -> bool {
+        self.scope.stream == *stream
+    }
 }
 
 /// The first rows of a part.
@@ -66,7 +75,7 @@ impl LiveReadings {
     /// Opens the first page of the chunks of `part`.
     pub async fn load(&self, part: LivePart, query: &LiveQuery) -> Result<LoadedPart, LiveError> {
         let query = query.clone();
-        let loaded = self.with_reader(move |reader| Ok(load(reader, part, &query)?));
+        let loaded = self.with_reader(move |reader| Ok(load_part(&reader.scanner, part, &query)?));
         Ok(loaded.await?.unwrap_or_default())
     }
 
@@ -90,11 +99,11 @@ fn outline(
     query: &LiveQuery,
     mut visit: impl FnMut(LiveRow) -> Result<(), LiveError>,
 ) -> Result<LiveOutline, LiveError> {
-    let mut outline = LiveOutline::default();
+    let mut has_unproved = false;
     let layout = reader.with_queued(&scope.stream, |rows| {
         for found in rows {
             let row = LiveRow::from(found?);
-            outline.has_unproved = true;
+            has_unproved = true;
             if query.proved_only || query.last.is_some() {
                 break;
             }
@@ -104,6 +113,21 @@ fn outline(
         }
         Ok::<_, LiveError>(())
     })?;
+    let segments =
+        if query.last.is_some() { Vec::new() } else { reader.segments(scope, &layout)? };
+    let chunks = outline_final(&reader.scanner, scope, &layout, segments, query)?;
+    Ok(LiveOutline { has_unproved, ..chunks })
+}
+
+/// The outline of the final chunks in `segments`.
+pub(crate) fn outline_final(
+    scanner: &Scanner,
+    scope: &Arc<Scope>,
+    layout: &StreamLayout,
+    segments: Vec<Segment>,
+    query: &LiveQuery,
+) -> Result<LiveOutline, LiveError> {
+    let mut outline = LiveOutline::default();
     let times = query.times();
     outline.has_chunks = !layout.is_in_fleet;
     outline.erased.extend(layout.erased.iter().map(|it| it.start.as_millis()..it.end.as_millis()));
@@ -114,7 +138,7 @@ fn outline(
 
     // A gap has no times. One that precedes a segment of older readings is taken as older too.
     let mut first_gap = layout.kept.start;
-    for Segment { chunks, extent, catalog, .. } in reader.segments(scope, &layout)? {
+    for Segment { chunks, extent, catalog, .. } in segments {
         let has_series = catalog.is_none_or(|it| it.selected(&query.selector).next().is_some());
         if extent.times.end <= times.start && outline.parts.is_empty() {
             first_gap = chunks.start;
@@ -127,17 +151,17 @@ fn outline(
             });
         }
     }
-    outline.lost = reader.scanner.wait(reader.scanner.store.lost(&scope.stream, first_gap))?;
+    outline.lost = scanner.wait(scanner.store.lost(&scope.stream, first_gap))?;
     Ok(outline)
 }
 
-fn load(
-    reader: &LiveReader,
+pub(crate) fn load_part(
+    scanner: &Scanner,
     mut part: LivePart,
     query: &LiveQuery,
 ) -> Result<LoadedPart, QueryError> {
     let mut rows = Vec::new();
-    let next = reader.scanner.visit_page(&part.scope, part.chunks.clone(), |found| {
+    let next = scanner.visit_page(&part.scope, part.chunks.clone(), |found| {
         if part.is_ordered {
             part.earliest = part.earliest.max(found.decoded.time);
         }

@@ -3,7 +3,7 @@
 use std::{cmp::Reverse, collections::BTreeMap, ops::Range};
 
 use weft_formats::Decoded;
-use weft_market::access::PrivateStream;
+use weft_market::access::{PrivateStream, StreamLayout};
 use weft_series::{RowId, Tags};
 
 use super::{LiveError, LivePage, LiveQuery, LiveRow, reader::LiveReader};
@@ -32,8 +32,7 @@ pub(super) fn read(
     stream: PrivateStream,
     query: &LiveQuery,
 ) -> Result<LivePage, LiveError> {
-    let times = query.times();
-    let mut selection = Selection { query, times, groups: BTreeMap::new(), rows: 0, bytes: 0 };
+    let mut selection = Selection::new(query);
     let layout = reader.with_queued(&stream, |rows| {
         if query.proved_only {
             return Ok(());
@@ -45,19 +44,46 @@ pub(super) fn read(
         Ok::<_, LiveError>(())
     })?;
     let scope = Scope::whole(stream);
-    let mut segments = reader.segments(&scope, &layout)?;
-    segments.sort_by_key(|segment| Reverse((segment.extent.times.end, segment.chunks.start)));
-    for segment in &segments {
-        if segment.extent.overlaps(&selection.times) {
-            selection.search(&reader.scanner, &scope, segment)?;
-        }
-    }
-    let erased = clip(&layout.erased, &selection.times).collect();
-    let rows = BTreeMap::from_iter(selection.groups.into_values().flatten());
-    Ok(LivePage { rows: rows.into_values().collect(), erased })
+    let segments = reader.segments(&scope, &layout)?;
+    selection.finish(&reader.scanner, &scope, &layout, segments)
 }
 
-impl Selection<'_> {
+/// As [`read`], for a stream that has no queue.
+pub(crate) fn read_final(
+    scanner: &Scanner,
+    scope: &Scope,
+    layout: &StreamLayout,
+    segments: Vec<Segment>,
+    query: &LiveQuery,
+) -> Result<LivePage, LiveError> {
+    Selection::new(query).finish(scanner, scope, layout, segments)
+}
+
+impl<'a> Selection<'a> {
+    fn new(query: &'a LiveQuery) -> Self {
+        let times = query.times();
+        Self { query, times, groups: BTreeMap::new(), rows: 0, bytes: 0 }
+    }
+
+    /// Adds the rows of the final chunks.
+    fn finish(
+        mut self,
+        scanner: &Scanner,
+        scope: &Scope,
+        layout: &StreamLayout,
+        mut segments: Vec<Segment>,
+    ) -> Result<LivePage, LiveError> {
+        segments.sort_by_key(|segment| Reverse((segment.extent.times.end, segment.chunks.start)));
+        for segment in &segments {
+            if segment.extent.overlaps(&self.times) {
+                self.search(scanner, scope, segment)?;
+            }
+        }
+        let erased = clip(&layout.erased, &self.times).collect();
+        let rows = BTreeMap::from_iter(self.groups.into_values().flatten());
+        Ok(LivePage { rows: rows.into_values().collect(), erased })
+    }
+
     /// Reads a segment from its end, as long as its earlier chunks can add a row.
     fn search(
         &mut self,

@@ -119,7 +119,7 @@ impl Source for LiveSource {
     }
 }
 
-fn failure(error: impl Into<LiveError>) -> FurtherError {
+pub(crate) fn failure(error: impl Into<LiveError>) -> FurtherError {
     let error = error.into();
     FurtherError { detail: error.to_string(), is_temporary: error.is_temporary() }
 }

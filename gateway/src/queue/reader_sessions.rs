@@ -21,6 +21,9 @@ const PREFIX: u8 = b'e';
 /// Kind of the record with [`ReaderProgress::live`]. Older programs refuse a longer session.
 const LIVE_PREFIX: u8 = b'p';
 
+/// Kind of the record with [`ReaderProgress::shared`].
+const SHARED_PREFIX: u8 = b'k';
+
 /// Maximum sessions of all logins.
 const SESSIONS_MAX: usize = 256;
 
@@ -45,6 +48,8 @@ pub(crate) struct ReaderProgress {
     pub(crate) cursor: LedgerCursor,
     /// Position in the private readings, if the session gets them.
     pub(crate) live: Option<u64>,
+    /// Position in the shared readings, if the session gets them.
+    pub(crate) shared: Option<u64>,
     /// Packet identifier of the first message with QoS 1.
     pub(crate) packet_id: NonZeroU16,
     /// Number of messages with QoS 1 from here on that were sent before.
@@ -109,7 +114,8 @@ impl Decode for ReaderRecord {
         let cursor =
             LedgerCursor { commit: reader.u64()?, number: reader.u32()?, row: reader.u32()? };
         let packet_id = NonZeroU16::new(reader.u16()?).ok_or(invalid("packet id", "not 0"))?;
-        let progress = ReaderProgress { cursor, live: None, packet_id, sent: reader.u16()? };
+        let progress =
+            ReaderProgress { cursor, live: None, shared: None, packet_id, sent: reader.u16()? };
         let mut subscriptions = Vec::new();
         while reader.remaining() > 0 {
             let filter = str::from_utf8(reader.blob("filter", FILTER_BYTES_MAX)?);
@@ -135,8 +141,10 @@ impl Store {
         let view = self.database.snapshot();
         let Some(value) = view.get(&self.records, &key)? else { return Ok(None) };
         let mut record = decoded(&value)?;
-        let live = view.get(&self.records, live_key(&key))?;
+        let live = view.get(&self.records, position_key(LIVE_PREFIX, &key))?;
         record.progress.live = live.and_then(|value| little(&value));
+        let shared = view.get(&self.records, position_key(SHARED_PREFIX, &key))?;
+        record.progress.shared = shared.and_then(|value| little(&value));
         Ok(Some(record))
     }
 
@@ -153,8 +161,11 @@ impl Store {
             || self.make_room_for_reader(key, has_expired, &mut writes)?;
         if has_room {
             writes.insert(key.to_bytes(), record.to_bytes());
-            if let Some(position) = record.progress.live {
-                writes.insert(live_key(&key.to_bytes()), position.to_le_bytes());
+            let ReaderProgress { live, shared, .. } = record.progress;
+            for (kind, position) in [(LIVE_PREFIX, live), (SHARED_PREFIX, shared)] {
+                if let Some(position) = position {
+                    writes.insert(position_key(kind, &key.to_bytes()), position.to_le_bytes());
+                }
             }
             writes.commit(None)?;
         }
@@ -198,13 +209,14 @@ impl Store {
     }
 }
 
-fn live_key(session: &[u8]) -> Vec<u8> {
-    key(LIVE_PREFIX, session.get(1..).unwrap_or_default())
+fn position_key(kind: u8, session: &[u8]) -> Vec<u8> {
+    key(kind, session.get(1..).unwrap_or_default())
 }
 
 fn remove_session(session: &[u8], writes: &mut WriteBatch<'_>) {
     writes.remove(session);
-    writes.remove(live_key(session));
+    writes.remove(position_key(LIVE_PREFIX, session));
+    writes.remove(position_key(SHARED_PREFIX, session));
 }
 
 fn decoded(value: &[u8]) -> Result<ReaderRecord, StoreError> {
@@ -219,7 +231,13 @@ mod tests {
 
     fn record(used: u64) -> ReaderRecord {
         let cursor = LedgerCursor { commit: 3, number: 4, row: 5 };
-        let progress = ReaderProgress { cursor, live: None, packet_id: NonZeroU16::MAX, sent: 6 };
+        let progress = ReaderProgress {
+            cursor,
+            live: None,
+            shared: None,
+            packet_id: NonZeroU16::MAX,
+            sent: 6,
+        };
         let filter = "#".to_owned();
         let subscription =
             SubscriptionRecord { filter, is_acknowledged: true, retain_as_published: false, id: 7 };

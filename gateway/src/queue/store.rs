@@ -13,6 +13,7 @@
 //! s | device | 0 | client 32 -> session  of an MQTT client (`sessions`)
 //! e | login 32 | client 32   -> session  of an MQTT reader (`reader_sessions`)
 //! p | login 32 | client 32   -> position 8   of that session in the private readings
+//! k | login 32 | client 32   -> position 8   of that session in the shared readings
 //! c | stream               -> next chunk of a private stream (`restored`)
 //! d | stream               -> origin 8 | last 8   progress of a derived stream (`derived`)
 //! y | device               -> policy     that keeps its earlier streams (`policies`)

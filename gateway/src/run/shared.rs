@@ -148,7 +148,7 @@ impl Shared {
         let commands = Arc::new(commands.with_ended_grants(host.ended_grants()));
         let control =
             Arc::new(Control::new(commands, devices.clone(), metrics.clone(), clock.clone()));
-        let readers = readers.with_rights(host.rights.clone());
+        let readers = readers.with_rights(host.rights.clone()).with_shared(host.shared.clone());
         let rules = host.rules();
         let mqtt = Mqtt::new(ingest.clone(), control.clone(), connections.clone(), readers, rules);
         let context = LoginContext {

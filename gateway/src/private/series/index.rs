@@ -146,8 +146,9 @@ pub(crate) async fn maintain_index(chunks: Arc<ChunkStore>, stop: watch::Receive
     let work = async {
         sleep(FIRST_PAUSE).await;
         loop {
+            let index = async { index_all(chunks.open().await?, &stop).await };
             if chunks.exists()
-                && let Err(error) = index_all(&chunks, &stop).await
+                && let Err(error) = index.await
             {
                 tracing::warn!(%error, "cannot index private streams; queries read the chunks");
             }
@@ -162,8 +163,10 @@ pub(crate) async fn maintain_index(chunks: Arc<ChunkStore>, stop: watch::Receive
     }
 }
 
-async fn index_all(chunks: &ChunkStore, stop: &watch::Receiver<bool>) -> Result<(), QueryError> {
-    let store = chunks.open().await?;
+pub(crate) async fn index_all(
+    store: &PrivateStore,
+    stop: &watch::Receiver<bool>,
+) -> Result<(), QueryError> {
     let mut device = None;
     while let Some(first) = store.next_device(device).await? {
         device = Some(first.device);

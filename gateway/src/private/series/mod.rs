@@ -46,7 +46,7 @@ use weft_series::SeriesError;
 pub use self::scanner::FinalBatch;
 pub(crate) use self::{
     catalog::NAME_BYTES,
-    index::maintain_index,
+    index::{index_all, maintain_index},
     outline::Outlines,
     scanner::{Found, Scanner, Scope},
     segment::Segment,

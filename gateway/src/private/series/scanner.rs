@@ -33,7 +33,7 @@ pub(crate) struct Found {
     /// Time of the message, in ms. SenML records and points have times of their own.
     pub(crate) sent: u64,
     pub(crate) decoded: Decoded,
-    /// `None` for a reading of the queue.
+    /// `None` for a reading of the queue, and for one that a copy has got without a proof.
     pub(crate) batch: Option<FinalBatch>,
 }
 
@@ -101,10 +101,11 @@ impl Scanner {
         for chunk in &page.chunks {
             // The count of a batch includes its blinding.
             let is_cut = chunk.readings.len() + 1 < usize::from(chunk.batch.count);
+            let batch = (!chunk.body.is_zero()).then_some(FinalBatch { body: chunk.body, is_cut });
             for (item, reading) in &chunk.readings {
                 for mut found in Found::all_of(&stream.name, reading, chunk.batch.chunk) {
                     found.decoded.item = *item;
-                    found.batch = Some(FinalBatch { body: chunk.body, is_cut });
+                    found.batch = batch;
                     visit(found)?;
                 }
             }

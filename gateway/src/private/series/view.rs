@@ -29,6 +29,8 @@ const UNPACKED_BYTES_MAX: usize = 1 << 20;
 
 pub(crate) struct StreamView {
     scope: Scope,
+    /// The name of the stream in queries.
+    name: String,
     times: Range<u64>,
     parts: Vec<Part>,
     /// The packs of segments, by their first chunk.
@@ -53,7 +55,7 @@ impl LastView {
         times: &Range<u64>,
         open: impl FnOnce() -> Result<Option<StreamView>, QueryError>,
     ) -> Result<Option<Rc<StreamView>>, QueryError> {
-        let known = self.0.take().filter(|view| view.name() == stream && view.times == *times);
+        let known = self.0.take().filter(|view| view.name == stream && view.times == *times);
         let view = if known.is_some() { known } else { open()?.map(Rc::new) };
         self.0.replace(view.clone());
         Ok(view)
@@ -64,12 +66,18 @@ impl StreamView {
     /// Begins without a reading.
     pub(crate) fn new(scope: Scope, times: &Range<u64>) -> Self {
         Self {
+            name: scope.stream.name.to_string(),
             scope,
             times: times.clone(),
             parts: Vec::new(),
             cache: RefCell::default(),
             cached_bytes: Cell::new(0),
         }
+    }
+
+    /// Gives the stream another name than it has in the store.
+    pub(crate) fn named(self, name: &str) -> Self {
+        Self { name: name.to_owned(), ..self }
     }
 
     pub(crate) fn add_segments(&mut self, segments: Vec<Segment>) {
@@ -117,7 +125,7 @@ impl StreamView {
                 None => all.merge(&self.pack(scanner, part)?.catalog)?,
             }
         }
-        Ok(all.into_groups(self.name()))
+        Ok(all.into_groups(&self.name))
     }
 
     /// The blocks of the group with these `tags`, or the failure to open its `view`.
@@ -139,10 +147,6 @@ impl StreamView {
         let load = move |number| view.blocks_of(scanner, number, &tags);
         let blocks = OrderedBlocks::new(parts, descending, load);
         Box::new(blocks.map(|block| scanner.check_time().and(block)))
-    }
-
-    fn name(&self) -> &str {
-        self.scope.stream.name.as_str()
     }
 
     fn blocks_of(

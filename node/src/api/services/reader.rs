@@ -76,6 +76,18 @@ impl Reader {
             && filter.admits(name, stream)
     }
 
+    /// Whether the client may read a stream that a partner shares with the site. A token must name
+    /// the partner, because its holder can be another company.
+    pub(crate) fn reads_shared(&self, stream: &str) -> bool {
+        match self {
+            Self::Unrestricted => true,
+            Self::Token { scope, .. } => scope.read.iter().any(|pattern| {
+                weft_series::names_partner(pattern.prefix(), stream) && pattern.matches(stream)
+            }),
+            Self::Grant(_) | Self::Unknown(_) => false,
+        }
+    }
+
     /// Refuses a client without a valid token.
     pub(crate) fn require_token(&self) -> ApiResult<()> {
         match self {

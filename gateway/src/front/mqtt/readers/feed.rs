@@ -30,10 +30,12 @@ use super::{
     message::{self, ReadingMessage, TopicForm},
     pending::PendingReadings,
     private::PrivateAccess,
+    shared::{self, SharedAccess},
     subscriber::Subscriber,
 };
 use crate::{
     front::mqtt::packets::DisconnectReason, live::LiveFollower, lock::lock, metrics::Metrics,
+    shared::SharedFollower,
 };
 
 /// Time for which the node's answer about a credential is used, and timeout of the next request.
@@ -53,11 +55,20 @@ pub(super) struct Feed {
     pub(super) access: Access,
     /// Set if the credential opens private streams.
     pub(super) private: Option<PrivateAccess>,
+    /// Set at a site.
+    pub(super) shared: Option<SharedAccess>,
     pub(super) flagged: FlaggedAccess,
     /// Set when the feed ends.
     pub(super) closed: watch::Sender<Option<DisconnectReason>>,
     subscribers: Mutex<Vec<Weak<Subscriber>>>,
     metrics: Arc<Metrics>,
+}
+
+/// The readings that a feed gets without the node.
+pub(super) struct LocalSources {
+    pub(super) private: Option<(PrivateAccess, LiveFollower)>,
+    pub(super) shared: Option<SharedAccess>,
+    pub(super) flagged: FlaggedAccess,
 }
 
 /// The subscribers of one stream, and the forms of their topics.
@@ -73,16 +84,25 @@ impl FeedHandle {
         own: Arc<OwnDevices>,
         access: Access,
         commit: u64,
-        private: Option<(PrivateAccess, LiveFollower)>,
-        flagged: FlaggedAccess,
+        LocalSources { private, shared, flagged }: LocalSources,
         metrics: Arc<Metrics>,
     ) -> Self {
         let closed = watch::Sender::new(None);
         let subscribers = Mutex::default();
         let (private, follower) = private.unzip();
-        let feed =
-            Arc::new(Feed { node, own, access, private, flagged, closed, subscribers, metrics });
-        Self { task: tokio::spawn(feed.clone().run(commit, follower)).abort_handle(), feed }
+        let copies = shared.as_ref().map(|shared| shared.follow(None));
+        let feed = Arc::new(Feed {
+            node,
+            own,
+            access,
+            private,
+            shared,
+            flagged,
+            closed,
+            subscribers,
+            metrics,
+        });
+        Self { task: tokio::spawn(feed.clone().run(commit, follower, copies)).abort_handle(), feed }
     }
 }
 
@@ -110,11 +130,23 @@ impl Feed {
         self.private.as_ref().is_some_and(|it| it.is_own_batch(stream, issuer, content_type))
     }
 
-    async fn run(self: Arc<Self>, commit: u64, private: Option<LiveFollower>) {
+    /// Whether the plain topic of a stream of the ledger belongs to a shared device. Any account
+    /// can post under that name.
+    pub(super) fn is_reserved(&self, stream: &str, form: &TopicForm) -> bool {
+        form.owner.is_none() && self.shared.as_ref().is_some_and(|it| it.reserves(stream))
+    }
+
+    async fn run(
+        self: Arc<Self>,
+        commit: u64,
+        private: Option<LiveFollower>,
+        shared: Option<SharedFollower>,
+    ) {
         let reason = tokio::select! {
             () = self.wait_for_revocation() => DisconnectReason::NotAuthorized,
             Err(reason) = self.follow(commit) => reason,
             Err(reason) = self.follow_private(private) => reason,
+            never = self.follow_shared(shared) => match never {},
         };
         self.closed.send_replace(Some(reason));
     }
@@ -199,6 +231,18 @@ impl Feed {
         }
     }
 
+    async fn follow_shared(&self, follower: Option<SharedFollower>) -> Infallible {
+        let Some(mut follower) = follower else { return pending().await };
+        loop {
+            let Some(reading) = shared::next(&mut follower).await else { continue };
+            for subscriber in self.audience(&reading.stream).subscribers {
+                for message in shared::messages(&reading, &subscriber) {
+                    subscriber.enqueue(&Arc::new(message));
+                }
+            }
+        }
+    }
+
     fn audience(&self, stream: &str) -> Audience {
         let topic = message::topic(stream);
         let mut wanted = BTreeSet::new();
@@ -224,6 +268,7 @@ impl Feed {
         let mut is_skipped = false;
         for form in wanted {
             let is_admitted = match &form.owner {
+                None if self.is_reserved(origin.stream, &form) => false,
                 Some(owner) => is_of_owner(&self.node, issuers, owner, origin).await?,
                 None => self.own.admits(&self.node, issuers, origin).await?,
             };

@@ -98,6 +98,9 @@ pub(super) async fn is_retained(
     feed: &Feed,
     message: Arc<ReadingMessage>,
 ) -> Result<bool, DisconnectReason> {
+    if message.is_shared {
+        return Ok(false);
+    }
     if !needs_flag(feed, &message).await? {
         return Ok(true);
     }

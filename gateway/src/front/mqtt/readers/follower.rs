@@ -10,8 +10,8 @@ use weft_client::host::{
     ClientError, FeedEvent, FinalFeed, FinalReadings, LedgerCursor, NodeClient, SignerCache,
 };
 
-use super::{ReadingMessage, feed::Feed, issuers::Origin, message, subscriber::Subscriber};
-use crate::{front::mqtt::packets::DisconnectReason, live::LiveFollower};
+use super::{ReadingMessage, feed::Feed, issuers::Origin, message, shared, subscriber::Subscriber};
+use crate::{front::mqtt::packets::DisconnectReason, live::LiveFollower, shared::SharedFollower};
 
 /// Maximum steps that wait for the session.
 const STEPS_MAX: usize = 64;
@@ -23,11 +23,12 @@ pub(super) struct Step {
     pub(super) after: Place,
 }
 
-/// Place in one of the two sources of a session.
+/// Place in one of the sources of a session.
 #[derive(Clone, Copy)]
 pub(super) enum Place {
     Ledger(LedgerCursor),
     Private(u64),
+    Shared(u64),
 }
 
 pub(super) struct Follower {
@@ -37,6 +38,8 @@ pub(super) struct Follower {
     steps: mpsc::Sender<Step>,
     /// Set if the session gets private readings.
     pub(super) private: Option<LiveFollower>,
+    /// Set at a site.
+    pub(super) shared: Option<SharedFollower>,
 }
 
 impl Follower {
@@ -48,7 +51,7 @@ impl Follower {
         let events = node.final_feed(None, None, start.feed_position()).await?;
         let (steps, receiver) = mpsc::channel(STEPS_MAX);
         let issuers = SignerCache::default();
-        Ok((Self { events, start, issuers, steps, private: None }, receiver))
+        Ok((Self { events, start, issuers, steps, private: None, shared: None }, receiver))
     }
 
     /// Passes on the messages of `subscriber` until the node refuses for good.
@@ -58,10 +61,12 @@ impl Follower {
         subscriber: &Subscriber,
     ) -> Result<Infallible, DisconnectReason> {
         let private = self.private.take();
+        let copies = self.shared.take();
         let steps = self.steps.clone();
         tokio::select! {
             ended = self.follow_ledger(feed, subscriber) => ended,
             ended = follow_private(private, feed, subscriber, &steps) => ended,
+            ended = shared::follow_for_session(copies, subscriber, &steps) => ended,
         }
     }
 
@@ -144,6 +149,6 @@ async fn follow_private(
     }
 }
 
-async fn send(steps: &mpsc::Sender<Step>, step: Step) -> Result<(), DisconnectReason> {
+pub(super) async fn send(steps: &mpsc::Sender<Step>, step: Step) -> Result<(), DisconnectReason> {
     steps.send(step).await.map_err(|_| DisconnectReason::Unavailable)
 }

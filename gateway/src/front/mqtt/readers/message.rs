@@ -20,7 +20,7 @@ use weft_formats::series::Tags;
 use crate::{device::parse_address, front::mqtt::topics, queue::reader_payload, upload::MessageId};
 
 /// First level of the topics of readings, with its separator.
-const PREFIX: &str = "weft/";
+pub(super) const PREFIX: &str = "weft/";
 
 /// Level between a stream and the tags of a series. No stream has it, because `%` is encoded.
 const TAGS_LEVEL: &str = "/%tags";
@@ -57,6 +57,8 @@ pub(in crate::front::mqtt) struct ReadingMessage {
     pub(super) issuer: String,
     /// The message of a live private reading.
     pub(super) private_id: Option<MessageId>,
+    /// Whether a partner has shared the reading.
+    pub(super) is_shared: bool,
 }
 
 impl ReadingMessage {
@@ -72,6 +74,7 @@ impl ReadingMessage {
             stream: stream.to_owned(),
             issuer: issuer.to_owned(),
             private_id: None,
+            is_shared: false,
         }
     }
 

@@ -8,7 +8,7 @@
 //! Invariant: each request to the node has the token of the reader, so the node decides what a
 //! reader receives. Retained messages from the queue obey the patterns that the node states.
 //!
-//! At a site, feed and follower also pass on the private readings that the token opens.
+//! At a site, feed and follower also pass on the private and shared readings that the token opens.
 //!
 //! The ledger and the private streams are the queue of a stored session, so the gateway stores no
 //! message for a reader.
@@ -24,6 +24,7 @@ mod private;
 mod retained;
 mod send_window;
 pub(super) mod session;
+mod shared;
 mod stored_session;
 mod subscriber;
 
@@ -39,7 +40,11 @@ use weft_durable::OpenFiles;
 
 pub(super) use self::message::ReadingMessage;
 use self::{
-    feed::FeedHandle, flagged::FlaggedAccess, opened::OpenedStreams, private::PrivateAccess,
+    feed::{FeedHandle, LocalSources},
+    flagged::FlaggedAccess,
+    opened::OpenedStreams,
+    private::PrivateAccess,
+    shared::SharedAccess,
     subscriber::Subscriber,
 };
 pub(crate) use self::{flagged::RetainPolicy, issuers::OwnDevices};
@@ -51,6 +56,7 @@ use crate::{
     lock::lock,
     metrics::Metrics,
     queue::ReaderKey,
+    shared::SharedCopies,
     upload::{Refusal, delivery_key},
 };
 
@@ -97,6 +103,7 @@ pub(crate) struct Readers {
     own: Arc<OwnDevices>,
     /// Set if reader tokens open private streams.
     live: Option<LiveReadings>,
+    shared: Option<SharedCopies>,
     rights: Option<Arc<dyn DeviceRights>>,
     retain: RetainPolicy,
     anonymous: AnonymousReaders,
@@ -120,6 +127,7 @@ impl Readers {
             node: node.clone(),
             own: Arc::new(own),
             live,
+            shared: None,
             rights: None,
             retain,
             anonymous,
@@ -133,6 +141,10 @@ impl Readers {
 
     pub(crate) fn with_rights(self, rights: Option<Arc<dyn DeviceRights>>) -> Self {
         Self { rights, ..self }
+    }
+
+    pub(crate) fn with_shared(self, shared: Option<SharedCopies>) -> Self {
+        Self { shared, ..self }
     }
 
     /// Returns the credential of a reader; `None` if the client must log in as a device. A reader
@@ -199,8 +211,10 @@ impl Readers {
             _ => OpenedStreams::new(&access, self.rights.clone()),
         };
         let flagged = FlaggedAccess { policy: self.retain.clone(), opened };
-        let handle =
-            FeedHandle::start(node, own, access, commit, private, flagged, self.metrics.clone());
+        let token = private.is_some().then_some(&access);
+        let shared = self.shared.clone().map(|copies| SharedAccess::new(copies, token));
+        let sources = LocalSources { private, shared, flagged };
+        let handle = FeedHandle::start(node, own, access, commit, sources, self.metrics.clone());
         let handle = Arc::new(handle);
         feeds.insert(credential, Arc::downgrade(&handle));
         Ok((handle, slot))

@@ -135,6 +135,7 @@ async fn public_messages(
     form: &TopicForm,
 ) -> Result<Vec<ReadingMessage>, ClientError> {
     let mut readings = match (&form.owner, form.has_tags) {
+        _ if feed.is_reserved(&stream.name, form) => Vec::new(),
         (None, _) if feed.flagged.policy.follows_flags(&stream.name) => Vec::new(),
         // An older node ignores the owner, and states no resolution.
         (Some(_), _) if stream.resolution.is_none() => Vec::new(),

@@ -43,6 +43,7 @@ impl SendWindow {
         match place {
             Place::Ledger(cursor) => self.next.cursor = self.next.cursor.max(cursor),
             Place::Private(position) => self.next.live = Some(position),
+            Place::Shared(position) => self.next.shared = Some(position),
         }
     }
 
@@ -80,7 +81,7 @@ mod tests {
             let limit = NonZeroU16::new(4).unwrap();
             let packet_id = NonZeroU16::new(u16::MAX - 5).unwrap();
             let cursor = LedgerCursor::after_commit(0);
-            let start = ReaderProgress { cursor, live: None, packet_id, sent: 0 };
+            let start = ReaderProgress { cursor, live: None, shared: None, packet_id, sent: 0 };
             let mut window = SendWindow::new(start, limit);
             let (mut next, mut open, mut ids) = (1, Vec::new(), BTreeMap::new());
             for (action, index) in actions {

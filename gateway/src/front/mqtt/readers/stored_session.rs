@@ -106,6 +106,10 @@ impl<'a> StoredSession<'a> {
             let live = follower.private.insert(live.map_err(|_| UNAVAILABLE)?);
             progress.live = Some(live.position());
         }
+        if let Some(shared) = &feed.shared {
+            let copies = follower.shared.insert(shared.follow(progress.shared));
+            progress.shared = Some(copies.position());
+        }
         let mut session = Self {
             connections,
             subscriber,
@@ -202,7 +206,13 @@ impl Start {
         }
         let status = node.status().await.map_err(|error| refusal(&error))?;
         let cursor = LedgerCursor::after_commit(status.finality.committed);
-        let progress = ReaderProgress { cursor, live: None, packet_id: NonZeroU16::MIN, sent: 0 };
+        let progress = ReaderProgress {
+            cursor,
+            live: None,
+            shared: None,
+            packet_id: NonZeroU16::MIN,
+            sent: 0,
+        };
         match Follower::open(node, cursor).await {
             Ok((follower, steps)) => {
                 Ok(Some(Self { follower, steps, progress, subscriptions: None }))

@@ -13,7 +13,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 
 use super::{
     ReadingMessage,
-    message::{TopicForm, topic_below, without_tags},
+    message::{PREFIX, TopicForm, topic_below, without_tags},
 };
 use crate::{
     front::mqtt::{
@@ -22,6 +22,7 @@ use crate::{
     },
     lock::lock,
     metrics::Metrics,
+    shared::names_partner,
 };
 
 /// Maximum size of the queue of a reader, in bytes. Readers of one feed share the messages.
@@ -84,10 +85,25 @@ impl Subscriber {
 
     /// Combines the options of all subscriptions that match `topic`; `None` if there is none.
     pub(super) fn options(&self, topic: &str) -> Option<PublishOptions> {
+        self.combine(topic, |_| true)
+    }
+
+    /// As [`Self::options`]. A shared reading matches only the filters that name its partner.
+    pub(super) fn options_for(&self, message: &ReadingMessage) -> Option<PublishOptions> {
+        let names_it = |filter: &str| {
+            filter.strip_prefix(PREFIX).is_some_and(|rest| names_partner(rest, &message.stream))
+        };
+        self.combine(&message.topic, |filter| !message.is_shared || names_it(filter))
+    }
+
+    fn combine(&self, topic: &str, counts: impl Fn(&str) -> bool) -> Option<PublishOptions> {
         let mut combined = None::<PublishOptions>;
         for subscription in lock(&self.subscriptions).values() {
             let filter = &subscription.filter;
-            if topics::matches(filter, topic) && TopicForm::of(filter) == TopicForm::of(topic) {
+            if counts(filter)
+                && topics::matches(filter, topic)
+                && TopicForm::of(filter) == TopicForm::of(topic)
+            {
                 let combined = combined.get_or_insert_default();
                 combined.retain |= subscription.options.retain_as_published;
                 combined.subscription_ids.extend(subscription.id);

@@ -1,7 +1,8 @@
 //! Union: the series of the ledger, with the private series of a gateway in the same process.
 //!
 //! Invariant: a private stream is added only for a reader token that opens its name, and only if
-//! the request selects no other sensor. Its public part is that of the same device.
+//! the request selects no other sensor. Its public part is that of the same device. A
+//! stream that a partner shares has no public part, because any account can post under its name.
 
 use std::{cell::RefCell, collections::BTreeSet, iter, ops::Range};
 
@@ -12,7 +13,10 @@ use weft_series::{
 use super::{blocks::GroupKey, source::NodeSource};
 use crate::api::{
     http::problem::{ApiResult, Problem},
-    services::resolution::{Issuers, Meaning, NameRequest, ResolvedBy},
+    services::{
+        reader::Reader,
+        resolution::{Issuers, Meaning, NameRequest, ResolvedBy},
+    },
 };
 
 pub(super) struct UnionSource<'a> {
@@ -47,7 +51,11 @@ impl<'a> UnionSource<'a> {
             return Ok(*sensor);
         }
         let mut selected = None;
-        if self.public.reader.reads(stream)
+        if private.is_shared(stream) {
+            if self.public.reader.reads_shared(stream) {
+                selected = private.sensor(stream)?.filter(|it| self.selects_shared(*it));
+            }
+        } else if self.public.reader.reads(stream)
             && let Some(sensor) = private.sensor(stream)?
             && self.selects(stream, sensor)?
         {
@@ -55,6 +63,21 @@ impl<'a> UnionSource<'a> {
         }
         self.last.replace(Some((stream.to_owned(), selected)));
         Ok(selected)
+    }
+
+    /// Whether `stream` lies below a device that a partner shares with the site.
+    pub(super) fn is_shared(&self, stream: &str) -> bool {
+        self.private.as_ref().is_some_and(|private| private.is_shared(stream))
+    }
+
+    /// Whether the ledger must not answer for `stream`, because that name means a shared device.
+    fn is_reserved(&self, stream: &str) -> bool {
+        self.is_shared(stream) && self.public.request.issuer().is_none()
+    }
+
+    fn selects_shared(&self, sensor: FurtherSensor) -> bool {
+        let request = self.public.request;
+        !request.names_device() && request.issuer().is_none_or(|issuer| issuer == sensor.signer)
     }
 
     /// A request without an owner, an issuer or a caller with that name means the own device.
@@ -121,9 +144,13 @@ impl Source for UnionSource<'_> {
     fn streams(&self, prefix: &str) -> ApiResult<Vec<String>> {
         let public = self.public.streams(prefix)?;
         let Some(private) = &self.private else { return Ok(public) };
-        let mut all = BTreeSet::from_iter(public);
+        let mut all = BTreeSet::from_iter(public.into_iter().filter(|it| !self.is_reserved(it)));
         for name in private.streams(prefix)? {
-            if !all.contains(&name) && self.sensor(&name)?.is_some() {
+            // A token has named the partner. A login must do so in its request.
+            let is_unasked = private.is_shared(&name)
+                && *self.public.reader == Reader::Unrestricted
+                && prefix.split('/').next() != name.split('/').next();
+            if !is_unasked && !all.contains(&name) && self.sensor(&name)?.is_some() {
                 all.insert(name);
             }
         }
@@ -136,8 +163,14 @@ impl Source for UnionSource<'_> {
 
     fn groups(&self, stream: &str, times: &Range<u64>) -> ApiResult<Vec<SeriesGroup<UnionKey>>> {
         let Some((private, sensor)) = self.private.as_ref().zip(self.sensor(stream)?) else {
+            if self.is_reserved(stream) {
+                return Ok(Vec::new());
+            }
             return Ok(with_keys(self.public.groups(stream, times)?, UnionKey::Public));
         };
+        if private.is_shared(stream) {
+            return Ok(with_keys(private.groups(stream, times)?, UnionKey::Private));
+        }
         let mut groups = with_keys(self.public_part(stream, sensor)?, UnionKey::Public);
         groups.extend(with_keys(private.groups(stream, times)?, UnionKey::Private));
         Ok(groups)
