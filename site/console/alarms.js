@@ -16,7 +16,7 @@ import { counted, deviceHref, deviceOf, plainName, sentence, topicOf } from "./w
  * @typedef {{above: number | null, below: number | null, is?: string[], is_not?: string[],
  *   silence_ms: number | null, raise_after_ms: number, recover_after_ms: number}} Conditions
  * @typedef {{stream: string, tags: Record<string, string>}} Sensor
- * @typedef {Sensor & {field: string | null, cause: string, when: Conditions}} Alarm
+ * @typedef {Sensor & {device: string, field: string | null, cause: string, when: Conditions}} Alarm
  * @typedef {{first: Alarm[], count: number}} OpenAlarms
  */
 /**
@@ -45,8 +45,8 @@ const conditionTexts = ({ above, below, is, is_not: isNot, silence_ms: silence }
   silence: silence !== null && `silent for ${duration(silence)}`,
 });
 
-/** @type {(sensor: Sensor, fields: (string | null)[]) => string} */
-const subjectOf = ({ stream, tags }, fields) => [topicOf(stream),
+/** @type {(sensor: Sensor, fields: (string | null)[], device: string) => string} */
+const subjectOf = ({ stream, tags }, fields, device) => [topicOf(stream, device),
   ...fields.filter((name) => name && !stream.endsWith(`/${name}`)), ...Object.values(tags),
 ].join(" · ");
 
@@ -56,18 +56,20 @@ const subjectOf = ({ stream, tags }, fields) => [topicOf(stream),
  * @param {import("./api.js").Device[]} devices
  */
 export function describeAlarms({ first, count }, devices) {
-  const rows = first.map(({ stream, tags, field, cause, when }) => {
-    const device = devices.find(({ name }) => name === deviceOf(stream));
+  const rows = first.map(({ device: name, stream, tags, field, cause, when }) => {
+    const device = devices.find((it) => it.name === name);
     const newest = device?.streams
       .find((it) => it.stream === stream && seriesKey(it.tags) === seriesKey(tags))
-      ?.values.find(({ name }) => name === field);
+      ?.values.find((it) => it.name === field);
     const verb = { silence: "has been", state: "became" }[cause] ?? "went";
-    const event = `${subjectOf({ stream, tags }, [field])} ${verb} ${conditionTexts(when)[cause]}`;
+    const subject = subjectOf({ stream, tags }, [field], name);
+    const event = `${subject} ${verb} ${conditionTexts(when)[cause]}`;
     const now = cause !== "silence" && newest && shownValue(newest);
     const isHeld = cause !== "silence" && when.recover_after_ms > 0;
     return {
       stream,
-      title: device?.shown_name ?? deviceOf(stream),
+      name,
+      title: device?.shown_name ?? name,
       text: now && now !== conditionTexts(when).state ? `${event}, and is ${now} now` : event,
       hint: isHeld && count === 1
         && `The alarm ends after ${duration(when.recover_after_ms)} of good readings.`,
@@ -79,8 +81,8 @@ export function describeAlarms({ first, count }, devices) {
 /** @param {ReturnType<typeof describeAlarms>} alarms */
 export function openAlarms({ rows, count }) {
   if (count === 0) return null;
-  const items = rows.map(({ stream, title, text, hint }) => {
-    const link = el("a", { href: deviceHref(deviceOf(stream), stream) }, untrusted(title));
+  const items = rows.map(({ stream, name, title, text, hint }) => {
+    const link = el("a", { href: deviceHref(name, stream) }, untrusted(title));
     return item([link, ": ", untrusted(text)], [hint]);
   });
   if (count > items.length) items.push(item(`and ${whole(count - items.length)} more`, []));
@@ -93,8 +95,9 @@ export const ruleList = (rules, device) => list(rules.map((listed) => {
   const { rule, open_count, problems, receivers } = listed;
   const path = `alarms/${encodeURIComponent(rule.name)}`;
   const conditions = Object.values(conditionTexts(rule.when)).filter(Boolean).join(" or ");
-  const owner = deviceOf(rule.stream) === device ? "" : `${deviceOf(rule.stream)}: `;
-  const subject = subjectOf(rule, rule.fields).replace(/^[*#]$/, "Any value");
+  const name = device && rule.stream.startsWith(`${device}/`) ? device : deviceOf(rule.stream);
+  const owner = name === device ? "" : `${name}: `;
+  const subject = subjectOf(rule, rule.fields, name).replace(/^[*#]$/, "Any value");
   const title = `${owner}${subject} is ${conditions}`;
   const troubles = [...problems, ...failuresOf(listed)]
     .map((text) => el("span", { class: "wrong" }, sentence(text)));
@@ -104,7 +107,7 @@ export const ruleList = (rules, device) => list(rules.map((listed) => {
     toast("The test message was delivered.");
   };
   return item(untrusted(title),
-    [receivers.map(({ name }) => name).join(", ") || "Only in this console",
+    [receivers.map((it) => it.name).join(", ") || "Only in this console",
       rule.when.raise_after_ms > 0 && `After ${duration(rule.when.raise_after_ms)}`, ...troubles],
     open_count > 0 && pill("bad", "Alarm"),
     hasRole("operator") && receivers.length > 0 && button("Test", test, "small"),

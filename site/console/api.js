@@ -21,6 +21,7 @@ import { parametersOf } from "../streams/readings.js";
  * @property {Newest[]} streams
  * @property {boolean} has_more_streams
  * @property {boolean} has_alarm
+ * @property {import("./received.js").Copy} [copy] only for the device of a partner
  * @property {import("./alarms.js").OpenAlarms} alarms not in the overview
  * @property {import("./alarms.js").Rule[]} rules not in the overview
  */
@@ -104,8 +105,10 @@ export const post = (path, body = {}) => call("POST", path, { body });
 /** @type {(path: string, query?: object) => Promise<any>} */
 export const remove = (path, query) => call("DELETE", path, { query });
 
-/** @param {string} name */
-export const devicePath = (name) => `devices/${encodeURIComponent(name)}`;
+/** The device of a partner has the name `PARTNER/DEVICE`. @param {string} name */
+export const devicePath = (name) => (name.includes("/")
+  ? `shared-devices/${name.split("/").map(encodeURIComponent).join("/")}`
+  : `devices/${encodeURIComponent(name)}`);
 
 /** @type {(name: string, body: object) => Promise<void>} */
 export const changeDevice = (name, body) => call("PATCH", devicePath(name), { body });

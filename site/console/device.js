@@ -11,6 +11,7 @@ import { History } from "./history.js";
 import { showNotice } from "./login.js";
 import { slot } from "./page.js";
 import { quantitiesOf } from "./quantities.js";
+import { copyNotice, copyPill } from "./received.js";
 import { rightList, rightsPath } from "./rights.js";
 import { askToSell, saleList } from "./sales.js";
 import { hasRole, mayChange } from "./session.js";
@@ -50,6 +51,7 @@ class DevicePage {
   #silence = el("section", { class: "panel" }, empty("No readings",
     "They appear here as soon as the device sends."));
   #alarms = slot(openAlarms);
+  #copy = slot((/** @type {Device["copy"]} */ copy) => copy && copyNotice(this.#device.name, copy));
   #ruleList = slot((/** @type {Rule[]} */ rules) => ruleList(rules, this.#device.name));
   #switches = slot((/** @type {Device["commands"]} */ commands) => this.#switchSection(commands));
   #settings = slot((/** @type {Device} */ device) => settings(device, this.#context.status));
@@ -81,28 +83,40 @@ class DevicePage {
   show() {
     const { page, name } = this.#context;
     const isOperator = hasRole("operator");
+    const isOwn = !this.#device.copy;
+    const isChangeable = isOwn && mayChange(this.#device);
     const hasSwitches = Object.keys(this.#device.commands).length > 0;
     this.#render();
     const remedy = hasRole("owner") ? `. \`weft device set ${name} --private\` ends that` : "";
-    page.show(this.#title, this.#alarms.element,
+    page.show(this.#title, this.#alarms.element, this.#copy.element,
       !this.#device.private && el("p", { class: "notice" },
         sentence(`this device is public, so each node has its readings${remedy}`)),
       isOperator && hasSwitches && this.#switches.element,
       this.#search, this.#silence, this.#history.element,
       el("div", { class: "columns" },
-        mayChange(this.#device) && !hasSwitches && this.#switches.element,
+        isChangeable && !hasSwitches && this.#switches.element,
         section("Alarms", isOperator
           && button("Set an alarm", () => askForAlarm(name, this.#history.quantities), "small"),
         this.#ruleList.element),
-        hasRole("owner") && this.#ownerSections(),
-        isOperator
+        isOwn && hasRole("owner") && this.#ownerSections(),
+        !isOwn && this.#shareSection(),
+        isOwn && isOperator
           && section("Rights", null, page.list(rightsPath(name), (all) => rightList(name, all))),
-        mayChange(this.#device) && section("Settings", null, this.#settings.element)));
+        isChangeable && section("Settings", null, this.#settings.element)));
     const reload = page.poll(POLL_MS, async () => {
       this.#device = await get(devicePath(name), { filter: this.#search.value.trim() });
       this.#render();
     });
     this.#search.addEventListener("input", reload);
+  }
+
+  #shareSection() {
+    const { page, name } = this.#context;
+    /** @param {import("./shares.js").Share} share */
+    const isThis = ({ device, partner, received }) =>
+      received && name === `${partner}/${device === "*" ? name.split("/")[1] : device}`;
+    return section("Shared with you", null,
+      page.list("shares", (shares) => shareList(shares.filter(isThis), name)));
   }
 
   #ownerSections() {
@@ -127,12 +141,14 @@ class DevicePage {
   #render() {
     const device = this.#device;
     refresh(this.#title, el("h1", {}, titleOf(device)),
-      pill("", device.private ? "Private" : "Public"),
+      device.copy ? [pill("", "Shared"), copyPill(device.copy)]
+        : pill("", device.private ? "Private" : "Public"),
       !device.enabled && pill("warn", device.removed ? "Removed" : "Disabled"));
     if (device.has_more_streams) this.#search.hidden = false;
     this.#silence.hidden = device.streams.length > 0;
     this.#history.show(quantitiesOf(device.streams));
     this.#alarms.show(describeAlarms(device.alarms, [device]));
+    this.#copy.show(device.copy);
     this.#ruleList.show(device.rules);
     this.#switches.show(device.commands);
     this.#settings.show({ ...device, streams: [] });

@@ -10,6 +10,7 @@ import { button, note } from "./forms.js";
 import { askForImport } from "./imports.js";
 import { slot } from "./page.js";
 import { quantitiesOf, quantityParts } from "./quantities.js";
+import { copyPill } from "./received.js";
 import { hasRole } from "./session.js";
 import { switches } from "./switches.js";
 import { causeOf, counted, deviceHref, sentence, titleOf, when } from "./wording.js";
@@ -80,7 +81,8 @@ function tile(name) {
     element.classList.toggle("alarmed", device.has_alarm);
     refresh(head, el("h2", {}, el("a", { href: deviceHref(name) }, titleOf(device))),
       device.has_alarm && pill("bad", "Alarm"), !device.enabled && pill("warn", "Disabled"),
-      !device.private && pill("", "Public"));
+      !device.private && pill("", "Public"),
+      device.copy && (copyPill(device.copy) || pill("", "Shared")));
     const quantities = quantitiesOf(device.streams).slice(0, TILE_VALUES);
     refresh(values, quantities.map((it) => el("div", { class: "quantity" }, quantityParts(it))),
       !quantities.length && note("No reading yet"));

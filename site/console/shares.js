@@ -6,7 +6,8 @@ import { get, post, remove } from "./api.js";
 import {
   ask, button, checkbox, field, item, linkToPass, list, menu, note, notices, toast,
 } from "./forms.js";
-import { when } from "./wording.js";
+import { choiceButton, copyPill } from "./received.js";
+import { deviceHref, when } from "./wording.js";
 
 /**
  * @typedef {object} Share
@@ -19,6 +20,7 @@ import { when } from "./wording.js";
  * @property {number | null} since
  * @property {number | null} until
  * @property {string | null} commands
+ * @property {import("./received.js").Copy} [copy]
  */
 
 const DAY_MS = 86_400_000;
@@ -30,7 +32,8 @@ const HISTORIES = [["", "From now on"], ["1", "Also the last day"], ["7", "Also 
 
 /** @type {(shares: Share[], device?: string) => HTMLElement} */
 export const shareList = (shares, device) => list(shares.map((share) => {
-  const { partner, received, since, until, commands } = share;
+  const { partner, received, since, until, commands, copy } = share;
+  const fullName = `${partner}/${share.device}`;
   const who = share.link ? share.guest ?? "A guest" : partner;
   const subject = share.device === "*" ? "All devices" : share.device;
   const title = share.device === device ? who : `${subject} ${received ? "from" : "with"} ${who}`;
@@ -44,9 +47,10 @@ export const shareList = (shares, device) => list(shares.map((share) => {
     await remove("shares", { device: share.device, with: partner });
     toast(`${who} no longer has access.`);
   };
-  return item(untrusted(title),
-    [rights.filter(Boolean).join(" · "),
-      received && el("code", {}, `weft read '${partner}/${share.device}/#'`)],
+  const isShown = copy && !["unaccepted", "declined"].includes(copy.state) && !device;
+  const link = isShown && el("a", { href: deviceHref(fullName) }, untrusted(title));
+  return item(link || untrusted(title), [rights.filter(Boolean).join(" · ")],
+    !device && copyPill(copy), choiceButton(fullName, copy),
     share.suspended && pill("warn", "Suspended"),
     !received && share.device !== "*" && button("End", end, "small"));
 }), "Nothing is shared. A guest needs only a link, which ends when you say so.");

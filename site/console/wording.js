@@ -40,8 +40,12 @@ export const titleOf = ({ name, shown_name }) => untrusted(shown_name ?? name);
 /** @param {string} stream */
 export const deviceOf = (stream) => stream.split("/")[0];
 
-/** The name of a stream without its device. @param {string} stream */
-export const topicOf = (stream) => stream.slice(stream.indexOf("/") + 1);
+/**
+ * The name of a stream without its device. That of a partner has two levels.
+ * @type {(stream: string, device?: string) => string}
+ */
+export const topicOf = (stream, device = deviceOf(stream)) =>
+  (stream.startsWith(`${device}/`) ? stream.slice(device.length + 1) : stream);
 
 /** @type {(name: string, stream?: string) => string} */
 export const deviceHref = (name, stream) =>

@@ -43,6 +43,7 @@ static ASSETS: &[Asset] = &assets![
     "partners.js" SCRIPT,
     "payment.js" SCRIPT,
     "quantities.js" SCRIPT,
+    "received.js" SCRIPT,
     "rights.js" SCRIPT,
     "sales.js" SCRIPT,
     "session.js" SCRIPT,

@@ -11,6 +11,7 @@
 //! alarms.json      alarm rules and their reports           members.toml  cards of all sites
 //! rights.toml      the tokens and Grants that each device has inherited, or has not
 //! backups.toml     public half of the backup key, and the schedule
+//! shared/          copies of the devices of partners       received.toml accepted shares
 //! abandoned/       ledgers that the site has left after a second history
 //! ```
 
@@ -21,6 +22,8 @@ use std::{
 };
 
 use weft_sdk::{Error, site::finder};
+
+pub(crate) const SHARED: &str = "shared";
 
 const LOCK_FILE: &str = "site.lock";
 
@@ -242,6 +245,15 @@ impl Folder {
 
     pub(crate) fn rights(&self) -> PathBuf {
         self.0.join("rights.toml")
+    }
+
+    /// The copies of shared devices. No backup has them.
+    pub(crate) fn shared(&self) -> PathBuf {
+        self.0.join(SHARED)
+    }
+
+    pub(crate) fn received(&self) -> PathBuf {
+        self.0.join("received.toml")
     }
 
     pub(crate) fn sales(&self) -> PathBuf {

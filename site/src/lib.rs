@@ -41,6 +41,7 @@ mod pages;
 mod public_url;
 mod reach;
 mod readings;
+mod received;
 pub mod rejoined;
 pub mod renewal;
 pub mod restore;

@@ -14,7 +14,7 @@ use weft_client::host::Currency;
 use weft_gateway::config::{AddedConfig, ProofInterval};
 use weft_node::{
     NodeSettings, Setting,
-    config::{self, Readers, added::Extended},
+    config::{self, ByteSize, Readers, added::Extended},
 };
 use weft_sdk::{
     Error,
@@ -25,6 +25,7 @@ use crate::{
     access::local::{self, LocalNetwork},
     folder::{Folder, read_optional, write_secret},
     public_url::{self, PublicUrl},
+    received,
     sockets::{Transport, everywhere},
     tls,
 };
@@ -222,11 +223,12 @@ impl SiteSettings {
 
     fn change_part(&mut self, key: &str, value: &str) -> Result<(), Error> {
         let is_of_part = key.starts_with("node.") || key.starts_with("gateway.");
-        let is_of_site = [local::SETTING, public_url::SETTING].contains(&key);
+        let is_of_site =
+            [local::SETTING, public_url::SETTING, received::LIMIT_SETTING].contains(&key);
         if !(is_of_part || is_of_site) || FIXED.contains(&key) {
             return Err(Error::usage(format!("a site has no setting {key} to change")).next(
                 "write ports.NAME with http, https, mqtt, mqtts, coap, peers, readers or buyers, \
-                 public_url, access.local, or a setting of a part, such as \
+                 public_url, access.local, shared.disk_max, or a setting of a part, such as \
                  gateway.queue.proof_interval",
             ));
         }
@@ -272,6 +274,7 @@ impl SiteSettings {
         }
         self.value_of(public_url::SETTING).map(str::parse::<PublicUrl>).transpose()?;
         self.local_network()?;
+        self.shared_limit()?;
         self.node(folder)?;
         self.gateway(folder).map(drop)
     }
@@ -279,6 +282,17 @@ impl SiteSettings {
     /// [`Self::check`] refuses an invalid value.
     pub(crate) fn public_url(&self) -> Option<PublicUrl> {
         self.value_of(public_url::SETTING)?.parse().ok()
+    }
+
+    /// The size of all copies of shared devices.
+    pub(crate) fn shared_limit(&self) -> Result<ByteSize, Error> {
+        let key = received::LIMIT_SETTING;
+        let Some(value) = self.value_of(key) else { return Ok(received::LIMIT_DEFAULT) };
+        let limit = value.parse::<ByteSize>().ok().filter(|limit| limit.0 >= 1_000_000);
+        limit.ok_or_else(|| {
+            Error::usage(format!("invalid size {value:?} for {key}"))
+                .next("write at least 1MB, such as 10GB")
+        })
     }
 
     pub(crate) fn local_network(&self) -> Result<LocalNetwork, Error> {
@@ -424,6 +438,6 @@ mod tests {
         assert_eq!(settings.host.as_deref(), Some("farm.example.org"));
         assert_eq!(settings.ports, SitePorts { mqtt: 1884, peers: 4810, ..DEFAULT_PORTS });
         let disk_max = settings.node(&folder).unwrap().node.disk_max;
-        assert_eq!(disk_max, Some(config::ByteSize(2_000_000_000)));
+        assert_eq!(disk_max, Some(ByteSize(2_000_000_000)));
     }
 }

@@ -47,6 +47,7 @@ use crate::{
     members::{self, Members, Network},
     owner::{self, Signer},
     public_url::PublicUrl,
+    received::{self, Received},
     renewal::{self, Renewal},
     restore,
     rights::Rights,
@@ -115,6 +116,7 @@ pub struct Site {
     pub(crate) sales: Arc<Sales>,
     pub(crate) rights: Arc<Rights>,
     pub(crate) imports: Imports,
+    pub(crate) received: Arc<Received>,
     /// One permit, because a report can take some hundred megabytes of memory.
     pub(crate) reports: tokio::sync::Semaphore,
     /// One permit for each open read of rows.
@@ -217,6 +219,7 @@ impl Site {
             renewal: Renewal::open(&plan.folder)?,
             signers: Signers::default(),
             rights: Rights::open(&plan, node, sales.clone())?,
+            received: Received::open(&plan)?,
             sales,
             reads: Arc::new(tokio::sync::Semaphore::new(crate::readings::READS_MAX)),
             links: tokio::sync::Semaphore::new(1),
@@ -265,6 +268,7 @@ impl Site {
             host.certificate.clone_from(&self.certificate);
             host.rules = Some(Arc::new(GatewayRules(self.clone())));
             host.opens_private = true;
+            host.shared = Some(self.received.copies.clone());
             host.rights = Some(self.rights.clone());
             host.retain = RetainMode::Flagged;
             host.counter = Some(self.counter.clone());
@@ -289,7 +293,7 @@ impl Site {
         let addresses = gateway.addresses();
         let ports = match &self.plan.role {
             Role::Lasting(settings) => {
-                node.add_series(gateway.live().series());
+                node.add_series(self.received.copies.series_with(gateway.live().series()));
                 settings.ports
             }
             Role::Demo => SitePorts {
@@ -371,6 +375,7 @@ impl Site {
             never = Box::pin(backup::schedule::run(self)) => never,
             never = Box::pin(credentials::run(self)) => never,
             never = Box::pin(owner::run(self)), if self.settings().is_ok() => never,
+            never = Box::pin(received::run(self)), if self.settings().is_ok() => never,
         }
     }
 

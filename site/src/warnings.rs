@@ -132,6 +132,7 @@ pub(crate) async fn of_running(site: &Site) -> Result<Vec<String>, Error> {
     warnings.extend(crate::tls::warning(folder, settings));
     warnings.extend(only_copy(site, settings).await?);
     warnings.extend(crate::members::of_members(site).await?);
+    warnings.extend(site.received.warnings());
     let validators = site.node_client().network().await?.config.decoded().committee.len();
     warnings.extend(committee::warning(site).await?);
     if matches!(validators, 2 | 3) {

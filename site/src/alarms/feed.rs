@@ -30,7 +30,11 @@ const GATHERED_MESSAGES: u32 = 128;
 
 /// The positions after all present readings.
 pub(super) async fn end_positions(site: &Site) -> Result<Positions, Error> {
-    Ok(Positions { private: follow(site, None).await?.position(), public: ledger_end(site).await? })
+    Ok(Positions {
+        private: follow(site, None).await?.position(),
+        public: ledger_end(site).await?,
+        shared: super::shared::end_position(site),
+    })
 }
 
 pub(super) async fn follow_private(site: &Site) -> Result<Infallible, Error> {

@@ -14,6 +14,7 @@ mod index;
 mod mail;
 mod outbox;
 mod receiver;
+mod shared;
 mod state;
 mod store;
 mod tasks;
@@ -38,6 +39,7 @@ pub use self::{
 pub(crate) use self::{
     erasures::{forget_erased, forget_erased_in},
     feed::rewind,
+    shared::{SharedErasures, forget_shared},
     store::AlarmStore,
     tasks::{run, stop},
 };
@@ -47,10 +49,11 @@ pub(crate) async fn add(site: &Site, new: NewRule) -> Result<ListedRule, Error> 
     new.check()?;
     let definition = new.rule.clone();
     let devices = feed::devices(site, &definition).await?;
-    if devices.is_empty() {
+    if devices.is_empty() && !shared::has_device(site, &definition) {
         let cause = format!("{} belongs to no device of this site", definition.stream);
         return Err(Error::new(ErrorKind::NotFound, cause).next(
-            "`weft device list` shows the names; `weft watch` also covers the streams of others",
+            "`weft device list` and `weft share` show the names; `weft watch` also covers the \
+             streams of others",
         ));
     }
     // The owner may have accepted a signer a moment ago, and a rule reads the past only once.

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use weft_gateway::device::DeviceProblem;
+use weft_gateway::{device::DeviceProblem, shared::names_partner};
 use weft_sdk::{Decoded, Error, ErrorKind};
 use weft_watch::{Clock, Erasures, LedgerTime, Monitor, Report, SERIES_MAX, Sample};
 
@@ -43,12 +43,18 @@ pub(super) struct State {
     index: Option<RuleIndex>,
 }
 
-/// The places of the next readings in both sources.
+/// The places of the next readings in all sources.
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Positions {
     pub(super) private: u64,
     pub(super) public: LedgerPosition,
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(super) shared: u64,
+}
+
+const fn is_zero(position: &u64) -> bool {
+    *position == 0
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -160,8 +166,30 @@ impl State {
         arrived: Option<u64>,
         decode: impl FnOnce() -> Vec<Decoded>,
     ) {
+        self.route(stream, arrived, decode, |_| true);
+    }
+
+    /// Takes one message of a shared device, for the rules that name its partner.
+    pub(super) fn handle_shared_message(
+        &mut self,
+        stream: &str,
+        arrived: u64,
+        decode: impl FnOnce() -> Vec<Decoded>,
+    ) {
+        self.route(stream, Some(arrived), decode, |rule| names_partner(&rule.stream, stream));
+    }
+
+    fn route(
+        &mut self,
+        stream: &str,
+        arrived: Option<u64>,
+        decode: impl FnOnce() -> Vec<Decoded>,
+        covers: impl Fn(&Definition) -> bool,
+    ) {
         let definitions = self.rules.iter().map(|rule| &rule.definition);
-        let selections = self.index.get_or_insert_with(|| RuleIndex::new(definitions)).find(stream);
+        let index = self.index.get_or_insert_with(|| RuleIndex::new(definitions));
+        let mut selections = index.find(stream);
+        selections.retain(|it| self.rules.get(it.rule).is_some_and(|it| covers(&it.definition)));
         if selections.is_empty() {
             return;
         }

@@ -8,7 +8,7 @@ use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 use weft_sdk::Error;
 
-use super::{delivery::Delivery, erasures, feed, now, receiver::Receiver};
+use super::{delivery::Delivery, erasures, feed, now, receiver::Receiver, shared};
 use crate::{site::Site, warnings};
 
 /// Interval at which deadlines pass, and new reports are stored and released.
@@ -39,6 +39,7 @@ pub(crate) async fn run(site: &Site) -> Infallible {
             _ = has_rules.wait_for(|has_rules| !has_rules) => {}
             never = repeat("private", || follow_private(site)) => match never {},
             never = repeat("public", || feed::follow_public(site)) => match never {},
+            never = repeat("shared", || shared::follow(site)) => match never {},
             never = start_rules(site) => match never {},
             never = erasures::follow(site) => match never {},
             never = keep_time(site) => match never {},

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use serde::Serialize;
-use weft_sdk::Tags;
+use weft_gateway::shared::names_partner;
+use weft_sdk::{Tags, site::sales::device_of};
 use weft_watch::{OpenAlarm, Rules};
 
 use super::definition::ListedRule;
@@ -26,6 +27,8 @@ pub(crate) struct OpenAlarms {
 struct AlarmWithConditions {
     #[serde(flatten)]
     alarm: OpenAlarm,
+    /// `PARTNER/DEVICE` for a shared one.
+    device: String,
     when: Rules,
 }
 
@@ -43,9 +46,18 @@ pub(crate) fn open_alarms(site: &Site, prefix: &str) -> OpenAlarms {
     for rule in state.rules() {
         for alarm in rule.monitor.open_alarms().filter(|it| it.sensor.stream.starts_with(prefix)) {
             open.count += 1;
-            open.devices.extend(alarm.sensor.stream.split('/').next().map(str::to_owned));
+            let stream = &alarm.sensor.stream;
+            let device = match site.received.copies.device_of(stream) {
+                Some(shared) => shared.full_name(),
+                None => device_of(stream).to_owned(),
+            };
+            open.devices.insert(device.clone());
             if open.first.len() < ALARMS_MAX {
-                open.first.push(AlarmWithConditions { alarm, when: rule.definition.when.clone() });
+                open.first.push(AlarmWithConditions {
+                    alarm,
+                    device,
+                    when: rule.definition.when.clone(),
+                });
             }
         }
     }
@@ -55,9 +67,13 @@ pub(crate) fn open_alarms(site: &Site, prefix: &str) -> OpenAlarms {
 /// The rules that name the device of `prefix`, or match one of its `streams`. Each one counts only
 /// the open alarms of that device.
 pub(crate) fn rules_of(site: &Site, prefix: &str, streams: &[&str]) -> Vec<ListedRule> {
+    let is_shared = site.received.copies.device_of(prefix).is_some();
     let state = site.alarms.state();
     let matching = state.rules().iter().filter(|rule| {
         let rule = &rule.definition;
+        if is_shared && !names_partner(&rule.stream, prefix) {
+            return false;
+        }
         rule.stream.starts_with(prefix)
             || rule.filter().is_ok_and(|filter| {
                 filter.has_wildcard() && streams.iter().any(|stream| filter.matches(stream))

@@ -149,6 +149,9 @@ async fn selects_private_streams(site: &Site, uri: &Uri) -> Result<bool, Error> 
     if is_for_ledger || wildcard_filter(device_of(stream)).is_some() {
         return Ok(false);
     }
+    if !readings::shared::streams(site, &filter).await?.is_empty() {
+        return Ok(true);
+    }
     let devices = readings::devices(site, &filter).await?;
     Ok(!StreamSearch::new(&filter, &devices, Scope::Private).run(site).await?.is_empty())
 }
@@ -166,7 +169,9 @@ impl Selection {
     async fn open(&self, site: &Arc<Site>) -> Result<Rows, Error> {
         let filter = parse_filter(&self.stream)?;
         let device = device_of(&self.stream);
+        let is_shared = !readings::shared::streams(site, &filter).await?.is_empty();
         let devices = match wildcard_filter(device) {
+            _ if is_shared => Vec::new(),
             Some(_) => readings::devices(site, &filter).await?,
             None => vec![find_record(site, device).await?],
         };

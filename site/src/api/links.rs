@@ -79,6 +79,7 @@ pub(super) async fn give(
         until,
         commands: request.commands,
         grants,
+        copy: None,
     };
     Ok(Json(NewLink { share, url }))
 }

@@ -23,6 +23,7 @@ mod logins;
 mod overview;
 mod partners;
 pub(crate) mod readings;
+mod received;
 mod renewal;
 mod reports;
 pub(crate) mod rights;
@@ -156,6 +157,8 @@ fn routes() -> Vec<Route> {
         Route::new(Method::GET, "/tokens", tokens::list),
         Route::new(Method::DELETE, "/tokens/{name}", tokens::remove),
         Route::new(Method::POST, "/shares/confirmation", shares::confirm),
+        Route::new(Method::GET, "/shared-devices/{partner}/{name}", overview::show_shared),
+        Route::new(Method::POST, "/shares/acceptances", received::choose),
         Route::new(Method::POST, "/sales", sales::store),
         Route::new(Method::GET, "/sales", sales::list),
         Route::new(Method::DELETE, "/sales", sales::end),

@@ -10,9 +10,13 @@ use axum::{
 };
 use serde::{Deserialize, Serialize};
 use weft_client::host::{content::NamedValue, machine_time};
-use weft_gateway::live::LiveQuery;
+use weft_gateway::{live::LiveQuery, shared::SharedDevice};
 use weft_registry::{CommandDefinition, CommandName, DeviceRecord};
-use weft_sdk::{Error, Tags, site::rows::SiteRow};
+use weft_sdk::{
+    Error, ErrorKind, Tags,
+    site::api::{CopyState, CopyStatus},
+    site::rows::SiteRow,
+};
 
 use super::{Answer, devices::find_record, readings::parse_filter};
 use crate::{
@@ -76,6 +80,9 @@ struct DeviceSummary {
     commands: BTreeMap<CommandName, CommandDefinition>,
     streams: Vec<NewestReading>,
     has_more_streams: bool,
+    /// Only for the device of a partner.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    copy: Option<CopyStatus>,
 }
 
 #[derive(Serialize)]
@@ -104,17 +111,29 @@ pub(super) async fn list(
         let mut names = record.shown_name.as_deref().into_iter().chain([record.name.as_str()]);
         is_listed && names.any(|name| selection.matches(name))
     });
-    let total = records.len();
+    let mut shared = site.received.copies.devices();
+    shared.retain(|device| selection.matches(&device.full_name()));
+    let total = records.len() + shared.len();
+    // The devices of partners follow the own ones, and only their names have a slash.
+    if selection.after.contains('/') {
+        records.clear();
+        shared.retain(|device| selection.is_later(&device.full_name()));
+    }
     records.retain(|record| selection.is_later(record.name.as_str()));
-    let has_more = records.len() > PAGE_DEVICES;
+    let has_more = records.len() + shared.len() > PAGE_DEVICES;
 
     let alarms = views::open_alarms(&site, "");
     let mut devices = Vec::new();
     for record in records.into_iter().take(PAGE_DEVICES) {
         let mut device = summarize(&site, record, &Selection::default(), PAGE_ITEMS).await?;
         device.commands = device.commands.into_iter().take(PAGE_ITEMS).collect();
-        device.has_alarm = alarms.devices.contains(&device.name);
         devices.push(device);
+    }
+    for device in shared.iter().take(PAGE_DEVICES - devices.len()) {
+        devices.push(summarize_shared(&site, device, &Selection::default(), PAGE_ITEMS).await);
+    }
+    for device in &mut devices {
+        device.has_alarm = alarms.devices.contains(&device.name);
     }
     let next = if has_more { devices.last().map(|last| last.name.clone()) } else { None };
     Ok(Json(Overview { devices, total, next, alarms }))
@@ -128,16 +147,33 @@ pub(super) async fn show(
 ) -> Answer<DeviceDetails> {
     let Query(selection) = selection.map_err(Error::usage)?;
     let record = find_record(&site, &name).await?;
-    let mut summary = summarize(&site, record, &selection, STREAMS_MAX).await?;
-    let prefix = format!("{name}/");
-    let alarms = views::open_alarms(&site, &prefix);
+    Ok(Json(add_alarms(&site, summarize(&site, record, &selection, STREAMS_MAX).await?)))
+}
+
+pub(super) async fn show_shared(
+    State(site): State<Arc<Site>>,
+    Path((partner, name)): Path<(String, String)>,
+    selection: Result<Query<Selection>, QueryRejection>,
+) -> Answer<DeviceDetails> {
+    let Query(selection) = selection.map_err(Error::usage)?;
+    let device =
+        site.received.copies.device_of(&format!("{partner}/{name}/")).ok_or_else(|| {
+            let cause = format!("the site has no copy of a device {name:?} of {partner:?}");
+            Error::new(ErrorKind::NotFound, cause).next("`weft share` lists all shares")
+        })?;
+    Ok(Json(add_alarms(&site, summarize_shared(&site, &device, &selection, STREAMS_MAX).await)))
+}
+
+fn add_alarms(site: &Site, mut summary: DeviceSummary) -> DeviceDetails {
+    let prefix = format!("{}/", summary.name);
+    let alarms = views::open_alarms(site, &prefix);
     summary.has_alarm = !alarms.devices.is_empty();
     let streams = Vec::from_iter(summary.streams.iter().map(|it| it.stream.as_str()));
-    let rules = views::rules_of(&site, &prefix, &streams);
+    let rules = views::rules_of(site, &prefix, &streams);
     for NewestReading { stream, tags, values, limits, .. } in &mut summary.streams {
         limits.extend(values.iter().map(|it| views::limits_of(&rules, stream, tags, &it.name)));
     }
-    Ok(Json(DeviceDetails { summary, alarms, rules }))
+    DeviceDetails { summary, alarms, rules }
 }
 
 async fn summarize(
@@ -146,8 +182,9 @@ async fn summarize(
     selection: &Selection,
     streams_max: usize,
 ) -> Result<DeviceSummary, Error> {
-    let mut streams = newest_readings(site, &record, selection, streams_max + 1).await?;
-    streams.sort_by(|a, b| a.stream.cmp(&b.stream).then(a.tags.cmp(&b.tags)));
+    let own = slice::from_ref(&record);
+    let mut streams =
+        newest_readings(site, record.name.as_str(), own, selection, streams_max + 1).await?;
     let has_more_streams = streams.len() > streams_max;
     streams.truncate(streams_max);
     Ok(DeviceSummary {
@@ -160,22 +197,55 @@ async fn summarize(
         commands: record.commands.map(|set| set.commands).unwrap_or_default(),
         streams,
         has_more_streams,
+        copy: None,
     })
+}
+
+async fn summarize_shared(
+    site: &Site,
+    device: &SharedDevice,
+    selection: &Selection,
+    streams_max: usize,
+) -> DeviceSummary {
+    let name = device.full_name();
+    let mut copy = site.received.status(&device.partner, &device.name);
+    // A damaged copy must not take the page of the own devices down.
+    let found = newest_readings(site, &name, &[], selection, streams_max + 1).await;
+    let mut streams = found.unwrap_or_else(|error| {
+        copy.state = CopyState::Failed;
+        copy.problem = Some(error.cause().to_owned());
+        Vec::new()
+    });
+    let has_more_streams = streams.len() > streams_max;
+    streams.truncate(streams_max);
+    DeviceSummary {
+        name,
+        shown_name: None,
+        enabled: true,
+        removed: false,
+        private: true,
+        has_alarm: false,
+        commands: BTreeMap::new(),
+        streams,
+        has_more_streams,
+        copy: Some(copy),
+    }
 }
 
 /// The newest reading of the first `count` streams, and for a private one of each set of tags.
 async fn newest_readings(
     site: &Site,
-    record: &DeviceRecord,
+    device: &str,
+    records: &[DeviceRecord],
     selection: &Selection,
     count: usize,
 ) -> Result<Vec<NewestReading>, Error> {
-    let filter = parse_filter(&format!("{}/*", record.name))?;
+    let filter = parse_filter(&format!("{device}/*"))?;
     let search = StreamSearch {
         is_wanted: &|name| selection.matches(name),
         after: &selection.after,
         limit: count,
-        ..StreamSearch::new(&filter, slice::from_ref(record), Scope::Devices)
+        ..StreamSearch::new(&filter, records, Scope::Devices)
     };
     let of_stream = LiveQuery { last: Some(1), ..LiveQuery::default() };
     let of_series = LiveQuery { per_series: true, rows_max: STREAMS_MAX, ..of_stream.clone() };
@@ -183,7 +253,7 @@ async fn newest_readings(
     for stream in search.run(site).await? {
         let mut rows = newest(site, &stream, &of_stream.clone().into()).await?;
         // Beyond the limits of such a query, the stream keeps its one newest reading.
-        if stream.has_private
+        if (stream.has_private || stream.is_shared)
             && rows.iter().any(|row| !row.decoded.series().tags.is_empty())
             && let Ok(all) = newest(site, &stream, &of_series.clone().into()).await
         {
@@ -191,6 +261,7 @@ async fn newest_readings(
         }
         found.extend(rows.into_iter().map(NewestReading::new));
     }
+    found.sort_by(|a, b| a.stream.cmp(&b.stream).then(a.tags.cmp(&b.tags)));
     Ok(found)
 }
 

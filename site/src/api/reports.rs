@@ -71,15 +71,24 @@ pub(super) async fn make(
     let _permit = site.reports.try_acquire().map_err(|_| {
         Error::new(ErrorKind::Unreachable, "the site is making another report").next("retry soon")
     })?;
-    let unproved = prove_waiting(&site).await.err();
+    let shared = site.received.source_of(&request.stream);
+    let is_shared = shared.is_some();
+    let unproved = if is_shared { None } else { prove_waiting(&site).await.err() };
     let client = site.client.internal();
     // After a recovery file, proofs begin at the committee that the owner has trusted for the site.
     let trusted = site.plan.registry.with_file_name(TRUSTED_FILE);
     let trusted = trusted.exists().then_some(trusted.as_path());
-    let making = Box::pin(client.report(&request.stream, &times, trusted, options));
-    let ReportFile { report, html, mut notes, .. } = making.await?;
+    let made = match shared {
+        // The owner's gateway supplies the evidence, so the report has its present erasures.
+        Some((stream, place)) => {
+            Box::pin(client.shared_report(&stream, place, &times, trusted, options)).await
+        }
+        None => Box::pin(client.report(&request.stream, &times, trusted, options)).await,
+    };
+    let ReportFile { report, html, mut notes, .. } = made?;
     notes.extend(unproved.map(|error| format!("note: {}", error.cause())));
-    let stream = report.evidence.stream.replace(|one: char| !one.is_alphanumeric(), "-");
+    let stream = if is_shared { &request.stream } else { &report.evidence.stream };
+    let stream = stream.replace(|one: char| !one.is_alphanumeric(), "-");
     let name = format!("{stream}-{}.html", report.settings.clock.day(report.settings.period.from));
     Ok(Json(MadeReport { name, notes, report, html }))
 }

@@ -120,6 +120,7 @@ pub(super) async fn give(
         until,
         commands,
         grants,
+        copy: None,
     };
     Ok(Json(Changed { value, notes }))
 }
@@ -133,7 +134,12 @@ pub(super) async fn list(
     let received = grants_to(&site, &site.owner).await?;
     let mut shares = if login.role.is_owner() { given(&site).await? } else { Vec::new() };
     for member in roster.admitted() {
-        shares.extend(group(&site, &received, &member.card.owner, &member.name).await?);
+        for mut share in group(&site, &received, &member.card.owner, &member.name).await? {
+            if share.since.is_some() && share.device != ALL_DEVICES {
+                share.copy = Some(site.received.status(&share.partner, &share.device));
+            }
+            shares.push(share);
+        }
     }
     Ok(Json(shares))
 }
@@ -291,7 +297,7 @@ pub(crate) async fn given_to(
 }
 
 /// The Grants in force to `receiver`.
-async fn grants_to(site: &Site, receiver: &str) -> Result<Vec<Grant>, Error> {
+pub(crate) async fn grants_to(site: &Site, receiver: &str) -> Result<Vec<Grant>, Error> {
     let node = site.node_client();
     let page = async |after: Option<String>| node.grants_to(receiver, after.as_deref(), PAGE).await;
     in_force(site, page).await
@@ -351,6 +357,7 @@ async fn group(
             until: ends.collect::<Option<Vec<_>>>().and_then(|ends| ends.into_iter().max()),
             commands: with(Actions::COMMAND).next().map(|grant| grant.rights.scope.to_string()),
             grants: grants.iter().map(|grant| grant.id.to_string()).collect(),
+            copy: None,
         });
     }
     Ok(shares)

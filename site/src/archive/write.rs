@@ -71,17 +71,19 @@ impl Backup {
     }
 
     /// Takes a snapshot of `folder`, and then copies its entry `records`, which can be newer.
+    /// Leaves out the entry `omitted`.
     ///
     /// A snapshot keeps each file open, and needs a pause between their changes.
     pub(crate) fn take_with_records(
         kind: &str,
         folder: &Path,
         records: &Path,
+        omitted: &Path,
     ) -> Result<Self, Error> {
         let path = resolve(folder).map_err(unreadable)?;
         let name = path.file_name().map_or("_".into(), |name| name.to_string_lossy().into_owned());
         OpenFiles::of_process();
-        let entries = snapshot_without(&path, records).map_err(unreadable)?;
+        let entries = snapshot_without(&path, &[records, omitted]).map_err(unreadable)?;
         let time = machine_time().as_millis();
         let records = CopiedRecords::of(&path, records).map_err(unreadable)?;
         let places = vec![Place { name, path, is_registry: false }];
@@ -312,11 +314,11 @@ impl Draft {
 }
 
 /// A snapshot of all entries of `folder` but one, without an entry for the folder itself.
-fn snapshot_without(folder: &Path, omitted: &Path) -> io::Result<Vec<SnapshotEntry>> {
+fn snapshot_without(folder: &Path, omitted: &[&Path]) -> io::Result<Vec<SnapshotEntry>> {
     for _ in 0..LISTINGS_MAX {
         let mut names = children(folder)?;
         let listed = names.clone();
-        names.retain(|name| name != omitted);
+        names.retain(|name| !omitted.contains(&name.as_path()));
         let entries = snapshot_files(&Vec::from_iter(names.iter().map(|name| folder.join(name))));
         if children(folder)? != listed {
             continue;

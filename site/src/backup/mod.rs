@@ -255,8 +255,10 @@ fn snapshot(folder: &Folder) -> Result<Backup, Error> {
     let gateway = settings.gateway(folder)?;
     let (_, _registry_lock) = GatewayFiles::of(&gateway).all().map_err(Error::usage)?;
     // Each payment changes this folder, and an id that is newer than the ledger does no harm.
-    let mut backup =
-        Backup::take_with_records(KIND, folder.path(), Path::new("owner.key.changes"))?;
+    let records = Path::new("owner.key.changes");
+    // No erasure of a partner would reach a backup. A restored site fetches the copies again.
+    let omitted = Path::new(crate::folder::SHARED);
+    let mut backup = Backup::take_with_records(KIND, folder.path(), records, omitted)?;
     // These open the running site, and a restored one creates its own.
     for token in [folder.local_login(), OperatorToken::beside(&folder.registry()).path()] {
         backup.leave_out(token.strip_prefix(folder.path()).unwrap_or(&token));

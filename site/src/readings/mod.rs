@@ -5,6 +5,7 @@
 //! rows      the readings of such streams by time, for a range of any size
 //! newest    the last readings of one stream, or of each of its series
 //! public    the source for public readings: the ledger
+//! shared    the source for the devices of partners: the site's copies
 //! ```
 //!
 //! The source for private readings is [`weft_gateway::live`], with the queue and the private store.
@@ -16,6 +17,7 @@
 mod newest;
 mod public;
 mod rows;
+pub(crate) mod shared;
 mod streams;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -17,6 +17,9 @@ pub(crate) async fn newest(
     query: &RowQuery,
 ) -> Result<Vec<SiteRow>, Error> {
     let selection = &query.selection;
+    if stream.is_shared {
+        return super::shared::newest(site, &stream.name, selection).await;
+    }
     let mut private = Vec::new();
     if stream.has_private {
         let page = site.parts()?.live.read(&stream.name, selection.clone()).await;

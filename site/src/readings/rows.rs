@@ -43,6 +43,7 @@ struct SharedSorter(Arc<Mutex<Sorter<RowKey, SiteRow>>>);
 /// Rows of one stream that are not loaded yet.
 enum Part {
     Private(LivePart),
+    Shared(LivePart),
     Public(Box<PublicPages>),
 }
 
@@ -116,6 +117,12 @@ impl Rows {
             state.lost.extend(outline.lost.iter().map(|chunks| (chunks.start, chunks.end)));
             outline.parts.into_iter().for_each(|part| self.add_part(number, Part::Private(part)));
         }
+        if stream.is_shared {
+            let outline = self.site.received.copies.outline(&stream.name, &self.query.selection);
+            let outline = outline.await.map_err(failure)?;
+            state.erased.extend(outline.erased.iter().map(|span| (span.start, span.end)));
+            outline.parts.into_iter().for_each(|part| self.add_part(number, Part::Shared(part)));
+        }
         self.streams.push(state);
 
         if self.query.selection.last.is_some() {
@@ -130,7 +137,7 @@ impl Rows {
 
     fn add_part(&mut self, stream: usize, part: Part) {
         let earliest = match &part {
-            Part::Private(part) => part.earliest,
+            Part::Private(part) | Part::Shared(part) => part.earliest,
             Part::Public(pages) if pages.has_more => pages.earliest,
             Part::Public(_) => return,
         };
@@ -152,6 +159,14 @@ impl Rows {
                     self.add_part(stream, Part::Private(rest));
                 }
                 self.sort(stream, places.into_iter().zip(rows).collect()).await
+            }
+            Part::Shared(part) => {
+                let name = &streams.get(stream).expect("each part has a stream").name;
+                let loaded = super::shared::load(site, name, part, &query.selection).await?;
+                if let Some(rest) = loaded.rest {
+                    self.add_part(stream, Part::Shared(rest));
+                }
+                self.sort(stream, loaded.rows).await
             }
             Part::Public(mut pages) => {
                 let rows = pages.next(site).await?;

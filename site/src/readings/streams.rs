@@ -14,6 +14,8 @@ use crate::{api::devices::records, site::Site};
 pub(crate) struct SiteStream {
     pub(crate) name: String,
     pub(crate) has_private: bool,
+    /// Whether the device is that of a partner. The stream then has no other source.
+    pub(crate) is_shared: bool,
     /// `None` if the device has always been private.
     pub(super) public: Option<PublicSource>,
     /// The newest public reading, if the list of the node has shown it.
@@ -24,7 +26,7 @@ pub(crate) struct SiteStream {
 pub(crate) enum Scope {
     /// The streams that have private readings. Such a search needs no node.
     Private,
-    /// Also those that have only public ones.
+    /// Also those that have only public ones, and those of a partner that the filter names.
     Devices,
 }
 
@@ -77,13 +79,22 @@ impl<'a> StreamSearch<'a> {
                 return None;
             }
             let public = PublicSource::of(device);
-            Some(SiteStream { name: name.to_owned(), has_private: false, public, listed: None })
+            Some(SiteStream {
+                name: name.to_owned(),
+                has_private: false,
+                is_shared: false,
+                public,
+                listed: None,
+            })
         };
 
         let mut found = BTreeMap::new();
         if self.scope == Scope::Devices {
             let public = self.list_public(site, &select).await?;
             found.extend(public.into_iter().map(|stream| (stream.name.clone(), stream)));
+            let mut shared = super::shared::streams(site, self.filter).await?;
+            shared.retain(|it| it.name.as_str() > self.after && (self.is_wanted)(&it.name));
+            found.extend(shared.into_iter().map(|stream| (stream.name.clone(), stream)));
         }
         let covering = self.filter.covering();
         for name in site.parts()?.live.streams(covering.prefix()).await.map_err(failure)? {

@@ -2,7 +2,10 @@
 
 use clap::ArgGroup;
 use weft_client::host::content::foreign;
-use weft_sdk::{Client, NewGrant, Settings};
+use weft_sdk::{
+    Client, NewGrant, Settings,
+    site::api::{CopyChoice, CopyState},
+};
 use weft_text::format::quote;
 
 use crate::{failure::Failure, output::Output, print::list::List, target::open_client};
@@ -39,6 +42,13 @@ pub(crate) struct Args {
     /// guest, all links with --link, or all
     #[arg(long, requires = "device", conflicts_with_all = ["since", "until", "commands"])]
     end: bool,
+    /// With PARTNER/DEVICE: show that shared device at this site. The shares of linked sites need
+    /// no acceptance
+    #[arg(long, requires = "device", conflicts_with_all = ["receiver", "end", "decline"])]
+    accept: bool,
+    /// With PARTNER/DEVICE: delete this site's copy of that shared device, and keep none
+    #[arg(long, requires = "device", conflicts_with_all = ["receiver", "end"])]
+    decline: bool,
     /// After a restore: put all suspended shares and other Grants in force again
     #[arg(long, conflicts_with = "device")]
     confirm: bool,
@@ -46,11 +56,15 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let client = open_client(Settings::default(), output)?;
-    let Args { device, with, link, guest, since, until, commands, end, confirm } = args;
+    let Args { device, with, link, guest, since, until, commands, end, accept, decline, confirm } =
+        args;
     if confirm {
         client.internal().confirm_shares().await?;
     }
     match (device, with) {
+        (Some(device), _) if accept || decline => {
+            choose(&client, CopyChoice { device, accepted: accept }, output).await
+        }
         (Some(device), with) if end => {
             let shares = match link || guest.is_some() {
                 true => client.internal().end_links(&device, guest.as_deref()).await?,
@@ -76,6 +90,17 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     }
 }
 
+async fn choose(client: &Client, choice: CopyChoice, output: Output) -> Result<(), Failure> {
+    for device in client.internal().choose_copy(&choice).await? {
+        let chosen = CopyChoice { device, accepted: choice.accepted };
+        output.show(&chosen, || match chosen.accepted {
+            true => format!("accepted {}; the console shows it", chosen.device),
+            false => format!("declined {}; this site keeps no copy", chosen.device),
+        })?;
+    }
+    Ok(())
+}
+
 async fn give(client: &Client, share: NewGrant, output: Output) -> Result<(), Failure> {
     let site = client.internal().site_ports().await?;
     let share = client.internal().share(share).await?;
@@ -85,7 +110,7 @@ async fn give(client: &Client, share: NewGrant, output: Output) -> Result<(), Fa
         let commands = share.commands.iter().map(|it| format!(", and the commands {}", quote(it)));
         format!(
             "shared    {device} with {partner}: {}{}\n\
-             there     weft read '{}/{device}/#', once a reading of that time is proved\n\
+             there     in the console, or weft read '{}/{device}/#', once a reading is proved\n\
              needs     UDP port {} of this site, forwarded if {partner} is outside your network\n\
              end it    weft share {device} --with {partner} --end",
             share.period(),
@@ -133,6 +158,17 @@ async fn list(client: &Client, device: Option<String>, output: Output) -> Result
     }
     if shares.iter().any(|share| share.suspended) {
         output.note("note: after a restore, end unwanted shares, then run `weft share --confirm`");
+    }
+    for share in &shares {
+        let Some(copy) = &share.copy else { continue };
+        let name = foreign::line(&format!("{}/{}", share.partner, share.device)).into_owned();
+        match (&copy.problem, copy.state) {
+            (Some(problem), _) => output.note(&format!("note: {name}: {}", foreign::line(problem))),
+            (None, CopyState::Unaccepted) => {
+                output.note(&format!("note: to see {name} here, run `weft share {name} --accept`"));
+            }
+            (None, _) => {}
+        }
     }
     let mut list = List::new(["DEVICE", "SHARED", "PERIOD", "COMMANDS"], output);
     for share in &shares {

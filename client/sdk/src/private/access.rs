@@ -100,6 +100,17 @@ impl AccessSearch<'_> {
         let first = stream.as_str().split('/').next().unwrap_or_default();
         let Ok(name) = first.parse::<DeviceName>() else { return Ok(None) };
         let Some((share, is_shared)) = self.locate(&name, signer).await? else { return Ok(None) };
+        self.open(stream, share, is_shared).await
+    }
+
+    /// The access to `stream` at a known place. `is_shared` if a share names that place.
+    pub(super) async fn open(
+        &self,
+        stream: &StreamName,
+        share: SavedShare,
+        is_shared: bool,
+    ) -> Result<Option<StreamAccess>, Error> {
+        let first = stream.as_str().split('/').next().unwrap_or_default();
         let device = match self.node.device(&share.device).await {
             Ok(device) => device,
             // The device is retired, or of another network.

@@ -8,3 +8,5 @@ pub(crate) mod opener;
 pub(crate) mod page;
 pub(crate) mod share;
 pub(crate) mod sorted;
+
+pub use self::share::SharedPlace;

@@ -19,7 +19,7 @@ use super::{
     access::{AccessSearch, StreamAccess},
     chunks::{ChunkReader, PostedBatch},
     lookup,
-    share::Share,
+    share::{Share, SharedPlace},
     sorted::SortedReadings,
 };
 use crate::{
@@ -58,6 +58,8 @@ pub struct PrivateAccess {
     pub market: PathBuf,
     /// The owner in a name of the form `OWNER/DEVICE/STREAM`.
     pub owner: Option<String>,
+    /// Where a site reads the device of a partner. Replaces the search by name.
+    pub place: Option<SharedPlace>,
 }
 
 /// The rows that a query selects, by time and then by arrival.
@@ -86,6 +88,7 @@ impl PrivateAccess {
             requires_proofs: false,
             market: DIRECTORY_DEFAULT.into(),
             owner: None,
+            place: None,
         }
     }
 
@@ -100,7 +103,10 @@ impl PrivateAccess {
         let key = self.key.as_deref();
         let share = self.share.as_ref();
         let search = AccessSearch { node, registry: &self.registry, key, share, notes };
-        search.find_signed_by(stream, signer).await
+        match &self.place {
+            Some(place) => search.open(stream, place.clone().into(), true).await,
+            None => search.find_signed_by(stream, signer).await,
+        }
     }
 
     /// Whether `stream` can be a private stream that the user may read. Sends no request.
@@ -114,7 +120,8 @@ impl PrivateAccess {
         let share = self.share.as_ref();
         let notes = Notes::NONE;
         let search = AccessSearch { node, registry: &self.registry, key, share, notes };
-        search.knows(stream, signer).await
+        self.place.is_some()
+            || search.knows(stream, signer).await
             || !BoughtFile::find(&self.market, stream.as_str()).is_empty()
     }
 

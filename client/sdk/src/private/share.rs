@@ -21,6 +21,20 @@ pub struct Share {
     pub gateway: FixedPeer,
 }
 
+/// The device of a partner, and the endpoint of its gateway.
+#[derive(Clone, Debug)]
+pub struct SharedPlace {
+    /// Address of the device.
+    pub device: String,
+    pub gateway: FixedPeer,
+}
+
+impl From<SharedPlace> for SavedShare {
+    fn from(SharedPlace { device, gateway }: SharedPlace) -> Self {
+        Self { device, grant: None, gateway }
+    }
+}
+
 /// An entry of `shares.toml`.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct SavedShare {

@@ -424,6 +424,47 @@ pub struct ListedShare {
     pub until: Option<u64>,
     pub commands: Option<String>,
     pub grants: Vec<String>,
+    /// For a received share with readings.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copy: Option<CopyStatus>,
+}
+
+/// Request of `POST /shares/acceptances`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct CopyChoice {
+    /// `PARTNER/DEVICE`, or `PARTNER/*` for all present shares of that partner.
+    pub device: String,
+    /// Whether the site keeps a copy.
+    pub accepted: bool,
+}
+
+/// The site's copy of a device that a partner shares.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct CopyStatus {
+    pub state: CopyState,
+    /// The cause, if the copy gets no new readings.
+    pub problem: Option<String>,
+    /// The time at which the state began, but not before the start of the site.
+    pub since: Option<u64>,
+    /// Approximate size on disk.
+    pub bytes: u64,
+}
+
+/// The states of a copy, the best one first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CopyState {
+    Current,
+    Fetching,
+    /// The owner's site does not answer, or its ledger stands still.
+    Away,
+    Failed,
+    /// The owner has disabled the device, or has ended or suspended the share.
+    Refused,
+    /// The share of a member without a link waits for the owner's choice.
+    Unaccepted,
+    Declined,
 }
 
 /// Request of `POST /links`. The other fields are those of [`ShareRequest`].

@@ -140,6 +140,20 @@ impl Internal<'_> {
         Box::pin(report::make(&query, trust, options, self.client.notes)).await
     }
 
+    /// As [`Self::report`], for the stream `OWNER/DEVICE/STREAM` that a partner shares at `place`.
+    pub async fn shared_report(
+        &self,
+        stream: &str,
+        place: crate::private::SharedPlace,
+        selection: &ReadOptions,
+        committee: Option<&Path>,
+        options: ReportOptions,
+    ) -> Result<ReportFile, Error> {
+        let (mut query, trust) = self.proof_query(stream, selection, committee).await?;
+        query.private.place = Some(place);
+        Box::pin(report::make(&query, trust, options, self.client.notes)).await
+    }
+
     /// Sends the readings that wait at a site. Returns the query and the trusted committee.
     async fn proof_query(
         &self,

@@ -20,9 +20,9 @@ use crate::{
     site::{
         OWNER_KEY, SiteClient,
         api::{
-            Changed, CodeRequest, EndedShares, IssuedCode, IssuedToken, LinkRequest, ListedLogin,
-            ListedPartner, ListedShare, ListedToken, LoginRequest, MemberChange, NamedPorts,
-            NewLink, NewLogin, ShareRequest, SiteStatus, ambiguous_name,
+            Changed, CodeRequest, CopyChoice, EndedShares, IssuedCode, IssuedToken, LinkRequest,
+            ListedLogin, ListedPartner, ListedShare, ListedToken, LoginRequest, MemberChange,
+            NamedPorts, NewLink, NewLogin, ShareRequest, SiteStatus, ambiguous_name,
         },
         code::SiteCode,
         credentials::{CredentialKind, EndedCredential, ListedCredential, LoginRole},
@@ -336,6 +336,11 @@ impl Internal<'_> {
     /// Ends the suspension of all Grants after a restore.
     pub async fn confirm_shares(&self) -> Result<Vec<ListedShare>, Error> {
         self.require_site()?.post(&["shares", "confirmation"], &()).await
+    }
+
+    /// Accepts or declines the copy of a received share. Returns the names of its devices.
+    pub async fn choose_copy(&self, choice: &CopyChoice) -> Result<Vec<String>, Error> {
+        self.require_site()?.post(&["shares", "acceptances"], choice).await
     }
 
     /// Ends the shares of `device` with one partner, or with all.
