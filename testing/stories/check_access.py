@@ -175,6 +175,10 @@ def check_routes(story: Story, company: Company, principal: Principal, stream: s
         # These also open the public readings that other members have under the same names.
         public = [it for it in story.world.sent.values() if it.is_public]
         readable += [it.optional() for it in public if it.stream.startswith(principal.prefixes)]
+    if principal.kind in ROLES.values():
+        # The overview has the devices of partners, whose rows `check_copies` compares.
+        sent = story.world.sent.values()
+        readable += [it.optional() for it in sent if it.device in company.received]
     caller = story.host(company) if principal.is_local else story.lab.machines[VISITOR]
     host = LOOPBACK if principal.is_local else story.host(company).address
 
@@ -231,6 +235,7 @@ def _arguments(story: Story, company: Company, stream: str) -> dict[str, str]:
     return {
         "name": device,
         "device": device,
+        "partner": "acme",
         "stream": quote(stream, safe=""),
         "q": quote(f'SELECT {FIELD} FROM "{stream}"'),
         "address": owner,

@@ -179,6 +179,8 @@ class Folder:
     blocked: set[str] = field(default_factory=set)
     # The companies with which a ticket has linked the site.
     tickets: set[str] = field(default_factory=set)
+    # The shares of members without a link that the owner has accepted.
+    accepted: set[Share] = field(default_factory=set)
     # The file with the secret of the key for which the site encrypts its backups.
     backup_key: str | None = None
 
@@ -323,6 +325,9 @@ class Company:
     # A restored site may wait until it reaches all of its partners.
     is_recovering: bool = False
     was_rolled_back: bool = False
+    has_lost_folder: bool = False
+    # The names of the devices that other companies have ever shared with this one.
+    received: set[str] = field(default_factory=set)
     has_other_history: bool = False
 
     def is_valid(self, credential: Credential, now: int) -> bool:
@@ -525,6 +530,7 @@ class World:
             member.has_other_history = member.ledger.version > self.ledger.version
             self.has_forked |= member.has_other_history
         lost = company.folder
+        company.has_lost_folder = True
         company.folder = deepcopy(copy.folder)
         kept = {reading.value for reading in copy.folder.readings}
         company.folder.damaged |= lost.damaged

@@ -132,6 +132,7 @@ VIEWER = (
     "GET /admin*",
     "* /site/v1/session",
     "* /site/v1/readings*",
+    "GET /site/v1/shared-devices/*",
     "POST /site/v1/flush",
     "POST /site/v1/reports",
     *(
@@ -195,6 +196,7 @@ def body_of(route: str, stream: str) -> Any:
         "POST /site/v1/readings/rows": {"selection": {"stream": stream}},
         "POST /site/v1/reports": {"stream": stream},
         "POST /site/v1/imports": {"bytes": 1},
+        "POST /site/v1/shares/acceptances": {"device": f"acme/{device}", "accepted": False},
         "POST /site/v1/links": {"device": device},
         "PATCH /site/v1/members/{name}": {"blocked": True},
         "POST /site/v1/sales": {"stream": stream, "price": 1},

@@ -19,6 +19,7 @@ class Rule(Enum):
     COMPLETE = "readings: each way of reading has each acknowledged reading"
     ONCE = "readings: no reading appears twice"
     TIME = "readings: a reading has its own time, but none over an hour after its arrival"
+    COPY = "readings: the copy of a partner loses what is erased, or no longer shared"
     STATISTICS = "readings: statistics follow from the readings"
     BALANCE = "money: balances follow the reported results, and an id pays once"
     PAYS = "money: a covered payment succeeds, unless the site has lost the id of that paid invoice"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from check_copies import check_copy
 from check_readings import EVER, prove
 from clock import MINUTE
 from lab import HTTPS_PORT, SITE
@@ -61,6 +62,7 @@ def share(story: Story) -> None:
     name = story.name_at(owner, reader)
     story.host(owner).weft("share", right.device, "--with", name, *flags).ok()
     owner.folder.reserve(reader, name)
+    world.companies[reader].received.add(right.device)
     world.ledger.shares.append(Share(owner.name, reader, right))
 
 
@@ -74,6 +76,9 @@ def end_share(story: Story) -> None:
     reader = story.name_at(owner, ended.reader)
     user.weft("share", ended.right.device, "--with", reader, "--end").ok()
     shares.remove(ended)
+    for stream in owner.folder.streams():
+        if stream.startswith(f"{ended.right.device}/"):
+            check_copy(story, owner, story.world.companies[ended.reader], stream)
 
 
 @step("credentials", 2)

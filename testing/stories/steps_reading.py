@@ -7,10 +7,12 @@ from threading import Timer
 from typing import TYPE_CHECKING
 
 from check_access import check_holders, check_routes, mqtt_login, principals, values_in
+from check_copies import check_copy, check_nobody_else, copied
 from check_network import check_doctor, settle
 from check_readings import ROWS_MAX, Expectation, Row, check_partner, check_stream, prove
 from check_reports import LIMIT, compare_report
 from clock import HOUR
+from lab import LOOPBACK, Machine
 from model import NEVER, VISITOR, Company, Kind, Reading, Right, Share
 from rules import Rule, Violation
 from steps_access import confirmed, visitable
@@ -35,6 +37,7 @@ def read_everywhere(story: Story, company: Company, stream: str) -> None:
         is_near = other.is_running and other.is_on_island == company.is_on_island
         if is_live and is_near and other is not company and not other.has_other_history:
             check_partner(story, company, other, stream)
+            check_copy(story, company, other, stream)
 
 
 @step("always", 2)
@@ -71,12 +74,7 @@ def subscribe(story: Story) -> None:
     settle(story)
     caller = story.host(company) if principal.is_local else story.lab.machines[VISITOR]
     login = mqtt_login(story, company, "dashboard", principal)
-    subscriber = caller.spawn("stdbuf", "-oL", "mosquitto_sub", "-d", "-R", "-t", "weft/#", *login)
-    story.lab.transcript.lines[-1] += " & sleep 1"
-    assert subscriber.stdout
-    # A refusal ends the client.
-    with _deadline(story, subscriber):
-        any(line.startswith("Subscribed") for line in subscriber.stdout)
+    subscriber = _subscribe(story, caller, "weft/#", login)
     sent = set()
     for device in active_devices(company):
         reading = new_reading(story, device, "air", -18)
@@ -116,6 +114,70 @@ def follow(story: Story) -> None:
     expected = Expectation(f"weft tail at {share.reader}", readings, world.sent)
     for violation in expected.compare_rows(_collect(story, follower, [reading])):
         story.report(violation)
+
+
+@step("shares", 4)
+def watch_share(story: Story) -> None:
+    """A partner's site gets a new reading of a shared device, for those who name the partner."""
+    world = story.world
+    owner = story.pick_site(confirmed(story))
+    present = {(device.name, device.generation): device for device in private_devices(owner)}
+    live = [it for it in world.live() if not it.is_on_island and not owner.is_on_island]
+    readers = {it.name: it for it in live if owner.name not in it.folder.blocked}
+    given = [it for it in world.ledger.shares if it.owner == owner.name and it.reader in readers]
+    options = [it for it in given if (it.right.device, it.right.generation) in present]
+    share = story.pick("share", options)
+    reader = readers[share.reader]
+    host = story.host(reader)
+    partner = story.name_at(reader, owner.name)
+    device = f"{partner}/{share.right.device}"
+    if (reader.name, owner.name) not in world.links:
+        host.weft("share", device, "--accept").ok()
+        reader.folder.reserve(owner.name, partner)
+        reader.folder.accepted.add(share)
+
+    def has_copy() -> Iterator[Violation]:
+        if host.ask_own_site("GET", f"/site/v1/shared-devices/{device}").status != 200:
+            yield Violation(Rule.LISTS, f"{reader.name} does not show {device}")
+
+    story.check(has_copy)
+    tokens = {}
+    for name, pattern in (("named", f"{partner}/*"), ("wide", "*")):
+        ended = host.weft("token", "new", name, "--read", pattern, "--json").ok()
+        tokens[name] = host.keep(ended, "token")
+    # Token and filter must both name the partner.
+    ways = [("named", f"weft/{device}/#"), ("named", "weft/#"), ("wide", f"weft/{device}/#")]
+    subscribers = [
+        _subscribe(story, host, topic, ["-u", "dashboard", "-P", tokens[name], "-h", LOOPBACK])
+        for name, topic in ways
+    ]
+    reading = new_reading(story, present[share.right.device, share.right.generation], "air", -18)
+    send_now(story, owner, reading, "http")
+    prove(story, owner)
+
+    streams = [it for it in owner.folder.streams() if it.startswith(f"{share.right.device}/")]
+    shared = [it for stream in streams for it in copied(story, owner, reader, stream)]
+    news = [it if it.value == reading.value else it.optional() for it in shared]
+    for (name, topic), subscriber in zip(ways, subscribers):
+        readings = news if (name, topic) == ways[0] else []
+        subject = f"{topic} with the {name} token at {reader.name}"
+        expected = Expectation(subject, readings, world.sent)
+        for violation in expected.compare_rows(_collect(story, subscriber, readings)):
+            story.report(violation)
+    check_copy(story, owner, reader, reading.stream)
+    check_nobody_else(story, reader, f"{partner}/{reading.stream}", [tokens["wide"]])
+    for name in tokens:
+        host.weft("token", "remove", name).ok()
+
+
+def _subscribe(story: Story, caller: Machine, topic: str, login: list[str]) -> Popen[str]:
+    """Returns a client that has subscribed, or that a refusal has ended."""
+    subscriber = caller.spawn("stdbuf", "-oL", "mosquitto_sub", "-d", "-R", "-t", topic, *login)
+    story.lab.transcript.lines[-1] += " & sleep 1"
+    assert subscriber.stdout
+    with _deadline(story, subscriber):
+        any(line.startswith("Subscribed") for line in subscriber.stdout)
+    return subscriber
 
 
 @contextmanager

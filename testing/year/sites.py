@@ -213,6 +213,14 @@ class Year:
             read = self.carrier.weft.run("--json", "read", shared, "--since", "500d", unbought)
             if b"freezer-" in read.out:
                 raise StepError(f"the carrier reads after the end of its share: {read.out!r}")
+
+        def has_copy() -> bool:
+            page = self.carrier.call("GET", "/site/v1/overview")
+            streams = [it for device in page["devices"] for it in device["streams"]]
+            newest = [it["values"][0]["text"] for it in streams if it["stream"] == shared]
+            return newest == (self.sent[-1:] if is_shared else [])
+
+        poll("the carrier's copy to follow the share", has_copy, PATIENCE)
         for site in (self.farm, self.carrier):
             shares = [it for it in site.call("GET", "/site/v1/shares") if not it["link"]]
             partners = site.call("GET", "/site/v1/partners")
