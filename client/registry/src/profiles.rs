@@ -1,7 +1,7 @@
 //! Device profiles: the file `profiles.toml` beside the registry has shown names, removals, and
 //! changes between private and public.
 //!
-//! The file decides about no access. So a gateway that ignores it admits no removed device, and
+//! The file gives no access. So a gateway that ignores it admits no removed device, and
 //! publishes no private reading.
 
 use std::{
@@ -39,6 +39,15 @@ pub struct Profile {
     /// Whether the device has ever changed from public to private.
     #[serde(skip_serializing_if = "Not::not")]
     pub was_public: bool,
+    /// How often the name has passed from a removed device to a new one. A site that was stopped
+    /// meanwhile learns of the new device from this number.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "is_zero")]
+    pub reuses: u64,
+}
+
+const fn is_zero(number: &u64) -> bool {
+    *number == 0
 }
 
 impl Profiles {

@@ -72,11 +72,15 @@ pub trait TokenRules: Send + Sync {
     /// tokens of that claim. `None` before the first change.
     fn token_salt(&self, device: Address) -> Option<u64>;
 
-    /// Stores that the token with these `claims` is issued now, for all devices of its owner.
-    fn note_wide_token(&self, claims: &[u8]) -> std::io::Result<()>;
+    /// Returns the *edition* for a new token for all devices of an owner, and stores it. Each
+    /// addition of a device begins another edition, so a repeated request extends no earlier token.
+    fn issue_edition(&self) -> std::io::Result<u64>;
 
-    /// Whether such a token was issued after the addition of `device`.
-    fn wide_token_opens(&self, claims: &[u8], device: Address) -> bool;
+    /// Each edition that has a token.
+    fn editions(&self) -> Vec<u64>;
+
+    /// Whether `device` is at least as old as `edition`.
+    fn edition_opens(&self, edition: u64, device: Address) -> bool;
 }
 
 /// The gateway's side of all sessions.
@@ -100,10 +104,17 @@ impl AccessService {
         Self { store, host, account, verify, sessions: Semaphore::new(SESSIONS_MAX) }
     }
 
-    /// The key of the tokens for `device`, given their stored secret.
-    pub(super) fn token_key(&self, secret: [u8; 32], device: Address) -> [u8; 32] {
-        let salt = self.host.token_rules().and_then(|rules| rules.token_salt(device));
-        salt.map_or(secret, |salt| super::token::sign(&secret, &salt.to_be_bytes()))
+    /// The key of the tokens for `device`, given their stored secret. Edition 0 is that of all
+    /// tokens for one device, of those of a separate gateway, and of those of 0.3.0.
+    pub(super) fn token_key(&self, secret: [u8; 32], device: Address, edition: u64) -> [u8; 32] {
+        let mut key = secret;
+        if let Some(salt) = self.host.token_rules().and_then(|rules| rules.token_salt(device)) {
+            key = super::token::sign(&key, &salt.to_be_bytes());
+        }
+        if edition > 0 {
+            key = super::token::sign(&key, &[b"edition", &edition.to_be_bytes()[..]].concat());
+        }
+        key
     }
 
     /// Serves a connection with the protocol [`ALPN`](crate::ALPN) until its session ends.

@@ -10,7 +10,7 @@ use tokio::{
     sync::mpsc,
     time::{Instant, timeout_at},
 };
-use weft_core::{codec::Encode as _, time::Time};
+use weft_core::time::Time;
 
 use super::{
     AccessService, ChunkQuery, Denial, LedgerView, PrivateStream, Query, ReceiptLog, Response,
@@ -195,14 +195,14 @@ impl<'a> Session<'a> {
             store.end_tokens(&group).await?;
             return Err(denial);
         }
-        let secret = self.service.token_key(secret, device.address);
-        if claims.is_wide()
-            && let Some(rules) = self.service.host.token_rules()
-            && let Err(error) = rules.note_wide_token(&claims.to_bytes())
-        {
-            tracing::error!(%error, "cannot issue a query token");
-            return Err(Denial::Storage);
-        }
+        let edition = match self.service.host.token_rules() {
+            Some(rules) if claims.is_wide() => rules.issue_edition().map_err(|error| {
+                tracing::error!(%error, "cannot issue a query token");
+                Denial::Storage
+            })?,
+            _ => 0,
+        };
+        let secret = self.service.token_key(secret, device.address, edition);
         self.send(Response::Accepted { gateway: self.service.account }).await?;
         self.send(Response::Token(Box::new(claims.seal(&secret)))).await
     }

@@ -8,9 +8,7 @@ use std::{
     sync::Arc,
 };
 
-use weft_core::{
-    address::Address, codec::Encode as _, device::AccountRef, time::Time, tx::StreamName,
-};
+use weft_core::{address::Address, device::AccountRef, time::Time, tx::StreamName};
 
 use super::{
     AccessService, Denial, LedgerView, PrivateStore, PrivateStream, QueryToken, TokenQuery,
@@ -21,6 +19,8 @@ use super::{
 pub struct TokenSession {
     service: Arc<AccessService>,
     claims: Claims,
+    /// See [`TokenRules::issue_edition`](super::TokenRules::issue_edition).
+    edition: u64,
     /// The view for each device that the query has named.
     views: BTreeMap<Address, LedgerView>,
     /// The streams that the query has read, each with its first chunk.
@@ -45,12 +45,20 @@ impl TokenSession {
         if service.host.is_hosted(&account) {
             return Err(Denial::BadSignature);
         }
-        let mut groups = service.store.token_secrets(account, device).await?.into_iter();
-        let is_sealed = |secret| token.is_sealed_with(&service.token_key(secret, device.address));
-        let (group, _) =
-            groups.find(|(_, secret)| is_sealed(*secret)).ok_or(Denial::BadSignature)?;
-        service.host.note_use(&group);
-        Self::with_claims(service, token.claims).await
+        let mut editions = vec![0];
+        if token.claims.is_wide()
+            && let Some(rules) = service.host.token_rules()
+        {
+            editions.extend(rules.editions());
+        }
+        for (group, secret) in service.store.token_secrets(account, device).await? {
+            let key_of = |edition| service.token_key(secret, device.address, edition);
+            if let Some(edition) = editions.iter().find(|it| token.is_sealed_with(&key_of(**it))) {
+                service.host.note_use(&group);
+                return Self::with_claims(service, token.claims, *edition).await;
+            }
+        }
+        Err(Denial::BadSignature)
     }
 
     /// Checks the rights of an account that the caller has authenticated, with its first key.
@@ -62,11 +70,16 @@ impl TokenSession {
         query: TokenQuery,
     ) -> Result<Self, Denial> {
         let claims = Claims { account, key: account.first_key(), device, query };
-        Self::with_claims(service, claims).await
+        Self::with_claims(service, claims, 0).await
     }
 
-    async fn with_claims(service: Arc<AccessService>, claims: Claims) -> Result<Self, Denial> {
-        let mut session = Self { service, claims, views: BTreeMap::new(), read: BTreeMap::new() };
+    async fn with_claims(
+        service: Arc<AccessService>,
+        claims: Claims,
+        edition: u64,
+    ) -> Result<Self, Denial> {
+        let mut session =
+            Self { service, claims, edition, views: BTreeMap::new(), read: BTreeMap::new() };
         session.check_token().await?;
         Ok(session)
     }
@@ -131,7 +144,7 @@ impl TokenSession {
         }
         if self.claims.is_wide()
             && let Some(rules) = self.service.host.token_rules()
-            && !rules.wide_token_opens(&self.claims.to_bytes(), device)
+            && !rules.edition_opens(self.edition, device)
         {
             return Err(Denial::NotCovered);
         }

@@ -12,7 +12,7 @@ mod record;
 #[cfg(test)]
 mod tests;
 
-use std::{io, sync::Arc};
+use std::{io, path::PathBuf, sync::Arc};
 
 use weft_client::host::machine_time;
 use weft_core::{
@@ -21,7 +21,7 @@ use weft_core::{
 };
 use weft_gateway::hosted::{DeviceRights, TokenRules};
 use weft_node::{Node, NodeHandle, tokens::TokenStore};
-use weft_registry::{Claims, DeviceName, Registry, TokenHash};
+use weft_registry::{Claims, DeviceName, Profiles, Registry};
 use weft_sdk::{
     Error, ErrorKind,
     grants::is_share,
@@ -41,6 +41,7 @@ use crate::{
 
 pub(crate) struct Rights {
     record: StateFile<Record>,
+    registry: PathBuf,
     sales: Arc<Sales>,
     tokens: TokenStore,
     node: NodeHandle,
@@ -56,6 +57,7 @@ impl Rights {
     ) -> Result<Arc<Self>, Error> {
         let rights = Arc::new(Self {
             record: StateFile::open(plan.folder.rights())?,
+            registry: plan.registry.clone(),
             sales,
             tokens: TokenStore::new(&plan.folder.node()),
             node: node.handle(),
@@ -67,7 +69,8 @@ impl Rights {
         if rights.record.get().clock == 0 {
             let registry = Registry::load(&plan.registry)?;
             let claims = Claims::load(&plan.registry)?;
-            rights.change(|record| record.begin(&registry, &claims))?;
+            let profiles = rights.profiles();
+            rights.change(|record| record.begin(&registry, &profiles, &claims))?;
         }
         let weak = Arc::downgrade(&rights);
         node.narrow_tokens(move |token, stream| {
@@ -136,6 +139,11 @@ impl Rights {
         })
     }
 
+    /// A damaged file must not keep a device from being disabled. No name can be reused then.
+    fn profiles(&self) -> Profiles {
+        Profiles::load(&self.registry).unwrap_or_default()
+    }
+
     fn change(&self, change: impl FnOnce(&mut Record)) -> Result<(), Error> {
         self.record.update(|record| {
             change(record);
@@ -174,7 +182,9 @@ impl Rights {
 
 impl DeviceRights for Rights {
     fn note_entries(&self, registry: &Registry) -> io::Result<()> {
-        self.follow(|record| record.see_entries(registry))
+        // A reuse is written before its entry, so this file is at least as new as `registry`.
+        let profiles = self.profiles();
+        self.follow(|record| record.see_entries(registry, &profiles))
     }
 
     fn note_claims(&self, claims: &Claims) -> io::Result<()> {
@@ -199,12 +209,16 @@ impl TokenRules for Rights {
         self.record.get().succession(&device.text(self.kind))
     }
 
-    fn note_wide_token(&self, claims: &[u8]) -> io::Result<()> {
-        self.change(|record| record.add_wide_token(digest(claims))).map_err(io::Error::other)
+    fn issue_edition(&self) -> io::Result<u64> {
+        self.record.update(|record| Ok(record.issue_edition())).map_err(io::Error::other)
     }
 
-    fn wide_token_opens(&self, claims: &[u8], device: Address) -> bool {
-        self.record.get().wide_token_covers(&digest(claims), &device.text(self.kind))
+    fn editions(&self) -> Vec<u64> {
+        Vec::from_iter(self.record.get().editions.iter().copied())
+    }
+
+    fn edition_opens(&self, edition: u64, device: Address) -> bool {
+        self.record.get().edition_covers(edition, &device.text(self.kind))
     }
 }
 
@@ -214,8 +228,4 @@ fn terms_of(grant: &Grant) -> GrantTerms {
         created: grant.created.as_millis(),
         is_for_all_devices: grant.rights.device.is_none(),
     }
-}
-
-fn digest(claims: &[u8]) -> String {
-    TokenHash::of(claims).into()
 }

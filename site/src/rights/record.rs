@@ -1,20 +1,20 @@
 //! Record of devices: the content of `rights.toml`, and the rule by which a right covers a device.
 //!
 //! A name gets a *new* device when it first appears, when its claim passes to another device or
-//! owner, and when a removed device returns without the owner's request.
+//! owner, when it is reused, and when a removed device returns without the owner's request.
 //!
 //! Invariant: a right that is older than a device covers it only after [`Record::inherit`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use weft_registry::{Claim, Claims, Registry, TokenHash};
+use weft_registry::{Claim, Claims, Profiles, Registry, TokenHash};
 use weft_sdk::site::rights::RightKind;
 
 use crate::state_file::State;
 
-/// Maximum number of query tokens for all devices. The oldest one then opens no later device.
-const WIDE_TOKENS_MAX: usize = 1_024;
+/// Maximum number of editions of the query tokens for all devices. The oldest one then ends.
+const EDITIONS_MAX: usize = 1_024;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -22,8 +22,8 @@ pub(super) struct Record {
     /// The time of the newest addition, in ms. It never goes back, and is 0 only without a file.
     pub(super) clock: u64,
     pub(super) devices: BTreeMap<String, KnownDevice>,
-    /// For the digest of each query token for all devices: the clock at its last issue.
-    wide_tokens: BTreeMap<String, u64>,
+    /// Each value of the clock at which a query token for all devices was issued.
+    pub(super) editions: BTreeSet<u64>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,6 +36,8 @@ pub(super) struct KnownDevice {
     /// Whether it has taken over the claim of a removed device.
     is_successor: bool,
     is_removed: bool,
+    /// The number of reuses of its name, as `profiles.toml` had it last.
+    reuses: u64,
     /// Whether the owner has announced its return, for the next version of the registry.
     #[serde(skip)]
     is_expected: bool,
@@ -76,21 +78,26 @@ impl State for Record {}
 
 impl Record {
     /// Takes the present devices as those for which all present rights were given.
-    pub(super) fn begin(&mut self, registry: &Registry, claims: &Claims) {
-        self.see_entries(registry);
+    pub(super) fn begin(&mut self, registry: &Registry, profiles: &Profiles, claims: &Claims) {
+        self.see_entries(registry, profiles);
         self.see_claims(claims);
         self.clock = 1;
     }
 
     /// Follows the registry. Returns the names with a new device, for [`Self::add`].
-    pub(super) fn see_entries(&mut self, registry: &Registry) -> Vec<String> {
+    pub(super) fn see_entries(&mut self, registry: &Registry, profiles: &Profiles) -> Vec<String> {
         let mut new = Vec::new();
         let mut gone = std::mem::take(&mut self.devices);
         for (name, entry) in &registry.devices {
             let known = gone.remove(name.as_str());
-            let is_new =
-                known.as_ref().is_none_or(|it| it.is_removed && entry.enabled && !it.is_expected);
+            let reuses = profiles.of(name).reuses;
+            let is_new = known.as_ref().is_none_or(|known| {
+                let has_returned = known.is_removed && entry.enabled && !known.is_expected;
+                // A removal and an addition between two looks leave only this trace.
+                has_returned || reuses > known.reuses
+            });
             let mut device = known.unwrap_or_default();
+            device.reuses = device.reuses.max(reuses);
             if is_new {
                 device.is_successor |= device.claim.is_some();
                 new.push(name.to_string());
@@ -169,22 +176,20 @@ impl Record {
         }
     }
 
-    pub(super) fn add_wide_token(&mut self, digest: String) {
-        self.wide_tokens.insert(digest, self.clock);
-        if self.wide_tokens.len() > WIDE_TOKENS_MAX {
-            let oldest = self.wide_tokens.iter().min_by_key(|(_, clock)| **clock);
-            let oldest = oldest.map(|(digest, _)| digest.clone()).unwrap_or_default();
-            self.wide_tokens.remove(&oldest);
+    pub(super) fn issue_edition(&mut self) -> u64 {
+        self.editions.insert(self.clock);
+        if self.editions.len() > EDITIONS_MAX {
+            self.editions.pop_first();
         }
+        self.clock
     }
 
     pub(super) fn token_covers(&self, token: &str, name: &str) -> bool {
         self.devices.get(name).is_none_or(|device| !device.withheld_tokens.contains(token))
     }
 
-    pub(super) fn wide_token_covers(&self, digest: &str, address: &str) -> bool {
-        let issued = self.wide_tokens.get(digest).copied().unwrap_or_default();
-        self.names_of(address).all(|device| device.added <= issued)
+    pub(super) fn edition_covers(&self, edition: u64, address: &str) -> bool {
+        self.names_of(address).all(|device| device.added <= edition)
     }
 
     pub(super) fn grant_covers(&self, grant: &GrantTerms, address: &str) -> bool {

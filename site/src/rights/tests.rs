@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 use weft_client::host::{StreamFilter, StreamPattern};
-use weft_registry::{Claim, Claims, Device, DeviceName, Registry, TokenHash};
+use weft_registry::{Claim, Claims, Device, DeviceName, Profiles, Registry, TokenHash};
 use weft_sdk::site::rights::RightKind;
 
 use super::record::{Addition, GrantTerms, Record, reaches};
@@ -16,6 +16,8 @@ enum Step {
     /// Adds a device, also with the name of a removed one.
     Add,
     Remove,
+    /// Removes a device and adds another one with its name, while the site is stopped.
+    ReuseUnseen,
     /// The owner brings a removed device back.
     Restore,
     /// The owner asks for that, but the change fails.
@@ -33,11 +35,13 @@ enum Step {
 struct World {
     record: Record,
     registry: Registry,
+    profiles: Profiles,
     claims: Claims,
     /// The number of the step, as ledger time and as the name of a new right.
     now: u64,
     /// For each time of [`Step::Give`], the names of the devices that existed then, and still do.
     given: BTreeMap<u64, BTreeSet<DeviceName>>,
+    editions: BTreeMap<u64, u64>,
     inherited: BTreeSet<(u64, DeviceName)>,
 }
 
@@ -58,6 +62,11 @@ impl World {
                 let removed = Device { enabled: false, ..Device::new(TokenHash::UNKNOWN) };
                 self.registry.devices.insert(name, removed);
             }
+            (Step::ReuseUnseen, Some(_)) => {
+                self.profiles.devices.entry(name.clone()).or_default().reuses += 1;
+                self.registry.devices.insert(name.clone(), entry);
+                self.replace(&name);
+            }
             (Step::Restore, Some(false)) => {
                 self.record.expect_return(name.as_str());
                 self.registry.devices.insert(name, entry);
@@ -69,7 +78,7 @@ impl World {
             }
             (Step::Give, _) => {
                 self.given.insert(self.now, self.registry.devices.keys().cloned().collect());
-                self.record.add_wide_token(self.now.to_string());
+                self.editions.insert(self.now, self.record.issue_edition());
             }
             (Step::Inherit, Some(_)) => {
                 for &right in self.given.keys() {
@@ -99,7 +108,7 @@ impl World {
         let addition =
             Addition { time: 1_000 - self.now, ledger_time: self.now, tokens: tokens.collect() };
         let mut new = self.record.see_claims(&self.claims);
-        new.extend(self.record.see_entries(&self.registry));
+        new.extend(self.record.see_entries(&self.registry, &self.profiles));
         new.iter().for_each(|name| self.record.add(name, &addition));
     }
 }
@@ -111,7 +120,7 @@ proptest! {
             (
                 prop::sample::select(&[
                     Step::Add, Step::Remove, Step::Restore, Step::Relink, Step::Give,
-                    Step::Inherit, Step::Restart, Step::FailToRestore,
+                    Step::Inherit, Step::Restart, Step::FailToRestore, Step::ReuseUnseen,
                 ]),
                 prop::sample::select(&NAMES),
             ),
@@ -123,13 +132,14 @@ proptest! {
             world.take(step, name.parse().unwrap());
             for (&created, names) in &world.given {
                 let id = created.to_string();
+                let edition = world.editions[&created];
                 let grant = GrantTerms { id: id.clone(), created, is_for_all_devices: true };
                 for (name, Claim { address, .. }) in &world.claims.devices {
                     let is_older = names.contains(name);
                     let covers = is_older || world.inherited.contains(&(created, name.clone()));
                     prop_assert_eq!(world.record.token_covers(&id, name.as_str()), covers);
                     prop_assert_eq!(world.record.grant_covers(&grant, address), covers);
-                    prop_assert_eq!(world.record.wide_token_covers(&id, address), is_older);
+                    prop_assert_eq!(world.record.edition_covers(edition, address), is_older);
                 }
             }
         }
@@ -160,5 +170,5 @@ fn the_sample_is_read() {
         record.grant_covers(&grant, address)
     };
     assert!(covers("a1", "weft1cam") && !covers("b2", "weft1cam") && covers("b2", "weft1hall"));
-    assert!(record.wide_token_covers("c3", "weft1cam"));
+    assert!(record.edition_covers(*record.editions.first().unwrap(), "weft1cam"));
 }

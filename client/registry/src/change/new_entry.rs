@@ -72,6 +72,7 @@ impl NewEntry {
         if is_returning {
             // The device continues its streams under their names.
             input.keep_levels = inputs.devices.get(name).and_then(|old| old.keep_levels);
+            profile.reuses = profile.reuses.saturating_add(1);
         }
         if let Some(inputs) = inputs.with(name, input) {
             registrar.store_inputs(&inputs)?;

@@ -1,5 +1,8 @@
 //! No earlier token, Grant or sale opens a new device, in whatever way its name has got it.
 
+use serde_json::json;
+use weft_registry::{NewEntry, ProfileChange};
+
 use super::*;
 
 const ONLY_YOU: &str = "only you read it";
@@ -39,8 +42,8 @@ fn tokens_and_sales_leave_out_a_new_device_until_the_owner_agrees() {
     site.run("device rights cam --inherit").ok();
     assert!(reads(&site, &reader, "cam", "22.125"));
     site.await_output("market list", "cam/temp");
-    assert_eq!(token_of(&site, "grant token --private * --device hall --all-devices"), query);
-    assert!(reads(&site, &query, "cam", "22.125"));
+    let later = token_of(&site, "grant token --private * --device hall --all-devices");
+    assert!(reads(&site, &later, "cam", "22.125") && !reads(&site, &query, "cam", "22.125"));
 
     // The owner's undo keeps the rights, and a new device with the name has none.
     site.run("device remove hall").ok();
@@ -48,14 +51,18 @@ fn tokens_and_sales_leave_out_a_new_device_until_the_owner_agrees() {
     assert!(reads(&site, &reader, "hall", "11.125") && reads(&site, &query, "hall", "11.125"));
     site.run("device remove hall").ok();
     assert!(site.run("device new hall").ok().contains(ONLY_YOU));
-    assert!(!reads(&site, &reader, "hall", "11.125") && !reads(&site, &query, "cam", "22.125"));
+    assert!(!reads(&site, &reader, "hall", "11.125") && !reads(&site, &later, "cam", "22.125"));
     assert!(!site.run("device new shed --inherit").ok().contains(ONLY_YOU));
 
     site.kill();
     let registry = site.folder().join("devices/devices.toml");
+    let shed = "shed".parse().unwrap();
+    ProfileChange::removing().apply(&registry, &shed).unwrap();
+    let entry = json!({ "token": "6b3269a4f5047e3025aeb081b5b3f61bcd20f43c", "private": true });
+    serde_json::from_value::<NewEntry>(entry).unwrap().apply(&registry, &shed).unwrap();
     site.run(&format!("device new roof --devices {}", registry.display())).ok();
     site.up("");
-    for (device, withheld) in [("roof", true), ("hall", true), ("cam", false), ("shed", false)] {
+    for (device, withheld) in [("roof", true), ("hall", true), ("cam", false), ("shed", true)] {
         let rights = site.value(&format!("device rights {device}"))["rights"].take();
         let states = Vec::from_iter(rights.as_array().unwrap().iter().map(|it| &it["withheld"]));
         assert_eq!(states, [withheld; 2], "{device}: {rights}");
