@@ -36,7 +36,7 @@ pub fn copy_without_erased(
             let records = shared.of_stream(&stream);
             // The stream has its secret, so the fresh one is never stored.
             let secret = records.open(&stream, [0; 32])?;
-            ChunkEraser { records, secret, spans: spans.into() }.erase_pages()?;
+            ChunkEraser { records, secret, spans: spans.into() }.erase_pages(InFlight::Erase)?;
         }
     }
     store.copy_to(to)
@@ -51,6 +51,15 @@ pub(super) struct ChunkEraser {
     pub(super) spans: Arc<[Range<Time>]>,
 }
 
+/// Treatment of a chunk whose batch is not final yet.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum InFlight {
+    /// A running seller writes the record of such a chunk again, which would undo its erasure.
+    Await,
+    /// The next seller of the store still posts the batch, and never lists the chunk.
+    Erase,
+}
+
 impl ChunkEraser {
     /// Examines the final chunks that no earlier call has compared with the same spans. Returns
     /// the sequences of those that it has erased.
@@ -59,19 +68,21 @@ impl ChunkEraser {
             return Ok(Vec::new());
         }
         let eraser = self.clone();
-        let done = spawn_blocking(move || eraser.erase_pages()).await;
+        let done = spawn_blocking(move || eraser.erase_pages(InFlight::Await)).await;
         done.map_err(|error| StoreError::Stopped { cause: error.to_string() })?
     }
 
-    fn erase_pages(&self) -> Result<Vec<u64>, StoreError> {
+    fn erase_pages(&self, in_flight: InFlight) -> Result<Vec<u64>, StoreError> {
         let mut next = self.records.examined_below(&self.spans)?;
         let mut erased = Vec::new();
         loop {
             let mut writes = WriteBatch::default();
             let first = next;
             let page = self.records.page_of_chunks(first)?;
-            // A chunk in flight needs its ciphertext until its batch is final.
-            for chunk in page.into_iter().take_while(|chunk| chunk.waiting.is_none()) {
+            for chunk in page {
+                if chunk.waiting.is_some() && in_flight == InFlight::Await {
+                    break;
+                }
                 next = chunk.batch.chunk.saturating_add(1);
                 if self.has_erased_reading(&chunk)? {
                     erased.push(chunk.batch.chunk);
@@ -98,5 +109,65 @@ impl ChunkEraser {
             return Ok(true);
         };
         Ok(!chunk.without_blinding().iter().all(|reading| is_outside(reading, &self.spans)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use weft_core::{
+        address::Address,
+        digest::BodyId,
+        keys::{HostKey, Scheme, Sign as _},
+        market::batch::{Chunk, Reading, SealLevel},
+        tx::{Body, CommitRef, ContentType, NetworkId, OfferEnd, Payload, Seal, SealedBody},
+        units::Sequence,
+    };
+
+    use super::*;
+    use crate::store::put_chunk;
+
+    fn any_body() -> SealedBody {
+        let key = HostKey::from_seed(Scheme::MlDsa44, &[1; 32]).unwrap();
+        let body = Body {
+            network: NetworkId([1; 4]),
+            issuer: Address::of(key.public_key().id()),
+            signer: None,
+            sequence: Sequence(1),
+            time: Time::ZERO,
+            expires: Time::ZERO,
+            beacon: CommitRef::NONE,
+            payload: Payload::OfferEnd(OfferEnd { offer: BodyId::ZERO }),
+        };
+        SealedBody { seal: Seal::new(&body, &key).unwrap(), body }
+    }
+
+    #[test]
+    fn a_copy_lacks_an_erased_chunk_whose_batch_is_not_final() {
+        let folder = tempfile::tempdir().unwrap();
+        let from = folder.path().join("from");
+        let to = folder.path().join("to");
+        let stream = StreamName::parse("van/air").unwrap();
+        let records_in = |path| {
+            SharedRecords(Arc::new(FjallStore::open_without_bill(path).unwrap())).of_stream(&stream)
+        };
+        let records = records_in(&from);
+        let secret = records.open(&stream, [7; 32]).unwrap();
+        let mut writes = WriteBatch::default();
+        for sequence in 0..2 {
+            let time = Time::from_millis(1_000 + sequence);
+            let reading = Reading { time, content_type: ContentType::TEXT, bytes: b"4".to_vec() };
+            let chunk = Chunk::new(vec![reading]).unwrap();
+            let sealed = seal::seal(&secret, sequence, SealLevel::Gateway, &chunk);
+            put_chunk(&mut writes, &sealed, any_body());
+        }
+        records.store().write(&writes).unwrap();
+        drop(records);
+
+        let erased = Time::from_millis(1_001)..Time::from_millis(2_000);
+        copy_without_erased(&from, &to, |_| vec![erased.clone()]).unwrap();
+
+        let copy = records_in(&to);
+        assert!(copy.ciphertext(0).unwrap().is_some() && copy.ciphertext(1).unwrap().is_none());
+        assert!(copy.chunks().unwrap().iter().all(|chunk| chunk.waiting.is_some()));
     }
 }

@@ -416,7 +416,7 @@ pub(crate) fn drop_chunk(batch: &mut WriteBatch, sequence: u64) {
     batch.remove(Table::Ciphertext, &sequence.to_be_bytes());
 }
 
-/// Deletes the ciphertext of a final chunk, and keeps its record.
+/// Deletes the ciphertext of a chunk, and keeps its record.
 pub(crate) fn erase_chunk(batch: &mut WriteBatch, chunk: StoredChunk) {
     let key = chunk.batch.chunk.to_be_bytes();
     batch.put(Table::Chunk, &key, StoredChunk { length: 0, ..chunk }.to_bytes());

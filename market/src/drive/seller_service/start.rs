@@ -292,6 +292,7 @@ impl StoredState {
         published.iter().filter(|it| it.is_erased()).for_each(|it| seller.erase(it.batch.chunk));
         self.measured.into_iter().for_each(|(chunk, times)| seller.set_measured(chunk, times));
         seller.continue_at(next);
+        unfinished.iter().filter(|it| it.is_erased()).for_each(|it| seller.erase(it.batch.chunk));
         let mut out = Out::default();
         seller.handle(clock::steady(), Input::Dropped { below: self.dropped_below }, &mut out);
         (seller, unfinished, out)

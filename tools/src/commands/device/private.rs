@@ -91,7 +91,8 @@ pub(super) async fn erase(client: &Client, args: EraseArgs, output: Output) -> R
          with them  all other readings of their messages, such as those of one SenML pack\n\
          unproved   the other readings of their chunks, so that reports of that time fail: one day \
          of an import, or the whole span of a backlog that arrived at once\n\
-         kept by    backups, trace stores, and readers and buyers who have a copy"
+         kept by    earlier backups, and readers and buyers who have a copy\n\
+         not erased the EPCIS events of a company, which stay in its trace store and its backups"
     );
     output.require_consent(yes, &preview, "Erase these readings for good?")?;
     gateway.change_retention(&name, RetentionChange::erasing(span.clone())).await?;
