@@ -241,6 +241,21 @@ def _check_doctor(site: Machine, host: Machine, partner: Machine) -> None:
     expect("does not reach" in detail and not warns, "a site without a host needs no open port")
 
 
+def _check_bare_proxy(site: Machine, address: str) -> None:
+    """The owner has set no public URL, and nginx adds no header."""
+    site.up()
+    server = f"server {{ listen 80; location / {{ proxy_pass http://127.0.0.1:{HTTP}; }} }}"
+    proxy = subprocess.Popen(["ip", "netns", "exec", site.name, *lan.nginx("own", server).split()])
+    authority = TOP / "public.pem"
+    poll("nginx", lambda: _curl(None, authority, f"http://{address}/readyz")[0] == 200)
+    visitor = _curl(None, authority, f"http://{address}/metrics")[0]
+    local = _curl(site.name, authority, f"http://127.0.0.1:{HTTP}/metrics")[0]
+    expect(visitor == REFUSED and local == 200, "without a public URL, nginx makes nobody local")
+    proxy.kill()
+    proxy.wait()
+    site.server.stop()
+
+
 def public(program: Path) -> None:
     """Links lead through nginx and Caddy, and their visitors are not local."""
     address = "192.0.2.70"
@@ -249,6 +264,7 @@ def public(program: Path) -> None:
     trusted = TOP / "public.pem"
     site = Machine("fronted", program, address)
     site.weft.environment["SSL_CERT_FILE"] = str(trusted)
+    _check_bare_proxy(site, address)
     site.up(*_flags("--set"))
     token = site.weft.value("device", "new", "door")["token"]
     _curl(None, trusted, f"http://{address}:{HTTP}/up/door/temp", *_bearer(token), "--data", "8.5")

@@ -5,7 +5,11 @@
 
 use std::{net::IpAddr, str::FromStr};
 
-use axum::http::{HeaderMap, header::HOST, uri::Authority};
+use axum::http::{
+    HeaderMap, Version,
+    header::{CONNECTION, HOST},
+    uri::Authority,
+};
 use ipnet::IpNet;
 use weft_sdk::{Error, site::code::is_host};
 
@@ -34,6 +38,7 @@ pub(crate) struct LocalNetwork {
 pub(crate) struct Arrival<'a> {
     pub(crate) from: IpAddr,
     pub(crate) has_tls: bool,
+    pub(crate) version: Version,
     pub(crate) headers: &'a HeaderMap,
 }
 
@@ -83,9 +88,17 @@ impl LocalNetwork {
 }
 
 impl Arrival<'_> {
-    /// Whether the request has a header of a proxy.
+    /// Whether the request shows a sign of a proxy.
     pub(crate) fn is_forwarded(&self) -> bool {
-        FORWARDING_HEADERS.iter().any(|name| self.headers.contains_key(*name))
+        FORWARDING_HEADERS.iter().any(|name| self.headers.contains_key(*name)) || self.is_of_nginx()
+    }
+
+    /// A bare `proxy_pass` adds no header of a proxy. But it speaks HTTP/1.0 and still asks to
+    /// close the connection. Some firmware does the same, so only this machine is suspected.
+    fn is_of_nginx(&self) -> bool {
+        self.from.to_canonical().is_loopback()
+            && self.version == Version::HTTP_10
+            && self.headers.get(CONNECTION).is_some_and(|value| value == "close")
     }
 }
 
@@ -153,16 +166,19 @@ fn is_private_name(host: &str) -> bool {
 mod tests {
     use super::*;
 
-    /// `request` has the source address, the host, and perhaps `tls` or the name of a header.
+    /// `request` has the source address, the host, and perhaps `tls`, `nginx` or a header.
     fn is_local(setting: &str, request: &'static str) -> bool {
         let mut words = request.split(' ');
         let from = words.next().unwrap().parse().unwrap();
         let mut headers = HeaderMap::from_iter([(HOST, words.next().unwrap().parse().unwrap())]);
         let detour = words.next();
-        if let Some(name) = detour.filter(|word| *word != "tls") {
-            headers.insert(name, "192.168.1.9".parse().unwrap());
-        }
-        let arrival = Arrival { from, has_tls: detour == Some("tls"), headers: &headers };
+        match detour {
+            None | Some("tls") => None,
+            Some("nginx") => headers.insert(CONNECTION, "close".parse().unwrap()),
+            Some(name) => headers.insert(name, "192.168.1.9".parse().unwrap()),
+        };
+        let has_tls = detour == Some("tls");
+        let arrival = Arrival { from, has_tls, version: Version::HTTP_10, headers: &headers };
         setting.parse::<LocalNetwork>().unwrap().contains(&arrival, |host| host == "acme.example")
     }
 
@@ -183,6 +199,8 @@ mod tests {
             ("192.168.1.9 192.168.1.7:4883 tls", false),
             ("127.0.0.1 127.0.0.1:4880 x-forwarded-for", false),
             ("127.0.0.1 127.0.0.1:4880 forwarded", false),
+            ("127.0.0.1 127.0.0.1:4880 nginx", false),
+            ("192.168.1.9 192.168.1.7:4880 nginx", true),
             ("127.0.0.1 203.0.113.7:4880", false),
             ("192.168.1.9 rebound.example:4880", false),
             ("192.168.1.9 pi.local.example:4880", false),

@@ -143,7 +143,12 @@ fn is_local(site: &Site, request: &Request) -> bool {
 
 fn arrival(request: &Request) -> Option<Arrival<'_>> {
     let Accepted { client, has_tls, .. } = request.extensions().get()?;
-    Some(Arrival { from: client.address(), has_tls: *has_tls, headers: request.headers() })
+    Some(Arrival {
+        from: client.address(),
+        has_tls: *has_tls,
+        version: request.version(),
+        headers: request.headers(),
+    })
 }
 
 /// Looks in each place in which the gateway accepts that token.
