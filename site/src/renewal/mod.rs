@@ -70,7 +70,7 @@ enum Stage {
     Confirmed,
     /// The site's card has the new node key.
     Announced,
-    /// A restored site runs with the new node key, because its members refuse the old one.
+    /// A restored site runs with the new node key, because it gets no member with the old one.
     Tried,
     /// The next start installs the secret.
     Due,
@@ -277,8 +277,8 @@ pub(crate) async fn run(site: &Site) {
 async fn advance(site: &Site) -> Result<Next, Error> {
     let stages = site.renewal.file.get();
     let node_stage = stages.stage(Secret::NodeKey).filter(|stage| *stage != Stage::Created);
-    if node_stage == Some(Stage::Confirmed) && node_key::is_refused_after_restore(site) {
-        site.renewal.set_stage(Secret::NodeKey, Stage::Tried)?;
+    if let Some(other) = node_stage.and_then(|it| node_key::other_stage_after_restore(site, it)) {
+        site.renewal.set_stage(Secret::NodeKey, other)?;
         return Ok(Next::Restart);
     }
     let mut accounts = stages.in_stage(Stage::Confirmed);

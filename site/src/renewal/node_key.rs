@@ -31,6 +31,9 @@ use crate::{committee, members::Member, site::Site};
 /// Time after a start in which each running member has connected again.
 const RECONNECT_TIME: Duration = Duration::from_secs(15);
 
+/// Time without any member after which a restored site tries its other node key.
+const ISOLATION_TIME: Duration = Duration::from_secs(45);
+
 /// Time in which each connected member sees a pending committee.
 const PENDING_TIME: Duration = Duration::from_secs(5);
 
@@ -106,11 +109,24 @@ pub(super) fn needs_removal(committee: &Committee, node: NodeId) -> bool {
     own.max(committee.total() - own) < committee.quorum()
 }
 
-/// Whether the members seem to have a newer node key than the backup of this site.
-pub(super) fn is_refused_after_restore(site: &Site) -> bool {
-    site.access.get().is_behind
-        && site.node.peers().is_empty()
-        && site.members.roster().admitted().any(|member| site.network.is_refused_by(member))
+/// The stage with the other node key, for a restored site that gets no member with its present one.
+///
+/// The backup does not show whether the members have learned the new key. A refusal says so. But a
+/// member that has a new key too, or that has no open port, cannot even refuse. So a site that
+/// hears from nobody tries both keys in turn.
+pub(super) fn other_stage_after_restore(site: &Site, stage: Stage) -> Option<Stage> {
+    if !site.access.get().is_behind || !site.node.peers().is_empty() {
+        return None;
+    }
+    let roster = site.members.roster();
+    let is_refused = roster.admitted().any(|member| site.network.is_refused_by(member));
+    let is_isolated =
+        roster.admitted().next().is_some() && site.renewal.started.elapsed() > ISOLATION_TIME;
+    match stage {
+        Stage::Confirmed if is_refused || is_isolated => Some(Stage::Tried),
+        Stage::Tried if is_isolated => Some(Stage::Confirmed),
+        _ => None,
+    }
 }
 
 pub(super) async fn advance(site: &Site, stage: Stage) -> Result<Next, Error> {

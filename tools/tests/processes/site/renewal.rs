@@ -126,6 +126,25 @@ fn the_first_backup_of_a_renewal_restores_after_its_end() {
 }
 
 #[test]
+#[ignore = "long"]
+fn the_first_backup_of_a_renewal_restores_after_the_only_partner_has_renewed_too() {
+    let mut site = TestSite::start("--name acme");
+    let mut partner = site.add_partner("carrier", "");
+    for renewing in [&mut site, &mut partner] {
+        renewing.begin_renewal(&json!({}));
+        renewing.follow_renewal(|_| {});
+    }
+
+    site.kill();
+    fs::remove_dir_all(site.folder()).unwrap();
+    site.run(&format!("restore first.backup --to {}", site.folder().display())).ok();
+    site.spawn("");
+    site.follow_renewal(|_| {});
+
+    pay_each_other(&site, &partner);
+}
+
+#[test]
 fn nothing_changes_without_consent_and_a_backup_with_the_same_keys() {
     let site = TestSite::start("--name acme");
     let before = site.secrets();
