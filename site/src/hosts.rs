@@ -96,7 +96,9 @@ pub(crate) fn shorten<T>(
     let is_ipv6 = |item: &T| ip_of(item).map(|ip| ip.is_ipv6());
     let kept = Vec::from_iter(items.iter().filter_map(is_ipv6));
     let is_missing = |item: &T| is_ipv6(item).is_some_and(|version| !kept.contains(&version));
-    if let (Some(missing), Some(last)) = (rest.into_iter().find(is_missing), items.last_mut()) {
+    if let Some(missing) = rest.into_iter().find(is_missing)
+        && let Some(last) = items.last_mut()
+    {
         *last = missing;
     }
     items

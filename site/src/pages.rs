@@ -93,7 +93,9 @@ impl Site {
     /// A demo has no TLS, so its links work only on its machine.
     fn remote_url(&self, host: Option<&str>) -> Result<String, Error> {
         let Role::Lasting(settings) = &self.plan.role else { return self.local_url() };
-        if let (None, Some(url)) = (host, settings.public_url()) {
+        if host.is_none()
+            && let Some(url) = settings.public_url()
+        {
             return Ok(url.to_string());
         }
         let host = host.map_or_else(|| self.hosts().swap_remove(0), str::to_owned);

@@ -329,7 +329,8 @@ mod tests {
     #[test]
     fn the_expiry_is_that_of_the_served_certificate() {
         let dir = tempfile::tempdir().unwrap();
-        let (chain, key) = (dir.path().join("chain.pem"), dir.path().join("key.pem"));
+        let chain = dir.path().join("chain.pem");
+        let key = dir.path().join("key.pem");
         let write = |signer: &rcgen::KeyPair, year, name: &str| {
             let mut params = rcgen::CertificateParams::new([name.to_owned()]).unwrap();
             params.not_after = rcgen::date_time_ymd(year, 1, 1);
@@ -351,7 +352,8 @@ mod tests {
     #[test]
     fn a_certificate_that_is_not_valid_yet_replaces_no_valid_one() {
         let dir = tempfile::tempdir().unwrap();
-        let (chain, key) = (dir.path().join("chain.pem"), dir.path().join("key.pem"));
+        let chain = dir.path().join("chain.pem");
+        let key = dir.path().join("key.pem");
         let signer = rcgen::KeyPair::generate().unwrap();
         fs::write(&key, pem("PRIVATE KEY", &signer.serialize_der())).unwrap();
         let write = |name: &str, start, end| {

@@ -190,7 +190,8 @@ pub(crate) async fn run(site: &Site) -> Infallible {
     loop {
         let state = backups.state.get();
         let is_paused = backups.failure().is_some_and(|it| Instant::now() < it.retry_at);
-        if let (Some(key), Some(schedule)) = (&state.key, &state.schedule)
+        if let Some(key) = &state.key
+            && let Some(schedule) = &state.schedule
             && schedule.is_due(now())
             && !is_paused
         {

@@ -48,7 +48,9 @@ impl Datagrams {
 
     pub(super) async fn respond(&self, bytes: &[u8], addresses: AddressPair) -> io::Result<usize> {
         #[cfg(target_os = "linux")]
-        if let (SocketAddr::V6(remote), Some(local)) = (addresses.remote, addresses.local) {
+        if let SocketAddr::V6(remote) = addresses.remote
+            && let Some(local) = addresses.local
+        {
             return linux::send(&self.socket, bytes, local, remote).await;
         }
         self.socket.send_to(bytes, addresses.remote).await
