@@ -240,9 +240,14 @@ pub(crate) async fn require_caught_up(site: &Site) -> Result<(), Error> {
 
 /// Whether the site needs the ledger of its partners, none of which is connected.
 async fn lacks_partners(site: &Site) -> bool {
+    awaits_partners(site) && site.node_client().peers().await.is_ok_and(|peers| peers.is_empty())
+}
+
+/// Whether the restored validator signs nothing before it has the ledger of its partners.
+pub(crate) fn awaits_partners(site: &Site) -> bool {
     !site.members.roster().link_names().is_empty()
         && weft_node::copy::is_unchecked(&site.plan.folder.node())
-        && site.node_client().peers().await.is_ok_and(|peers| peers.is_empty())
+        && !site.network.awaits_role()
 }
 
 /// Returns once the ledger of a copied site has a commit from after this call. It then has all

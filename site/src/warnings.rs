@@ -84,7 +84,7 @@ pub(crate) fn of_devices(site: &Site) -> Vec<DeviceProblem> {
 pub(crate) async fn of_restore(site: &Site) -> Vec<String> {
     let invited = site.members.roster().link_names().join(", ");
     let mut warnings = Vec::new();
-    if !invited.is_empty() && weft_node::copy::is_unchecked(&site.plan.folder.node()) {
+    if crate::restore::awaits_partners(site) {
         warnings.push(format!(
             "the restored site signs nothing until it has the ledger of {invited}; start each \
              partner, behind NAT with `weft up --set partners.{}=HOST`; if one is gone \

@@ -263,6 +263,7 @@ impl Machine {
             awaited_peer: join.peers.awaited_peer(),
             awaited_commit: join.peers.awaited_commit(execution.chain.last().index),
             awaits_epoch: self.components.needs_new_epoch(&self.shared),
+            awaits_role: join.peers.awaits_role(),
             is_stranded: self.components.is_stranded(self.now),
             has_members: join.peers.has_members,
             open_bodies: self.components.open_bodies.len(),

@@ -158,7 +158,7 @@ impl Components {
         let now = cx.now;
         self.epochs.enter(epoch, self.execution.chain.vote(), now, &cx.tables());
         self.consensus.engine.accepted().for_each(|one| self.epochs.activity.note(one));
-        self.join.peers.is_quorum_alone = self.is_quorum_alone(cx.shared);
+        self.join.peers.enter_epoch(self.is_quorum_alone(cx.shared), now);
         if cx.shared.epoch.config.nodes == NodePolicy::Members {
             self.replaced.load(&cx.shared.genesis, &cx.tables());
         }

@@ -61,7 +61,10 @@ impl PeerCheck {
     /// Follows the state of the machine. Returns whether the check has ended.
     pub(crate) fn advance(&mut self, submissions: &SubmissionStatus, status: &Status) -> bool {
         let before = std::mem::replace(&mut self.awaited, submissions.awaited_peer);
-        if describe_wait(submissions).is_some() || submissions.awaits_epoch {
+        if describe_wait(submissions).is_some()
+            || submissions.awaits_epoch
+            || submissions.awaits_role
+        {
             return false;
         }
         if let Some(peer) = before.filter(|id| status.peers.iter().all(|peer| peer.id != *id)) {

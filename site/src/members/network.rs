@@ -118,6 +118,11 @@ impl Network {
         }
     }
 
+    /// Whether the node is a restored follower, or one of several validators, that catches up.
+    pub(crate) fn awaits_role(&self) -> bool {
+        self.submissions.borrow().awaits_role
+    }
+
     pub(crate) fn is_connected(&self, member: &Member) -> bool {
         self.node.peers().contains_key(&member.node())
     }

@@ -180,6 +180,9 @@ pub struct SubmissionStatus {
     /// Whether the validator is a quorum alone, and signs again only in a new epoch.
     #[doc(hidden)]
     pub awaits_epoch: bool,
+    /// Whether the store of a site is a copy, and later commits can still make it a quorum alone.
+    #[doc(hidden)]
+    pub awaits_role: bool,
     /// Whether the validator needs commits or a snapshot that no member supplies.
     #[doc(hidden)]
     pub is_stranded: bool,

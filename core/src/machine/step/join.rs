@@ -76,6 +76,9 @@ impl Components {
             }
         };
         self.begin_peer_check(&check, now, shared);
+        if self.join.peers.store == StoreAge::Unknown && !self.is_quorum_alone(shared) {
+            self.join.peers.await_role(check.links);
+        }
     }
 
     pub(in crate::machine) fn is_quorum_alone(&self, shared: &Shared) -> bool {

@@ -51,6 +51,7 @@ impl Components {
         let validator = self.consensus.validator.as_ref();
         let Some(validator) = validator.filter(|_| check.is_quorum_alone) else {
             check.store = StoreAge::Current;
+            check.note_commit(self.execution.chain.time());
             return;
         };
         let accepted = self.consensus.engine.quorum_round();

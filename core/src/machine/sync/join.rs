@@ -38,6 +38,9 @@ pub(crate) struct PeerCheck {
     /// their claims expire.
     pub(crate) has_members: bool,
     pub(crate) store: StoreAge,
+    /// The links of a restored site that is no quorum alone, until it has a commit from after its
+    /// start. The ledger that it lacks can have made it a quorum alone.
+    undecided_links: Option<Vec<NodeId>>,
     /// The highest own round whose signature a peer has shown.
     pub(crate) signed: Round,
     /// The snapshot that peers have offered and not supplied.
@@ -137,6 +140,36 @@ impl PeerCheck {
         self.patience = patience;
         self.began = now;
         self.until = Some(now + patience);
+    }
+
+    /// Keeps the check of a copied store open, in case the site becomes a quorum alone.
+    pub(crate) fn await_role(&mut self, links: &[NodeId]) {
+        self.undecided_links = Some(links.to_vec());
+    }
+
+    pub(crate) const fn awaits_role(&self) -> bool {
+        self.undecided_links.is_some()
+    }
+
+    /// Notes the role in an epoch. A copy that becomes a quorum alone can have signed in that
+    /// epoch, so it begins the same check as a copy that starts in that role.
+    pub(crate) fn enter_epoch(&mut self, is_quorum_alone: bool, now: Time) {
+        self.is_quorum_alone = is_quorum_alone;
+        if is_quorum_alone && let Some(links) = self.undecided_links.take() {
+            let wait =
+                |id: &NodeId| if links.contains(id) { Wait::Unlimited } else { Wait::Limited };
+            let peers = Vec::from_iter(self.peers.keys().map(|id| (*id, wait(id))));
+            self.begin(peers.into_iter(), self.patience, now);
+            self.store = StoreAge::Unknown;
+            self.has_waited = false;
+        }
+    }
+
+    /// Notes the time of the last commit. A new one shows that the ledger runs without this site.
+    pub(crate) fn note_commit(&mut self, time: Time) {
+        if time > self.began {
+            self.undecided_links = None;
+        }
     }
 
     /// Whether `peer` is part of the check and has not answered.
@@ -383,6 +416,22 @@ mod tests {
     fn answer(check: &mut PeerCheck, peer: &NodeId, commit: u64) {
         check.note_claim(peer, CommitIndex(commit));
         check.note_answer(peer, at(0));
+    }
+
+    #[test]
+    fn a_copy_that_becomes_a_quorum_alone_asks_its_links_again_unless_it_has_caught_up() {
+        for (commit_time, awaited) in [(0, Some(PEERS[1])), (1, None)] {
+            let mut check = check(false, Wait::None);
+            check.await_role(&PEERS[1..]);
+            answer(&mut check, &PEERS[1], 9);
+            check.enter_epoch(false, at(20));
+            check.note_commit(at(commit_time));
+            check.enter_epoch(true, at(30));
+            check.end_limited_waits();
+            assert_eq!(check.awaited_peer(), awaited);
+            assert_eq!(check.store == StoreAge::Unknown, awaited.is_some());
+            assert!(!check.awaits_role());
+        }
     }
 
     #[test]
