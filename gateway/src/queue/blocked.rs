@@ -11,7 +11,7 @@ impl Store {
             let name = key.get(1..).and_then(|name| str::from_utf8(name).ok()?.parse().ok());
             name.ok_or_else(|| StoreError::Record("a block without a device name".to_owned()))
         };
-        self.records.prefix(b"x").map(name).collect()
+        self.database.prefix(b"x").map(name).collect()
     }
 
     /// Stores or removes the block of a device durably. Writes only a change.

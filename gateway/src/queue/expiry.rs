@@ -20,7 +20,7 @@ impl Store {
         let mut writes = self.write_batch();
         let mut count = 0;
         let kinds = [retained::ROWS, retained::SIZES, b's', quotas::USAGE];
-        for item in kinds.into_iter().flat_map(|kind| self.records.prefix([kind])) {
+        for item in kinds.into_iter().flat_map(|kind| self.database.prefix([kind])) {
             let (record, value) = item.into_inner()?;
             let Some(name) = device_of(&record).filter(|name| !is_known(name)) else { continue };
             let is_session = record.starts_with(b"s");

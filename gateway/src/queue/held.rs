@@ -75,7 +75,7 @@ impl Store {
         &self,
         prefix: &[u8],
     ) -> impl Iterator<Item = Result<HeldRecord, StoreError>> + use<> {
-        self.records.prefix(prefix).map(|item| {
+        self.database.prefix(prefix).map(|item| {
             let (key, value) = item.into_inner()?;
             let bytes = [key.get(1..).unwrap_or_default(), &value].concat();
             HeldRecord::from_bytes(&bytes).map_err(|error| StoreError::Record(error.to_string()))

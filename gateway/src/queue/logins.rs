@@ -48,7 +48,7 @@ impl Store {
             let decoded = address.and_then(|address| Ok((address, Login::from_bytes(&value)?)));
             decoded.map_err(|error| StoreError::Record(error.to_string()))
         };
-        self.records.prefix(b"l").map(login).collect()
+        self.database.prefix(b"l").map(login).collect()
     }
 
     /// Stores or removes the login of a device durably.

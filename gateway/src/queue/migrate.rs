@@ -72,7 +72,7 @@ impl Decode for OldOutgoing {
 
 /// Moves the messages of bodies in flight to `w`, one batch per body.
 fn bodies(database: &Database, records: &Keyspace) -> Result<(), StoreError> {
-    for item in records.prefix(b"o") {
+    for item in database.prefix(b"o") {
         let (old, value) = item.into_inner()?;
         let OldOutgoing(outgoing) = OldOutgoing::from_bytes(&value)
             .map_err(|error| StoreError::Record(error.to_string()))?;
@@ -93,7 +93,7 @@ fn bodies(database: &Database, records: &Keyspace) -> Result<(), StoreError> {
 /// Moves delivery keys to their slots and removes the separate order.
 fn deliveries(database: &Database, records: &Keyspace) -> Result<(), StoreError> {
     let mut batch = database.batch();
-    for item in records.prefix(b"r").chain(records.prefix(b"q")) {
+    for item in database.prefix(b"r").chain(database.prefix(b"q")) {
         let (old, value) = item.into_inner()?;
         if old.first() == Some(&b'r') {
             let record = old_record(&old, &value);

@@ -5,8 +5,9 @@
 
 use std::collections::HashMap;
 
-use fjall::{Keyspace, Slice};
+use fjall::Slice;
 use weft_core::time::Time;
+use weft_durable::Database;
 
 use super::{
     Store, StoreError,
@@ -25,9 +26,9 @@ pub(super) type QuotaChange = (Slice, Option<Slice>);
 pub(super) struct Quotas(HashMap<Slice, [u64; 4]>);
 
 impl Quotas {
-    pub(super) fn load(records: &Keyspace) -> Result<Self, StoreError> {
+    pub(super) fn load(database: &Database) -> Result<Self, StoreError> {
         let mut quotas = Self::default();
-        for item in records.prefix([USAGE]).chain(records.prefix([WORK])) {
+        for item in database.prefix([USAGE]).chain(database.prefix([WORK])) {
             let (key, value) = item.into_inner()?;
             // A copy, because the key would keep its whole table block in memory.
             quotas.apply((Slice::new(&key), Some(value)));

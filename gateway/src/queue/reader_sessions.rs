@@ -188,7 +188,7 @@ impl Store {
         let login = new.login_prefix();
         let mut own = Vec::new();
         let mut count = 0;
-        for item in self.records.prefix([PREFIX]) {
+        for item in self.database.prefix([PREFIX]) {
             let (key, value) = item.into_inner()?;
             let record = decoded(&value)?;
             if has_expired(&record) {

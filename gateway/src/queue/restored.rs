@@ -104,7 +104,7 @@ impl Store {
                 key.get(1..).and_then(|name| StreamName::parse(str::from_utf8(name).ok()?).ok());
             Ok((name.ok_or_else(damaged)?, NextChunk::parse(&value)?))
         };
-        self.records.prefix([CHUNKS]).map(parse).collect()
+        self.database.prefix([CHUNKS]).map(parse).collect()
     }
 }
 

@@ -109,7 +109,7 @@ impl RetainedChanges {
         for (key, _) in self.records.range(prefix.clone()..stream_end(stream)) {
             removed.insert(key.clone(), None);
         }
-        for item in store.records.prefix(&prefix) {
+        for item in store.database.prefix(&prefix) {
             removed.insert(item.key()?.to_vec(), None);
         }
         let bytes = self.bytes_without(store, device, removed.keys())?;
@@ -152,7 +152,7 @@ impl Store {
         // UTF-8 never has this byte.
         let end = [first.as_slice(), &[0xff]].concat();
         let mut found = None::<RetainedStream>;
-        for item in self.records.range(after.map_or(first, stream_end)..end) {
+        for item in self.database.range(after.map_or(first, stream_end)..end) {
             let (key, value) = item.into_inner()?;
             let name = stream_of(&key)
                 .ok_or_else(|| StoreError::Record("the key of a retained message".to_owned()))?;
@@ -276,7 +276,7 @@ mod tests {
             model.sort_unstable();
             let found = Vec::from_iter(rows(&store, "a/").iter().map(|row| row.message));
             prop_assert_eq!(found, Vec::from_iter(model.iter().map(|(_, id, _)| *id)));
-            let sizes = store.records.prefix([ROWS]).map(|item| size(&item.value().unwrap()));
+            let sizes = store.database.prefix([ROWS]).map(|item| size(&item.value().unwrap()));
             prop_assert_eq!(counter(&store.records, b"ja").unwrap(), sizes.sum::<u64>());
         }
     }

@@ -104,7 +104,7 @@ impl Store {
     ) -> Result<(), StoreError> {
         let mut others = 0;
         let mut oldest = None;
-        for item in self.records.prefix(sessions(device)) {
+        for item in self.database.prefix(sessions(device)) {
             let (key, value) = item.into_inner()?;
             if key == own {
                 return Ok(());

@@ -33,7 +33,7 @@ use std::{
     sync::{Mutex, MutexGuard},
 };
 
-use fjall::{Keyspace, KeyspaceCreateOptions, OwnedWriteBatch, Readable as _};
+use fjall::{Keyspace, KeyspaceCreateOptions, OwnedWriteBatch};
 use weft_core::{
     codec::Decode as _,
     digest::{BodyId, GenesisId},
@@ -167,7 +167,7 @@ impl Store {
         migrate::run(&database, &records)?;
         policies::mark_earlier_devices(&database, &records)?;
         let deliveries =
-            records.prefix(b"n").map(|item| DeliveryRecord::from_bytes(&item.value()?));
+            database.prefix(b"n").map(|item| DeliveryRecord::from_bytes(&item.value()?));
         let deliveries = Mutex::new(DeliveryIndex::of(deliveries.collect::<Result<_, _>>()?));
         let next_sequence = Mutex::new(Sequence(counter(&records, NEXT_SEQUENCE)?));
         let old_receipts = counter(&records, OLD_RECEIPTS)?;
@@ -176,9 +176,9 @@ impl Store {
         let first_new_id = counter(&records, NEXT_ID)?;
         let mut signed = QueuedBodies::default();
         // The loading of the backlog reports a corrupt entry.
-        records.prefix(b"w").flat_map(entry).for_each(|entry| signed.add(&entry));
+        database.prefix(b"w").flat_map(entry).for_each(|entry| signed.add(&entry));
         Ok(Self {
-            quotas: Mutex::new(Quotas::load(&records)?),
+            quotas: Mutex::new(Quotas::load(&database)?),
             signed: Mutex::new(signed),
             bundles_by_default: counter(&records, BUNDLES)? > 0,
             database,
@@ -236,7 +236,7 @@ impl Store {
             return Ok(Vec::new());
         };
         let range = waiting(device, *first)..=waiting(device, *last);
-        let entries = self.records.range(range).map(entry);
+        let entries = self.database.range(range).map(entry);
         let is_asked = |entry: &Result<Entry, StoreError>| {
             entry.as_ref().map_or(true, |entry| messages.binary_search(&entry.id).is_ok())
         };
@@ -260,7 +260,7 @@ impl Store {
 
     /// Returns all messages that are not final.
     pub(crate) fn messages(&self) -> impl Iterator<Item = Result<Entry, StoreError>> + use<> {
-        self.records.prefix(b"w").map(entry)
+        self.database.prefix(b"w").map(entry)
     }
 
     /// Returns the messages of one flow that are not final, in their order.
@@ -268,7 +268,7 @@ impl Store {
         &self,
         flow: &DeviceName,
     ) -> impl Iterator<Item = Result<Entry, StoreError>> + use<> {
-        self.records
+        self.database
             .range(waiting(flow, MessageId(0))..waiting(flow, MessageId(u64::MAX)))
             .map(entry)
     }
@@ -281,7 +281,7 @@ impl Store {
         numbers: &Range<u64>,
     ) -> impl Iterator<Item = Result<Entry, StoreError>> + use<> {
         let keys = waiting(flow, MessageId(numbers.start))..waiting(flow, MessageId(numbers.end));
-        self.database.snapshot().range(&self.records, keys).map(entry)
+        self.database.range(keys).map(entry)
     }
 
     /// Returns all waiting messages: those that are not final, not in flight and not held.
@@ -303,7 +303,7 @@ impl Store {
     fn in_flight(
         &self,
     ) -> impl Iterator<Item = Result<(BodyId, InFlightRecord), StoreError>> + use<> {
-        self.records.prefix(b"b").map(|item| {
+        self.database.prefix(b"b").map(|item| {
             let (key, value) = item.into_inner()?;
             let wrong = |error: String| StoreError::Record(error);
             let id = key.get(1..).and_then(|id| id.try_into().ok());

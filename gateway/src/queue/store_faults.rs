@@ -67,7 +67,7 @@ impl Subject for super::Store {
     }
 
     fn keys(&self) -> Vec<u8> {
-        self.records.prefix("z").map(|item| item.key().unwrap()[1]).collect()
+        self.database.prefix("z").map(|item| item.key().unwrap()[1]).collect()
     }
 }
 

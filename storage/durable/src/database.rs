@@ -16,6 +16,7 @@ mod compaction;
 use std::{
     error::Error,
     fs, io, iter,
+    ops::RangeBounds,
     panic::{AssertUnwindSafe, catch_unwind},
     path::{Path, PathBuf},
     sync::{
@@ -26,7 +27,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use fjall::{Keyspace, KeyspaceCreateOptions, OwnedWriteBatch, PersistMode, Snapshot};
+use fjall::{
+    Iter, Keyspace, KeyspaceCreateOptions, OwnedWriteBatch, PersistMode, Readable as _, Snapshot,
+};
 use lsm_tree::AbstractTree as _;
 
 use crate::{
@@ -121,6 +124,18 @@ impl Database {
         // No write begins while this is locked.
         let before_write = self.before_write.read().unwrap_or_else(PoisonError::into_inner);
         before_write.clone().unwrap_or_else(|| self.inner.snapshot())
+    }
+
+    /// The records with these keys, from one [snapshot](Self::snapshot).
+    #[doc(hidden)]
+    pub fn range<K: AsRef<[u8]>>(&self, keys: impl RangeBounds<K>) -> Iter {
+        self.snapshot().range(&self.records, keys)
+    }
+
+    /// The records whose keys begin with `prefix`, from one [snapshot](Self::snapshot).
+    #[doc(hidden)]
+    pub fn prefix(&self, prefix: impl AsRef<[u8]>) -> Iter {
+        self.snapshot().prefix(&self.records, prefix)
     }
 
     /// Writes a batch without a sync. Blocks while the disk does not keep up.

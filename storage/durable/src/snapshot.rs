@@ -244,8 +244,8 @@ mod tests {
             }
         }
         ["0", "1"].map(|name| {
-            let (_database, records) = open(&copy.path().join(name));
-            let keys = Vec::from_iter(records.iter().map(|item| item.key().unwrap()));
+            let (database, _) = open(&copy.path().join(name));
+            let keys = Vec::from_iter(database.prefix([]).map(|item| item.key().unwrap()));
             assert!((0_u64..).zip(&keys).all(|(number, key)| **key == number.to_be_bytes()));
             keys.len() as u64
         })

@@ -164,7 +164,7 @@ impl FjallStore {
 impl Disk {
     /// An older program stores the handover to a newer protocol in its own format, and stops.
     fn raise_format_for_stored(&self) -> Result<(), StoreError> {
-        let newest = self.records.prefix(record::of_table(Table::Handover, &[])).next_back();
+        let newest = self.database.prefix(record::of_table(Table::Handover, &[])).next_back();
         let newest = newest.map(Guard::value).transpose();
         let newest = newest.map_err(|error| self.stop_reading(&error.into()))?;
         let Some(protocol) = newest.and_then(|bytes| Handover::protocol_of(&bytes)) else {

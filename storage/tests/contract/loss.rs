@@ -232,6 +232,7 @@ fn remove_batches(dir: &Path, model: &Model, positions: std::ops::Range<usize>) 
         ];
         if attached.first_of_body {
             keys.push([b"b".as_slice(), body.as_bytes()].concat());
+            #[expect(clippy::disallowed_methods, reason = "nothing writes meanwhile")]
             for guard in records.prefix("s").chain(records.prefix("i")) {
                 let key = guard.key().unwrap();
                 if key.ends_with(&position) {

@@ -54,6 +54,7 @@ fn open(dir: &Path) -> Opened {
     opening::open(dir).unwrap()
 }
 
+#[expect(clippy::disallowed_methods, reason = "nothing writes meanwhile")]
 fn records(dir: &Path) -> Records {
     let (_database, records) = opening::database(dir);
     let pairs = records.iter().map(|guard| guard.into_inner().unwrap());

@@ -82,7 +82,7 @@ impl TraceStore {
             warnings.extend((count > 0).then(|| {
                 format!("{role} {name}: invalid events skipped: {count}; see the gateway's log")
             }));
-            let gap = self.records.prefix(key(GAP, &[&number.to_le_bytes()])).next();
+            let gap = self.database.prefix(key(GAP, &[&number.to_le_bytes()])).next();
             warnings.extend(gap.map(|_| {
                 format!("{role} {name}: gap after a restore of its gateway; events can be missing")
             }));
@@ -148,7 +148,7 @@ impl TraceStore {
         }
         tracing::info!(dir = %self.directory.path().display(), "building the trace index");
         // Backwards, so that the first write removes the version.
-        let mut entries = self.records.prefix([INDEX]).rev().peekable();
+        let mut entries = self.database.prefix([INDEX]).rev().peekable();
         while entries.peek().is_some() {
             let mut batch = self.database.batch();
             for entry in entries.by_ref().take(REMOVALS_MAX) {
@@ -156,7 +156,7 @@ impl TraceStore {
             }
             self.database.write(batch)?;
         }
-        for chunk in self.records.prefix([CHUNK]) {
+        for chunk in self.database.prefix([CHUNK]) {
             let first = u64::from_be_bytes(key_fields(&chunk.key()?).array()?);
             let (origin, readings) = self.chunk(first)?;
             let mut batch = self.database.batch();

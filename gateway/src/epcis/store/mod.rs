@@ -248,16 +248,16 @@ impl TraceStore {
     }
 
     fn load(&self) -> Result<(), EpcisError> {
-        for record in self.records.prefix([ORIGIN]) {
+        for record in self.database.prefix([ORIGIN]) {
             let (key, value) = record.into_inner()?;
             lock(&self.origins).insert(key_fields(&key).u32()?, Origin::from_bytes(&value)?);
         }
-        for record in self.records.prefix([UNPROVED]) {
+        for record in self.database.prefix([UNPROVED]) {
             let key = record.key()?;
             let mut fields = key_fields(&key);
             lock(&self.unproved).insert((fields.u32()?, u64::from_be_bytes(fields.array()?)));
         }
-        if let Some(last) = self.records.prefix([READING]).next_back() {
+        if let Some(last) = self.database.prefix([READING]).next_back() {
             *lock(&self.next_position) = u64::from_be_bytes(key_fields(&last.key()?).array()?) + 1;
         }
         Ok(())
@@ -292,7 +292,8 @@ impl TraceStore {
     fn chunk(&self, first: u64) -> Result<(OriginNumber, Vec<Reading>), EpcisError> {
         let end = first + u64::from(self.read::<PostedBatch>(CHUNK, first)?.batch.count);
         let mut readings = Vec::new();
-        for record in self.records.range(position_key(READING, first)..position_key(READING, end)) {
+        for record in self.database.range(position_key(READING, first)..position_key(READING, end))
+        {
             readings.push(StoredReading::from_bytes(&record.value()?)?.reading);
         }
         Ok((self.read::<StoredReading>(READING, first)?.origin, readings))

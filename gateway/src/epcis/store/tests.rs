@@ -90,7 +90,10 @@ fn views_show_each_event_once_also_after_a_restart_and_a_rebuild() {
     let store = check(open(&dir));
     let mut batch = store.database.batch();
     batch.remove(&store.records, index::VERSION);
-    store.records.prefix("ie").for_each(|entry| batch.remove(&store.records, entry.key().unwrap()));
+    store
+        .database
+        .prefix("ie")
+        .for_each(|entry| batch.remove(&store.records, entry.key().unwrap()));
     store.commit(batch).unwrap();
     drop(store);
     check(open(&dir));

@@ -35,7 +35,7 @@ impl Database {
     pub fn reclaim(&self, dead_bytes_min: u64) -> fjall::Result<bool> {
         let stored = self.records.disk_space();
         let mut live = 0;
-        for record in self.records.iter() {
+        for record in self.prefix([]) {
             live += RECORD_BYTES + u64::from(record.size()?);
         }
         if stored.saturating_sub(live) <= dead_bytes_min.max(stored / 3) {

@@ -17,7 +17,7 @@ impl Change<'_> {
     pub(super) fn runs(&self, group: &Group) -> Result<(Vec<UserKey>, Vec<Row>), IndexError> {
         let mut keys = Vec::new();
         let mut rows = Vec::new();
-        for guard in self.index.records.range(group.runs()) {
+        for guard in self.index.database.range(group.runs()) {
             let (key, value) = guard.into_inner()?;
             keys.push(key);
             rows.extend(Block::from_bytes(&value)?.into_rows()?);
@@ -56,7 +56,7 @@ impl Change<'_> {
 
     /// The first or the last of the blocks that end at or after `from`.
     fn block(&self, group: u64, from: RowId, last: bool) -> Result<Option<Block>, IndexError> {
-        let mut found = self.index.records.range(record::blocks(group, from));
+        let mut found = self.index.database.range(record::blocks(group, from));
         let guard = if last { found.next_back() } else { found.next() };
         guard.map(|guard| Ok(Block::from_bytes(&guard.value()?)?)).transpose()
     }

@@ -40,7 +40,7 @@ impl SeriesWriter {
         sweep: SeriesSweep,
         limit: usize,
     ) -> Result<Option<SeriesSweep>, IndexError> {
-        let next = self.index.records.range(sweep.group.clone()..record::GROUPS.end.into()).next();
+        let next = self.index.database.range(sweep.group.clone()..record::GROUPS.end.into()).next();
         let Some((key, value)) = next.map(Guard::into_inner).transpose()? else { return Ok(None) };
         let mut group = Group::from_bytes(&value)?;
         if sweep.row == RowId::default() {
@@ -61,7 +61,7 @@ impl SeriesWriter {
         lowest: u64,
     ) -> Result<(), IndexError> {
         let expired = group.runs().start..record::run(group.id, lowest.max(group.runs_from));
-        if self.index.records.range(expired).next().is_none() {
+        if self.index.database.range(expired).next().is_none() {
             return Ok(());
         }
         let mut change = Change::new(&self.index);
@@ -82,7 +82,9 @@ impl SeriesWriter {
         let mut change = Change::new(&self.index);
         let kept = Visible { positions: sweep.lowest..u64::MAX, ..Visible::during(&(0..u64::MAX)) };
         let mut resume = None;
-        for (number, guard) in records.range(record::blocks(group, sweep.row)).enumerate() {
+        for (number, guard) in
+            self.index.database.range(record::blocks(group, sweep.row)).enumerate()
+        {
             let block = Block::from_bytes(&guard.value()?)?;
             let last = block.last();
             if block.first().time >= sweep.horizon || number == limit {
@@ -110,7 +112,6 @@ impl SeriesWriter {
         mut group: Group,
         lowest: u64,
     ) -> Result<(), IndexError> {
-        let records = &self.index.records;
         let mut change = Change::new(&self.index);
         let (stream, _) = Stream::of_group(key).ok_or(SeriesError::Damaged)?;
         let listed = group.fields.len();
@@ -120,7 +121,8 @@ impl SeriesWriter {
                 |name: &str| recent.iter().any(|row| row.fields().any(|(it, _)| it == name));
             group.fields.retain(|name, field| field.position >= lowest || is_recent(name));
         }
-        let is_empty = group.runs_from <= lowest && records.range(group.runs()).next().is_none();
+        let is_empty =
+            group.runs_from <= lowest && self.index.database.range(group.runs()).next().is_none();
         if !is_empty && group.fields.len() == listed {
             return Ok(());
         }

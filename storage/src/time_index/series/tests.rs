@@ -122,7 +122,7 @@ proptest! {
         world.compare(range.0, range.1);
         world.prune(world.commit + 1);
         // Only the head remains.
-        prop_assert_eq!(world.writer.index.records.iter().count(), 1);
+        prop_assert_eq!(world.writer.index.database.prefix([]).count(), 1);
     }
 }
 
