@@ -107,6 +107,23 @@ def back_up(host: Host, disk: Path) -> tuple[str, Path]:
     return token, file
 
 
+def refuse_bad_settings(host: Host) -> None:
+    """The second refusal meets a service that is still starting."""
+    for _ in range(2):
+        ended = host.run("weft", "up", "--service", "--host=no host")
+        if ended.code != USAGE:
+            raise StepError(str(ended))
+    poll("the service", lambda: host.values() == ["backed up"])
+    print("service: two refused settings in a row leave it running", flush=True)
+
+
+def log_in(host: Host) -> None:
+    """A login needs no authority of the system, of which this host has none."""
+    code = host.run("weft", "--json", "login", "--new").ok().lines()[0]["code"]
+    host.run("env", "HOME=/tmp", "weft", "login", code).ok()
+    print("service: a user logs in without ca-certificates", flush=True)
+
+
 def refuse_bad_restores(host: Host, disk: Path, file: Path) -> None:
     """No refusal stops the service."""
     whole = file.read_bytes()
@@ -143,6 +160,8 @@ def main(root: Path, program: Path) -> None:
         disk.mkdir()
         with boot(root, program, Path(name, "first"), disk) as host:
             token, file = back_up(host, disk)
+            refuse_bad_settings(host)
+            log_in(host)
             refuse_bad_restores(host, disk, file)
             host.send(token, "lost")
             restore(host, token, file, "--replace")

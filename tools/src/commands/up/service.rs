@@ -4,7 +4,7 @@
 
 use tokio::{runtime::Builder, task::spawn_blocking};
 use weft_sdk::Error;
-use weft_site::{Folder, Prepared, StartOptions, finder::status_of, request_console_links};
+use weft_site::{Folder, Prepared, StartOptions, request_console_links};
 
 use super::{banner::Banner, check_copies};
 use crate::{failure::Failure, output::Output, service::system};
@@ -12,7 +12,8 @@ use crate::{failure::Failure, output::Output, service::system};
 pub(super) async fn start(options: StartOptions, output: Output) -> Result<(), Failure> {
     let folder = Folder::of_service()?;
     check_copies(&folder, output)?;
-    let was_running = status_of(folder.path()).await.is_ok();
+    // A service that is still starting does not answer yet.
+    let was_running = system::is_active();
     system::stop()?;
     let prepared = prepare_as_owner(&folder, options).await;
     // A refused flag must not leave the sensors without their site.
