@@ -112,6 +112,13 @@ impl Authorities {
         Ok(Self { certificates, pin: server.map(|server| Arc::new(Pin { server, roots })) })
     }
 
+    /// For `weft-sdk`: no authority at all for `url`, on a machine that can lack those of a system.
+    #[doc(hidden)]
+    pub fn none_for(url: &str) -> Self {
+        let pin = Url::parse(url).map(|server| Pin { server, roots: RootCertStore::empty() });
+        Self { certificates: Vec::new(), pin: pin.ok().map(Arc::new) }
+    }
+
     /// For `weft-sdk`: a PEM text after which the authorities of the system do not count for `url`.
     #[doc(hidden)]
     pub fn pinned_pem(pem: &str, url: &str) -> String {

@@ -102,7 +102,7 @@ impl SiteCode {
     }
 
     async fn reach_at(&self, url: &str) -> Result<ReachedSite, Error> {
-        let unknown = GatewayClient::new(url, Authorities::default())?;
+        let unknown = GatewayClient::new(url, Authorities::none_for(url))?;
         let pem = unknown.untrusted_site_authority().await;
         let pem = pem.map_err(|error| SiteClient::new(unknown.clone()).failure(error))?;
         let mut authority = String::from_utf8_lossy(&pem).into_owned();
