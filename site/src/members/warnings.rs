@@ -32,7 +32,7 @@ fn refusals(site: &Site, roster: &Roster) -> Option<String> {
     (!names.is_empty()).then(|| {
         format!(
             "this site is not admitted by {names}, after the end of a link or a block; ask there, \
-             or join again with a new ticket"
+             or join again with a new ticket. Just after a renewal, wait a minute first"
         )
     })
 }

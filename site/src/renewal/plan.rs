@@ -116,8 +116,8 @@ impl Plan {
         self.renews.push(Secret::Authority);
         self.effects.push(
             "sensors that verify the site's own certificate are locked out until they get the new \
-             tls/authority.pem, and commands on other machines need a new login. Open tickets \
-             and login codes end. --keep-authority avoids that"
+             tls/authority.pem, and each user who has run `weft login`, also on this machine, \
+             needs a new login. Open tickets and login codes end. --keep-authority avoids that"
                 .to_owned(),
         );
     }
