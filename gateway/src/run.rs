@@ -167,10 +167,8 @@ impl Gateway {
             listeners.spawn(maintain_index(engine.chunks.clone(), stopping.clone()));
         }
         listeners.spawn(epcis.run(stopping));
-        let thread = thread::Builder::new().name("gateway-queue".to_owned());
         let runtime = Handle::current();
-        let engine = thread.spawn(move || engine.run(incoming, &runtime));
-        let engine = engine.map_err(StartError::Thread)?;
+        let engine = spawn_queue_thread(move || engine.run(incoming, &runtime))?;
         let watcher = tokio::spawn(async move {
             tokio::join!(
                 agreements::follow(&node, &reported, &devices, &*downlink),
@@ -293,4 +291,10 @@ const fn limits(config: &Config, added: &AddedConfig) -> Limits {
         batch_wait: Duration::from_millis(queue.batch_wait_ms),
         proof_interval: added.queue.proof_interval.duration(),
     }
+}
+
+fn spawn_queue_thread<T: Send + 'static>(
+    run: impl FnOnce() -> T + Send + 'static,
+) -> Result<thread::JoinHandle<T>, StartError> {
+    thread::Builder::new().name("gateway-queue".to_owned()).spawn(run).map_err(StartError::Thread)
 }

@@ -96,4 +96,4 @@ const settings = (rows) =>
 
 /** @param {string} command */
 const trial = (command) =>
-  [note("No device at hand? Send a reading from a terminal:"), copyable("Command", command)];
+  [note("No device yet? Send a reading from a terminal:"), copyable("Command", command)];

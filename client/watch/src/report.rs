@@ -91,6 +91,8 @@ pub enum Finding {
 const STANDSTILL: &str =
     "the ledger stands still, so only private readings are watched; run `weft doctor`";
 
+const SEE_LIST: &str = "`weft alarm list` shows the open alarms";
+
 /// An alarm that has had no recovery yet. Has no value, which would outlast an erasure.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OpenAlarm {
@@ -281,18 +283,13 @@ impl Report {
                 (subject.into(), "the queue of readings has room again".into())
             }
             Finding::Dropped { count } => {
-                let text = format!(
-                    "{count} older reports were dropped from a full outbox; `weft alarm list` \
-                     shows the open alarms"
-                );
+                let text =
+                    format!("{count} older reports were dropped from a full outbox; {SEE_LIST}");
                 (subject.into(), text)
             }
             Finding::Refused { refused } => {
-                let text = format!(
-                    "this receiver has refused the text of one {}; `weft alarm list` shows the \
-                     open alarms",
-                    refused.name()
-                );
+                let event = refused.name();
+                let text = format!("this receiver has refused the text of one {event}; {SEE_LIST}");
                 (subject.into(), text)
             }
             Finding::Feed if is_recovery => {

@@ -32,7 +32,7 @@ pub struct DeviceProblem {
     pub text: String,
 }
 
-/// What has happened to a reading.
+/// The problem of one reading.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Mishap {
     /// Refused, because this part of the daily quota is used up.

@@ -80,8 +80,8 @@ impl StoredReadings {
         all.any(|range| range.times.start < times.end && times.start < range.times.end)
     }
 
-    /// Visits the readings of `times` in the order in which they were stored, and forgets the chunks
-    /// that end before. Blocks, on a thread of a runtime that may block.
+    /// Visits the readings of `times` in the order in which they were stored, and forgets the
+    /// chunks that end before. Blocks, on a thread of a runtime that may block.
     pub fn visit(
         &mut self,
         times: &Range<u64>,

@@ -1,6 +1,6 @@
 //! Earlier policies: keeps the streams of a device that wrote to a retention policy up to 0.3.0.
 //!
-//! That version ignored the policy, so alarms and dashboards expect `DEVICE/MEASUREMENT`. The first
+//! Version 0.3.0 ignored policies, so alarms and dashboards expect `DEVICE/MEASUREMENT`. The first
 //! policy in which such a device writes present points stays in those streams, until the device
 //! also names the default policy.
 //!
@@ -33,7 +33,7 @@ pub(super) fn mark_earlier_devices(
         return Ok(());
     }
     let mut batch = database.batch();
-    for item in records.prefix([USAGE]) {
+    for item in database.prefix([USAGE]) {
         batch.insert(records, key(POLICY, item.key()?.get(1..).unwrap_or_default()), "");
     }
     batch.insert(records, HAS_POLICIES, 1_u64.to_le_bytes());

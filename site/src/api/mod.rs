@@ -78,7 +78,7 @@ struct Route {
 
 fn routes() -> Vec<Route> {
     let document = async || ([(CONTENT_TYPE, "application/json")], OPENAPI);
-    vec![
+    let mut routes = vec![
         Route::new(Method::GET, "/openapi.json", document),
         Route::new(Method::GET, "/authority", logins::authority),
         Route::new(Method::GET, "/status", status::show),
@@ -105,23 +105,6 @@ fn routes() -> Vec<Route> {
         Route::new(Method::POST, "/devices/{name}/rights", rights::inherit),
         Route::new(Method::POST, "/commands", devices::send_command),
         Route::new(Method::POST, "/commands/signatures", keys::sign_command),
-        Route::new(Method::GET, "/series", readings::series),
-        Route::new(Method::GET, "/readings.csv", export::table),
-        Route::new(Method::GET, "/readings/export", export::content),
-        Route::new(Method::POST, "/counts", devices::count),
-        Route::new(Method::POST, "/readings/search", readings::search),
-        Route::new(Method::POST, "/readings/rows", readings::rows),
-        Route::new(Method::POST, "/readings/signatures", keys::sign_reader),
-        Route::new(Method::GET, "/readings/feed", readings::feed),
-        Route::new(Method::GET, "/readings/streams", chunks::list),
-        Route::new(Method::GET, "/readings/chunks", chunks::read),
-        Route::new(Method::POST, "/flush", readings::flush),
-        Route::new(Method::POST, "/imports", imports::begin),
-        Route::new(Method::GET, "/imports/{id}", imports::show),
-        Route::new(Method::DELETE, "/imports/{id}", imports::end),
-        Route::new(Method::POST, "/imports/{id}/pieces", imports::add_piece),
-        Route::new(Method::POST, "/imports/{id}/checks", imports::check),
-        Route::new(Method::POST, "/imports/{id}/confirmation", imports::confirm),
         Route::new(Method::POST, "/reports", reports::make),
         Route::new(Method::POST, "/alarms", alarms::add),
         Route::new(Method::GET, "/alarms", alarms::list),
@@ -176,6 +159,30 @@ fn routes() -> Vec<Route> {
         Route::new(Method::POST, "/renewal/plan", renewal::plan),
         Route::new(Method::POST, "/renewal/confirmation", renewal::confirm),
         Route::new(Method::GET, "/bill", bill::show),
+    ];
+    routes.extend(routes_of_readings());
+    routes
+}
+
+fn routes_of_readings() -> Vec<Route> {
+    vec![
+        Route::new(Method::GET, "/series", readings::series),
+        Route::new(Method::GET, "/readings.csv", export::table),
+        Route::new(Method::GET, "/readings/export", export::content),
+        Route::new(Method::POST, "/counts", devices::count),
+        Route::new(Method::POST, "/readings/search", readings::search),
+        Route::new(Method::POST, "/readings/rows", readings::rows),
+        Route::new(Method::POST, "/readings/signatures", keys::sign_reader),
+        Route::new(Method::GET, "/readings/feed", readings::feed),
+        Route::new(Method::GET, "/readings/streams", chunks::list),
+        Route::new(Method::GET, "/readings/chunks", chunks::read),
+        Route::new(Method::POST, "/flush", readings::flush),
+        Route::new(Method::POST, "/imports", imports::begin),
+        Route::new(Method::GET, "/imports/{id}", imports::show),
+        Route::new(Method::DELETE, "/imports/{id}", imports::end),
+        Route::new(Method::POST, "/imports/{id}/pieces", imports::add_piece),
+        Route::new(Method::POST, "/imports/{id}/checks", imports::check),
+        Route::new(Method::POST, "/imports/{id}/confirmation", imports::confirm),
     ]
 }
 

@@ -2,11 +2,11 @@
 
 use std::path::PathBuf;
 
-use weft_sdk::{Settings, site::imports::ImportSettings};
+use weft_sdk::Settings;
 
 use crate::{
     failure::Failure,
-    import::site::{self, Consent},
+    import::site::{self, Consent, RowArgs},
     output::Output,
     target::open_client,
 };
@@ -33,40 +33,9 @@ pub(crate) struct Args {
     rows: RowArgs,
 }
 
-/// The site parses these options, as it does for the console.
-#[derive(Debug, clap::Args)]
-#[command(next_help_heading = "Options for rows")]
-struct RowArgs {
-    /// Column or JSON member with the time, also as a path such as rx.0.time [default: the only
-    /// one with times]. Use it twice for a date column and a time column
-    #[arg(long, value_name = "COLUMN")]
-    time: Vec<String>,
-    /// Time zone of times without one, such as Europe/Berlin, UTC or -05:00 [default: an offset in
-    /// the name of the time column]
-    #[arg(long, value_name = "ZONE", allow_hyphen_values = true)]
-    zone: Option<String>,
-    /// Format of ambiguous times: day-first, month-first, year-first, excel or unix
-    #[arg(long, value_name = "FORMAT")]
-    time_format: Option<String>,
-    /// Encoding of the text, such as windows-1252
-    #[arg(long, value_name = "NAME")]
-    encoding: Option<String>,
-    /// Column separator: one character, or `tab`
-    #[arg(long, value_name = "CHARACTER")]
-    separator: Option<String>,
-    /// Decimal mark of numbers: point or comma
-    #[arg(long, value_name = "MARK")]
-    decimal: Option<String>,
-    /// Line number of the column names
-    #[arg(long, value_name = "LINE")]
-    header: Option<u64>,
-}
-
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let Args { file, to, from, dry_run, yes, rows } = args;
-    let RowArgs { time, zone, time_format, encoding, separator, decimal, header } = rows;
-    let settings =
-        ImportSettings { to, from, time, zone, time_format, encoding, separator, decimal, header };
+    let settings = rows.into_settings(from, to);
     let consent = match (dry_run, yes) {
         (true, _) => Consent::PreviewOnly,
         (_, true) => Consent::Given,

@@ -2,10 +2,7 @@
 
 use clap::ArgGroup;
 use weft_client::host::content::foreign;
-use weft_sdk::{
-    Client, NewGrant, Settings,
-    site::api::{CopyChoice, CopyState},
-};
+use weft_sdk::{Client, NewGrant, Settings};
 use weft_text::format::quote;
 
 use crate::{failure::Failure, output::Output, print::list::List, target::open_client};
@@ -63,7 +60,13 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     }
     match (device, with) {
         (Some(device), _) if accept || decline => {
-            choose(&client, CopyChoice { device, accepted: accept }, output).await
+            for chosen in client.internal().choose_copy(device, accept).await? {
+                output.show(&chosen, || match chosen.accepted {
+                    true => format!("accepted {}; the console shows it", chosen.device),
+                    false => format!("declined {}; this site keeps no copy", chosen.device),
+                })?;
+            }
+            Ok(())
         }
         (Some(device), with) if end => {
             let shares = match link || guest.is_some() {
@@ -88,17 +91,6 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         }
         (device, _) => list(&client, device, output).await,
     }
-}
-
-async fn choose(client: &Client, choice: CopyChoice, output: Output) -> Result<(), Failure> {
-    for device in client.internal().choose_copy(&choice).await? {
-        let chosen = CopyChoice { device, accepted: choice.accepted };
-        output.show(&chosen, || match chosen.accepted {
-            true => format!("accepted {}; the console shows it", chosen.device),
-            false => format!("declined {}; this site keeps no copy", chosen.device),
-        })?;
-    }
-    Ok(())
 }
 
 async fn give(client: &Client, share: NewGrant, output: Output) -> Result<(), Failure> {
@@ -162,12 +154,10 @@ async fn list(client: &Client, device: Option<String>, output: Output) -> Result
     for share in &shares {
         let Some(copy) = &share.copy else { continue };
         let name = foreign::line(&format!("{}/{}", share.partner, share.device)).into_owned();
-        match (&copy.problem, copy.state) {
-            (Some(problem), _) => output.note(&format!("note: {name}: {}", foreign::line(problem))),
-            (None, CopyState::Unaccepted) => {
-                output.note(&format!("note: to see {name} here, run `weft share {name} --accept`"));
-            }
-            (None, _) => {}
+        if let Some(problem) = &copy.problem {
+            output.note(&format!("note: {name}: {}", foreign::line(problem)));
+        } else if copy.awaits_choice() {
+            output.note(&format!("note: to see {name} here, run `weft share {name} --accept`"));
         }
     }
     let mut list = List::new(["DEVICE", "SHARED", "PERIOD", "COMMANDS"], output);

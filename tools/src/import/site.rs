@@ -49,6 +49,42 @@ pub(crate) enum Consent {
     Given,
 }
 
+/// The site parses these options, as it does for the console.
+#[derive(Debug, clap::Args)]
+#[command(next_help_heading = "Options for rows")]
+pub(crate) struct RowArgs {
+    /// Column or JSON member with the time, also as a path such as rx.0.time [default: the only
+    /// one with times]. Use it twice for a date column and a time column
+    #[arg(long, value_name = "COLUMN")]
+    time: Vec<String>,
+    /// Time zone of times without one, such as Europe/Berlin, UTC or -05:00 [default: an offset in
+    /// the name of the time column]
+    #[arg(long, value_name = "ZONE", allow_hyphen_values = true)]
+    zone: Option<String>,
+    /// Format of ambiguous times: day-first, month-first, year-first, excel or unix
+    #[arg(long, value_name = "FORMAT")]
+    time_format: Option<String>,
+    /// Encoding of the text, such as windows-1252
+    #[arg(long, value_name = "NAME")]
+    encoding: Option<String>,
+    /// Column separator: one character, or `tab`
+    #[arg(long, value_name = "CHARACTER")]
+    separator: Option<String>,
+    /// Decimal mark of numbers: point or comma
+    #[arg(long, value_name = "MARK")]
+    decimal: Option<String>,
+    /// Line number of the column names
+    #[arg(long, value_name = "LINE")]
+    header: Option<u64>,
+}
+
+impl RowArgs {
+    pub(crate) fn into_settings(self, from: Option<String>, to: Option<String>) -> ImportSettings {
+        let Self { time, zone, time_format, encoding, separator, decimal, header } = self;
+        ImportSettings { to, from, time, zone, time_format, encoding, separator, decimal, header }
+    }
+}
+
 /// One import at a site.
 struct Session<'a> {
     site: &'a SiteClient,

@@ -132,6 +132,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "weft-registry",
             "weft-series",
             "weft-templates",
+            "weft-text",
             "weft-tls",
             "weft-trace",
         ],

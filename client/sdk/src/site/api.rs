@@ -451,6 +451,13 @@ pub struct CopyStatus {
     pub bytes: u64,
 }
 
+impl CopyStatus {
+    /// Whether the owner has neither accepted nor declined the share.
+    pub fn awaits_choice(&self) -> bool {
+        self.state == CopyState::Unaccepted
+    }
+}
+
 /// The states of a copy, the best one first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

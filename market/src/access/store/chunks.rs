@@ -72,8 +72,8 @@ impl PrivateStore {
         self.seal_with(stream, readings, |_| WriteBatch::default()).await
     }
 
-    /// Like [`Self::seal`], for the imported readings of one message. No follower gets them, because
-    /// [`Self::visit_messages`] omits the chunk.
+    /// Like [`Self::seal`], for the imported readings of one message. No follower gets them,
+    /// because [`Self::visit_messages`] omits the chunk.
     #[doc(hidden)]
     pub async fn seal_history(
         &self,

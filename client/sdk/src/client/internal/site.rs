@@ -338,9 +338,16 @@ impl Internal<'_> {
         self.require_site()?.post(&["shares", "confirmation"], &()).await
     }
 
-    /// Accepts or declines the copy of a received share. Returns the names of its devices.
-    pub async fn choose_copy(&self, choice: &CopyChoice) -> Result<Vec<String>, Error> {
-        self.require_site()?.post(&["shares", "acceptances"], choice).await
+    /// Accepts or declines the copy of a received share. Returns the choice for each device.
+    pub async fn choose_copy(
+        &self,
+        device: String,
+        accepted: bool,
+    ) -> Result<Vec<CopyChoice>, Error> {
+        let choice = CopyChoice { device, accepted };
+        let devices: Vec<String> =
+            self.require_site()?.post(&["shares", "acceptances"], &choice).await?;
+        Ok(devices.into_iter().map(|device| CopyChoice { device, accepted }).collect())
     }
 
     /// Ends the shares of `device` with one partner, or with all.
