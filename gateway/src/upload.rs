@@ -26,6 +26,8 @@ pub(crate) struct Upload<'a> {
     pub(crate) token: &'a [u8],
     /// Topic, path or measurement, without `up/DEVICE/`.
     pub(crate) topic: &'a str,
+    /// Retention policy of a point of the write API; otherwise empty.
+    pub(crate) policy: &'a str,
     pub(crate) payload: &'a [u8],
     pub(crate) declared: Declared,
     pub(crate) delivery: Delivery,

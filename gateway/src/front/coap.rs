@@ -307,7 +307,16 @@ async fn handle_request(
     let token = &token;
     let topic = &stream;
     let payload = &payload;
-    let upload = Upload { device: device.clone(), token, topic, payload, declared, delivery, kind };
+    let upload = Upload {
+        device: device.clone(),
+        token,
+        topic,
+        policy: "",
+        payload,
+        declared,
+        delivery,
+        kind,
+    };
     let mut reply = reply_to_block(ResponseType::Changed, request);
     let accepted = match (server.ingest.store(upload).await, wait) {
         (Ok(Some(accepted)), Some(wait)) => {

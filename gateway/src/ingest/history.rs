@@ -15,8 +15,9 @@ use weft_core::{
     time::Time,
     tx::{ContentType, StreamName},
 };
+use weft_influxql::stream_name::split_policy;
 
-use super::{Ingest, secrets};
+use super::{Ingest, secrets, submission::mapped_topic};
 use crate::{
     decode::PAYLOAD_BYTES_MAX,
     device::{DeviceName, EventStream, InputSettings},
@@ -105,8 +106,14 @@ impl HistoryHandle {
         device: &str,
         topic: &str,
     ) -> Result<Option<HistoryStream>, HistoryError> {
-        let input = self.ingest()?.devices.input(&parse_device(device)?);
-        let topic = input.map_or(Some(topic.into()), |input| input.stream(topic).map(String::from));
+        let name = parse_device(device)?;
+        let input = self.ingest()?.devices.input(&name);
+        let (mut policy, measurement) = split_policy(topic);
+        // The live points of this policy, and their erasures, are in the streams of the default.
+        if self.queue.current.store()?.earlier_policy(&name)?.as_deref() == Some(policy) {
+            policy = "";
+        }
+        let topic = mapped_topic(input.as_deref(), policy, measurement);
         topic.map(|topic| self.stream(device, &topic)).transpose()
     }
 

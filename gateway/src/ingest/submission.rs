@@ -1,5 +1,6 @@
 //! Submissions: turns the message of a device into a reading with stream, content and time.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use tokio::sync::oneshot;
@@ -142,7 +143,7 @@ impl Ingest {
     /// Returns the stream of a message; `None` if its topic is ignored.
     fn stream_of(&self, upload: &Upload<'_>, input: Option<&InputSettings>) -> Option<String> {
         let device = &upload.device;
-        let topic = input.map_or(Some(upload.topic.into()), |input| input.stream(upload.topic))?;
+        let topic = mapped_topic(input, upload.policy, upload.topic)?;
         let topic = secrets::mask_text(&topic, upload.token);
         Some(self.stream_name(device, &topic, input))
     }
@@ -390,5 +391,33 @@ fn identify(
             Delivery::Packet(PacketDelivery { resumed: None, ..packet })
         }
         (_, delivery) => delivery,
+    }
+}
+
+/// Applies the topic rules of a device; `None` if they ignore `topic`. The rules name measurements,
+/// so the level of a retention policy comes afterwards.
+pub(super) fn mapped_topic<'a>(
+    input: Option<&InputSettings>,
+    policy: &str,
+    topic: &'a str,
+) -> Option<Cow<'a, str>> {
+    let topic = input.map_or(Some(topic.into()), |input| input.stream(topic))?;
+    if stream_name::is_default_policy(policy) {
+        return Some(topic);
+    }
+    Some(stream_name::policy_topic(policy, &topic).into_owned().into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_topic_rules_apply_in_each_retention_policy() {
+        let input: InputSettings = toml::from_str(r#"ignore = ["presence"]"#).unwrap();
+        for (policy, air) in [("", "air"), ("autogen", "air"), ("year", "rp.year/air")] {
+            assert_eq!(mapped_topic(Some(&input), policy, "presence"), None);
+            assert_eq!(mapped_topic(Some(&input), policy, "air").unwrap(), air);
+        }
     }
 }

@@ -1,8 +1,8 @@
 //! Earlier policies: keeps the streams of a device that wrote to a retention policy up to 0.3.0.
 //!
 //! Version 0.3.0 ignored policies, so alarms and dashboards expect `DEVICE/MEASUREMENT`. The first
-//! policy in which such a device writes present points stays in those streams, until the device
-//! also names the default policy.
+//! policy in which such a device writes stays in those streams, until the device also names the
+//! default policy.
 //!
 //! ```text
 //! y | device -> the policy; empty until the device has written. No record: all policies are apart
@@ -64,16 +64,12 @@ impl Store {
     }
 }
 
-/// Returns the record that follows `earlier` after a request for `policy`. An import of history
-/// decides nothing, because an export lists its policies in any order.
-pub(crate) fn next_policy<'a>(
-    earlier: &'a str,
-    policy: &'a str,
-    is_present: impl FnOnce() -> bool,
-) -> Option<&'a str> {
+/// Returns the record that follows `earlier` after a request for `policy`. The age of the points
+/// plays no part, or a backlog and the live points after it would go into different streams.
+pub(crate) fn next_policy<'a>(earlier: &'a str, policy: &'a str) -> Option<&'a str> {
     match (earlier, is_default_policy(policy)) {
         ("", true) => None,
-        ("", false) if is_present() => Some(policy),
+        ("", false) => Some(policy),
         // A request without a policy can mean the earlier one.
         (_, true) if !policy.is_empty() => None,
         _ => Some(earlier),
@@ -87,15 +83,14 @@ mod tests {
 
     #[test]
     fn a_device_keeps_its_only_policy() {
-        for (earlier, policy, is_present, next) in [
-            ("", "year", true, Some("year")),
-            ("", "hourly", false, Some("")),
-            ("", "", true, None),
-            ("year", "hourly", true, Some("year")),
-            ("year", "", true, Some("year")),
-            ("year", "autogen", false, None),
+        for (earlier, policy, next) in [
+            ("", "year", Some("year")),
+            ("", "", None),
+            ("year", "hourly", Some("year")),
+            ("year", "", Some("year")),
+            ("year", "autogen", None),
         ] {
-            assert_eq!(next_policy(earlier, policy, || is_present), next, "{earlier} {policy}");
+            assert_eq!(next_policy(earlier, policy), next, "{earlier} {policy}");
         }
     }
 

@@ -24,16 +24,12 @@ use tokio::{
     task::{spawn_blocking, yield_now},
     time::timeout,
 };
-use weft_core::{
-    time::{Span, Time},
-    tx::ContentType,
-};
+use weft_core::{time::Time, tx::ContentType};
 use weft_formats::{
     check::{TimeUnit, check_time},
     form,
     line_protocol::{self, LineError, Point, Precision, PrecisionError},
 };
-use weft_influxql::stream_name::policy_topic;
 use weft_series::repeats::Version;
 
 use super::{
@@ -67,10 +63,6 @@ const GROUP_POINTS: usize = 1_024;
 /// Lines of a request that are compared with each other. Equal points that lie further apart count
 /// once.
 const COMPARED_LINES_MAX: usize = 1 << 16;
-
-/// Age up to which a point shows the present use of a retention policy. A client has buffered its
-/// points during an upgrade.
-const PRESENT_AGE_MAX: Span = Span::from_secs(86_400);
 
 /// Start of the year 2100, which replaces the present time while the gateway's clock is not set.
 const UNSET_CLOCK: Time = Time::from_millis(4_102_444_800_000);
@@ -149,7 +141,7 @@ async fn write_points(
     let policy = api.policy(query);
     let mut request =
         WriteRequest { http, device, token, now, merges, is_private, is_bulk, precision, policy };
-    request.keep_earlier_policy(text).await.map_err(refused)?;
+    request.keep_earlier_policy().await.map_err(refused)?;
     if api == Api::V3 && parameter(query, "accept_partial").is_some_and(|it| it == "false") {
         request.check_all(text).await.map_err(refused)?;
     }
@@ -282,16 +274,11 @@ impl WriteRequest<'_> {
     }
 
     /// Replaces the policy by the default, if the device used it before policies had an effect.
-    async fn keep_earlier_policy(&mut self, text: &str) -> Result<(), Refusal> {
+    async fn keep_earlier_policy(&mut self) -> Result<(), Refusal> {
         let store = self.http.current.store().map_err(|_| Refusal::Storage)?;
         let earlier = store.earlier_policy(&self.device).map_err(|_| Refusal::Storage)?;
         let Some(earlier) = earlier else { return Ok(()) };
-        let is_present = || {
-            let first = self.points(text).find_map(|(_, point)| point.ok());
-            let now = self.now.unwrap_or(Time::ZERO);
-            first.is_some_and(|point| point.time().is_none_or(|time| now < time + PRESENT_AGE_MAX))
-        };
-        let next = next_policy(&earlier, &self.policy, is_present).map(str::to_owned);
+        let next = next_policy(&earlier, &self.policy).map(str::to_owned);
         if next.as_ref() == Some(&self.policy) {
             self.policy.clear();
         }
@@ -379,9 +366,9 @@ impl WriteRequest<'_> {
     }
 
     fn add_stored_form(&self, number: usize, point: &Point<'_>, new: &mut NewPoints) {
-        let topic = policy_topic(&self.policy, &point.measurement);
+        let topic = &point.measurement;
         let line = self.stored_line(point);
-        let upload = self.upload(&topic, &line, Delivery::Untracked, UploadKind::Answered);
+        let upload = self.upload(topic, &line, Delivery::Untracked, UploadKind::Answered);
         let Some((stream, stored)) = self.http.ingest.stored_point(&upload) else { return };
         // A masked secret or a series mark changes the line.
         let changed = str::from_utf8(&stored).ok().filter(|stored| *stored != line);
@@ -471,9 +458,9 @@ impl WriteRequest<'_> {
             self.http.metrics.repeated();
             return Ok(None);
         }
-        let topic = policy_topic(&self.policy, &point.measurement);
+        let topic = &point.measurement;
         let kind = UploadKind::Point { time: point.time(), equal_before, is_bulk: self.is_bulk };
-        self.http.ingest.decode(self.upload(&topic, &self.stored_line(&point), delivery, kind))
+        self.http.ingest.decode(self.upload(topic, &self.stored_line(&point), delivery, kind))
     }
 
     fn upload<'u>(
@@ -487,6 +474,7 @@ impl WriteRequest<'_> {
             device: self.device.clone(),
             token: self.token.as_bytes(),
             topic,
+            policy: &self.policy,
             payload: line.as_bytes(),
             declared: Declared::Type(ContentType::TEXT),
             delivery,

@@ -58,7 +58,7 @@ pub(super) async fn post(
     });
     let topic = &topic;
     let kind = UploadKind::Answered;
-    let upload = Upload { device, token, topic, payload, declared, delivery, kind };
+    let upload = Upload { device, token, topic, policy: "", payload, declared, delivery, kind };
     if body.is_empty() && login::has_other_credential(&query, token) {
         http.ingest.note_removed_credential(&upload);
     }
@@ -92,7 +92,7 @@ pub(super) async fn get(
     let declared = Declared::Nothing;
     let delivery = Delivery::Untracked;
     let kind = UploadKind::Answered;
-    let upload = Upload { device, token, topic, payload, declared, delivery, kind };
+    let upload = Upload { device, token, topic, policy: "", payload, declared, delivery, kind };
     if login::has_other_credential(&query, token) {
         http.ingest.note_removed_credential(&upload);
     }

@@ -78,7 +78,7 @@ impl Session<'_> {
         });
         let device = self.device.clone();
         let token = &self.password;
-        Ok(Upload { device, token, topic: stream, payload, declared, delivery, kind })
+        Ok(Upload { device, token, topic: stream, policy: "", payload, declared, delivery, kind })
     }
 
     /// Answers messages with one write.
