@@ -4,6 +4,7 @@
 
 use std::{
     collections::{BTreeMap, VecDeque},
+    fmt::Display,
     sync::{Arc, Weak},
     time::Duration,
 };
@@ -16,6 +17,7 @@ use weft_core::{
     tx::{ContentType, StreamName},
 };
 use weft_influxql::stream_name::split_policy;
+use weft_market::access::PrivateStream;
 
 use super::{Ingest, secrets, submission::mapped_topic};
 use crate::{
@@ -211,6 +213,7 @@ impl HistoryWriter {
             return Err(HistoryError::Queue(problem));
         }
         let ingest = self.handle.ingest()?;
+        self.drop_erased().await?;
         let mut devices = BTreeMap::<_, Vec<_>>::new();
         for (HistoryStream { device, account, name, .. }, readings) in self.gathered.drain(..) {
             if private_account(&ingest, &device)? != account {
@@ -232,6 +235,23 @@ impl HistoryWriter {
             group.extend(messages.into_iter().map(|id| (device.clone(), id)));
         }
         self.queued.push_back(group);
+        Ok(())
+    }
+
+    /// Applies the erasures from after the start of the import, so that no backup has their span.
+    async fn drop_erased(&mut self) -> Result<(), HistoryError> {
+        let failed = |error: &dyn Display| HistoryError::Queue(error.to_string());
+        let store = self.handle.queue.chunks.open().await.map_err(|error| failed(&error))?;
+        let streams = self
+            .gathered
+            .iter()
+            .map(|(stream, _)| PrivateStream { device: stream.account, name: stream.name.clone() });
+        let filters = store.erasure_filters(streams.collect()).await;
+        let filters = filters.map_err(|error| failed(&error))?;
+        for ((_, readings), filter) in self.gathered.iter_mut().zip(filters) {
+            readings.retain(|reading| filter.allows(reading));
+        }
+        self.gathered.retain(|(_, readings)| !readings.is_empty());
         Ok(())
     }
 

@@ -5,8 +5,9 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
+use weft_core::market::batch::Reading;
 use weft_formats::Decoded;
-use weft_market::access::PrivateStore;
+use weft_market::access::{ErasureFilter, PrivateStore};
 
 use super::{LiveError, LiveReadings, reader::LiveReader};
 use crate::private::{QueryError, series::Scope};
@@ -21,8 +22,8 @@ pub struct StoredReadings {
     source: Option<ChunkSource>,
     /// The end and the times, in ms, of each range of chunks, by its start.
     ranges: BTreeMap<u64, ChunkRange>,
-    /// Spans in which an erasure or a retention has deleted the readings.
-    deleted: Vec<Range<u64>>,
+    /// `None` without a private store. The span of an ended retention is no erasure.
+    erasures: Option<ErasureFilter>,
 }
 
 struct ChunkSource {
@@ -60,18 +61,16 @@ impl StoredReadings {
             let range = ChunkRange { end: segment.chunks.end, times: segment.extent.times };
             (segment.chunks.start, range)
         });
-        let deleted = layout.erased.iter().map(|span| span.start.as_millis()..span.end.as_millis());
         Ok(Self {
             source: Some(ChunkSource { live: reader.live.clone(), store, scope }),
             ranges: ranges.collect(),
-            deleted: deleted.collect(),
+            erasures: Some(layout.filter),
         })
     }
 
-    /// Whether an erasure or a retention has deleted the readings of this time.
-    pub fn is_deleted(&self, time_ms: u64) -> bool {
-        let next = self.deleted.partition_point(|span| span.end <= time_ms);
-        self.deleted.get(next).is_some_and(|span| span.contains(&time_ms))
+    /// Whether the owner has erased the time of `reading`.
+    pub fn is_erased(&self, reading: &Reading) -> bool {
+        self.erasures.as_ref().is_some_and(|erasures| !erasures.allows(reading))
     }
 
     /// Whether a reading can lie in `times`.

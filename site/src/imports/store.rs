@@ -107,12 +107,12 @@ impl Target {
     fn select(&mut self, batch: Batch, counts: &mut ImportCounts) -> Result<Vec<Reading>, Error> {
         let mut allowed = Vec::with_capacity(batch.readings.len());
         for mut joined in batch.readings {
-            let Reading { time, content_type, bytes } = &mut joined.reading;
-            if *time < self.kept_since {
+            if joined.reading.time < self.kept_since {
                 counts.expired += joined.rows;
-            } else if self.stored.is_deleted(time.as_millis()) {
+            } else if self.stored.is_erased(&joined.reading) {
                 counts.erased += joined.rows;
             } else {
+                let Reading { content_type, bytes, .. } = &mut joined.reading;
                 counts.masked += u64::from(self.stream.mask_secrets(*content_type, bytes));
                 self.stream.declare(*content_type, bytes);
                 allowed.push(joined);
