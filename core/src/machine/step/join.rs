@@ -76,7 +76,7 @@ impl Components {
             }
         };
         self.begin_peer_check(&check, now, shared);
-        if self.join.peers.store == StoreAge::Unknown && !self.is_quorum_alone(shared) {
+        if self.join.peers.store == StoreAge::Unknown {
             self.join.peers.await_role(check.links);
         }
     }

@@ -73,6 +73,8 @@ impl Components {
         let vote = Signer::from(&signed.map_err(|_| RecoveryRefusal::NoValidator)?);
         closing.count(&vote);
         closing.recovery = Some(vote);
+        // The next epoch is new, so a copy has signed nothing in it.
+        self.join.peers.end_role_wait();
         self.epochs.close(closing, cx);
         Ok(())
     }

@@ -51,7 +51,9 @@ impl Components {
         let validator = self.consensus.validator.as_ref();
         let Some(validator) = validator.filter(|_| check.is_quorum_alone) else {
             check.store = StoreAge::Current;
-            check.note_commit(self.execution.chain.time());
+            if !self.sync.is_active() {
+                check.note_commit(self.execution.chain.last().index, self.execution.chain.time());
+            }
             return;
         };
         let accepted = self.consensus.engine.quorum_round();

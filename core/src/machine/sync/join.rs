@@ -38,8 +38,8 @@ pub(crate) struct PeerCheck {
     /// their claims expire.
     pub(crate) has_members: bool,
     pub(crate) store: StoreAge,
-    /// The links of a restored site that is no quorum alone, until it has a commit from after its
-    /// start. The ledger that it lacks can have made it a quorum alone.
+    /// The links of a restored site, until it has caught up or has ended an epoch itself. The
+    /// ledger that it lacks can have made it a quorum alone.
     undecided_links: Option<Vec<NodeId>>,
     /// The highest own round whose signature a peer has shown.
     pub(crate) signed: Round,
@@ -148,14 +148,17 @@ impl PeerCheck {
     }
 
     pub(crate) const fn awaits_role(&self) -> bool {
-        self.undecided_links.is_some()
+        self.undecided_links.is_some() && !self.is_quorum_alone
     }
 
     /// Notes the role in an epoch. A copy that becomes a quorum alone can have signed in that
     /// epoch, so it begins the same check as a copy that starts in that role.
     pub(crate) fn enter_epoch(&mut self, is_quorum_alone: bool, now: Time) {
-        self.is_quorum_alone = is_quorum_alone;
-        if is_quorum_alone && let Some(links) = self.undecided_links.take() {
+        let was_alone = core::mem::replace(&mut self.is_quorum_alone, is_quorum_alone);
+        if is_quorum_alone
+            && !was_alone
+            && let Some(links) = &self.undecided_links
+        {
             let wait =
                 |id: &NodeId| if links.contains(id) { Wait::Unlimited } else { Wait::Limited };
             let peers = Vec::from_iter(self.peers.keys().map(|id| (*id, wait(id))));
@@ -165,11 +168,18 @@ impl PeerCheck {
         }
     }
 
-    /// Notes the time of the last commit. A new one shows that the ledger runs without this site.
-    pub(crate) fn note_commit(&mut self, time: Time) {
-        if time > self.began {
-            self.undecided_links = None;
+    /// Notes the last commit. A new one shows that the ledger runs without this site.
+    pub(crate) fn note_commit(&mut self, index: CommitIndex, time: Time) {
+        // The time alone would not do on a machine whose clock is behind. The lowest claim counts,
+        // so that no single member keeps the site a copy.
+        let claim = self.peers.values().filter_map(|peer| peer.claim).min();
+        if time > self.began && Some(index) > claim {
+            self.end_role_wait();
         }
+    }
+
+    pub(crate) fn end_role_wait(&mut self) {
+        self.undecided_links = None;
     }
 
     /// Whether `peer` is part of the check and has not answered.
@@ -420,12 +430,16 @@ mod tests {
 
     #[test]
     fn a_copy_that_becomes_a_quorum_alone_asks_its_links_again_unless_it_has_caught_up() {
-        for (commit_time, awaited) in [(0, Some(PEERS[1])), (1, None)] {
-            let mut check = check(false, Wait::None);
+        for (index, time, awaited) in
+            [(10, 0, Some(PEERS[1])), (9, 1, Some(PEERS[1])), (10, 1, None)]
+        {
+            let mut check = check(true, Wait::Unlimited);
             check.await_role(&PEERS[1..]);
+            answer(&mut check, &PEERS[0], 99);
             answer(&mut check, &PEERS[1], 9);
             check.enter_epoch(false, at(20));
-            check.note_commit(at(commit_time));
+            check.store = StoreAge::Current;
+            check.note_commit(CommitIndex(index), at(time));
             check.enter_epoch(true, at(30));
             check.end_limited_waits();
             assert_eq!(check.awaited_peer(), awaited);
