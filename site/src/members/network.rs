@@ -99,10 +99,12 @@ impl Network {
         self.node.admit_only(nodes, linked.collect());
     }
 
-    /// The nodes of members that have another key now, while the validator waits for its members.
-    /// They stay admitted, because the validator would otherwise sign without their ledger.
+    /// The nodes of members that have another key now, while the validator waits for its members,
+    /// or can still have to. They stay admitted, because it would otherwise sign without their
+    /// ledger.
     fn outdated_nodes(&self, roster: &Roster) -> Vec<NodeId> {
-        if self.submissions.borrow().awaited_peer.is_none() {
+        let status = *self.submissions.borrow();
+        if status.awaited_peer.is_none() && !status.awaits_role {
             return Vec::new();
         }
         let outdated = |member: &Member| {
@@ -113,7 +115,8 @@ impl Network {
 
     /// Returns if the validator waits for a replaced node key. A new start asks the present one.
     pub(crate) async fn await_outdated_check(&self) {
-        while self.outdated_nodes(&self.members.roster()).is_empty() {
+        let is_waiting = || self.submissions.borrow().awaited_peer.is_some();
+        while !is_waiting() || self.outdated_nodes(&self.members.roster()).is_empty() {
             sleep(REFRESH_PAUSE).await;
         }
     }
