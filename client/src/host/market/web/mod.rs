@@ -85,6 +85,11 @@ struct Handler(Router);
 #[derive(Clone, Debug)]
 pub struct BuyerRoutes(pub Router);
 
+// The released `SellOptions` has both traits, and holds these routes. Nothing changes a router
+// after its creation, so a panic cannot leave it half changed.
+impl std::panic::UnwindSafe for BuyerRoutes {}
+impl std::panic::RefUnwindSafe for BuyerRoutes {}
+
 /// Status, code and detail of a problem document.
 struct Problem(StatusCode, &'static str, &'static str);
 
