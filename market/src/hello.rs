@@ -8,12 +8,7 @@ use weft_core::{
     digest::{BodyId, Domain, Hasher, NodeId},
     tx::NetworkId,
 };
-
-/// Label of the exported keying material. The context is empty.
-pub const EXPORTER_LABEL: &[u8] = b"EXPORTER-weft-market-1";
-
-/// Keying material that only the two ends of one TLS connection know.
-pub type Exporter = [u8; 32];
+pub use weft_sealed::frame::{EXPORTER_LABEL, Exporter};
 
 /// Digest for the signature of the buyer's account: `H("weft.mhl", network 4 | channel 32 |
 /// exporter 32)`.

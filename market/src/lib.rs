@@ -1,7 +1,7 @@
 //! Paid data streams: a buyer pays per chunk, with 41 bytes per payment, while the data flows.
 //!
 //! ```text
-//!  seal      readings -> chunks -> ciphertexts, and back                   (no I/O)
+//!  seal      checks a sealed chunk and its price before the payment        (no I/O)
 //!  frame     frames between buyer and seller                               (no I/O)
 //!  hello     authentication of the buyer                                   (no I/O)
 //!  ledger    ledger facts for buyer and seller                             (no I/O)
@@ -12,7 +12,6 @@
 //!  subscription  one monthly budget for the purchases of many streams      (no I/O, no clock)
 //!  store     durable records                                               (disk)
 //!  drive     runs the state machines over network, disk and ledger         (all I/O)
-//!  access    private streams of a gateway, with access receipts            (see its modules)
 //! ```
 //!
 //! **Invariants.** The state machines access no clock, socket, disk or random source, so the
@@ -23,11 +22,9 @@
 //!
 //! A build for WebAssembly has the buyer and the purchase machine, for the TypeScript client.
 //!
-//! Left out on purpose: the ledger's rules for channels (`weft-core`), and access to a ledger
-//! (`weft-client`).
+//! Left out on purpose: the ledger's rules for channels (`weft-core`), the cipher and private
+//! streams (`weft-sealed`), and access to a ledger (`weft-client`).
 
-#[cfg(not(target_family = "wasm"))]
-pub mod access;
 #[doc(hidden)]
 pub mod bill;
 pub mod buyer;
@@ -53,6 +50,8 @@ mod window;
 
 pub use frame::ALPN;
 pub use paid_chunk::PaidChunk;
+#[cfg(not(target_family = "wasm"))]
+pub use weft_sealed::access;
 
 // Names of earlier versions.
 #[doc(hidden)]

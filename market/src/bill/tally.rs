@@ -4,46 +4,12 @@ use std::{mem, ops::Range};
 
 use weft_core::codec::{Decode, DecodeError, Encode, Reader, encode_list, encode_option};
 
-use super::{Line, Month, Side, Ticks, Trade, sum_lines};
+use super::{Entry, Line, Month, Side, Ticks, Trade, sum_lines};
 use crate::PaidChunk;
 
 /// Maximum number of runs. A month takes one, and missing readings take two more. Beyond that
 /// number, the oldest runs become one without a month.
 const RUNS_MAX: usize = 1_024;
-
-/// A fact about a channel.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Entry {
-    /// The terms, which precede all other entries.
-    Opened {
-        /// Parties, stream and price.
-        trade: Trade,
-        /// The stored index, which an earlier version can have paid.
-        paid: u32,
-    },
-    /// The payment counter has changed. A lower index takes payments back.
-    Paid {
-        /// The highest paid index.
-        index: u32,
-        /// The chunks that were paid last, ascending.
-        chunks: Vec<PaidChunk>,
-        /// The present month.
-        month: Month,
-    },
-    /// The buyer sends payments again that have not reached the seller.
-    Resent {
-        /// The highest index that the seller has.
-        above: u32,
-        /// The present month.
-        month: Month,
-    },
-    /// The buyer has the readings of this chunk.
-    Delivered(PaidChunk),
-    /// The ledger shows a claim of this index.
-    Claimed(u32),
-    /// The channel has ended, with its claimed index unless the node has pruned that.
-    Ended(Option<u32>),
-}
 
 /// The paid ticks of one channel, as one side knows them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -255,6 +221,7 @@ mod tests {
 
     /// Applies `entry`, and again after a restart.
     fn record(tally: &mut ChannelTally, entry: &Entry) {
+        assert_eq!(Entry::from_bytes(&entry.to_bytes()).as_ref(), Ok(entry));
         tally.apply(entry);
         let mut restarted = ChannelTally::from_bytes(&tally.to_bytes()).unwrap();
         restarted.apply(entry);
@@ -318,6 +285,8 @@ mod tests {
     #[test]
     fn a_pruned_end_is_no_lapse_and_too_many_runs_keep_their_sum() {
         let mut seller = tally(Side::Seller);
+        let opened = Entry::Opened { trade: seller.trade().clone(), paid: 7 };
+        assert_eq!(Entry::from_bytes(&opened.to_bytes()), Ok(opened));
         let mut month = Month::of(Time::ZERO);
         for index in 1..=1_100 {
             month = month.next();

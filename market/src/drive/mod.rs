@@ -1,10 +1,7 @@
 //! Drivers: run the state machines of buyer and seller over network, disk and ledger.
 //!
 //! ```text
-//!  ledger, dial     interfaces to the ledger and to the network      (traits)
-//!  failed_body      the result of the body that a ledger error is about
-//!  group_commit     writes to the store, many with one sync
-//!  link             frames over a QUIC stream
+//!  ledger           the interface to the ledger
 //!  chunk_sealer     readings -> sealed chunks, stored and published
 //!  chunk_eraser     deletes the chunks with erased readings
 //!  shared_store     many streams in one store, whose batches share transactions
@@ -34,13 +31,9 @@ mod channel_survey;
 mod chunk_eraser;
 mod chunk_sealer;
 pub(crate) mod clock;
-mod dial;
-mod failed_body;
-mod group_commit;
 mod inquirer;
 mod jitter;
 mod ledger;
-pub(crate) mod link;
 mod refund_request;
 mod retention;
 mod retry;
@@ -48,6 +41,8 @@ mod seller_service;
 mod settlement;
 mod shared_store;
 mod terms_request;
+
+use weft_sealed::{dial, failed_body, link, store::group_commit};
 
 #[doc(hidden)]
 pub use self::chunk_eraser::copy_without_erased;

@@ -89,7 +89,7 @@ impl BillChange {
     /// Adds the effect of `entries`. `stored` reads a value, which is empty for a missing record.
     pub(super) fn apply(
         &mut self,
-        entries: &[(BodyId, Entry)],
+        entries: &[(BodyId, Vec<u8>)],
         stored: impl Fn(&[u8]) -> Result<Vec<u8>, StoreError>,
     ) -> Result<(), StoreError> {
         // A payment has several entries, for which its tally is decoded and encoded once.
@@ -98,6 +98,7 @@ impl BillChange {
             let key = [&[TALLY][..], channel.as_bytes()].concat();
             let mut open: Option<ChannelTally> = self.find(&key, &stored)?;
             for (_, entry) in group {
+                let entry: &Entry = &decode(entry)?;
                 if let Entry::Opened { trade, .. } = entry {
                     open.get_or_insert_with(|| ChannelTally::new(trade.clone()));
                 }

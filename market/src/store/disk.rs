@@ -201,10 +201,10 @@ impl Store for FjallStore {
         }
         let mut change = BillChange::default();
         if bill_file.is_some() {
-            change.apply(&batch.entries, |key| self.read_bill_record(key))?;
+            change.apply(batch.bill_entries(), |key| self.read_bill_record(key))?;
         }
         self.write_records(records, &change.records)?;
-        let needs_sync = !batch.records.is_empty();
+        let needs_sync = batch.iter().next().is_some();
         if needs_sync {
             self.database.sync().map_err(|error| self.stop("cannot sync", &error))?;
         }

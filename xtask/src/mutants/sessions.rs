@@ -5,7 +5,6 @@ use super::change::Change::{Body, If, Swap};
 
 const SESSIONS: &str = "--test sessions";
 const PURCHASES: &str = "--test sessions -- purchases::";
-const LIB: &str = "-p weft-market --lib";
 
 pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
@@ -99,10 +98,10 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "key-without-commitment",
         invariant: "a key is compared with its commitment before use",
-        package: "market",
+        package: "sealed",
         function: "open",
         change: Swap("key_commitment(key) != batch.key_commitment", "false"),
-        tests: LIB,
+        tests: "-p weft-sealed --lib",
     },
     Mutant {
         name: "leaves-forgotten",

@@ -34,6 +34,7 @@ const PACKAGES: &[&str] = &[
     "net",
     "node",
     "readme",
+    "sealed",
     "simulations",
     "site",
     "storage",

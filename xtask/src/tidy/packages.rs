@@ -10,6 +10,7 @@ const FOLDERS: &[&str] = &[
     "data",
     "storage",
     "net",
+    "sealed",
     "market",
     "client",
     "node",
@@ -41,7 +42,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("net", &["weft-core"]),
     ("storage/durable", &[]),
     ("storage", &["weft-core", "weft-durable", "weft-series"]),
-    ("market", &["weft-core", "weft-durable", "weft-formats"]),
+    ("sealed", &["weft-core", "weft-formats"]),
+    ("market", &["weft-core", "weft-durable", "weft-formats", "weft-sealed"]),
     // Its feature `market` puts sockets and sessions together; devices build it without.
     (
         "client",

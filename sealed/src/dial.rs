@@ -8,7 +8,7 @@ use weft_core::{digest::NodeId, market::objects::Listing};
 /// Future of [`Dial::dial`].
 pub type DialFuture<'a> = Pin<Box<dyn Future<Output = Result<Connection, DialError>> + Send + 'a>>;
 
-/// Opens QUIC connections with the protocol [`ALPN`](crate::ALPN). The remote end must prove the
+/// Opens QUIC connections with the protocol [`ALPN`](crate::frame::ALPN). The remote end must prove the
 /// requested key.
 pub trait Dial: Send + Sync {
     /// Connects to the endpoint `id` at `address`.
@@ -26,7 +26,7 @@ pub struct DialError {
 }
 
 /// Tries the addresses of an offer in order, and returns the first connection.
-pub(crate) async fn connect(dial: &dyn Dial, listing: &Listing) -> Result<Connection, DialError> {
+pub async fn connect(dial: &dyn Dial, listing: &Listing) -> Result<Connection, DialError> {
     let offer = &listing.offer;
     let unspecified = SocketAddr::from(([0, 0, 0, 0], 0));
     let mut error = DialError { address: unspecified, cause: "the offer has no address".into() };

@@ -79,18 +79,21 @@ impl Chunker {
     }
 
     /// Leaves room for a blinding in each chunk.
-    pub(crate) fn reserve_blinding(&mut self) {
+    #[doc(hidden)]
+    pub fn reserve_blinding(&mut self) {
         self.cut.count = self.cut.count.min(CHUNK_READINGS_MAX - 1);
         self.bytes_max = CHUNK_BYTES_MAX - READING_HEAD_BYTES - BLINDING_BYTES;
     }
 
     /// Sets the number of readings that completes a chunk, which leaves room for a blinding.
-    pub(crate) fn set_count(&mut self, count: usize) {
+    #[doc(hidden)]
+    pub fn set_count(&mut self, count: usize) {
         self.cut.count = count.clamp(1, CHUNK_READINGS_MAX - 1);
     }
 
     /// Sets the number of readings from which a chunk ends with the hour of its last reading.
-    pub(crate) const fn set_hourly_from(&mut self, count: Option<usize>) {
+    #[doc(hidden)]
+    pub const fn set_hourly_from(&mut self, count: Option<usize>) {
         self.hourly_from = count;
     }
 

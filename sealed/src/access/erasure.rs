@@ -72,7 +72,7 @@ pub(super) fn join_spans(spans: impl IntoIterator<Item = Range<Time>>) -> Vec<Ra
 
 /// Whether no time that a reader sees of `reading` lies in the `hidden` spans. SenML records and
 /// points have times of their own, so the time at which such a backlog arrived does not count.
-pub(crate) fn is_outside(reading: &Reading, hidden: &[Range<Time>]) -> bool {
+pub fn is_outside(reading: &Reading, hidden: &[Range<Time>]) -> bool {
     if hidden.is_empty() {
         return true;
     }

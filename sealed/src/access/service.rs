@@ -16,8 +16,9 @@ use super::{
     session::{SEND_TIMEOUT, Session},
 };
 use crate::{
-    drive::{LedgerFuture, link::Receiver},
-    hello::{EXPORTER_LABEL, Exporter},
+    frame::{EXPORTER_LABEL, Exporter},
+    ledger_error::LedgerFuture,
+    link::Receiver,
 };
 
 /// Maximum number of sessions. A seller has one for each of its streams. A further request gets
@@ -117,7 +118,7 @@ impl AccessService {
         key
     }
 
-    /// Serves a connection with the protocol [`ALPN`](crate::ALPN) until its session ends.
+    /// Serves a connection with the protocol [`ALPN`](crate::frame::ALPN) until its session ends.
     pub async fn serve(&self, quic: &Connection) {
         quic.set_send_window(SEND_BYTES);
         quic.set_max_concurrent_bi_streams(VarInt::from_u32(1));

@@ -41,8 +41,7 @@ impl Splitter {
     }
 
     /// Consumes bytes from the front of `input` until a frame is complete or `input` is empty.
-    /// Returns the frame with tag and length, for decoding as [`ToSeller`](super::ToSeller) or
-    /// [`ToBuyer`](super::ToBuyer). After an error, drop the splitter.
+    /// Returns the frame with its tag and length. After an error, drop the splitter.
     pub fn split(&mut self, input: &mut Bytes) -> Result<Option<Bytes>, FrameError> {
         loop {
             let (needed, is_complete) = needed(&self.buffer)?;

@@ -21,8 +21,9 @@ use super::{
     CutChunk, Denial, Excerpt, Query, QueryToken, ReceiptPage, ReleasedChunk, Request, Response,
 };
 use crate::{
-    drive::{Dial, LinkError, link::Receiver},
-    hello::{EXPORTER_LABEL, Exporter},
+    dial::Dial,
+    frame::{EXPORTER_LABEL, Exporter},
+    link::{LinkError, Receiver},
     seal::OpenError,
 };
 

@@ -11,8 +11,7 @@ use weft_core::codec::Encode as _;
 use super::{PAGE, PrivateStore, Records, commands::NewCommand, numbered, shutdown, single, split};
 use crate::{
     access::{Receipt, ReceiptLog, permit::Permit},
-    drive::GroupCommitWriter,
-    store::{StoreError, Table, WriteBatch},
+    store::{GroupCommitWriter, StoreError, Table, WriteBatch},
 };
 
 pub(super) const LOG: u8 = b'l';

@@ -52,7 +52,9 @@ impl GroupCommitWriter {
     }
 
     /// A writer for one scope of the store, which shares the syncs of this one.
-    pub(crate) fn scoped(&self, scope: Scope) -> Self {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn scoped(&self, scope: Scope) -> Self {
         Self { scope: Some(scope), ..self.clone() }
     }
 

@@ -1,4 +1,4 @@
-//! Market store in memory, for tests and for programs without durable records.
+//! Store in memory, for tests and for programs without durable records.
 
 use std::{
     collections::BTreeMap,

@@ -13,10 +13,7 @@ use weft_core::{
 };
 
 use super::TokenQuery;
-use crate::{
-    frame::{REQUEST_BYTES_MAX, encode_sized, sized, tag},
-    hello::Exporter,
-};
+use crate::frame::{Exporter, REQUEST_BYTES_MAX, encode_sized, sized, tag};
 
 /// Request of an account about a device.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -55,8 +55,10 @@ impl From<WriteError> for LinkError {
 }
 
 /// A frame of one of two kinds with different tags.
-pub(crate) enum EitherFrame<A, B> {
+pub enum EitherFrame<A, B> {
+    /// A frame of the first kind.
     First(A),
+    /// A frame of the second kind.
     Second(B),
 }
 
@@ -69,7 +71,7 @@ impl<A: Decode, B: Decode> Decode for EitherFrame<A, B> {
 
 /// Reads frames from a stream.
 #[derive(Debug)]
-pub(crate) struct Receiver {
+pub struct Receiver {
     stream: RecvStream,
     splitter: Splitter,
     /// Bytes that the splitter has not consumed yet.
@@ -77,12 +79,13 @@ pub(crate) struct Receiver {
 }
 
 impl Receiver {
-    pub(crate) fn new(stream: RecvStream) -> Self {
+    /// Reads from the start of `stream`.
+    pub fn new(stream: RecvStream) -> Self {
         Self { stream, splitter: Splitter::new(), input: Bytes::new() }
     }
 
     /// Returns the next frame; `None` at the end of the stream. Dropping the future loses nothing.
-    pub(crate) async fn next<F: Decode>(&mut self) -> Result<Option<F>, LinkError> {
+    pub async fn next<F: Decode>(&mut self) -> Result<Option<F>, LinkError> {
         loop {
             if let Some(frame) = self.splitter.split(&mut self.input)? {
                 return Ok(Some(F::from_bytes(&frame)?));
@@ -98,22 +101,22 @@ impl Receiver {
 
 /// The send queue is full or closed: the remote end does not read. Close the session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct SendQueueFull;
+pub struct SendQueueFull;
 
 /// Queues frames for the task that writes them.
 #[derive(Clone, Debug)]
-pub(crate) struct Sender(mpsc::Sender<Bytes>);
+pub struct Sender(mpsc::Sender<Bytes>);
 
 impl Sender {
     /// Starts the task that writes to `stream`. The task ends with the stream, or after all senders
     /// are dropped and the queue is empty.
-    pub(crate) fn start(stream: SendStream) -> (Self, JoinHandle<Result<(), LinkError>>) {
+    pub fn start(stream: SendStream) -> (Self, JoinHandle<Result<(), LinkError>>) {
         let (sender, queue) = mpsc::channel(QUEUE_MAX);
         (Self(sender), tokio::spawn(write(stream, queue)))
     }
 
     /// Queues the parts of one frame without waiting.
-    pub(crate) fn send(&self, parts: impl IntoIterator<Item = Bytes>) -> Result<(), SendQueueFull> {
+    pub fn send(&self, parts: impl IntoIterator<Item = Bytes>) -> Result<(), SendQueueFull> {
         parts.into_iter().try_for_each(|part| self.0.try_send(part).map_err(|_| SendQueueFull))
     }
 }

@@ -11,7 +11,7 @@ use std::{
 
 use weft_core::digest::BodyId;
 
-use super::ledger::LedgerError;
+use crate::ledger_error::LedgerError;
 
 /// Number of bodies whose last failure is kept. Beyond, the oldest failure loses its result.
 const BODIES_MAX: usize = 4_096;

@@ -12,7 +12,7 @@ const PAGE_MIN: usize = 8;
 
 /// Prefix of the keys of one stream or offer: the first bytes of its id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Scope(pub(crate) [u8; 16]);
+pub struct Scope(pub [u8; 16]);
 
 /// The records of one scope.
 struct ScopedStore {
@@ -21,21 +21,23 @@ struct ScopedStore {
 }
 
 impl Scope {
-    pub(crate) fn of(stream: &StreamName) -> Self {
+    /// The scope of a stream.
+    pub fn of(stream: &StreamName) -> Self {
         Self(*stream.id().0.first_chunk().expect("16 of 32 bytes"))
     }
 
-    pub(crate) fn of_offer(offer: BodyId) -> Self {
+    /// The scope of an offer.
+    pub fn of_offer(offer: BodyId) -> Self {
         Self(*offer.0.first_chunk().expect("16 of 32 bytes"))
     }
 
     /// The part of `store` in this scope.
-    pub(crate) fn view(self, store: Arc<dyn Store>) -> Arc<dyn Store> {
+    pub fn view(self, store: Arc<dyn Store>) -> Arc<dyn Store> {
         Arc::new(ScopedStore { store, scope: self })
     }
 
     /// Moves the writes of `batch` into this scope.
-    pub(crate) fn apply(self, batch: WriteBatch) -> WriteBatch {
+    pub fn apply(self, batch: WriteBatch) -> WriteBatch {
         let scoped = |((table, key), value): ((_, Vec<u8>), _)| ((table, self.key(&key)), value);
         let records = batch.records.into_iter().map(scoped).collect();
         WriteBatch { records, entries: batch.entries }

@@ -15,10 +15,7 @@ use weft_core::{
 pub(super) const BLINDING_BYTES: usize = 32;
 
 /// Makes a chunk of `readings` and a blinding with this content type.
-pub(crate) fn blind(
-    mut readings: Vec<Reading>,
-    content_type: ContentType,
-) -> Result<Chunk, DecodeError> {
+pub fn blind(mut readings: Vec<Reading>, content_type: ContentType) -> Result<Chunk, DecodeError> {
     if let Some(time) = readings.last().map(|last| last.time) {
         readings.push(Reading { time, content_type, bytes: random::<BLINDING_BYTES>().into() });
     }
@@ -26,7 +23,7 @@ pub(crate) fn blind(
 }
 
 /// Returns random bytes for a key or a salt.
-pub(crate) fn random<const N: usize>() -> [u8; N] {
+pub fn random<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
     aws_lc_rs::rand::fill(&mut bytes).expect("the library aborts if it has no random source");
     bytes
