@@ -1,6 +1,7 @@
 //! Stored points: the readings of a private stream with which the write API compares new points.
 
 use tokio::task::spawn_blocking;
+use weft_core::time::Time;
 use weft_market::access::PrivateStream;
 use weft_series::{
     Selector,
@@ -9,9 +10,15 @@ use weft_series::{
 
 use super::{LiveReadings, reader::LiveReader};
 use crate::{
-    private::{QueryError, series::Scope},
+    private::{
+        QueryError,
+        series::{Found, Scope},
+    },
     repeats::{Candidates, StreamTimes, WantedTags},
 };
+
+/// Number of the newest chunks that a read without the index covers.
+const NEWEST_CHUNKS: u64 = 1_024;
 
 impl LiveReadings {
     /// Returns the times at which a stream can have readings.
@@ -70,6 +77,44 @@ impl LiveReadings {
             }
             queued.into_iter().for_each(|version| finder.add_stored_version(version));
             Ok(finder)
+        })
+        .await
+    }
+
+    /// Returns the readings with `wanted` times in the queue and in the newest chunks, in the order
+    /// in which they were stored. Needs no index, and opens no chunk from before `since`.
+    pub(crate) async fn newest_versions(
+        &self,
+        stream: PrivateStream,
+        since: Time,
+        wanted: impl Fn(u64) -> bool + Send + 'static,
+    ) -> Result<Vec<Version>, QueryError> {
+        self.read_for_writer(move |reader| {
+            let select =
+                |found: Found| wanted(found.decoded.time).then(|| Version::of(&found.decoded));
+            let mut queued = Vec::new();
+            let layout = reader.with_queued::<QueryError>(&stream, |rows| {
+                for found in rows {
+                    queued.extend(select(found?));
+                }
+                Ok(())
+            })?;
+            if layout.is_in_fleet {
+                return Ok(queued);
+            }
+            let scope = Scope { stream, since };
+            let mut versions = Vec::new();
+            let mut start = layout.kept.end.saturating_sub(NEWEST_CHUNKS).max(layout.kept.start);
+            // The queue has supplied the readings of the pending chunks.
+            for end in layout.pending.iter().copied().chain([layout.kept.end]) {
+                reader.scanner.visit(&scope, start..end, |found| {
+                    versions.extend(select(found));
+                    Ok(())
+                })?;
+                start = start.max(end + 1);
+            }
+            versions.append(&mut queued);
+            Ok(versions)
         })
         .await
     }
