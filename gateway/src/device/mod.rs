@@ -10,7 +10,7 @@ pub(crate) use file_watch::FileWatch;
 pub(crate) use logins::{Login, Logins};
 #[doc(hidden)]
 pub use problems::DeviceProblem;
-pub(crate) use problems::{DeviceProblems, Mishap, TimeFault};
+pub(crate) use problems::{DeviceProblems, Mishap, StoredProblem, TimeFault};
 #[doc(hidden)]
 pub use weft_registry::QuotaChange;
 pub(crate) use weft_registry::{

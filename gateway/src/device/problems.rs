@@ -6,10 +6,12 @@
 //! Invariant: a problem has no part of a reading, so no erasure needs to reach it.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
+    mem,
     sync::{Arc, Mutex},
 };
 
+use serde::{Deserialize, Serialize};
 use weft_core::time::{Span, Time};
 use weft_text::format::date;
 
@@ -20,6 +22,9 @@ const DAY: Span = Span::from_secs(86_400);
 
 /// Maximum problems in memory. A further one waits for the end of another.
 const PROBLEMS_MAX: usize = 4_096;
+
+/// Pause between two writes of a problem that goes on.
+const STORE_PAUSE: Span = Span::from_secs(600);
 
 /// A problem that the readings of a device have had lately.
 #[doc(hidden)]
@@ -60,10 +65,24 @@ pub(crate) struct DeviceProblems {
     devices: Arc<DeviceDirectory>,
     clock: Clock,
     records: Mutex<BTreeMap<(Subject, DeviceName), Record>>,
+    /// The records that differ from those in the queue store. Locked after `records`.
+    changed: Mutex<BTreeSet<(Subject, DeviceName)>>,
+}
+
+/// A problem in the queue store, so that it outlasts a restart.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct StoredProblem {
+    device: DeviceName,
+    subject: Subject,
+    text: String,
+    at: u64,
+    quota: Quota,
+    input: Option<InputSettings>,
 }
 
 /// The gravest first.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
 enum Subject {
     Quota,
     Format,
@@ -72,38 +91,53 @@ enum Subject {
 
 /// The last mishap of one subject, with the settings under which it happened.
 struct Record {
-    mishap: Mishap,
+    cause: Cause,
     at: Time,
+    /// The time of the mishap that the queue store has.
+    stored_at: Time,
     quota: Quota,
     input: Option<Arc<InputSettings>>,
 }
 
+enum Cause {
+    Mishap(Mishap),
+    /// The description of a mishap from before the start.
+    Stored(String),
+}
+
 impl DeviceProblems {
     pub(crate) fn new(devices: Arc<DeviceDirectory>, clock: Clock) -> Self {
-        Self { devices, clock, records: Mutex::default() }
+        Self { devices, clock, records: Mutex::default(), changed: Mutex::default() }
     }
 
     /// Notes a mishap, and logs the first one of its problem.
     pub(crate) fn note(&self, device: &DeviceName, mishap: Mishap) {
         let Some(settings) = self.devices.device(device) else { return };
+        let at = self.clock.now();
         let input = self.devices.input(device);
-        let record = Record { mishap, at: self.clock.now(), quota: settings.quota, input };
+        let cause = Cause::Mishap(mishap);
+        let mut record = Record { cause, at, stored_at: at, quota: settings.quota, input };
         let key = (mishap.subject(), device.clone());
         let mut records = lock(&self.records);
-        if !records.contains_key(&key) {
-            if records.len() == PROBLEMS_MAX {
-                return;
-            }
+        let earlier = records.get(&key);
+        if earlier.is_none() && records.len() >= PROBLEMS_MAX {
+            return;
+        }
+        let lasting = earlier.filter(|earlier| self.lasts(&key, earlier, at));
+        if lasting.is_none() {
             tracing::warn!("{}", self.describe(device, &record));
+        }
+        match lasting.filter(|earlier| at < earlier.stored_at + STORE_PAUSE) {
+            Some(earlier) => record.stored_at = earlier.stored_at,
+            None => _ = lock(&self.changed).insert(key.clone()),
         }
         records.insert(key, record);
     }
 
     /// Returns the present problems, the gravest first.
     pub(crate) fn list(&self) -> Vec<DeviceProblem> {
-        let now = self.clock.now();
         let mut records = lock(&self.records);
-        records.retain(|(_, device), record| self.lasts(device, record, now));
+        self.remove_ended(&mut records);
         let problems = records.iter().map(|((subject, device), record)| DeviceProblem {
             device: device.to_string(),
             subject: subject.name(),
@@ -112,12 +146,50 @@ impl DeviceProblems {
         problems.collect()
     }
 
-    fn lasts(&self, device: &DeviceName, record: &Record, now: Time) -> bool {
+    /// Continues the problems from before the start.
+    pub(crate) fn restore(&self, stored: Vec<StoredProblem>) {
+        let mut records = lock(&self.records);
+        for StoredProblem { device, subject, text, at, quota, input } in stored {
+            let at = Time::from_millis(at);
+            let input = input.map(Arc::new);
+            let record = Record { cause: Cause::Stored(text), at, stored_at: at, quota, input };
+            records.insert((subject, device), record);
+        }
+        self.remove_ended(&mut records);
+    }
+
+    /// Returns the name of each problem that has changed since the last call, with `None` for one
+    /// that has ended.
+    pub(crate) fn take_changes(&self) -> Vec<(String, Option<StoredProblem>)> {
+        let changed = mem::take(&mut *lock(&self.changed));
+        let to_stored = |key: (Subject, DeviceName)| {
+            let (subject, device) = &key;
+            let stored = lock(&self.records).get(&key).map(|record| StoredProblem {
+                device: device.clone(),
+                subject: *subject,
+                text: self.describe(device, record),
+                at: record.at.as_millis(),
+                quota: record.quota,
+                input: record.input.as_deref().cloned(),
+            });
+            (format!("{device}/{}", subject.name()), stored)
+        };
+        changed.into_iter().map(to_stored).collect()
+    }
+
+    fn remove_ended(&self, records: &mut BTreeMap<(Subject, DeviceName), Record>) {
+        let now = self.clock.now();
+        let ended = records.extract_if(.., |key, record| !self.lasts(key, record, now));
+        lock(&self.changed).extend(ended.map(|(key, _)| key));
+    }
+
+    fn lasts(&self, key: &(Subject, DeviceName), record: &Record, now: Time) -> bool {
+        let (subject, device) = key;
         let Some(settings) = self.devices.device(device).filter(|it| it.enabled) else {
             return false;
         };
         let day = |time: Time| time.as_millis() / DAY.as_millis();
-        match record.mishap.subject() {
+        match subject {
             Subject::Quota => day(now) == day(record.at) && settings.quota == record.quota,
             Subject::Format | Subject::Time => {
                 now < record.at + DAY && self.devices.input(device) == record.input
@@ -126,8 +198,12 @@ impl DeviceProblems {
     }
 
     fn describe(&self, device: &DeviceName, record: &Record) -> String {
+        let mishap = match &record.cause {
+            Cause::Mishap(mishap) => *mishap,
+            Cause::Stored(text) => return text.clone(),
+        };
         let last = date(self.clock.date(record.at).as_millis());
-        let (effect, fault) = match record.mishap {
+        let (effect, fault) = match mishap {
             Mishap::Quota(what) => {
                 return format!(
                     "{device} has used up its daily quota of {what}, so its readings are refused \

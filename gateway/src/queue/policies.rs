@@ -94,6 +94,23 @@ mod tests {
         }
     }
 
+    /// The sample has one record per line: its key, a space and its value.
+    #[test]
+    fn the_sample_is_read() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = Store::open(dir.path()).unwrap();
+        let mut writes = store.write_batch();
+        for line in include_str!("../../../testing/compat/files/policies.records").lines() {
+            let (key, value) = line.split_once(' ').unwrap_or((line, ""));
+            writes.insert(key, value);
+        }
+        writes.commit(None).unwrap();
+        let policy = |name: &str| store.earlier_policy(&name.parse().unwrap()).unwrap();
+        assert_eq!(policy("telegraf").as_deref(), Some("year"));
+        assert_eq!(policy("silent").as_deref(), Some(""));
+        assert_eq!(policy("new"), None);
+    }
+
     #[test]
     fn only_the_devices_of_an_earlier_version_have_a_record() {
         let dir = tempfile::tempdir().unwrap();

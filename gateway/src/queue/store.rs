@@ -17,6 +17,7 @@
 //! c | stream               -> next chunk of a private stream (`restored`)
 //! d | stream               -> origin 8 | last 8   progress of a derived stream (`derived`)
 //! y | device               -> policy     that keeps its earlier streams (`policies`)
+//! z | device / subject     -> JSON       of a problem with its readings (`problems`)
 //! a, j                     -> retained MQTT messages (`retained`)
 //! g, i                     -> RETAIN flags of recent messages (`retain_flags`)
 //! m | name                 -> counters, the format number (`migrate`), rights (`commands`)

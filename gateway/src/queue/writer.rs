@@ -165,6 +165,7 @@ impl Writer {
                 runtime.block_on(pacer.wait(last_sync.into()));
             }
             self.follow_reports();
+            self.save_problems(problems);
             let first = match next {
                 Some(Some(first)) => first,
                 Some(None) => break,
@@ -180,6 +181,13 @@ impl Writer {
             self.write(group, arrivals, problems);
         }
         incoming
+    }
+
+    /// A failure of the disk also ends [`Self::run`].
+    fn save_problems(&self, problems: &DeviceProblems) {
+        if let Err(error) = self.store.save_problems(problems) {
+            tracing::warn!(%error, "a restart can clear a warning about a device");
+        }
     }
 
     fn write(&mut self, incoming: Vec<Incoming>, arrivals: &Arrivals, problems: &DeviceProblems) {

@@ -110,6 +110,8 @@ impl Shared {
         let ingest = Arc::new(ingest);
         let current = CurrentStore::open(config.gateway.data_dir.clone());
         let current = Arc::new(current.map_err(|error| not_opened(config, &error))?);
+        let problems = current.store().and_then(|store| store.problems());
+        ingest.problems.restore(problems.map_err(|error| not_opened(config, &error))?);
         let connections = Connections::new(current.clone(), metrics.clone(), clock.clone());
         let connections = Arc::new(connections.with_rewinds(host.rewind_since.clone()));
         let own = OwnDevices::new(key.signs_for(), devices.clone());

@@ -8,9 +8,11 @@ use tokio::{
     time::{sleep, timeout},
 };
 use weft_client::host::{TimeQuery, machine_time};
+use weft_core::{digest::BodyId, time::Time};
 use weft_gateway::{Gateway, live::LiveQuery};
+use weft_market::store::{Store as _, Table, WriteBatch};
 
-use super::{flush, read, site};
+use super::{closed_store, flush, read, site, stream, text_reading, with_store};
 use crate::{
     private::private_device,
     support::{DEADLINE, TestNetwork, post},
@@ -62,6 +64,39 @@ async fn a_private_point_is_compared_with_the_queue_and_with_the_chunks() {
     assert_eq!(read(&gateway.live(), "hall/rp.hourly/m", LiveQuery::default()).await.len(), 2);
     gateway.shutdown().await;
     node.shutdown().await;
+}
+
+/// A damaged old chunk stands for an index that takes too long: both leave a read without a result.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_retried_live_point_needs_no_index() {
+    let network = TestNetwork::new();
+    let token = private_device(&network);
+    site(&network, None).await.shutdown().await;
+    let now = machine_time().as_millis();
+    let point = |time: u64| format!("m v=1 {}", time * 1_000_000);
+    let [old, proved, ahead, queued] = [now - 86_400_000, now - 5_000, now + 900_000, now - 1_000];
+    with_store(&network, async |store| {
+        for (number, time) in (0..).zip([old, proved, ahead]) {
+            let reading = text_reading(Time::from_millis(time), &point(time));
+            store.seal(&stream("hall/m"), vec![(number, reading)]).await.unwrap();
+            store.finish(&stream("hall/m"), number, BodyId([1; 32])).await.unwrap();
+        }
+    })
+    .await;
+    let files = closed_store(&network).await;
+    let (oldest, _) = files.list(Table::Ciphertext, &[], 1).unwrap().remove(0);
+    let mut damage = WriteBatch::default();
+    damage.put(Table::Ciphertext, &oldest, vec![0; 64]);
+    files.write(&damage).unwrap();
+    drop(files);
+
+    let gateway = site(&network, None).await;
+    assert!(gateway.live().read("hall/m", LiveQuery::default()).await.is_err());
+    for (time, total) in [(queued, "1"), (queued, "1"), (proved, "1"), (ahead, "1"), (now, "2")] {
+        assert_eq!(post(&gateway, "/write", &token, &[], point(time)).await.0, 204);
+        assert_eq!(accepted(&gateway).await, total, "{time} at {now}");
+    }
+    gateway.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -144,6 +179,11 @@ async fn a_used_quota_is_a_problem_until_it_is_raised() {
     for text in [answer.to_string(), problems(&gateway)] {
         assert!(text.contains("weft device set a --messages"), "{text}");
     }
+    let warning = problems(&gateway);
+    gateway.shutdown().await;
+    let gateway = site(&network, None).await;
+    assert_eq!(problems(&gateway), warning, "a restart keeps the warning");
+
     let operator = fs::read_to_string(network.path("operator.token")).unwrap();
     let url = format!("http://{}/admin/devices/a", gateway.addresses().http);
     let change = json!({ "quota": { "messages_per_day": 1 } }).to_string();
@@ -151,5 +191,8 @@ async fn a_used_quota_is_a_problem_until_it_is_raised() {
     assert_eq!(request.send().await.unwrap().status(), 204);
     assert_eq!(problems(&gateway), "");
     assert_eq!(post(&gateway, "/up/a/t", &token, &[], "1").await.0, 201);
+    gateway.shutdown().await;
+    let gateway = site(&network, None).await;
+    assert_eq!(problems(&gateway), "");
     gateway.shutdown().await;
 }
