@@ -80,6 +80,9 @@ pub enum ChunkEvent {
     Cut(Box<CutChunk>),
     /// All readings of the chunks up to this sequence are erased, or earlier than the Grant allows.
     Skipped(u64),
+    /// The chunk with this sequence, which comes next, has imported readings. Occurs only for
+    /// [`Query::Copy`].
+    Imported(u64),
 }
 
 /// Accepted session. Dropping the client ends the session.
@@ -177,6 +180,7 @@ impl AccessClient {
                 self.next = next;
                 Ok(ChunkEvent::Skipped(next))
             }
+            Response::Imported { chunk } if chunk == self.next => Ok(ChunkEvent::Imported(chunk)),
             Response::UpToDate { next } if next == self.next && !self.is_up_to_date => {
                 self.is_up_to_date = true;
                 Ok(ChunkEvent::UpToDate)

@@ -35,7 +35,8 @@ pub struct Receipt {
     pub stream: StreamId,
     /// Sequence of the first released chunk.
     pub first: u64,
-    /// Sequence of the last released chunk, or [`Self::OPEN_END`].
+    /// Sequence of the last released chunk, or [`Self::OPEN_END`]. A copy gets its receipt for
+    /// later chunks in advance.
     pub last: u64,
     /// The action: `read`, or `command`. A command has no chunks, so their sequences are 0.
     pub action: Actions,

@@ -1,4 +1,4 @@
-//! Responses of a gateway: frames 22 to 31, and 33.
+//! Responses of a gateway: frames 22 to 31, 33 and 38.
 
 use std::{fmt, ops::Range};
 
@@ -56,6 +56,11 @@ pub enum Response {
     },
     /// The requested token.
     Token(Box<QueryToken>),
+    /// The chunk in the next frame has imported readings. Only the session of a copy gets this.
+    Imported {
+        /// Sequence of that chunk.
+        chunk: u64,
+    },
 }
 
 /// Sealed chunk with its key.
@@ -192,6 +197,10 @@ impl Encode for Response {
                 out.push(tag::SKIPPED);
                 next.to_le_bytes().encode(out);
             }
+            Self::Imported { chunk } => {
+                out.push(tag::IMPORTED);
+                chunk.to_le_bytes().encode(out);
+            }
         }
     }
 }
@@ -250,6 +259,7 @@ impl Decode for Response {
                 Self::Cut(Box::new(CutChunk::from_bytes(sized(reader, SEALED_BYTES_MAX)?.rest())?))
             }
             tag::SKIPPED => Self::Skipped { next: reader.u64()? },
+            tag::IMPORTED => Self::Imported { chunk: reader.u64()? },
             tag::TOKEN => Self::Token(Box::new(QueryToken::from_bytes(
                 sized(reader, REQUEST_BYTES_MAX)?.rest(),
             )?)),

@@ -18,7 +18,10 @@ use weft_core::{
 };
 
 use super::{
-    Followers, PAGE, PrivateStore, Records, erasures::SWEPT, fleet::FIRST, layout::NUMBERS,
+    Followers, PAGE, PrivateStore, Records,
+    erasures::SWEPT,
+    fleet::FIRST,
+    layout::{NUMBERS, imported_key},
     numbered, single, split, split_array,
 };
 use crate::{
@@ -86,6 +89,7 @@ impl PrivateStore {
             let mut writes = WriteBatch::default();
             let key = numbered(&single(NUMBERS, &stream.key()), message);
             writes.put(Table::Single, &key, encode_pending(sequence, &[]));
+            writes.put(Table::Single, &imported_key(&stream.key(), sequence), Vec::new());
             writes
         };
         self.seal_with(stream, readings, without_numbers).await

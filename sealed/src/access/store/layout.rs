@@ -13,7 +13,7 @@ use weft_core::{market::batch::Reading, time::Time};
 use super::{
     PAGE, PrivateStore, PrivateStream, Records, SegmentHead,
     chunks::{STREAM, parse_pending},
-    single,
+    numbered, single,
 };
 use crate::{
     access::erasure::is_outside,
@@ -21,6 +21,7 @@ use crate::{
 };
 
 pub(super) const NUMBERS: u8 = b'q';
+const IMPORTED: u8 = b'm';
 
 /// The chunks that have the readings of a stream.
 #[derive(Clone, Debug)]
@@ -185,12 +186,21 @@ impl Records {
     ) -> Result<(), StoreError> {
         let mut count = 0;
         self.scan(&single(NUMBERS, stream), 0, |key, value| {
-            let is_below = parse_pending(value)?.0 < end;
+            let (sequence, messages) = parse_pending(value)?;
+            let is_below = sequence < end;
             if is_below {
                 writes.remove(Table::Single, key);
+            }
+            if is_below && messages.is_empty() {
+                writes.remove(Table::Single, &imported_key(stream, sequence));
             }
             count += 1;
             Ok(is_below && count < PAGE)
         })
     }
+}
+
+/// The key of the record that marks a chunk as imported.
+pub(super) fn imported_key(stream: &[u8], sequence: u64) -> Vec<u8> {
+    numbered(&single(IMPORTED, stream), sequence)
 }

@@ -1,11 +1,12 @@
 //! Queries in the store: the secrets of query tokens, and receipts that cover many queries.
 //!
 //! A dashboard repeats its query every few seconds, and each answer has new chunks. So the receipt
-//! of a query has no last chunk, and covers the queries of its reader for a period.
+//! of a query has no last chunk, and covers the queries of its reader for a period. The receipt of
+//! a copy names chunks in advance.
 //!
 //! Invariant: a receipt covers further queries only once it is on disk.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc};
 
 use bytes::Bytes;
 use futures_util::future::try_join_all;
@@ -27,9 +28,17 @@ const SECRET: u8 = b'k';
 /// Maximum number of remembered receipts. A query writes a forgotten one again.
 const RECENT_MAX: usize = 65_536;
 
-/// Time and first chunk of the newest receipt of a query, by stream, reader and Grant.
+/// Number of the later chunks that the receipt of a copy also covers. Each receipt costs the owner a
+/// transaction for its root. With a period, that would exceed the cost of a slow sensor's readings.
+const COPY_CHUNKS_AHEAD: u64 = 255;
+
+/// The newest receipts that cover later reads, by stream, reader and Grant.
 #[derive(Default)]
-pub(super) struct RecentReceipts(BTreeMap<Vec<u8>, (Time, u64)>);
+pub(super) struct RecentReceipts {
+    /// Time and first chunk.
+    queries: BTreeMap<Vec<u8>, (Time, u64)>,
+    copies: BTreeMap<Vec<u8>, RangeInclusive<u64>>,
+}
 
 impl PrivateStore {
     /// Ends all query tokens of a store that no gateway uses. Blocks.
@@ -112,25 +121,42 @@ impl PrivateStore {
         let appends = Vec::from_iter(releases.iter().map(append));
         try_join_all(appends).await?;
         for (permit, first) in &releases {
-            recent.insert(permit, *first);
+            remember(&mut recent.queries, permit, (permit.time(), *first));
         }
+        Ok(())
+    }
+
+    /// Returns after a receipt on disk covers the chunks `first` to `last` for a copy.
+    pub(super) async fn cover_copy(
+        &self,
+        permit: Permit,
+        first: u64,
+        last: u64,
+    ) -> Result<(), StoreError> {
+        let known = self.recent_receipts.lock().await.copies.get(&reader_key(&permit)).cloned();
+        if known.is_some_and(|chunks| chunks.contains(&first) && chunks.contains(&last)) {
+            return Ok(());
+        }
+        let end = last + COPY_CHUNKS_AHEAD;
+        self.append_receipt(permit.clone(), first, end).await?;
+        remember(&mut self.recent_receipts.lock().await.copies, &permit, first..=end);
         Ok(())
     }
 }
 
 impl RecentReceipts {
     fn covers(&self, permit: &Permit, first: u64) -> bool {
-        self.0.get(&reader_key(permit)).is_some_and(|(time, from)| {
+        self.queries.get(&reader_key(permit)).is_some_and(|(time, from)| {
             *from <= first && permit.time().since(*time) < Receipt::QUERY_PERIOD
         })
     }
+}
 
-    fn insert(&mut self, permit: &Permit, first: u64) {
-        if self.0.len() >= RECENT_MAX {
-            self.0.clear();
-        }
-        self.0.insert(reader_key(permit), (permit.time(), first));
+fn remember<T>(recent: &mut BTreeMap<Vec<u8>, T>, permit: &Permit, receipt: T) {
+    if recent.len() >= RECENT_MAX {
+        recent.clear();
     }
+    recent.insert(reader_key(permit), receipt);
 }
 
 fn reader_key(permit: &Permit) -> Vec<u8> {

@@ -9,11 +9,12 @@ use weft_core::{market::batch::Reading, time::Time};
 
 use super::{
     PrivateStore, PrivateStream, Records,
+    layout::imported_key,
     parts::{Filter, Part, damaged},
 };
 use crate::{
     access::{Excerpt, Response, permit::Permit},
-    store::StoreError,
+    store::{StoreError, Table},
 };
 
 /// The frames for some sequences.
@@ -48,7 +49,7 @@ struct Audience {
     stream: PrivateStream,
     source: PrivateStream,
     filter: Filter,
-    knows_cuts: bool,
+    kind: ReaderKind,
 }
 
 impl PrivateStore {
@@ -61,16 +62,14 @@ impl PrivateStore {
         sequences: Range<u64>,
         kind: ReaderKind,
     ) -> Result<Release, StoreError> {
-        let knows_cuts = kind.knows_cuts();
         let stream = permit.stream().clone();
         let since = permit.since();
         let is_whole_fleet = stream == PrivateStream::fleet() && since == Time::ZERO;
-        let release = self.frames(stream, source.clone(), since, sequences, knows_cuts).await?;
+        let release = self.frames(stream, source.clone(), since, sequences, kind).await?;
         let released = release.frames.iter().filter_map(chunk_with_readings);
         if let Some((first, last)) = released.clone().min().zip(released.max()) {
             match kind {
-                // A receipt for each chunk would cost the owner a root per device and minute.
-                ReaderKind::Copy => self.cover_queries(vec![(permit, first)]).await?,
+                ReaderKind::Copy => self.cover_copy(permit, first, last).await?,
                 ReaderKind::Whole | ReaderKind::Remaining => {
                     self.append_receipt(permit, first, last).await?;
                 }
@@ -90,7 +89,8 @@ impl PrivateStore {
         stream: &PrivateStream,
         next: u64,
     ) -> Result<Vec<Response>, StoreError> {
-        let release = self.frames(stream.clone(), stream.clone(), Time::ZERO, next..u64::MAX, true);
+        let kind = ReaderKind::Remaining;
+        let release = self.frames(stream.clone(), stream.clone(), Time::ZERO, next..u64::MAX, kind);
         let frames = release.await?.frames;
         // A session skips expired chunks as it skips erased ones. For the owner's own copy, they
         // are a loss: the copy is meant to outlast the retention.
@@ -105,21 +105,35 @@ impl PrivateStore {
         source: PrivateStream,
         since: Time,
         sequences: Range<u64>,
-        knows_cuts: bool,
+        kind: ReaderKind,
     ) -> Result<Release, StoreError> {
         let read = move |records: &Records| {
             let filter = records.filter(&stream, since)?;
             let erased = records.erased(&stream, since)?;
             let mut release = Release { erased, frames: Vec::new(), next: sequences.start };
-            let audience = Audience { stream, source, filter, knows_cuts };
+            let audience = Audience { stream, source, filter, kind };
             for part in records.parts(&audience.source, sequences)? {
                 release.next = part.end();
-                audience.frames(part)?.into_iter().for_each(|frame| release.push(frame));
+                for frame in audience.frames(part)? {
+                    if kind == ReaderKind::Copy
+                        && let Some(chunk) = chunk_with_readings(&frame)
+                        && records.is_imported(&audience.source, chunk)?
+                    {
+                        release.push(Response::Imported { chunk });
+                    }
+                    release.push(frame);
+                }
             }
             Ok(release)
         };
         let _rewriting = self.rewriting.read().await;
         self.records.query(read).await
+    }
+}
+
+impl Records {
+    fn is_imported(&self, stream: &PrivateStream, chunk: u64) -> Result<bool, StoreError> {
+        Ok(self.0.read(Table::Single, &imported_key(&stream.key(), chunk))?.is_some())
     }
 }
 
@@ -136,7 +150,8 @@ impl Release {
 
 impl Audience {
     fn frames(&self, part: Part) -> Result<Vec<Response>, StoreError> {
-        let Self { stream, source, filter, knows_cuts } = self;
+        let Self { stream, source, filter, kind } = self;
+        let knows_cuts = kind.knows_cuts();
         let end = part.end();
         let is_fleet = *source == PrivateStream::fleet();
         let excerpts = |chunk, select: &dyn Fn(&Reading) -> bool| {
@@ -153,14 +168,14 @@ impl Audience {
         // Fleet readings have salts, so their paths confirm no guess.
         if let (Part::Whole(chunk), Some(Part::Cut(_))) = (&part, &cut)
             && is_fleet
-            && *knows_cuts
+            && knows_cuts
         {
             return excerpts(chunk, &|one| filter.allows(one));
         }
         Ok(vec![match cut.unwrap_or(part) {
             Part::Whole(chunk) => Response::Chunk(Box::new(chunk)),
-            Part::Cut(chunk) if *knows_cuts => Response::Cut(Box::new(chunk)),
-            Part::Hidden { .. } if *knows_cuts => Response::Skipped { next: end },
+            Part::Cut(chunk) if knows_cuts => Response::Cut(Box::new(chunk)),
+            Part::Hidden { .. } if knows_cuts => Response::Skipped { next: end },
             Part::Cut(_) | Part::Hidden { .. } | Part::Lost { .. } => {
                 Response::Pruned { first: end }
             }
