@@ -23,6 +23,7 @@ use std::{
 
 use weft_sdk::{Error, site::finder};
 
+pub(crate) const ALARMS: &str = "alarms.json";
 pub(crate) const SHARED: &str = "shared";
 
 const LOCK_FILE: &str = "site.lock";
@@ -270,7 +271,7 @@ impl Folder {
     }
 
     pub(crate) fn alarms(&self) -> PathBuf {
-        self.0.join("alarms.json")
+        self.0.join(ALARMS)
     }
 
     pub(crate) fn backups(&self) -> PathBuf {

@@ -39,7 +39,7 @@ pub use self::{
 pub(crate) use self::{
     erasures::{forget_erased, forget_erased_in},
     feed::rewind,
-    shared::{SharedErasures, forget_shared},
+    shared::{SharedErasures, all_readings_of, forget_shared, without_shared},
     store::AlarmStore,
     tasks::{run, stop},
 };

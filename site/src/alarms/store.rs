@@ -127,6 +127,6 @@ impl AlarmStore {
     }
 }
 
-fn to_json(state: &State) -> String {
+pub(super) fn to_json(state: &State) -> String {
     serde_json::to_string(state).expect("each map of the state has texts as keys") + "\n"
 }

@@ -19,6 +19,7 @@ use super::{
     BackupKey, CheckedBackup, DigestWriter, FILES, FORMAT, MANIFEST, Manifest, Place,
     PublicBackupKey, encryption,
 };
+use crate::folder::write_secret;
 
 /// Tries of a snapshot while files appear in its folder.
 const LISTINGS_MAX: u32 = 10;
@@ -120,6 +121,26 @@ impl Backup {
             entry.name = name.join(&entry.name);
             self.entries.push(entry);
         }
+        Ok(())
+    }
+
+    /// Replaces the text of the file `name`, if there is one. The caller can remove the new file
+    /// `scratch` afterwards.
+    pub(crate) fn rewrite_text(
+        &mut self,
+        name: &Path,
+        scratch: &Path,
+        rewrite: impl FnOnce(&str) -> Result<String, Error>,
+    ) -> Result<(), Error> {
+        let Some(entry) = self.entries.iter_mut().find(|entry| entry.name == name) else {
+            return Ok(());
+        };
+        let content = entry.content().map_err(unreadable)?;
+        let text = content.map(|(_, bytes)| io::read_to_string(bytes)).transpose();
+        write_secret(scratch, &rewrite(&text.map_err(unreadable)?.unwrap_or_default())?)?;
+        let mut new = snapshot_files(&[scratch.to_owned()]).map_err(unreadable)?.remove(0);
+        new.name = name.to_owned();
+        *entry = new;
         Ok(())
     }
 

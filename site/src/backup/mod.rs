@@ -7,11 +7,13 @@
 
 mod rotation;
 pub(crate) mod schedule;
+mod shared;
 mod sold;
 mod state;
 
 use std::{
-    io::Write as _,
+    fs,
+    io::{self, Write as _},
     path::Path,
     sync::{Mutex, PoisonError},
     time::Duration,
@@ -38,13 +40,17 @@ use crate::{
     api::readings::prove_waiting,
     archive::{Backup, BackupKey, Draft, Manifest, PublicBackupKey},
     first_start::require_files,
-    folder::{Folder, read_optional, write_secret},
+    folder::{Folder, cannot_use, read_optional, write_secret},
+    received,
     settings::SiteSettings,
     site::Site,
 };
 
 /// The kind of a site's backup, in its manifest.
 pub const KIND: &str = "site";
+
+/// The place for the files that a backup has in another form, below the folder of the site.
+const SCRATCH: &str = "backup-draft";
 
 /// Silence after which a download counts as cut.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
@@ -234,13 +240,24 @@ fn take(folder: &Folder, erased: Erased, resume: impl FnOnce()) -> Result<Backup
     // The copies of one backup must stay out of the snapshot of another.
     static TAKING: Mutex<()> = Mutex::new(());
     let _taking = TAKING.lock().unwrap_or_else(PoisonError::into_inner);
-    sold::remove_scratch(folder)?;
+    remove_scratch(folder)?;
+    let shared = received::stored_devices(folder)?;
     let mut backup = snapshot(folder)?;
     resume();
+    shared::leave_out(folder, shared, &mut backup)?;
     if erased == Erased::Purge {
         sold::leave_out_erased(folder, &mut backup).map_err(|error| not_purged(error.cause()))?;
     }
     Ok(backup)
+}
+
+/// A kill can leave rewritten files, which no snapshot may take.
+fn remove_scratch(folder: &Folder) -> Result<(), Error> {
+    let path = folder.path().join(SCRATCH);
+    match fs::remove_dir_all(&path) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(cannot_use(&path, &error)),
+        _ => Ok(()),
+    }
 }
 
 /// Refuses a site that could not start from its snapshot. Blocks.

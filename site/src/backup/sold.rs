@@ -1,20 +1,17 @@
 //! Sold readings: keeps the erased ones out of a backup, although the seller's files have them.
 
-use std::{fs, io, ops::Range, path::Path};
+use std::{ops::Range, path::Path};
 
 use weft_core::{time::Time, tx::StreamName};
 use weft_market::drive::copy_without_erased;
 use weft_registry::Retentions;
 use weft_sdk::Error;
 
-use crate::{
-    archive::Backup,
-    folder::{Folder, cannot_use},
-};
+use super::{SCRATCH, remove_scratch};
+use crate::{archive::Backup, folder::Folder};
 
-/// The store of the seller, and the place for its copies, below the folder of the site.
+/// The store of the seller, below the folder of the site.
 const STORE: &str = "market/sell-streams";
-const SCRATCH: &str = "backup-draft";
 
 /// Replaces the seller's store in `backup` by a copy without the erased readings. Blocks.
 pub(super) fn leave_out_erased(folder: &Folder, backup: &mut Backup) -> Result<(), Error> {
@@ -26,15 +23,6 @@ pub(super) fn leave_out_erased(folder: &Folder, backup: &mut Backup) -> Result<(
         copy_without_erased(from, to, |stream| spans_of(&erasures, stream)).map_err(Error::failed)
     });
     remove_scratch(folder).and(copied)
-}
-
-/// A kill can leave the copies, which no snapshot may take.
-pub(super) fn remove_scratch(folder: &Folder) -> Result<(), Error> {
-    let path = folder.path().join(SCRATCH);
-    match fs::remove_dir_all(&path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(cannot_use(&path, &error)),
-        _ => Ok(()),
-    }
 }
 
 fn spans_of(erasures: &Retentions, stream: &StreamName) -> Vec<Range<Time>> {

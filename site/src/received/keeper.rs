@@ -148,7 +148,10 @@ impl Keeper<'_> {
         let received = &self.site.received;
         while self.tasks.try_join_next().is_some() {}
         let erased = std::mem::take(&mut lock(&received.progress).erased);
-        alarms::forget_shared(self.site, &erased).await;
+        // The next save of the alarms repeats a failed one.
+        if let Err(error) = alarms::forget_shared(self.site, &erased).await {
+            tracing::warn!(%error, "the stored alarms can still have erased readings of a partner");
+        }
 
         // Before the ledger is read: a Grant that a new one replaces is refused too.
         let refusals = lock(&received.progress).refused.clone();
@@ -212,11 +215,10 @@ impl Keeper<'_> {
         }
         self.is_clean = false;
 
-        // Before the catalog, so that a start after a kill finds the ended shares again.
-        let ended = before.devices().into_iter().filter(|earlier| !devices.contains(earlier));
-        let always = Time::ZERO..Time::from_millis(u64::MAX);
-        let ended = ended.map(|device| (format!("{}/", device.full_name()), vec![always.clone()]));
-        alarms::forget_shared(self.site, &ended.collect()).await;
+        // Before the catalog, which names each device whose values the stored alarms can have.
+        let mut ended = before.devices();
+        ended.retain(|earlier| !devices.contains(earlier));
+        alarms::forget_shared(self.site, &alarms::all_readings_of(&ended)).await?;
 
         let dir = received.folder.shared();
         fs::create_dir_all(&dir).map_err(|error| cannot_use(&dir, &error))?;
