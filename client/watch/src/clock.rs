@@ -74,7 +74,7 @@ impl Clock {
         self.arrival(sample).saturating_add(AHEAD_MAX_MS)
     }
 
-    fn arrival(&self, sample: &Sample) -> u64 {
+    pub(crate) fn arrival(&self, sample: &Sample) -> u64 {
         self.ledger.time.max(sample.arrived.unwrap_or(0))
     }
 

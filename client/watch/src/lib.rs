@@ -7,7 +7,7 @@
 //! ```
 //!
 //! `weft watch` runs [`Alarms`], which is one monitor on the clock of the ledger. A site runs one
-//! [`Monitor`] per stored rule, all on its own clock.
+//! [`Monitor`] per stored rule, all on its own clock, and keeps the [`incidents`] of each one.
 //!
 //! All items are internal to the program `weft`.
 
@@ -16,13 +16,16 @@
 #![allow(missing_docs, reason = "the items are no released interface")]
 
 mod alarms;
+mod backlog;
 mod clock;
+pub mod incidents;
 mod monitor;
 mod presence;
 mod report;
 mod rules;
 mod sample;
 mod sensors;
+mod skew;
 mod trigger;
 pub mod webhook;
 
@@ -30,7 +33,7 @@ pub use self::{
     alarms::{Alarms, Input},
     clock::{Clock, LedgerTime},
     monitor::{Erasures, Monitor},
-    report::{Event, Finding, OpenAlarm, Report, Sensor, Side, subject},
+    report::{Event, Finding, OpenAlarm, Peak, Report, Sensor, Side, subject},
     rules::Rules,
     sample::{Sample, selectors_per_field},
     sensors::SERIES_MAX,

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use weft_formats::series::Selector;
 
 use crate::{
     clock::Clock,
-    report::{Event, Finding, OpenAlarm, Report, Sensor},
+    report::{Event, Finding, OpenAlarm, Peak, Report, Sensor},
     rules::Rules,
     sample::Sample,
-    sensors::{NAME_BYTES_MAX, Sensors},
+    sensors::{NAME_BYTES_MAX, Sensors, Source},
 };
 
 /// Maximum number of skipped series that a monitor names.
@@ -22,6 +23,9 @@ pub struct Monitor {
     /// The series that have had a notice, and whether their last reading was skipped too.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     skipped: BTreeMap<String, bool>,
+    /// The sensor and the time of the last reading of those series. Releases did not store them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    skipped_readings: BTreeMap<String, (Sensor, u64)>,
 }
 
 /// The readings that their owner has erased.
@@ -33,33 +37,14 @@ pub trait Erasures {
 }
 
 impl Monitor {
-    /// Takes readings that arrive now. The first call has the newest reading of each series.
+    /// Takes readings that arrive now.
     pub fn take(&mut self, samples: &[Sample], clock: &Clock, rules: &Rules) -> Vec<Report> {
-        let time = clock.ledger.time;
-        let notice = |finding| Report { event: Event::Notice, time, finding };
-        let mut reports = Vec::new();
-        let had_match = !self.has_no_match && !self.sensors.is_empty();
-        let has_no_match = !had_match && !samples.iter().any(|sample| sample.is_usable);
-        if self.has_no_match != has_no_match {
-            self.has_no_match = has_no_match;
-            let event = Event::of(has_no_match);
-            reports.push(Report { event, time, finding: Finding::NoMatch });
-        }
-        let had_overflow = self.sensors.has_overflow;
-        for sample in samples {
-            reports.extend(self.sensors.handle(sample, clock, rules));
-            if sample.named.is_empty() {
-                reports.extend(self.note_use(&sample.sensor, None, sample.is_usable).map(notice));
-            }
-            for field in &sample.named {
-                let skipped = self.note_use(&sample.sensor, Some(&field.name), field.is_usable);
-                reports.extend(skipped.map(notice));
-            }
-        }
-        if self.sensors.has_overflow && !had_overflow {
-            reports.push(notice(Finding::Overflow));
-        }
-        reports
+        self.handle(samples, Source::Arrived, clock, rules)
+    }
+
+    /// Takes the newest reading of each series, at the start or after a change of the rules.
+    pub fn take_stored(&mut self, newest: &[Sample], clock: &Clock, rules: &Rules) -> Vec<Report> {
+        self.handle(newest, Source::Stored, clock, rules)
     }
 
     /// Whether a deadline can have passed. This is one comparison.
@@ -81,10 +66,33 @@ impl Monitor {
     /// Forgets the values and tags of erased readings, and their alarms without a recovery.
     /// Returns whether a series is no longer watched.
     pub fn erase(&mut self, erased: &dyn Erasures) -> bool {
-        self.skipped.retain(|series, _| !erased.can_contain(series));
+        self.keep_skipped(|name, reading| match reading {
+            Some((sensor, time)) => !erased.contains(&sensor.stream, *time),
+            None => !erased.can_contain(name),
+        });
         let before = self.checks();
         self.sensors.erase(erased);
         self.checks() < before
+    }
+
+    /// Stops watching sensors until their next reading. Their alarms end without a recovery.
+    pub fn forget(&mut self, is_forgotten: impl Fn(&Sensor) -> bool) {
+        self.keep_skipped(|_, reading| reading.is_some_and(|(sensor, _)| !is_forgotten(sensor)));
+        self.sensors.forget(is_forgotten);
+    }
+
+    /// Continues under other rules and another selection. The alarms that those also check stay
+    /// open. The caller then passes the newest readings again.
+    pub fn adapt(&mut self, before: &Rules, after: &Rules, selector: &Selector) {
+        self.forget(|sensor| !selector.matches_tags(&sensor.tags));
+        self.sensors.adapt(before, after, selector);
+        // The newest readings show again which series are still skipped.
+        self.skipped.values_mut().for_each(|is_skipped| *is_skipped = false);
+    }
+
+    /// Each watched sensor, some of them several times.
+    pub fn sensors(&self) -> impl Iterator<Item = &Sensor> {
+        self.sensors.all().chain(self.skipped_readings.values().map(|(sensor, _)| sensor))
     }
 
     /// Number of the watched silences, limits and states, which each take memory.
@@ -114,25 +122,84 @@ impl Monitor {
         self.sensors.open_alarms()
     }
 
+    /// The peak of an open alarm so far.
+    pub fn peak(&self, alarm: &OpenAlarm) -> Option<Peak> {
+        self.sensors.peak(alarm)
+    }
+
+    /// An open alarm as a report with the newest value. `None` while its recovery is under way.
+    pub(crate) fn restate(
+        &self,
+        alarm: &OpenAlarm,
+        clock: &Clock,
+        rules: &Rules,
+    ) -> Option<Report> {
+        self.sensors.restate(alarm, clock, rules)
+    }
+
+    pub(crate) fn has_wrong_clock(&self, sensor: &Sensor) -> bool {
+        self.sensors.has_wrong_clock(sensor)
+    }
+
+    fn handle(
+        &mut self,
+        samples: &[Sample],
+        source: Source,
+        clock: &Clock,
+        rules: &Rules,
+    ) -> Vec<Report> {
+        let time = clock.ledger.time;
+        let notice = |finding| Report { event: Event::Notice, time, finding };
+        let mut reports = Vec::new();
+        let had_match = !self.has_no_match && !self.sensors.is_empty();
+        let has_no_match = !had_match && !samples.iter().any(|sample| sample.is_usable);
+        if self.has_no_match != has_no_match {
+            self.has_no_match = has_no_match;
+            let event = Event::of(has_no_match);
+            reports.push(Report { event, time, finding: Finding::NoMatch });
+        }
+        let had_overflow = self.sensors.has_overflow;
+        for sample in samples {
+            reports.extend(self.sensors.handle(sample, source, clock, rules));
+            if sample.named.is_empty() {
+                reports.extend(self.note_use(sample, None, sample.is_usable).map(notice));
+            }
+            for field in &sample.named {
+                let skipped = self.note_use(sample, Some(&field.name), field.is_usable);
+                reports.extend(skipped.map(notice));
+            }
+        }
+        if self.sensors.has_overflow && !had_overflow {
+            reports.push(notice(Finding::Overflow));
+        }
+        reports
+    }
+
     /// Returns a finding for the first skipped reading of a series.
     fn note_use(
         &mut self,
-        sensor: &Sensor,
+        sample: &Sample,
         field: Option<&String>,
         is_usable: bool,
     ) -> Option<Finding> {
         if is_usable && self.skipped.is_empty() {
             return None;
         }
+        let sensor = &sample.sensor;
         let name = sensor.name_with(field);
-        if let Some(is_skipped) = self.skipped.get_mut(&name) {
-            *is_skipped = !is_usable;
+        let is_known = self.skipped.contains_key(&name);
+        let has_room = self.skipped.len() < SKIPPED_MAX && name.len() <= NAME_BYTES_MAX;
+        if !is_known && (is_usable || !has_room) {
             return None;
         }
-        if is_usable || self.skipped.len() >= SKIPPED_MAX || name.len() > NAME_BYTES_MAX {
-            return None;
-        }
-        self.skipped.insert(name, true);
-        Some(Finding::Skipped { sensor: sensor.clone(), field: field.cloned() })
+        self.skipped.insert(name.clone(), !is_usable);
+        self.skipped_readings.insert(name, (sensor.clone(), sample.time));
+        (!is_known).then(|| Finding::Skipped { sensor: sensor.clone(), field: field.cloned() })
+    }
+
+    /// Keeps the skipped series for whose name and last reading `is_kept` holds.
+    fn keep_skipped(&mut self, is_kept: impl Fn(&str, Option<&(Sensor, u64)>) -> bool) {
+        self.skipped.retain(|name, _| is_kept(name, self.skipped_readings.get(name)));
+        self.skipped_readings.retain(|name, _| self.skipped.contains_key(name));
     }
 }

@@ -119,6 +119,23 @@ impl Presence {
         fields.map(|(name, _)| Some(name)).chain(whole)
     }
 
+    /// The open alarm of `field`, as a report of the ledger time `time`.
+    pub(crate) fn alarm(
+        &self,
+        sensor: &Sensor,
+        field: Option<&String>,
+        time: u64,
+    ) -> Option<Report> {
+        let own = field.and_then(|name| self.fields.get(name)).filter(|it| it.is_silent);
+        let activity = own.unwrap_or(&self.whole);
+        activity.is_silent.then(|| activity.report(sensor, field, time))
+    }
+
+    /// Stops watching the fields that the user no longer names.
+    pub(crate) fn keep_fields(&mut self, named: &[String]) {
+        self.fields.retain(|name, _| named.contains(name));
+    }
+
     /// With one named field, the silence of the sensor says nothing about its other fields.
     fn only_field(&self) -> Option<&String> {
         if self.fields.len() == 1 { self.fields.keys().next() } else { None }

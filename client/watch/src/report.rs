@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use weft_formats::{foreign, series::Tags};
-use weft_text::format::date;
+use weft_text::format::{date, span};
 
 use crate::{
     monitor::Erasures,
@@ -39,6 +39,9 @@ pub enum Finding {
         value: f64,
         side: Side,
         limit: f64,
+        /// Of the excursion that a recovery ends.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        peak: Option<Peak>,
     },
     State {
         #[serde(flatten)]
@@ -53,6 +56,17 @@ pub enum Finding {
         field: Option<String>,
         last_reading: u64,
     },
+    /// The times that a sensor states stay far from the arrival of its readings.
+    Clock {
+        #[serde(flatten)]
+        sensor: Sensor,
+        /// Negative for a clock that is ahead.
+        behind_ms: i64,
+        /// The time that the newest reading states.
+        last_reading: u64,
+    },
+    /// Readings of long ago had excursions between these times, in at least these streams.
+    Backlog { since: u64, until: u64, streams: Vec<String> },
     /// A reading has no value that the rules can use.
     Skipped {
         #[serde(flatten)]
@@ -84,8 +98,17 @@ pub enum Finding {
     Feed,
     /// The daily backup of a site has failed, or was missed.
     Backup { cause: String },
+    /// A site has another problem, such as a disk that fills up.
+    Site { subject: String, cause: String },
     /// The owner of a site tests a rule.
     Test,
+}
+
+/// The value of an excursion that is farthest beyond its limit.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Peak {
+    pub time: u64,
+    pub value: f64,
 }
 
 const STANDSTILL: &str =
@@ -94,12 +117,12 @@ const STANDSTILL: &str =
 const SEE_LIST: &str = "`weft alarm list` shows the open alarms";
 
 /// An alarm that has had no recovery yet. Has no value, which would outlast an erasure.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct OpenAlarm {
     #[serde(flatten)]
     pub sensor: Sensor,
     pub field: Option<String>,
-    /// `above`, `below`, `state` or `silence`.
+    /// `above`, `below`, `state`, `silence` or `clock`.
     pub cause: String,
 }
 
@@ -115,6 +138,17 @@ pub struct Sensor {
 pub enum Side {
     Above,
     Below,
+}
+
+/// The causes of an [`OpenAlarm`] besides the sides of a limit.
+pub(crate) const STATE: &str = "state";
+pub(crate) const SILENCE: &str = "silence";
+pub(crate) const CLOCK: &str = "clock";
+
+impl OpenAlarm {
+    pub(crate) fn new(sensor: &Sensor, field: Option<&String>, cause: &str) -> Self {
+        Self { sensor: sensor.clone(), field: field.cloned(), cause: cause.to_owned() }
+    }
 }
 
 impl Event {
@@ -196,14 +230,19 @@ impl Report {
     /// Whether the report has a value or a tag of an erased reading.
     pub fn is_erased(&self, erased: &dyn Erasures) -> bool {
         match &self.finding {
-            Finding::Limit { sensor, .. } | Finding::State { sensor, .. } => {
+            Finding::Limit { sensor, peak, .. } => {
                 erased.contains(&sensor.stream, self.time)
+                    || peak.is_some_and(|peak| erased.contains(&sensor.stream, peak.time))
             }
-            Finding::Silence { sensor, last_reading, .. } => {
+            Finding::State { sensor, .. } => erased.contains(&sensor.stream, self.time),
+            Finding::Silence { sensor, last_reading, .. }
+            | Finding::Clock { sensor, last_reading, .. } => {
                 !sensor.tags.is_empty() && erased.contains(&sensor.stream, *last_reading)
             }
             // The notice lacks the time of its reading.
-            Finding::Skipped { sensor, .. } => erased.can_contain(&sensor.stream),
+            Finding::Skipped { sensor, .. } => {
+                erased.can_contain(&sensor.stream) || erased.contains(&sensor.stream, self.time)
+            }
             _ => false,
         }
     }
@@ -215,100 +254,103 @@ impl Report {
 
     /// One sentence for people, without control characters.
     pub fn message(&self, subject: &str) -> String {
-        let is_recovery = self.event == Event::Recovery;
-        let (name, text) = match &self.finding {
-            Finding::Limit { sensor, field, value, side, limit } => {
-                let verb = match self.event {
-                    Event::Alarm => "is",
-                    Event::Recovery => "is no longer",
-                    Event::Notice => "arrived late, and was",
-                };
-                (sensor.name(), format!("{field}={value} {verb} {} {limit}", side.name()))
+        let name = match &self.finding {
+            Finding::Limit { sensor, .. }
+            | Finding::State { sensor, .. }
+            | Finding::Clock { sensor, .. } => sensor.name(),
+            Finding::Silence { sensor, field, .. } | Finding::Skipped { sensor, field } => {
+                sensor.name_with(field.as_ref())
             }
-            Finding::State { sensor, field, state } => {
-                let verb = match self.event {
-                    Event::Alarm => "is",
-                    Event::Recovery => "is now",
-                    Event::Notice => "arrived late, and was",
-                };
-                (sensor.name(), format!("{field} {verb} \"{state}\""))
+            _ => subject.to_owned(),
+        };
+        foreign::line(&format!("{name}: {}", self.text())).into()
+    }
+
+    /// The message without its subject.
+    pub(crate) fn text(&self) -> String {
+        let recovery = if self.event == Event::Recovery { self.recovery_text() } else { None };
+        recovery.unwrap_or_else(|| self.finding_text())
+    }
+
+    fn recovery_text(&self) -> Option<String> {
+        Some(match &self.finding {
+            Finding::Limit { field, value, side, limit, .. } => {
+                format!("{field}={value} is no longer {} {limit}", side.name())
             }
-            Finding::Silence { sensor, field, .. } if is_recovery => {
-                (sensor.name_with(field.as_ref()), "sends again".into())
+            Finding::State { field, state, .. } => format!("{field} is now \"{state}\""),
+            Finding::Silence { .. } => "sends again".into(),
+            Finding::Clock { .. } => "its clock is right again".into(),
+            Finding::Outage { .. } | Finding::Standstill => "commits arrive again".into(),
+            Finding::NoMatch => "a reading matches now".into(),
+            Finding::SecondHistory => "the site follows the history of its network again".into(),
+            Finding::Queue { .. } => "the queue of readings has room again".into(),
+            Finding::Feed => "private readings are watched again".into(),
+            Finding::Backup { .. } => "no daily backup is missing any more".into(),
+            Finding::Device { device, subject, .. } => {
+                format!("the warning about the {subject} of {device} has ended")
             }
-            Finding::Silence { sensor, field, last_reading } => {
-                (sensor.name_with(field.as_ref()), format!("silent since {}", date(*last_reading)))
+            Finding::Site { subject, .. } => format!("the warning about the {subject} has ended"),
+            _ => return None,
+        })
+    }
+
+    fn finding_text(&self) -> String {
+        let verb = if self.event == Event::Notice { "arrived late, and was" } else { "is" };
+        match &self.finding {
+            Finding::Limit { field, value, side, limit, .. } => {
+                format!("{field}={value} {verb} {} {limit}", side.name())
             }
-            Finding::Skipped { sensor, field } => {
-                let text = "skipped a reading without a usable value; a limit needs a number, and \
-                            --is reports a state in words";
-                (sensor.name_with(field.as_ref()), text.into())
+            Finding::State { field, state, .. } => format!("{field} {verb} \"{state}\""),
+            Finding::Silence { last_reading, .. } => {
+                format!("silent since {}", date(*last_reading))
             }
-            Finding::Outage { .. } | Finding::Standstill if is_recovery => {
-                (subject.into(), "commits arrive again".into())
+            Finding::Clock { behind_ms, .. } => format!(
+                "its clock is {} {}, so its readings are stored under wrong times; set the clock",
+                span(behind_ms.unsigned_abs()),
+                if *behind_ms < 0 { "ahead" } else { "behind" }
+            ),
+            Finding::Backlog { since, until, streams } => format!(
+                "readings that arrived more than a day late had excursions from {} to {}, in {}",
+                date(*since),
+                date(*until),
+                streams.join(", ")
+            ),
+            Finding::Skipped { .. } => {
+                "skipped a reading without a usable value; a limit needs a number, and --is \
+                 reports a state in words"
+                    .into()
             }
             Finding::Outage { since } => {
-                let next = "check the node, and your token or Grant";
-                (subject.into(), format!("no commit since {}; {next}", date(*since)))
+                format!("no commit since {}; check the node, and your token or Grant", date(*since))
             }
-            Finding::NoMatch if is_recovery => (subject.into(), "a reading matches now".into()),
             Finding::NoMatch => {
-                let text = "no reading matches; `weft streams --series` lists tags and fields";
-                (subject.into(), text.into())
+                "no reading matches; `weft streams --series` lists tags and fields".into()
             }
-            Finding::Overflow => {
-                let text = format!(
-                    "some series are not watched: the limits are {SERIES_MAX} series, and \
-                     {NAME_BYTES_MAX} bytes of tags and field; narrow the selection"
-                );
-                (subject.into(), text)
-            }
-            Finding::Gap { since } => {
-                let text = format!(
-                    "the node has pruned readings after {}, or lost them in a restore; \
-                     continuing with the newest readings",
-                    date(*since)
-                );
-                (subject.into(), text)
-            }
-            Finding::Standstill => (subject.into(), STANDSTILL.into()),
-            Finding::SecondHistory if is_recovery => {
-                (subject.into(), "the site follows the history of its network again".into())
-            }
+            Finding::Overflow => format!(
+                "some series are not watched: the limits are {SERIES_MAX} series, and \
+                 {NAME_BYTES_MAX} bytes of tags and field; narrow the selection"
+            ),
+            Finding::Gap { since } => format!(
+                "the node has pruned readings after {}, or lost them in a restore; continuing \
+                 with the newest readings",
+                date(*since)
+            ),
+            Finding::Standstill => STANDSTILL.into(),
             Finding::SecondHistory => {
-                let text = "the validators have signed a second history; run `weft doctor`";
-                (subject.into(), text.into())
-            }
-            Finding::Queue { .. } if is_recovery => {
-                (subject.into(), "the queue of readings has room again".into())
+                "the validators have signed a second history; run `weft doctor`".into()
             }
             Finding::Dropped { count } => {
-                let text =
-                    format!("{count} older reports were dropped from a full outbox; {SEE_LIST}");
-                (subject.into(), text)
+                format!("{count} older reports were dropped from a full outbox; {SEE_LIST}")
             }
             Finding::Refused { refused } => {
-                let event = refused.name();
-                let text = format!("this receiver has refused the text of one {event}; {SEE_LIST}");
-                (subject.into(), text)
+                format!("this receiver has refused the text of one {}; {SEE_LIST}", refused.name())
             }
-            Finding::Feed if is_recovery => {
-                (subject.into(), "private readings are watched again".into())
-            }
-            Finding::Feed => {
-                (subject.into(), "private readings are not watched; run `weft doctor`".into())
-            }
-            Finding::Backup { .. } if is_recovery => {
-                (subject.into(), "no daily backup is missing any more".into())
-            }
-            Finding::Device { device, subject: problem, .. } if is_recovery => {
-                (subject.into(), format!("the warning about the {problem} of {device} has ended"))
-            }
+            Finding::Feed => "private readings are not watched; run `weft doctor`".into(),
             Finding::Queue { cause }
             | Finding::Backup { cause }
-            | Finding::Device { cause, .. } => (subject.into(), cause.clone()),
-            Finding::Test => (subject.into(), "this is a test; alarms will arrive here".into()),
-        };
-        foreign::line(&format!("{name}: {text}")).into()
+            | Finding::Device { cause, .. }
+            | Finding::Site { cause, .. } => cause.clone(),
+            Finding::Test => "this is a test; alarms will arrive here".into(),
+        }
     }
 }

@@ -1,17 +1,20 @@
 //! Sensors of a watch: the silence of each sensor, and the triggers of its series.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::RangeInclusive};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use weft_formats::series::Selector;
 
 use crate::{
+    backlog::{Backlog, OLD_MS},
     clock::Clock,
     monitor::Erasures,
     presence::Presence,
-    report::{Event, Finding, OpenAlarm, Report, Sensor, Side},
+    report::{CLOCK, Event, Finding, OpenAlarm, Peak, Report, SILENCE, STATE, Sensor, Side},
     rules::{Rules, STATE_BYTES_MAX},
     sample::Sample,
-    trigger::{Point, PointValue, Trigger},
+    skew::{Skew, Stamp},
+    trigger::{Arrival, Change, Outcome, Point, PointValue, Trigger},
 };
 
 /// Maximum number of sensors whose silence is watched, and of series for each limit.
@@ -26,6 +29,11 @@ pub(crate) struct Sensors {
     presence: BTreeMap<Sensor, Presence>,
     #[serde(serialize_with = "to_pairs", deserialize_with = "from_pairs")]
     triggers: BTreeMap<Check, Trigger>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(serialize_with = "to_pairs", deserialize_with = "from_pairs")]
+    skews: BTreeMap<Sensor, Skew>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    backlog: Option<Backlog>,
     /// Whether a limit of this module has excluded a series.
     pub(crate) has_overflow: bool,
     /// Whether the caller allows no further series.
@@ -45,6 +53,22 @@ struct Check {
     side: Option<Side>,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Source {
+    /// The reading has arrived now.
+    Arrived,
+    /// The reading is the newest one of its series, and has arrived at an unknown time.
+    Stored,
+}
+
+/// The place of a reading in time.
+#[derive(Clone, Copy)]
+struct Timing {
+    rank: u64,
+    rank_max: u64,
+    is_old: bool,
+}
+
 impl Sensors {
     pub(crate) fn is_empty(&self) -> bool {
         self.presence.is_empty() && self.triggers.is_empty()
@@ -54,31 +78,40 @@ impl Sensors {
         self.presence.len() + self.triggers.len()
     }
 
-    /// Takes a reading that arrives at the present time of `clock`.
-    pub(crate) fn handle(&mut self, sample: &Sample, clock: &Clock, rules: &Rules) -> Vec<Report> {
-        let mut reports = self.hear(sample, clock, rules);
-        let time = sample.time;
-        let rank = clock.rank(sample);
-        let mut check = |field: &String, side, point| {
-            let check = Check { sensor: sample.sensor.clone(), field: field.clone(), side };
-            reports.extend(self.check(&check, point, clock.rank_max(sample), clock, rules));
-        };
-        for (side, limit) in rules.limits() {
-            for (field, value) in &sample.values {
-                let Some(number) = value.value else { continue };
-                let is_beyond = side.is_beyond(number, limit);
-                let value = PointValue::Number(number);
-                check(field, Some(side), Point { time, rank, value, is_beyond });
-            }
+    /// Takes a reading at the present time of `clock`.
+    pub(crate) fn handle(
+        &mut self,
+        sample: &Sample,
+        source: Source,
+        clock: &Clock,
+        rules: &Rules,
+    ) -> Vec<Report> {
+        let arrived = clock.arrival(sample);
+        let mut reports = Vec::new();
+        if source == Source::Arrived && sample.is_usable {
+            let stamp = Stamp { stated: sample.time, arrived };
+            reports.extend(self.check_clock(&sample.sensor, stamp));
         }
-        if rules.has_states() {
-            for (field, value) in &sample.values {
-                let is_beyond = rules.is_bad_state(value);
-                let mut state = value.to_string();
-                state.truncate(state.floor_char_boundary(STATE_BYTES_MAX));
-                let value = PointValue::State(state);
-                check(field, None, Point { time, rank, value, is_beyond });
-            }
+        let mut timing = Timing {
+            rank: clock.rank(sample),
+            rank_max: clock.rank_max(sample),
+            is_old: source == Source::Arrived && arrived.saturating_sub(sample.time) > OLD_MS,
+        };
+        if !self.has_wrong_clock(&sample.sensor) {
+            reports.extend(self.hear(sample, clock, rules));
+        } else if source == Source::Arrived {
+            // The freezer behind a wrong clock must still raise its alarm.
+            timing = Timing { rank: arrived, is_old: false, ..timing };
+            reports.extend(self.hear(&Sample { time: arrived, ..sample.clone() }, clock, rules));
+        } else {
+            // The reading with the latest stated time is not the newest one.
+            return reports;
+        }
+        reports.extend(self.check_values(sample, timing, clock, rules));
+        if timing.is_old
+            && let Some(backlog) = &mut self.backlog
+        {
+            backlog.hear(clock.observed);
         }
         reports
     }
@@ -102,24 +135,89 @@ impl Sensors {
         }
         for (check, trigger) in &mut self.triggers {
             if let Some(deadline) = trigger.deadline().filter(|it| *it < clock.observed) {
-                due.extend(trigger.confirm().map(|first| (deadline, check.change(first, rules))));
+                due.extend(trigger.confirm().map(|it| (deadline, check.report(it, rules))));
             }
             next = next.min(trigger.deadline().unwrap_or(u64::MAX));
         }
-        self.next_deadline = next;
+        if let Some(backlog) = self.backlog.take_if(|it| it.deadline() < clock.observed) {
+            due.push((backlog.deadline(), backlog.into_report()));
+        }
+        self.next_deadline = next.min(self.backlog.as_ref().map_or(u64::MAX, Backlog::deadline));
         due.sort_by_key(|(deadline, _)| *deadline);
         due.into_iter().map(|(_, report)| report).collect()
     }
 
     /// A series stays if its newest reading does, because that reading has the same tags.
     pub(crate) fn erase(&mut self, erased: &dyn Erasures) {
+        let is_erased = |sensor: &Sensor, skew: &mut Skew| {
+            !sensor.tags.is_empty() && erased.contains(&sensor.stream, skew.newest())
+        };
+        let skews = BTreeMap::from_iter(self.skews.extract_if(.., is_erased));
+        // Behind a wrong clock, no other part knows the stated time of the newest reading.
+        self.forget(|sensor| skews.get(sensor).is_some_and(|skew| skew.is_raised));
         // Without tags, a presence has nothing of a reading but its time, which the ledger keeps.
         self.presence.retain(|sensor, presence| {
             sensor.tags.is_empty() || !erased.contains(&sensor.stream, presence.newest())
         });
         self.triggers.retain(|check, trigger| {
-            !trigger.rests_on(|time| erased.contains(&check.sensor.stream, time))
+            let is_erased = |time| erased.contains(&check.sensor.stream, time);
+            trigger.erase(is_erased);
+            !trigger.rests_on(is_erased)
         });
+    }
+
+    pub(crate) fn forget(&mut self, is_forgotten: impl Fn(&Sensor) -> bool) {
+        self.presence.retain(|sensor, _| !is_forgotten(sensor));
+        self.triggers.retain(|check, _| !is_forgotten(&check.sensor));
+        self.skews.retain(|sensor, _| !is_forgotten(sensor));
+    }
+
+    /// Keeps the checks that the rules `after` also have for the fields of `selector`.
+    pub(crate) fn adapt(&mut self, before: &Rules, after: &Rules, selector: &Selector) {
+        if after.silence_ms.is_none() {
+            self.presence.clear();
+        }
+        self.presence.values_mut().for_each(|presence| presence.keep_fields(&selector.fields));
+        self.triggers.retain(|check, trigger| {
+            trigger.adapt(check.side, before, after);
+            let is_checked = check.side.map_or(after.has_states(), |it| after.limit(it).is_some());
+            is_checked && selector.matches_field(&check.field)
+        });
+        self.has_overflow = false;
+        self.next_deadline = 0;
+    }
+
+    /// Each watched sensor, some of them several times.
+    pub(crate) fn all(&self) -> impl Iterator<Item = &Sensor> {
+        self.presence.keys().chain(self.triggers.keys().map(|check| &check.sensor))
+    }
+
+    pub(crate) fn has_wrong_clock(&self, sensor: &Sensor) -> bool {
+        self.skews.get(sensor).is_some_and(|skew| skew.is_raised)
+    }
+
+    pub(crate) fn peak(&self, alarm: &OpenAlarm) -> Option<Peak> {
+        self.triggers.get(&Check::of(alarm)?)?.peak
+    }
+
+    pub(crate) fn restate(
+        &self,
+        alarm: &OpenAlarm,
+        clock: &Clock,
+        rules: &Rules,
+    ) -> Option<Report> {
+        let sensor = &alarm.sensor;
+        match alarm.cause.as_str() {
+            CLOCK => Some(self.skews.get(sensor)?.alarm(sensor)),
+            SILENCE => {
+                self.presence.get(sensor)?.alarm(sensor, alarm.field.as_ref(), clock.ledger.time)
+            }
+            _ => {
+                let check = Check::of(alarm)?;
+                let first = self.triggers.get(&check)?.present()?.clone();
+                Some(check.report(Change { first, peak: None }, rules))
+            }
+        }
     }
 
     pub(crate) fn excuse_standstill(&mut self, ms: u64) {
@@ -127,19 +225,29 @@ impl Sensors {
     }
 
     pub(crate) fn open_alarms(&self) -> impl Iterator<Item = OpenAlarm> {
-        let open = |sensor: &Sensor, field: Option<&String>, cause: &str| OpenAlarm {
-            sensor: sensor.clone(),
-            field: field.cloned(),
-            cause: cause.to_owned(),
-        };
         let raised = self.triggers.iter().filter(|(_, trigger)| trigger.is_raised);
-        let raised = raised.map(move |(check, _)| {
-            open(&check.sensor, Some(&check.field), check.side.map_or("state", Side::name))
+        let raised = raised.map(|(check, _)| {
+            OpenAlarm::new(&check.sensor, Some(&check.field), check.side.map_or(STATE, Side::name))
         });
-        let silent = self.presence.iter().flat_map(move |(sensor, presence)| {
-            presence.silent().map(move |field| open(sensor, field, "silence"))
+        let silent = self.presence.iter().flat_map(|(sensor, presence)| {
+            presence.silent().map(move |field| OpenAlarm::new(sensor, field, SILENCE))
         });
-        raised.chain(silent)
+        let skewed = self.skews.iter().filter(|(_, skew)| skew.is_raised);
+        raised.chain(silent).chain(skewed.map(|(sensor, _)| OpenAlarm::new(sensor, None, CLOCK)))
+    }
+
+    fn check_clock(&mut self, sensor: &Sensor, stamp: Stamp) -> Option<Report> {
+        let Some(skew) = self.skews.get_mut(sensor) else {
+            let has_room = self.skews.len() < SERIES_MAX && sensor.tag_bytes() <= NAME_BYTES_MAX;
+            if stamp.is_wrong() && has_room && !self.is_full {
+                self.skews.insert(sensor.clone(), Skew::new(stamp));
+            }
+            return None;
+        };
+        if skew.ends_with(stamp) {
+            return self.skews.remove(sensor)?.is_raised.then(|| stamp.recovery(sensor));
+        }
+        skew.extend(stamp).then(|| skew.alarm(sensor))
     }
 
     /// Returns the recoveries from silence.
@@ -165,14 +273,46 @@ impl Sensors {
         recoveries
     }
 
+    fn check_values(
+        &mut self,
+        sample: &Sample,
+        timing: Timing,
+        clock: &Clock,
+        rules: &Rules,
+    ) -> Vec<Report> {
+        let mut reports = Vec::new();
+        let mut check = |field: &String, side, value, is_beyond| {
+            let check = Check { sensor: sample.sensor.clone(), field: field.clone(), side };
+            let point = Point { time: sample.time, rank: timing.rank, value, is_beyond };
+            let arrival = Arrival { now: clock.observed, rules, side, is_old: timing.is_old };
+            reports.extend(self.check(&check, point, timing.rank_max, arrival));
+        };
+        for (side, limit) in rules.limits() {
+            for (field, value) in &sample.values {
+                let Some(number) = value.value else { continue };
+                check(field, Some(side), PointValue::Number(number), side.is_beyond(number, limit));
+            }
+        }
+        if rules.has_states() {
+            for (field, value) in &sample.values {
+                let mut state = value.to_string();
+                state.truncate(state.floor_char_boundary(STATE_BYTES_MAX));
+                check(field, None, PointValue::State(state), rules.is_bad_state(value));
+            }
+        }
+        // The recovery from one limit must not follow the later alarm of the other one.
+        reports.sort_by_key(|report: &Report| report.time);
+        reports
+    }
+
     fn check(
         &mut self,
         check: &Check,
         point: Point,
         rank_max: u64,
-        clock: &Clock,
-        rules: &Rules,
+        arrival: Arrival<'_>,
     ) -> Vec<Report> {
+        let Arrival { now, rules, .. } = arrival;
         let is_full = self.is_full
             || self.triggers.len() >= SERIES_MAX * rules.checks()
             || check.sensor.tag_bytes() + check.field.len() > NAME_BYTES_MAX;
@@ -181,26 +321,51 @@ impl Sensors {
             return Vec::new();
         }
         let trigger = self.triggers.entry(check.clone()).or_default();
-        if trigger.is_late(&point, rank_max) {
-            let is_news = trigger.handle_late(&point, clock.observed);
-            let notice = || Report { event: Event::Notice, ..check.change(point, rules) };
-            return Vec::from_iter(is_news.then(notice));
+        let mut reports = Vec::new();
+        if !trigger.is_late(&point, rank_max) {
+            let outcomes = trigger.handle_newest(point, arrival);
+            self.next_deadline = self.next_deadline.min(trigger.deadline().unwrap_or(u64::MAX));
+            for outcome in outcomes {
+                match outcome {
+                    Outcome::Change(change) => reports.push(check.report(change, rules)),
+                    Outcome::Old(times) => self.note_old(check, &times, now),
+                }
+            }
+        } else if arrival.is_old {
+            if point.is_beyond {
+                self.note_old(check, &(point.time..=point.time), now);
+            }
+        } else if trigger.handle_late(&point, now) {
+            let change = Change { first: point, peak: None };
+            reports.push(Report { event: Event::Notice, ..check.report(change, rules) });
         }
-        let changes = trigger.handle_newest(point, clock.observed, rules);
-        self.next_deadline = self.next_deadline.min(trigger.deadline().unwrap_or(u64::MAX));
-        changes.into_iter().map(|first| check.change(first, rules)).collect()
+        reports
+    }
+
+    fn note_old(&mut self, check: &Check, times: &RangeInclusive<u64>, now: u64) {
+        let backlog = self.backlog.get_or_insert_with(|| Backlog::new(now));
+        backlog.add(&check.sensor.stream, times);
+        self.next_deadline = self.next_deadline.min(backlog.deadline());
     }
 }
 
 impl Check {
-    fn change(&self, first: Point, rules: &Rules) -> Report {
+    fn of(alarm: &OpenAlarm) -> Option<Self> {
+        let side = [Side::Above, Side::Below].into_iter().find(|side| side.name() == alarm.cause);
+        if side.is_none() && alarm.cause != STATE {
+            return None;
+        }
+        Some(Self { sensor: alarm.sensor.clone(), field: alarm.field.clone()?, side })
+    }
+
+    fn report(&self, Change { first, peak }: Change, rules: &Rules) -> Report {
         let Self { sensor, field, side } = self.clone();
         let finding = match first.value {
             PointValue::State(state) => Finding::State { sensor, field, state },
             PointValue::Number(value) => {
                 let side = side.unwrap_or(Side::Above);
                 let limit = rules.limit(side).unwrap_or_default();
-                Finding::Limit { sensor, field, value, side, limit }
+                Finding::Limit { sensor, field, value, side, limit, peak }
             }
         };
         Report { event: Event::of(first.is_beyond), time: first.time, finding }
@@ -208,14 +373,14 @@ impl Check {
 }
 
 /// JSON has only texts as keys, so a map is stored as a list of pairs.
-fn to_pairs<K: Serialize, V: Serialize, S: Serializer>(
+pub(crate) fn to_pairs<K: Serialize, V: Serialize, S: Serializer>(
     map: &BTreeMap<K, V>,
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
     serializer.collect_seq(map)
 }
 
-fn from_pairs<'a, K: Deserialize<'a> + Ord, V: Deserialize<'a>, D: Deserializer<'a>>(
+pub(crate) fn from_pairs<'a, K: Deserialize<'a> + Ord, V: Deserialize<'a>, D: Deserializer<'a>>(
     deserializer: D,
 ) -> Result<BTreeMap<K, V>, D::Error> {
     Vec::<(K, V)>::deserialize(deserializer).map(BTreeMap::from_iter)

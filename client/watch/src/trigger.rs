@@ -3,9 +3,16 @@
 //! A value holds until the next reading. So a change is confirmed by the time of a later reading,
 //! which serves a backlog, or by the clock, which serves a sensor that sends only changes.
 
+use std::ops::RangeInclusive;
+
 use serde::{Deserialize, Serialize};
 
-use crate::{clock::AHEAD_MAX_MS, rules::Rules};
+use crate::{
+    backlog::QUIET_MS,
+    clock::AHEAD_MAX_MS,
+    report::{Peak, Side},
+    rules::Rules,
+};
 
 /// Observed time after a notice of a late value in which the series gives no further one.
 const LATE_PAUSE_MS: u64 = 3_600_000;
@@ -18,6 +25,12 @@ pub(crate) struct Trigger {
     pending: Option<Pending>,
     /// Observed time of the last notice of a late value.
     noticed: Option<u64>,
+    /// The worst number of the present excursion.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) peak: Option<Peak>,
+    /// The newest value of the present excursion.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    last: Option<Point>,
 }
 
 /// A value of the series.
@@ -36,6 +49,32 @@ pub(crate) struct Point {
 pub(crate) enum PointValue {
     Number(f64),
     State(String),
+}
+
+/// The circumstances under which a trigger gets a value.
+#[derive(Clone, Copy)]
+pub(crate) struct Arrival<'a> {
+    /// In observed time.
+    pub(crate) now: u64,
+    pub(crate) rules: &'a Rules,
+    /// `None` for the state.
+    pub(crate) side: Option<Side>,
+    /// Whether the reading is one of long ago.
+    pub(crate) is_old: bool,
+}
+
+/// A result of a value.
+pub(crate) enum Outcome {
+    Change(Change),
+    /// An excursion of long ago, from and until these times.
+    Old(RangeInclusive<u64>),
+}
+
+/// An alarm or a recovery.
+pub(crate) struct Change {
+    pub(crate) first: Point,
+    /// Of the excursion that a recovery ends.
+    pub(crate) peak: Option<Peak>,
 }
 
 /// A change that has not lasted long enough yet.
@@ -62,21 +101,33 @@ impl Trigger {
         is_news
     }
 
-    /// Takes the newest value. Returns the first value of each change that it confirms.
-    pub(crate) fn handle_newest(&mut self, point: Point, now: u64, rules: &Rules) -> Vec<Point> {
+    /// Takes the newest value.
+    pub(crate) fn handle_newest(&mut self, point: Point, arrival: Arrival<'_>) -> Vec<Outcome> {
         let rank = point.rank;
+        let mut outcomes = Vec::from_iter(self.confirm_at(&point, arrival));
+        if self.is_recurrence(&point, arrival) {
+            outcomes.push(match arrival.is_old {
+                true => Outcome::Old(point.time..=point.time),
+                false => Outcome::Change(Change { first: point.clone(), peak: None }),
+            });
+        }
         // A reading from the future ranks at its arrival, when the next one can be on its way.
         let earliest = if point.time > rank { rank.saturating_sub(AHEAD_MAX_MS) } else { rank };
         self.newest = self.newest.clamp(earliest, rank);
-        let mut changes = Vec::from_iter(self.confirm_at(rank, rules));
-        if point.is_beyond == self.is_raised {
+        self.follow_excursion(&point, arrival.side);
+        if self.is_confirmed_by(&point, arrival.rules) {
             self.pending = None;
         } else if self.pending.is_none() {
-            let deadline = now.saturating_add(self.delay(rules));
-            self.pending = Some(Pending { first: point, deadline });
-            changes.extend(self.confirm_at(rank, rules));
+            let mut delay = self.delay(arrival.rules);
+            if arrival.is_old && !self.is_raised {
+                // The rest of the backlog can end the excursion.
+                delay = delay.max(QUIET_MS);
+            }
+            let deadline = arrival.now.saturating_add(delay);
+            self.pending = Some(Pending { first: point.clone(), deadline });
+            outcomes.extend(self.confirm_at(&point, arrival));
         }
-        changes
+        outcomes
     }
 
     /// Whether the state rests on a reading whose time `is_erased`.
@@ -85,21 +136,102 @@ impl Trigger {
         has_erased_value || is_erased(self.newest)
     }
 
+    /// Forgets the earlier values of the excursion whose time `is_erased`.
+    pub(crate) fn erase(&mut self, is_erased: impl Fn(u64) -> bool) {
+        self.peak.take_if(|peak| is_erased(peak.time));
+        self.last.take_if(|last| is_erased(last.time));
+    }
+
+    /// Continues under other rules. The caller then passes the newest reading again.
+    pub(crate) fn adapt(&mut self, side: Option<Side>, before: &Rules, after: &Rules) {
+        let delay_before = self.delay(before);
+        let delay_after = self.delay(after);
+        let Some(pending) = &mut self.pending else { return };
+        pending.deadline =
+            pending.deadline.saturating_add(delay_after).saturating_sub(delay_before);
+        let still_holds = match (side, &pending.first.value) {
+            (Some(side), PointValue::Number(value)) => after
+                .limit(side)
+                .is_some_and(|limit| side.is_beyond(*value, limit) == pending.first.is_beyond),
+            _ => before.is == after.is && before.is_not == after.is_not,
+        };
+        if !still_holds {
+            self.pending = None;
+        }
+    }
+
+    /// The newest value of a raised alarm, unless its recovery has begun.
+    pub(crate) fn present(&self) -> Option<&Point> {
+        if self.is_raised && self.pending.is_none() { self.last.as_ref() } else { None }
+    }
+
     /// The observed time after which the pending change holds.
     pub(crate) fn deadline(&self) -> Option<u64> {
         self.pending.as_ref().map(|pending| pending.deadline)
     }
 
-    /// Applies the pending change, and returns its first value.
-    pub(crate) fn confirm(&mut self) -> Option<Point> {
+    /// Applies the pending change.
+    pub(crate) fn confirm(&mut self) -> Option<Change> {
         let first = self.pending.take()?.first;
         self.is_raised = first.is_beyond;
-        Some(first)
+        if self.is_raised {
+            return Some(Change { first, peak: None });
+        }
+        self.last = None;
+        Some(Change { first, peak: self.peak.take() })
     }
 
-    fn confirm_at(&mut self, rank: u64, rules: &Rules) -> Option<Point> {
-        let lasted = rank.saturating_sub(self.pending.as_ref()?.first.rank);
-        if lasted >= self.delay(rules) { self.confirm() } else { None }
+    /// Applies the pending change if it has lasted until `point`.
+    fn confirm_at(&mut self, point: &Point, arrival: Arrival<'_>) -> Option<Outcome> {
+        let first = &self.pending.as_ref()?.first;
+        if point.rank.saturating_sub(first.rank) < self.delay(arrival.rules) {
+            return None;
+        }
+        if arrival.is_old && !self.is_raised {
+            return (!point.is_beyond).then_some(Outcome::Old(first.time..=point.time));
+        }
+        self.confirm().map(Outcome::Change)
+    }
+
+    /// Whether `point` leaves the alarm as it is. A value beyond the other limit is no recovery.
+    fn is_confirmed_by(&self, point: &Point, rules: &Rules) -> bool {
+        match point.value {
+            PointValue::Number(value) if self.is_raised => {
+                rules.limits().any(|(side, limit)| side.is_beyond(value, limit))
+            }
+            _ => point.is_beyond == self.is_raised,
+        }
+    }
+
+    /// Whether a sensor that sends no good state, such as a leak detector, has a further event.
+    fn is_recurrence(&self, point: &Point, arrival: Arrival<'_>) -> bool {
+        let Arrival { rules, side, .. } = arrival;
+        // A rule with a minimum duration, or with an instant recovery, is about a lasting state.
+        let is_event = side.is_none() && rules.raise_after_ms == 0 && rules.recover_after_ms > 0;
+        let previous = self.last.as_ref().map_or(self.newest, |last| last.rank);
+        let is_same_reading = self.last.as_ref().is_some_and(|last| last.time == point.time);
+        is_event
+            && point.is_beyond
+            && self.is_raised
+            && self.pending.is_none()
+            && !is_same_reading
+            && point.rank.saturating_sub(previous) >= rules.recover_after_ms
+    }
+
+    fn follow_excursion(&mut self, point: &Point, side: Option<Side>) {
+        if !point.is_beyond {
+            if !self.is_raised {
+                self.peak = None;
+                self.last = None;
+            }
+            return;
+        }
+        if let (Some(side), PointValue::Number(value)) = (side, &point.value)
+            && self.peak.is_none_or(|peak| side.is_beyond(*value, peak.value))
+        {
+            self.peak = Some(Peak { time: point.time, value: *value });
+        }
+        self.last = Some(point.clone());
     }
 
     const fn delay(&self, rules: &Rules) -> u64 {
