@@ -21,7 +21,7 @@ use weft_core::{
 pub use self::{
     range_figures::RangeFigures,
     stream_filter::StreamFilter,
-    stream_pattern::{StreamPattern, StreamPatternError},
+    stream_pattern::{StreamPattern, StreamPatternError, omits_journal},
 };
 
 /// The readings of an event without the blinding, which in a private chunk is 32 raw bytes.

@@ -22,7 +22,7 @@ use crate::{
     epcis::{Context, Epcis},
     files::GatewayFiles,
     hosted::{AccessHandle, CommandHandle, HistoryHandle, Host, QueueHandle},
-    live::LiveReadings,
+    live::{JournalHandle, LiveReadings},
     preflight::{Tls, check_data_dir, node, not_whole},
     private::{NodeHost, PrivateService, series::maintain_index},
     queue::{CurrentStore, Limits, StoreError},
@@ -42,6 +42,7 @@ pub struct Gateway {
     commands: CommandHandle,
     access: AccessHandle,
     history: HistoryHandle,
+    journal: JournalHandle,
     stop: watch::Sender<bool>,
     listeners: JoinSet<()>,
     watcher: tokio::task::JoinHandle<()>,
@@ -158,6 +159,7 @@ impl Gateway {
             QueueHandle::new(&current, &backlog, &engine.wakeup, &engine.chunks, &ingest.problems);
         let access = AccessHandle::new(&queue, &reported);
         let history = HistoryHandle::new(&ingest, &queue);
+        let journal = JournalHandle::new(&ingest, &live);
         let files = files.watch(metrics.clone(), stuck.clone());
         let ledger = NodeHost::new(node.clone(), engine.chunks.clone(), clock.clone(), &host);
         let keep = config.queue.fleet_keep.span();
@@ -188,6 +190,7 @@ impl Gateway {
             commands,
             access,
             history,
+            journal,
             stop,
             listeners,
             watcher,
@@ -234,6 +237,12 @@ impl Gateway {
     #[doc(hidden)]
     pub fn history(&self) -> HistoryHandle {
         self.history.clone()
+    }
+
+    /// Returns the streams of the journal, for a site.
+    #[doc(hidden)]
+    pub fn journal(&self) -> JournalHandle {
+        self.journal.clone()
     }
 
     /// Returns the cause once the gateway cannot store or deliver readings and must stop. A full

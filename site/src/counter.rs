@@ -188,7 +188,11 @@ impl StreamCounter for Counter {
     }
 }
 
+/// The group within which [`STREAMS_PER_DEVICE`] applies. The journal has a stream for each device.
 fn device_of(stream: &str) -> &str {
+    if stream.starts_with(weft_report::journal::PREFIX) {
+        return stream;
+    }
     stream.split_once('/').map_or(stream, |(device, _)| device)
 }
 

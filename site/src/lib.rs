@@ -33,6 +33,7 @@ mod history;
 mod hosts;
 mod imports;
 mod join;
+pub mod journal;
 mod later_payments;
 mod members;
 pub mod memory;

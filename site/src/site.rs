@@ -12,7 +12,7 @@ use weft_core::{address::NetworkKind, digest::NodeId, epoch::PROTOCOL_BUNDLES};
 use weft_gateway::{
     Gateway,
     hosted::{AccessHandle, CommandHandle, HistoryHandle, Host, QueueHandle},
-    live::LiveReadings,
+    live::{JournalHandle, LiveReadings},
 };
 use weft_node::{Node, NodeHandle};
 use weft_registry::{OperatorToken, RetainMode, RunFile, Token, TokenHash};
@@ -137,6 +137,7 @@ pub(crate) struct GatewayParts {
     pub(crate) commands: CommandHandle,
     pub(crate) access: AccessHandle,
     pub(crate) history: HistoryHandle,
+    pub(crate) journal: JournalHandle,
     pub(crate) ports: SitePorts,
 }
 
@@ -313,6 +314,7 @@ impl Site {
             commands: gateway.commands(),
             access: gateway.access(),
             history: gateway.history(),
+            journal: gateway.journal(),
             ports,
         });
     }

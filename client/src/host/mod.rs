@@ -128,7 +128,7 @@ pub use weft_formats as content;
 pub use weft_series as series;
 pub use work::attach_on_all_cores;
 
-pub use crate::views::{StreamFilter, StreamPattern, StreamPatternError};
+pub use crate::views::{StreamFilter, StreamPattern, StreamPatternError, omits_journal};
 
 // Answers that the node writes, and that `NodeClient` converts before it returns them.
 #[doc(hidden)]

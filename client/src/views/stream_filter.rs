@@ -4,7 +4,7 @@
 
 use std::{fmt, str::FromStr};
 
-use super::{StreamPattern, StreamPatternError};
+use super::{StreamPattern, StreamPatternError, omits_journal};
 
 /// Selection of streams. `*` stands for any characters, a level `+` for one level, and a last level
 /// `#` for any number of levels, including none.
@@ -24,8 +24,11 @@ enum Part {
 }
 
 impl StreamFilter {
-    /// Whether the filter matches the whole name.
+    /// Whether the filter matches the whole name. No wildcard stands for a first level `$journal`.
     pub fn matches(&self, name: &str) -> bool {
+        if omits_journal(&self.text, name) {
+            return false;
+        }
         // The rests of the name after each way to match the parts so far, the longest first.
         let mut rests = vec![name];
         for part in &self.parts {
@@ -108,6 +111,16 @@ mod tests {
             let found = Vec::from_iter(names.into_iter().filter(|name| filter.matches(name)));
             assert_eq!(found, expected, "{text}");
         }
+    }
+
+    #[test]
+    fn only_a_selection_that_names_the_journal_matches_its_streams() {
+        let matches = |text: &str| {
+            let filter: StreamFilter = text.parse().unwrap();
+            [filter.matches("$journal/site"), filter.covering().matches("$journal/site")]
+        };
+        assert_eq!(["#", "*", "+/site", "$*"].map(matches), [[false; 2]; 4]);
+        assert_eq!(["$journal/*", "$journal/site"].map(matches), [[true; 2]; 2]);
     }
 
     proptest! {

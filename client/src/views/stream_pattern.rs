@@ -17,8 +17,11 @@ pub struct StreamPattern(pub(super) String);
 pub struct StreamPatternError(String);
 
 impl StreamPattern {
-    /// Whether the pattern matches the whole name.
+    /// Whether the pattern matches the whole name. No wildcard stands for a first level `$journal`.
     pub fn matches(&self, name: &str) -> bool {
+        if omits_journal(&self.0, name) {
+            return false;
+        }
         let Some((prefix, pattern)) = self.0.split_once('*') else { return self.0 == name };
         let (middle, suffix) = pattern.rsplit_once('*').unwrap_or(("", pattern));
         let Some(rest) = name.strip_prefix(prefix).and_then(|rest| rest.strip_suffix(suffix))
@@ -32,6 +35,14 @@ impl StreamPattern {
     pub fn prefix(&self) -> &str {
         self.0.split('*').next().unwrap_or_default()
     }
+}
+
+/// Whether `name` is a stream of a site's journal, and `selection` does not begin like one. Those
+/// streams are on the ledger only for their proofs, and are no readings that a wildcard means.
+#[doc(hidden)]
+pub fn omits_journal(selection: &str, name: &str) -> bool {
+    const JOURNAL: &str = "$journal/";
+    name.starts_with(JOURNAL) && !selection.starts_with(JOURNAL)
 }
 
 impl FromStr for StreamPattern {

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! settings   the choices of the author: period, series and limits
+//! journal    the entries and streams of the journal of a site
 //! log        decodes the entries of a proof to readings
 //! figures    extremes, excursions, gaps and delays
 //! evidence   the part of the ledger that a proof covers, and its signers
@@ -25,6 +26,7 @@ mod error;
 mod evidence;
 mod figures;
 pub mod file;
+pub mod journal;
 pub mod log;
 mod report;
 mod settings;

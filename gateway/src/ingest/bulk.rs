@@ -1,13 +1,9 @@
 //! Bulk submissions: quota and queue accept all messages of a request, or none.
 
-use std::sync::Arc;
-
-use tokio::sync::oneshot;
-
 use super::{BUSY_PAUSE, Ingest, Pending};
 use crate::{
-    device::{Device, DeviceName, Mishap, Quota, TokenHash},
-    queue::{Content, Incoming, Packing, Store, check_quota},
+    device::{DeviceName, Mishap},
+    queue::{Content, Incoming, Store, check_quota},
     upload::{Delivery, MessageId, Refusal},
 };
 
@@ -43,26 +39,12 @@ impl Ingest {
         device: &DeviceName,
         contents: Vec<Content>,
     ) -> Result<Vec<MessageId>, Refusal> {
-        // The writer still counts the usage.
-        let settings = Device { quota: Quota::UNLIMITED, ..Device::new(TokenHash::UNKNOWN) };
-        let settings = Arc::new(settings);
         let mut answers = Vec::new();
         for content in contents {
-            let (answer, pending) = oneshot::channel();
-            let incoming = Incoming {
-                device: device.clone(),
-                settings: settings.clone(),
-                payload_bytes: content.bytes(),
-                packing: if content.is_history() { Packing::Prompt } else { Packing::Single },
-                content,
-                earlier: Vec::new(),
-                delivery: Delivery::Untracked,
-                finding: None,
-                is_admitted: true,
-                is_retained: false,
-                can_wait: false,
-                answer,
-            };
+            // The writer still counts the usage.
+            let (incoming, pending) =
+                Incoming::unmetered(device.clone(), content, Delivery::Untracked);
+            let incoming = Incoming { is_admitted: true, ..incoming };
             self.queue.send(incoming).await.map_err(|_| Refusal::Storage)?;
             answers.push(Pending(pending));
         }

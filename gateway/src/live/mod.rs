@@ -9,6 +9,7 @@
 //! follower   the readings in the order of their arrival
 //! catch_up   the readings that a follower has missed
 //! chunks     the final chunks, for history tables and connectors
+//! journal    the streams that the site writes itself
 //! repeats    the readings that the write API compares with new points
 //! ```
 //!
@@ -19,6 +20,7 @@
 mod catch_up;
 mod chunks;
 mod follower;
+mod journal;
 mod parts;
 mod reader;
 mod repeats;
@@ -45,10 +47,12 @@ use weft_series::FurtherSeries;
 use self::reader::LiveReader;
 pub use self::{
     follower::LiveFollower,
+    journal::{JournalHandle, JournalRecord},
     parts::{LiveOutline, LivePart, LoadedPart},
     stored::StoredReadings,
 };
 pub(crate) use self::{
+    journal::{JOURNAL_DEVICE, journal_stream},
     parts::{load_part, outline_final},
     selection::read_final,
     source::failure as series_failure,

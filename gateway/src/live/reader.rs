@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, iter, ops::Range};
 use weft_core::time::Time;
 use weft_market::access::{ChunkMessages, PrivateStore, PrivateStream, StreamLayout};
 
-use super::{LiveReading, LiveReadings, device_name};
+use super::{JOURNAL_DEVICE, LiveReading, LiveReadings, device_name, journal::JOURNAL_SENDER};
 use crate::{
     device::DeviceName,
     private::{
@@ -188,7 +188,11 @@ impl LiveReader {
         own: &'a PrivateStream,
         numbers: Range<u64>,
     ) -> Result<impl Iterator<Item = Result<Entry, QueryError>> + use<'a>, QueryError> {
-        let device = device_name(own.name.as_str());
+        let device = if own.device == JOURNAL_DEVICE {
+            Some(JOURNAL_SENDER.clone())
+        } else {
+            device_name(own.name.as_str())
+        };
         let entries = device.map(|device| self.entries(&device, numbers)).transpose()?;
         let is_own = move |entry: &Entry| chunk_stream(entry).as_ref() == Some(own);
         Ok(entries.into_iter().flatten().filter(move |entry| entry.as_ref().map_or(true, is_own)))

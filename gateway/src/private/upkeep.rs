@@ -2,13 +2,10 @@
 //!
 //! Invariant: only an answer of the node erases a whole stream. A wrong claim erases nothing.
 
-use std::{convert::Infallible, sync::Arc, time::Duration};
+use std::{convert::Infallible, time::Duration};
 
 use futures_util::future::BoxFuture;
-use tokio::{
-    sync::oneshot,
-    time::{sleep, timeout},
-};
+use tokio::time::{sleep, timeout};
 use weft_client::host::codes;
 use weft_core::{
     codec::Encode as _,
@@ -22,10 +19,11 @@ use weft_market::{
 
 use super::{ChunkStore, service::NodeHost};
 use crate::{
-    device::{Device, DeviceName, Quota, TokenHash},
+    device::DeviceName,
     ingest::Ingest,
+    live::JOURNAL_DEVICE,
     metrics::Metrics,
-    queue::{Content, Incoming, Packing},
+    queue::{Content, Incoming},
     upload::{Delivery, delivery_key},
 };
 
@@ -107,27 +105,15 @@ impl Upkeep<'_> {
     /// Returns whether the queue has stored the root. The queue drops a repeat.
     async fn enqueue(&self, root: ReceiptRoot) -> bool {
         let bytes = root.to_bytes();
-        let (answer, stored) = oneshot::channel();
-        let quota = Quota::UNLIMITED;
-        let incoming = Incoming {
-            device: ROOT_SENDER.parse().expect("the name is valid"),
-            settings: Arc::new(Device { quota, ..Device::new(TokenHash::UNKNOWN) }),
-            delivery: Delivery::Once(delivery_key(&[ROOT_STREAM.as_bytes(), &bytes])),
-            payload_bytes: bytes.len() as u64,
-            content: Content::Reading {
-                stream: ROOT_STREAM.to_owned(),
-                content_type: ContentType::ACCESS_RECEIPTS,
-                time: Time::ZERO,
-                bytes,
-            },
-            earlier: Vec::new(),
-            packing: Packing::Single,
-            finding: None,
-            is_admitted: false,
-            is_retained: false,
-            can_wait: false,
-            answer,
+        let delivery = Delivery::Once(delivery_key(&[ROOT_STREAM.as_bytes(), &bytes]));
+        let content = Content::Reading {
+            stream: ROOT_STREAM.to_owned(),
+            content_type: ContentType::ACCESS_RECEIPTS,
+            time: Time::ZERO,
+            bytes,
         };
+        let sender = ROOT_SENDER.parse().expect("the name is valid");
+        let (incoming, stored) = Incoming::unmetered(sender, content, delivery);
         self.ingest.queue.send(incoming).await.is_ok() && matches!(stored.await, Ok(Ok(_)))
     }
 
@@ -137,7 +123,9 @@ impl Upkeep<'_> {
         let mut after = None;
         while let Some(first) = self.store.next_device(after).await? {
             let device = *after.insert(first.device);
-            if device == fleet || self.is_in_use(&first) || !self.is_of_earlier_owner(&first).await
+            if [fleet, JOURNAL_DEVICE].contains(&device)
+                || self.is_in_use(&first)
+                || !self.is_of_earlier_owner(&first).await
             {
                 continue;
             }

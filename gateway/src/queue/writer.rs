@@ -31,7 +31,7 @@ use crate::{
     agreements::Deriver,
     clock::Clock,
     decode::FormatError,
-    device::{Device, DeviceName, DeviceProblems, Mishap},
+    device::{Device, DeviceName, DeviceProblems, Mishap, Quota, TokenHash},
     lock::lock,
     receipt::{Downlink, Receipt, Stage, shows_effect},
     signed::{Finding, Remarks},
@@ -77,6 +77,33 @@ pub(crate) struct Incoming {
     /// Whether the message can wait for others that share its sync.
     pub(crate) can_wait: bool,
     pub(crate) answer: oneshot::Sender<SubmitResult>,
+}
+
+impl Incoming {
+    /// A message to which no quota applies, and the receiver of its result.
+    pub(crate) fn unmetered(
+        device: DeviceName,
+        content: Content,
+        delivery: Delivery,
+    ) -> (Self, oneshot::Receiver<SubmitResult>) {
+        let (answer, result) = oneshot::channel();
+        let settings = Device { quota: Quota::UNLIMITED, ..Device::new(TokenHash::UNKNOWN) };
+        let incoming = Self {
+            device,
+            settings: Arc::new(settings),
+            payload_bytes: content.bytes(),
+            packing: if content.is_history() { Packing::Prompt } else { Packing::Single },
+            content,
+            earlier: Vec::new(),
+            delivery,
+            finding: None,
+            is_admitted: false,
+            is_retained: false,
+            can_wait: false,
+            answer,
+        };
+        (incoming, result)
+    }
 }
 
 /// Parameters of the admission check.

@@ -23,6 +23,7 @@ use weft_market::{
 use super::Sender;
 use crate::{
     device::DeviceName,
+    live::journal_stream,
     lock::lock,
     private::chunk_stream,
     queue::{Entry, NextChunk, StoreError, WriteBatch},
@@ -189,6 +190,9 @@ impl Sender {
         let fleet = PrivateStream::fleet();
         if *name == fleet.name {
             return Some(fleet);
+        }
+        if let Some(journal) = journal_stream(name.as_str()) {
+            return Some(journal);
         }
         let device = self.ingest.devices.claim(&device_of(name)?)?;
         Some(PrivateStream { device, name: name.clone() })

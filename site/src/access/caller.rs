@@ -79,6 +79,12 @@ impl Row {
 }
 
 impl LoggedIn {
+    /// The name under which the journal lists the actions of this login. No login can take the
+    /// name of the local one, because of its space.
+    pub(crate) fn actor(&self) -> String {
+        self.name.clone().unwrap_or_else(|| "this machine".to_owned())
+    }
+
     /// Refuses `action` unless the login has at least the role `needed`.
     pub(crate) fn require(&self, needed: LoginRole, action: &str) -> Result<(), Error> {
         if self.role >= needed {

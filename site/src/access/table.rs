@@ -293,6 +293,16 @@ pub(crate) const TABLE: &[Row] = &[
         ],
     },
     Row {
+        subject: "the journal; only an owner gets its entries about money, members and logins",
+        open_to: &[VIEWER],
+        routes: &["GET /site/v1/journal", "GET /site/v1/journal.csv"],
+    },
+    Row {
+        subject: "notes on devices",
+        open_to: &[OPERATOR],
+        routes: &["POST /site/v1/devices/{name}/notes"],
+    },
+    Row {
         subject: "the settings of devices",
         open_to: &[Inside, VIEWER],
         routes: &["GET /admin", "GET /admin/devices", "GET /admin/devices/{name}"],

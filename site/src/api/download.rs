@@ -189,7 +189,7 @@ impl Encoder {
 
 type CsvFile = csv::Writer<Vec<u8>>;
 
-fn csv_bytes(write: impl FnOnce(&mut CsvFile) -> io::Result<()>) -> io::Result<Vec<u8>> {
+pub(super) fn csv_bytes(write: impl FnOnce(&mut CsvFile) -> io::Result<()>) -> io::Result<Vec<u8>> {
     let mut file = CsvFile::from_writer(Vec::new());
     write(&mut file)?;
     file.into_inner().map_err(csv::IntoInnerError::into_error)

@@ -17,6 +17,7 @@ pub(crate) mod export;
 mod grants;
 mod guests;
 mod imports;
+mod journal;
 mod keys;
 pub(crate) mod links;
 mod logins;
@@ -176,6 +177,9 @@ fn routes_of_readings() -> Vec<Route> {
         Route::new(Method::GET, "/readings/feed", readings::feed),
         Route::new(Method::GET, "/readings/streams", chunks::list),
         Route::new(Method::GET, "/readings/chunks", chunks::read),
+        Route::new(Method::GET, "/journal", journal::list),
+        Route::new(Method::GET, "/journal.csv", journal::table),
+        Route::new(Method::POST, "/devices/{name}/notes", journal::add_note),
         Route::new(Method::POST, "/flush", readings::flush),
         Route::new(Method::POST, "/imports", imports::begin),
         Route::new(Method::GET, "/imports/{id}", imports::show),

@@ -34,7 +34,10 @@ use super::{
     subscriber::Subscriber,
 };
 use crate::{
-    front::mqtt::packets::DisconnectReason, live::LiveFollower, lock::lock, metrics::Metrics,
+    front::mqtt::packets::DisconnectReason,
+    live::{LiveFollower, journal_stream},
+    lock::lock,
+    metrics::Metrics,
     shared::SharedFollower,
 };
 
@@ -125,9 +128,11 @@ impl Feed {
         subscribers.push(Arc::downgrade(subscriber));
     }
 
-    /// Whether a record of the ledger is the batch of readings that the readers get themselves.
+    /// Whether a record of the ledger is the batch of readings that the readers get themselves, or
+    /// one of a journal, which no subscription means.
     pub(super) fn is_own_batch(&self, stream: &str, issuer: &str, content_type: u16) -> bool {
-        self.private.as_ref().is_some_and(|it| it.is_own_batch(stream, issuer, content_type))
+        journal_stream(stream).is_some()
+            || self.private.as_ref().is_some_and(|it| it.is_own_batch(stream, issuer, content_type))
     }
 
     /// Whether the plain topic of a stream of the ledger belongs to a shared device. Any account

@@ -2,7 +2,7 @@
 
 use axum::{Extension, Json, extract::State};
 use serde::{Deserialize, Serialize};
-use weft_client::host::StreamPattern;
+use weft_client::host::{StreamPattern, omits_journal};
 use weft_core::time::Time;
 use weft_storage::time_index::{Row, RowOrder};
 
@@ -118,6 +118,7 @@ async fn streams(
         for name in store.index.streams(prefix, after) {
             let name = name?;
             if reader.require_query(&name).is_err()
+                || omits_journal(prefix, &name)
                 || !pattern.as_ref().is_none_or(|pattern| pattern.matches(&name))
             {
                 continue;

@@ -2,6 +2,7 @@
 
 use std::{cell::RefCell, collections::BTreeSet, ops::Range};
 
+use weft_client::host::omits_journal;
 use weft_series::{Blocks, RowId, SeriesGroup, Source};
 
 use super::blocks::{GroupKey, LISTED_MAX, SensorBlocks};
@@ -101,7 +102,7 @@ impl Source for NodeSource<'_> {
         for name in self.store.index.streams(prefix, "") {
             let name = name?;
             self.blocks.check_time()?;
-            if self.is_listed(&name)? {
+            if !omits_journal(prefix, &name) && self.is_listed(&name)? {
                 streams.push(name);
             }
             if streams.len() > LISTED_MAX {

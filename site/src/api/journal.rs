@@ -1,0 +1,128 @@
+//! The journal as JSON and as CSV, and notes on devices.
+
+use std::{io, sync::Arc};
+
+use axum::{
+    Extension, Json,
+    body::Body,
+    extract::{Path, Query, State, rejection::QueryRejection},
+    http::header::CONTENT_TYPE,
+    response::{IntoResponse as _, Response},
+};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use serde::Deserialize;
+use weft_client::host::{
+    machine_time,
+    time_text::{self, TimeZone},
+};
+use weft_core::time::Time;
+use weft_sdk::{Error, site::credentials::LoginRole};
+use weft_series::Intervals;
+
+use super::{Answer, JsonBody, Refusal, download::csv_bytes};
+use crate::{
+    access::caller::LoggedIn,
+    journal::{
+        self, Entry, JournalPage, JournalQuery, NewNote, OPEN_KINDS, OWNER_KINDS,
+        text::{CSV_COLUMNS, csv_row},
+    },
+    site::Site,
+};
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct JournalParams {
+    since: Option<String>,
+    until: Option<String>,
+    /// For `since` and `until`, and for the times of a CSV file.
+    zone: Option<String>,
+    device: Option<String>,
+    /// Kinds, separated by commas.
+    kind: Option<String>,
+    /// The `next` of the page before.
+    before: Option<u64>,
+    #[serde(default)]
+    limit: usize,
+}
+
+pub(super) async fn list(
+    State(site): State<Arc<Site>>,
+    Extension(login): Extension<LoggedIn>,
+    params: Result<Query<JournalParams>, QueryRejection>,
+) -> Answer<JournalPage> {
+    let (query, _) = params.map_err(Error::usage)?.0.parse(&login)?;
+    Ok(Json(journal::read(&site, &query, login.role).await?))
+}
+
+/// All selected entries. An error after the first page cuts the answer.
+pub(super) async fn table(
+    State(site): State<Arc<Site>>,
+    Extension(login): Extension<LoggedIn>,
+    params: Result<Query<JournalParams>, QueryRejection>,
+) -> Result<Response, Refusal> {
+    let (query, zone) = params.map_err(Error::usage)?.0.parse(&login)?;
+    let query = JournalQuery { limit: usize::MAX, ..query };
+    let first = journal::read(&site, &query, login.role).await?;
+    let later = stream::try_unfold(first.next, move |until| {
+        let site = site.clone();
+        let query = JournalQuery { until, ..query.clone() };
+        async move {
+            if until.is_none() {
+                return Ok(None);
+            }
+            let page = journal::read(&site, &query, login.role).await;
+            let page = page.map_err(|error| io::Error::other(error.to_string()))?;
+            let next = page.next;
+            Ok(Some((page, next)))
+        }
+    });
+    let pages = stream::iter([Ok::<_, io::Error>(first)]).chain(later);
+    let rows = pages.and_then(move |page| std::future::ready(encode(&page, &zone)));
+    let head = format!("{}\n", CSV_COLUMNS.join(",")).into_bytes();
+    let body = Body::from_stream(stream::iter([Ok(head)]).chain(rows));
+    Ok(([(CONTENT_TYPE, "text/csv; charset=utf-8")], body).into_response())
+}
+
+pub(super) async fn add_note(
+    State(site): State<Arc<Site>>,
+    Path(name): Path<String>,
+    Extension(login): Extension<LoggedIn>,
+    JsonBody(note): JsonBody<NewNote>,
+) -> Answer<Entry> {
+    Ok(Json(journal::add_note(&site, &login, &name, note).await?))
+}
+
+impl JournalParams {
+    fn parse(self, login: &LoggedIn) -> Result<(JournalQuery, TimeZone), Error> {
+        let zone = self.zone.as_deref().map(Intervals::parse_zone).transpose();
+        let zone = zone.map_err(|error| Error::usage(error).during("zone"))?;
+        let zone = zone.unwrap_or(TimeZone::UTC);
+        let parse_time = |name: &str, text: Option<String>| {
+            let time = text.map(|text| time_text::parse_past(&text, machine_time(), &zone));
+            let time = time.transpose().map_err(|error| Error::usage(error).during(name))?;
+            Ok::<_, Error>(time.map(Time::as_millis))
+        };
+        let kinds = self.kind.iter().flat_map(|list| list.split(','));
+        let kinds = Vec::from_iter(kinds.map(|kind| kind.trim().to_ascii_lowercase()));
+        for kind in kinds.iter().filter(|kind| !OPEN_KINDS.contains(&kind.as_str())) {
+            if !OWNER_KINDS.contains(&kind.as_str()) {
+                let known = [OPEN_KINDS.join(", "), OWNER_KINDS.join(", ")].join(", ");
+                return Err(Error::usage(format!("the journal has no kind {kind:?}"))
+                    .next(format!("select among {known}")));
+            }
+            login.require(LoginRole::Owner, &format!("the entries of the kind {kind}"))?;
+        }
+        let since = parse_time("since", self.since)?;
+        let until = parse_time("until", self.until)?.into_iter().chain(self.before).min();
+        Ok((JournalQuery { since, until, device: self.device, kinds, limit: self.limit }, zone))
+    }
+}
+
+fn encode(page: &JournalPage, zone: &TimeZone) -> io::Result<Vec<u8>> {
+    csv_bytes(|file| {
+        page.entries.iter().try_for_each(|listed| {
+            let time = time_text::format(Time::from_millis(listed.entry.time), zone);
+            Ok(file.write_record(csv_row(listed, &time))?)
+        })
+    })
+}
