@@ -52,7 +52,7 @@ pub struct Host {
     /// Whether a reader token of the node also opens the private streams that it matches.
     pub opens_private: bool,
     /// The readings of partners, for the reader tokens that name them.
-    pub shared: Option<crate::shared::SharedCopies>,
+    pub shared: crate::shared::SharedCopies,
     /// The retained MQTT messages of a device without that setting.
     pub retain: RetainMode,
     /// Starts the counts of new streams.

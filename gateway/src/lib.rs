@@ -42,6 +42,8 @@ pub mod hosted;
 mod ingest;
 #[doc(hidden)]
 pub mod live;
+#[doc(hidden)]
+pub mod local;
 mod lock;
 mod management;
 mod metrics;

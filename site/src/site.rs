@@ -13,6 +13,7 @@ use weft_gateway::{
     Gateway,
     hosted::{AccessHandle, CommandHandle, HistoryHandle, Host, QueueHandle},
     live::{JournalHandle, LiveReadings},
+    local::LocalReadings,
 };
 use weft_node::{Node, NodeHandle};
 use weft_registry::{OperatorToken, RetainMode, RunFile, Token, TokenHash};
@@ -269,7 +270,7 @@ impl Site {
             host.certificate.clone_from(&self.certificate);
             host.rules = Some(Arc::new(GatewayRules(self.clone())));
             host.opens_private = true;
-            host.shared = Some(self.received.copies.clone());
+            host.shared = self.received.copies.clone();
             host.rights = Some(self.rights.clone());
             host.retain = RetainMode::Flagged;
             host.counter = Some(self.counter.clone());
@@ -294,7 +295,10 @@ impl Site {
         let addresses = gateway.addresses();
         let ports = match &self.plan.role {
             Role::Lasting(settings) => {
-                node.add_series(self.received.copies.series_with(gateway.live().series()));
+                node.add_series(LocalReadings::series_for_node(
+                    &gateway.live(),
+                    &self.received.copies,
+                ));
                 settings.ports
             }
             Role::Demo => SitePorts {

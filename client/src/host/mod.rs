@@ -67,6 +67,7 @@ mod operation;
 #[cfg(feature = "peer-quic")]
 pub mod peer;
 mod poster;
+mod read_rights;
 mod resolution;
 mod series_params;
 mod sse;
@@ -129,6 +130,10 @@ pub use weft_series as series;
 pub use work::attach_on_all_cores;
 
 pub use crate::views::{StreamFilter, StreamPattern, StreamPatternError, omits_journal};
+
+// The rules that node, gateway and site share.
+#[doc(hidden)]
+pub use self::read_rights::{ReadRights, StreamOrigin};
 
 // Answers that the node writes, and that `NodeClient` converts before it returns them.
 #[doc(hidden)]

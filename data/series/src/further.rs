@@ -25,14 +25,6 @@ pub trait FurtherSource: Source<Key = (String, Tags), Error = FurtherError> {
     }
 }
 
-/// Whether a name, pattern or filter can select the shared stream `PARTNER/..`: it must spell out
-/// the partner. So a pattern such as `#` gets no readings that its author did not expect.
-#[doc(hidden)]
-pub fn names_partner(pattern: &str, stream: &str) -> bool {
-    let partner = |name| str::split_once(name, '/').map(|(partner, _)| partner);
-    partner(stream).is_some() && partner(pattern) == partner(stream)
-}
-
 /// The accounts behind a further stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FurtherSensor {

@@ -37,7 +37,7 @@ pub use self::{
 #[doc(hidden)]
 pub use self::{
     block::merge_points,
-    further::{FurtherError, FurtherSensor, FurtherSeries, FurtherSource, names_partner},
+    further::{FurtherError, FurtherSensor, FurtherSeries, FurtherSource},
     mark::marked_line,
 };
 

@@ -36,7 +36,11 @@ impl SeriesQuery {
     }
 
     /// Summarises the first of `streams`, which are sorted. A page ends only with a whole stream.
-    pub fn page<S: Source>(&self, source: &S, streams: &[String]) -> Result<SeriesPage, S::Error> {
+    pub fn page<S: Source + ?Sized>(
+        &self,
+        source: &S,
+        streams: &[String],
+    ) -> Result<SeriesPage, S::Error> {
         let mut page = SeriesPage::default();
         let mut count = 0;
         for stream in streams {
@@ -50,7 +54,7 @@ impl SeriesQuery {
     }
 
     /// Returns the number of the added intervals.
-    fn add_stream<S: Source>(
+    fn add_stream<S: Source + ?Sized>(
         &self,
         source: &S,
         stream: &str,

@@ -14,8 +14,8 @@
 //! ```
 //!
 //! Invariants: each reading appears once, whichever store has it. No read needs the node. Only the
-//! streams of the present claim of a name appear. The caller checks the rights of its reader, and
-//! no access receipt is written.
+//! streams of the present claim of a name appear. [`crate::local`] checks the rights of a reader,
+//! and no access receipt is written.
 
 mod catch_up;
 mod chunks;
@@ -34,7 +34,7 @@ use std::{
 };
 
 use tokio::{
-    sync::{Semaphore, watch},
+    sync::{OwnedSemaphorePermit, Semaphore, watch},
     task::spawn_blocking,
 };
 use weft_core::{
@@ -189,8 +189,10 @@ impl LiveQuery {
         self.since.unwrap_or(0)..self.until.unwrap_or(u64::MAX)
     }
 
-    fn selects(&self, decoded: &Decoded) -> bool {
-        self.times().contains(&decoded.time) && self.selector.matches(decoded)
+    fn selects(&self, row: &LiveRow) -> bool {
+        self.times().contains(&row.decoded.time)
+            && self.selector.matches(&row.decoded)
+            && (row.is_proved || !self.proved_only)
     }
 }
 
@@ -257,12 +259,16 @@ impl LiveReadings {
         name.split_once('/').is_some_and(|(device, _)| self.0.context.devices.is_private(device))
     }
 
+    pub(crate) async fn take_turn(&self) -> Result<OwnedSemaphorePermit, LiveError> {
+        self.0.turns.clone().acquire_owned().await.map_err(|_| LiveError::Stopped)
+    }
+
     /// Runs `read` on a thread that may block; `None` if the gateway has no private store.
     async fn with_reader<T: Send + 'static>(
         &self,
         read: impl FnOnce(&LiveReader) -> Result<T, LiveError> + Send + 'static,
     ) -> Result<Option<T>, LiveError> {
-        let turn = self.0.turns.clone().acquire_owned().await.map_err(|_| LiveError::Stopped)?;
+        let turn = self.take_turn().await?;
         let Some(store) = self.store().await? else { return Ok(None) };
         let reader = LiveReader::new(self.clone(), store);
         let task = spawn_blocking(move || {

@@ -107,7 +107,7 @@ fn outline(
             if query.proved_only || query.last.is_some() {
                 break;
             }
-            if query.selects(&row.decoded) {
+            if query.selects(&row) {
                 visit(row)?;
             }
         }
@@ -165,8 +165,9 @@ pub(crate) fn load_part(
         if part.is_ordered {
             part.earliest = part.earliest.max(found.decoded.time);
         }
-        if query.selects(&found.decoded) {
-            rows.push(found.into());
+        let row = LiveRow::from(found);
+        if query.selects(&row) {
+            rows.push(row);
         }
         Ok(())
     })?;

@@ -128,7 +128,7 @@ impl<'a> Selection<'a> {
 
     fn add(&mut self, row: LiveRow) -> Result<(), QueryError> {
         let Decoded { time, item, part, .. } = row.decoded;
-        if !self.query.selects(&row.decoded) {
+        if !self.query.selects(&row) {
             return Ok(());
         }
         let tags = if self.query.per_series { row.decoded.series().tags } else { Tags::default() };

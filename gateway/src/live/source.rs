@@ -2,11 +2,10 @@
 
 use std::{ops::Range, rc::Rc};
 
-use tokio::{runtime::Handle, task::spawn_blocking};
-use weft_client::host::StreamFilter;
+use tokio::runtime::Handle;
 use weft_series::{
-    Blocks, FurtherError, FurtherSensor, FurtherSeries, FurtherSource, SeriesGroup, SeriesPage,
-    SeriesQuery, Source, Tags, TimeSpan,
+    Blocks, FurtherError, FurtherSensor, FurtherSeries, FurtherSource, SeriesGroup, Source, Tags,
+    TimeSpan,
 };
 
 use super::{LiveError, LiveReadings, reader::LiveReader};
@@ -26,27 +25,6 @@ impl FurtherSeries for LiveReadings {
         let store = Handle::current().block_on(self.store()).map_err(failure)?;
         let reader = store.map(|store| LiveReader::new(self.clone(), store));
         Ok(Box::new(LiveSource { reader, view: LastView::default() }))
-    }
-}
-
-impl LiveReadings {
-    /// Returns a page of the series of the private streams that match and come after `after`.
-    pub async fn series_page(
-        &self,
-        filter: StreamFilter,
-        after: Option<String>,
-        query: SeriesQuery,
-    ) -> Result<SeriesPage, FurtherError> {
-        let _turn = self.0.turns.acquire().await;
-        let store = self.store().await.map_err(failure)?;
-        let reader = store.map(|store| LiveReader::new(self.clone(), store));
-        let task = spawn_blocking(move || {
-            let source = LiveSource { reader, view: LastView::default() };
-            let mut streams = source.streams(filter.covering().prefix())?;
-            streams.retain(|name| filter.matches(name) && Some(name) > after.as_ref());
-            query.page(&source, &streams)
-        });
-        task.await.map_err(|_| failure(LiveError::Stopped))?
     }
 }
 

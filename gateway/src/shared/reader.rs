@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use tokio::task::spawn_blocking;
-use weft_client::host::StreamFilter;
+use weft_client::host::{StreamFilter, StreamOrigin};
 use weft_market::access::{PrivateStore, PrivateStream, StreamLayout};
 
-use super::{SharedCopies, names_partner, unavailable};
+use super::{SharedCopies, unavailable};
 use crate::{
     live::{
         LiveError, LiveOutline, LivePage, LivePart, LiveQuery, LoadedPart, load_part,
@@ -21,7 +21,7 @@ use crate::{
 impl SharedCopies {
     /// Returns the sorted full names that `filter` selects; none unless it names the partner.
     pub async fn streams(&self, filter: &StreamFilter) -> Result<Vec<String>, LiveError> {
-        let is_named = |name: &str| names_partner(filter.as_str(), name);
+        let is_named = |name: &str| StreamOrigin::Shared.is_selectable_by(filter.as_str(), name);
         if !self.devices().iter().any(|device| is_named(&device.full_name())) {
             return Ok(Vec::new());
         }

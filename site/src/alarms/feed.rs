@@ -1,77 +1,60 @@
-//! Feeds of the alarms: one for all private readings, and one for all public ones.
-//!
-//! Invariants: private readings need no ledger. Only the site's gateway and the published signers
-//! of its devices supply public readings, so no other account can raise or end an alarm.
+//! Feed of the alarms: passes the new and the newest readings of the reading service to the rules.
 
-use std::{collections::BTreeMap, convert::Infallible, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, convert::Infallible};
 
-use tokio::time::{Instant, sleep};
-use weft_client::host::{FeedEvent, LedgerCursor, codes};
-use weft_gateway::live::{LiveFollower, LiveQuery};
+use weft_client::host::StreamOrigin;
+use weft_gateway::live::LiveQuery;
 use weft_registry::DeviceRecord;
-use weft_sdk::{Error, query::is_sealed};
+use weft_sdk::Error;
 use weft_watch::{Event, Finding, Report, SERIES_MAX, Sample, selectors_per_field};
 
-use super::{
-    definition::Definition,
-    now,
-    state::{LedgerPosition, Positions},
-};
+use super::{AlarmStore, definition::Definition, now};
 use crate::{
-    readings::{self, RowQuery, Scope, StreamSearch},
-    signers,
+    readings::{
+        self, RowQuery, Scope, StreamSearch,
+        follow::{self, Consumer, Followed, Message, Place, Positions},
+    },
     site::Site,
 };
 
-/// Private messages gather for up to this time, or up to about this number. Each look at them costs
-/// a read of the erasures, and the gateway announces at most 512.
-const GATHER_TIME: Duration = Duration::from_millis(500);
-const GATHERED_MESSAGES: u32 = 128;
-
-/// The positions after all present readings.
-pub(super) async fn end_positions(site: &Site) -> Result<Positions, Error> {
-    Ok(Positions {
-        private: follow(site, None).await?.position(),
-        public: ledger_end(site).await?,
-        shared: super::shared::end_position(site),
-    })
+/// Runs until the future is dropped.
+pub(super) async fn follow(site: &Site) -> Infallible {
+    follow::follow(site, &*site.alarms).await
 }
 
-pub(super) async fn follow_private(site: &Site) -> Result<Infallible, Error> {
-    let after = site.alarms.state().positions.private;
-    let mut follower = follow(site, Some(after)).await?;
-    site.alarms.state().positions.private = follower.position();
-    let mut began = Instant::now();
-    let mut count = 0_u32;
-    loop {
-        let message = follower.next().await.map_err(Error::failed)?;
-        {
-            let mut state = site.alarms.state();
-            state.handle_message(message.stream.as_str(), Some(now()), || message.decode());
-            state.positions.private = follower.position();
-        }
-        count = count.saturating_add(1);
-        if !follower.has_backlog() {
-            let pause = (began.elapsed() / count).saturating_mul(GATHERED_MESSAGES);
-            began = Instant::now();
-            count = 0;
-            sleep(pause.min(GATHER_TIME)).await;
-        }
+impl Consumer for AlarmStore {
+    fn positions(&self) -> Positions {
+        self.state().positions
     }
-}
 
-pub(super) async fn follow_public(site: &Site) -> Result<Infallible, Error> {
-    // A node that fetches the other history would bring all earlier readings again.
-    site.history.await_rejoined().await;
-    let Err(error) = relay_public(site).await;
-    if error.code() == Some(codes::PRUNED) {
-        let end = ledger_end(site).await?;
-        let mut state = site.alarms.state();
-        let finding = Finding::Gap { since: state.health.last_commit };
-        state.report_to_all(Report { event: Event::Notice, time: now(), finding });
-        state.positions.public = end;
+    fn handle(&self, event: Followed) {
+        let mut state = self.state();
+        match event {
+            Followed::Step { message, after } => {
+                if let Some(message) = &message {
+                    let stream = message.stream();
+                    let decode = || message.decode();
+                    match (message, message.origin()) {
+                        (Message::Public(_), _) => state.handle_message(stream, None, decode),
+                        (_, StreamOrigin::Own) => state.handle_message(stream, Some(now()), decode),
+                        (_, StreamOrigin::Shared) => {
+                            state.handle_shared_message(stream, now(), decode)
+                        }
+                    }
+                }
+                state.positions.advance(after);
+                if let Place::Ledger(_) = after {
+                    state.health.handle_commit(now());
+                }
+            }
+            Followed::Gap { after } => {
+                let finding = Finding::Gap { since: state.health.last_commit };
+                state.report_to_all(Report { event: Event::Notice, time: now(), finding });
+                state.positions.advance(after);
+            }
+            Followed::PrivateFailure(error) => state.health.handle_feed_failure(error.cause()),
+        }
     }
-    Err(error)
 }
 
 /// Lets the rules continue at `commit`, if their place belongs to an abandoned history.
@@ -79,10 +62,7 @@ pub(crate) async fn rewind(site: &Site, commit: u64) -> Result<(), Error> {
     if !site.alarms.has_rules() {
         return Ok(());
     }
-    {
-        let public = &mut site.alarms.state().positions.public;
-        *public = LedgerPosition { commit, number: 0 }.min(*public);
-    }
+    site.alarms.state().positions.rewind(commit);
     site.alarms.save().await
 }
 
@@ -127,51 +107,4 @@ pub(super) async fn newest(
         all.extend(samples.into_values());
     }
     Ok(all)
-}
-
-async fn relay_public(site: &Site) -> Result<Infallible, Error> {
-    // A committee recovery can end the ledger before the stored position.
-    let end = ledger_end(site).await?;
-    let mut position = site.alarms.state().positions.public.min(end);
-    let first = LedgerCursor { commit: position.commit, number: position.number, row: 0 };
-    let mut feed = site.node_client().final_feed(None, None, first.feed_position()).await?;
-    loop {
-        let event = feed.next_or_progress().await?;
-        let counts = match &event {
-            Some(FeedEvent::Readings(it)) if !it.decoded.iter().any(is_sealed) => {
-                signers::admits(site, &it.stream, &it.issuer).await?
-            }
-            _ => false,
-        };
-        let mut state = site.alarms.state();
-        let next = match event {
-            Some(FeedEvent::Cut(error)) => return Err(error.into()),
-            Some(FeedEvent::Readings(readings)) => {
-                let LedgerCursor { commit, number, .. } = LedgerCursor::first_of(&readings);
-                let next = LedgerPosition { commit, number: number.saturating_add(1) };
-                if next > position && counts {
-                    state.handle_message(&readings.stream, None, || readings.decoded);
-                }
-                next
-            }
-            None => after_commit(feed.complete_commit()),
-        };
-        if next > position {
-            position = next;
-            state.positions.public = next;
-            state.health.handle_commit(now());
-        }
-    }
-}
-
-async fn follow(site: &Site, after: Option<u64>) -> Result<LiveFollower, Error> {
-    site.parts()?.live.follow(after, Arc::new(|_| true)).await.map_err(Error::failed)
-}
-
-async fn ledger_end(site: &Site) -> Result<LedgerPosition, Error> {
-    Ok(after_commit(site.node_client().status().await?.finality.committed))
-}
-
-const fn after_commit(commit: u64) -> LedgerPosition {
-    LedgerPosition { commit: commit.saturating_add(1), number: 0 }
 }

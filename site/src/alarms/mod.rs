@@ -43,7 +43,7 @@ pub(crate) use self::{
     store::AlarmStore,
     tasks::{run, stop},
 };
-use crate::site::Site;
+use crate::{readings::follow::Positions, site::Site};
 
 pub(crate) async fn add(site: &Site, new: NewRule) -> Result<ListedRule, Error> {
     new.check()?;
@@ -59,7 +59,7 @@ pub(crate) async fn add(site: &Site, new: NewRule) -> Result<ListedRule, Error> 
     // The owner may have accepted a signer a moment ago, and a rule reads the past only once.
     site.signers.forget().await;
     // The rule first, so that each reading is among the newest ones or comes from a feed.
-    let ends = feed::end_positions(site).await?;
+    let ends = Positions::at_end(site).await?;
     let name = definition.name.clone();
     site.alarms.change(name, move |state| state.admit(new, ends, now()).map(Some)).await?;
     start(site, &definition, &devices).await;

@@ -6,7 +6,8 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use weft_gateway::{device::DeviceProblem, shared::names_partner};
+use weft_client::host::StreamOrigin;
+use weft_gateway::device::DeviceProblem;
 use weft_sdk::{Decoded, Error, ErrorKind};
 use weft_watch::{Clock, Erasures, LedgerTime, Monitor, Report, SERIES_MAX, Sample};
 
@@ -17,7 +18,7 @@ use super::{
     outbox::{Outboxes, SITE_SUBJECT},
     receiver::Receiver,
 };
-use crate::backup::BackupHealth;
+use crate::{backup::BackupHealth, readings::follow::Positions};
 
 /// Maximum numbers of rules, and of different receivers. A further rule is refused.
 const RULES_MAX: usize = 5_000;
@@ -41,28 +42,6 @@ pub(super) struct State {
     /// `None` after a change of the rules.
     #[serde(skip)]
     index: Option<RuleIndex>,
-}
-
-/// The places of the next readings in all sources.
-#[derive(Clone, Copy, Default, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Positions {
-    pub(super) private: u64,
-    pub(super) public: LedgerPosition,
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub(super) shared: u64,
-}
-
-const fn is_zero(position: &u64) -> bool {
-    *position == 0
-}
-
-#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct LedgerPosition {
-    pub(super) commit: u64,
-    /// Index of the transaction in the commit, where each member of a bundle counts as one.
-    pub(super) number: u32,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -176,7 +155,9 @@ impl State {
         arrived: u64,
         decode: impl FnOnce() -> Vec<Decoded>,
     ) {
-        self.route(stream, Some(arrived), decode, |rule| names_partner(&rule.stream, stream));
+        self.route(stream, Some(arrived), decode, |rule| {
+            StreamOrigin::Shared.is_selectable_by(&rule.stream, stream)
+        });
     }
 
     fn route(

@@ -6,9 +6,8 @@ use std::{collections::BTreeSet, convert::Infallible, time::Duration};
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
-use weft_sdk::Error;
 
-use super::{delivery::Delivery, erasures, feed, now, receiver::Receiver, shared};
+use super::{delivery::Delivery, erasures, feed, now, receiver::Receiver};
 use crate::{site::Site, warnings};
 
 /// Interval at which deadlines pass, and new reports are stored and released.
@@ -18,9 +17,6 @@ const TICK: Duration = Duration::from_secs(1);
 /// that the written bytes do not grow with the rules. A restart examines the later readings again.
 const SAVE_INTERVAL: Duration = Duration::from_secs(10);
 const SAVE_INTERVAL_PER_RULE: Duration = Duration::from_millis(300);
-
-/// Pause after the failure of a feed.
-const FEED_PAUSE: Duration = Duration::from_secs(2);
 
 /// Interval at which a rule without its earlier readings tries again to get them.
 const START_INTERVAL: Duration = Duration::from_secs(60);
@@ -37,9 +33,7 @@ pub(crate) async fn run(site: &Site) -> Infallible {
         site.alarms.state().handle_tick(now(), None);
         tokio::select! {
             _ = has_rules.wait_for(|has_rules| !has_rules) => {}
-            never = repeat("private", || follow_private(site)) => match never {},
-            never = repeat("public", || feed::follow_public(site)) => match never {},
-            never = repeat("shared", || shared::follow(site)) => match never {},
+            never = feed::follow(site) => match never {},
             never = start_rules(site) => match never {},
             never = erasures::follow(site) => match never {},
             never = keep_time(site) => match never {},
@@ -53,28 +47,6 @@ pub(crate) async fn stop(site: &Site) {
         && let Err(error) = site.alarms.save().await
     {
         tracing::warn!(%error, "{NOT_STORED}");
-    }
-}
-
-/// Records a failure. The public feed needs no such record, because it shows as a standstill.
-async fn follow_private(site: &Site) -> Result<Infallible, Error> {
-    let Err(error) = feed::follow_private(site).await;
-    site.alarms.state().health.handle_feed_failure(error.cause());
-    Err(error)
-}
-
-async fn repeat<F>(readings: &str, follow: impl Fn() -> F) -> Infallible
-where
-    F: Future<Output = Result<Infallible, Error>>,
-{
-    let mut logged = String::new();
-    loop {
-        let Err(error) = follow().await;
-        if logged != error.cause() {
-            tracing::warn!(readings, %error, "alarm rules get no readings; retrying");
-            error.cause().clone_into(&mut logged);
-        }
-        sleep(FEED_PAUSE).await;
     }
 }
 

@@ -6,7 +6,7 @@ use weft_sdk::ContentType;
 
 use super::{
     outbox::ENTRIES_MAX,
-    state::{CHECKS_MAX, Positions, State},
+    state::{CHECKS_MAX, State},
     *,
 };
 use crate::Folder;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::Serialize;
-use weft_gateway::shared::names_partner;
+use weft_client::host::StreamOrigin;
 use weft_sdk::{Tags, site::sales::device_of};
 use weft_watch::{OpenAlarm, Rules};
 
@@ -71,7 +71,7 @@ pub(crate) fn rules_of(site: &Site, prefix: &str, streams: &[&str]) -> Vec<Liste
     let state = site.alarms.state();
     let matching = state.rules().iter().filter(|rule| {
         let rule = &rule.definition;
-        if is_shared && !names_partner(&rule.stream, prefix) {
+        if is_shared && !StreamOrigin::Shared.is_selectable_by(&rule.stream, prefix) {
             return false;
         }
         rule.stream.starts_with(prefix)

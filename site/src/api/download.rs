@@ -30,17 +30,17 @@ use crate::readings::Rows;
 /// The ledger time before which the node has deleted public readings, in ms.
 const PRUNED_HEADER: &str = "weft-pruned-before";
 
-const STYLE: CellStyle = CellStyle::Guarded;
-
 /// The layout of a file.
 pub(super) enum Encoder {
     /// CSV with the `columns` that the client has selected.
     Selected {
         columns: Vec<String>,
+        style: CellStyle,
     },
     /// CSV with a column for each field.
     AllFields {
         columns: Vec<String>,
+        style: CellStyle,
     },
     AsSent,
     JsonLines,
@@ -119,11 +119,14 @@ async fn next_rows(rows: &mut Rows) -> Result<Vec<SiteRow>, Error> {
 }
 
 /// The sorted columns of all fields in `rows`.
-pub(super) async fn field_columns(mut rows: Rows) -> Result<BTreeSet<String>, Error> {
+pub(super) async fn field_columns(
+    mut rows: Rows,
+    style: CellStyle,
+) -> Result<BTreeSet<String>, Error> {
     let mut fields = BTreeSet::new();
     while let Some(page) = rows.next_page().await? {
         let collect = move || {
-            let cells = page.iter().flat_map(|row| STYLE.wide_rows(&row.decoded, &[]));
+            let cells = page.iter().flat_map(|row| style.wide_rows(&row.decoded, &[]));
             BTreeSet::from_iter(cells.flat_map(|cells| cells.into_keys()))
         };
         fields.extend(spawn_blocking(collect).await.map_err(Error::failed)?);
@@ -148,8 +151,8 @@ impl Encoder {
 
     fn head(&self) -> io::Result<Vec<u8>> {
         match self {
-            Self::Selected { columns } | Self::AllFields { columns } => {
-                csv_bytes(|file| Ok(file.write_record(columns.iter().map(|it| STYLE.name(it)))?))
+            Self::Selected { columns, style } | Self::AllFields { columns, style } => {
+                csv_bytes(|file| Ok(file.write_record(columns.iter().map(|it| style.name(it)))?))
             }
             Self::AsSent => csv_bytes(|file| Ok(file.write_record(CSV_COLUMNS)?)),
             Self::JsonLines => Ok(Vec::new()),
@@ -159,11 +162,11 @@ impl Encoder {
 
     fn encode(&mut self, page: &[SiteRow]) -> io::Result<Vec<u8>> {
         match self {
-            Self::Selected { columns } => csv_bytes(|file| {
-                page.iter().try_for_each(|row| write_wide(file, row, columns, columns))
+            Self::Selected { columns, style } => csv_bytes(|file| {
+                page.iter().try_for_each(|row| write_wide(file, row, columns, columns, *style))
             }),
-            Self::AllFields { columns } => csv_bytes(|file| {
-                page.iter().try_for_each(|row| write_wide(file, row, columns, &[]))
+            Self::AllFields { columns, style } => csv_bytes(|file| {
+                page.iter().try_for_each(|row| write_wide(file, row, columns, &[], *style))
             }),
             Self::AsSent => csv_bytes(|file| page.iter().try_for_each(|row| write_sent(file, row))),
             Self::JsonLines => {
@@ -207,13 +210,14 @@ fn write_wide(
     row: &SiteRow,
     columns: &[String],
     selected: &[String],
+    style: CellStyle,
 ) -> io::Result<()> {
-    for mut cells in STYLE.wide_rows(&row.decoded, selected) {
+    for mut cells in style.wide_rows(&row.decoded, selected) {
         // A public reading can arrive after the columns were listed.
         if selected.is_empty() && cells.keys().any(|name| !has_field(columns, name)) {
             return Err(io::Error::other("a new field has appeared since the header was sent"));
         }
-        let origin = [time_of(row), STYLE.name(&row.stream), row.issuer.clone()];
+        let origin = [time_of(row), style.name(&row.stream), row.issuer.clone()];
         cells.extend(WIDE_COLUMNS.map(str::to_owned).into_iter().zip(origin));
         file.write_record(columns.iter().map(|name| cells.get(name).map_or("", String::as_str)))?;
     }

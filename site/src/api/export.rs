@@ -2,25 +2,30 @@
 //!
 //! Invariant: a file has all selected readings, private and public, whatever their number.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    num::NonZeroU32,
+    sync::Arc,
+};
 
 use axum::{
     extract::{Query, State, rejection::QueryRejection},
-    http::Uri,
+    http::{HeaderValue, Uri},
     response::Response,
 };
 use serde::Deserialize;
 use weft_client::host::{
+    SeriesParams, StreamFilter, codes,
     content::{
-        table::{WIDE_COLUMNS, parse_columns},
+        table::{CellStyle, WIDE_COLUMNS, parse_columns},
         transfer::LineWriter,
     },
     machine_time,
-    time_text::{self, TimeZone},
+    time_text::TimeZone,
 };
 use weft_core::time::Time;
 use weft_gateway::live::LiveQuery;
-use weft_sdk::Error;
+use weft_sdk::{Error, ErrorKind};
 use weft_text::parse::wildcard_filter;
 
 use super::{
@@ -30,12 +35,12 @@ use super::{
     readings::parse_filter,
 };
 use crate::{
-    readings::{self, Rows, Scope, StreamSearch},
+    readings::{self, Omissions, Rows, Scope, SiteStream, StreamSearch},
     site::Site,
 };
 
 /// Parameters of `/v1/readings.csv` that ask for the positions or the accounts of the ledger.
-const LEDGER_PARAMETERS: [&str; 3] = ["long", "issuer", "caller"];
+const LEDGER_PARAMETERS: [&str; 4] = ["long", "issuer", "owner", "caller"];
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -73,17 +78,41 @@ struct TableParams {
     stream: String,
     since: Option<String>,
     until: Option<String>,
+    at: Option<String>,
+    last: Option<NonZeroU32>,
+    per: Option<Per>,
+    tags: Option<String>,
+    fields: Option<String>,
     columns: Option<String>,
-    /// Has no effect, because a file has the readings that remain.
-    #[serde(rename = "partial")]
-    _partial: Option<String>,
+    text: Option<TextStyle>,
+    partial: Option<String>,
+    /// These have no effect on a file.
+    #[serde(rename = "final")]
+    _final: Option<String>,
+    #[serde(rename = "protocol")]
+    _protocol: Option<String>,
 }
 
-/// A stream or a pattern, and a range in ms.
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Per {
+    Stream,
+    Series,
+}
+
+#[derive(Clone, Copy, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum TextStyle {
+    Raw,
+    Spreadsheet,
+}
+
+/// The readings of a file.
 struct Selection {
-    stream: String,
-    since: Option<u64>,
-    until: Option<u64>,
+    filter: StreamFilter,
+    query: LiveQuery,
+    /// Whether the public streams of other companies count too.
+    has_ledger: bool,
 }
 
 /// CSV with one column per field.
@@ -92,11 +121,10 @@ pub(super) async fn table(
     params: Result<Query<ChartParams>, QueryRejection>,
 ) -> Result<Response, Refusal> {
     let Query(ChartParams { stream, since, until, end_mark }) = params.map_err(Error::usage)?;
-    let first: &[_] =
-        if parse_filter(&stream)?.has_wildcard() { &["time", "stream"] } else { &["time"] };
-    let selection = Selection { stream, since, until };
+    let selection = Selection::of_devices(&stream, since, until)?;
+    let first: &[_] = if selection.filter.has_wildcard() { &["time", "stream"] } else { &["time"] };
     let rows = selection.open(&site).await?;
-    let encoder = selection.all_fields(&site, first).await?;
+    let encoder = selection.all_fields(&site, first, CellStyle::Guarded).await?;
     Ok(Download { rows, encoder, has_end_mark: end_mark }.respond().await?)
 }
 
@@ -108,7 +136,7 @@ pub(super) async fn content(
     let Query(ExportParams { format, stream, since, until, end_mark }) =
         params.map_err(Error::usage)?;
     let stream = stream.unwrap_or_else(|| "#".to_owned());
-    let rows = Selection { stream, since, until }.open(&site).await?;
+    let rows = Selection::of_devices(&stream, since, until)?.open(&site).await?;
     let encoder = match format {
         Format::Csv => Encoder::AsSent,
         Format::Jsonl => Encoder::JsonLines,
@@ -117,74 +145,134 @@ pub(super) async fn content(
     Ok(Download { rows, encoder, has_end_mark: end_mark }.respond().await?)
 }
 
-/// Answers the owner's `/v1/readings.csv` for the private streams of one device, of which the node
+/// Answers a login's `/v1/readings.csv` if it selects a private or a shared stream, of which the node
 /// has only digests. `None` leaves the request to the node.
 pub(crate) async fn private_table(site: &Arc<Site>, uri: Uri) -> Result<Option<Response>, Error> {
-    if !selects_private_streams(site, &uri).await? {
+    if !selects_local_streams(site, &uri).await? {
         return Ok(None);
     }
     let Query(params) = Query::<TableParams>::try_from_uri(&uri).map_err(|error| {
-        Error::usage(error).next("for other selections of a private stream, use `weft export`")
+        Error::usage(error).next(
+            "for other selections of private streams, use `weft export`; for the ledger alone, set \
+             issuer or caller",
+        )
     })?;
-    let selection = Selection {
-        stream: params.stream,
-        since: params.since.as_deref().map(parse_time).transpose()?,
-        until: params.until.as_deref().map(parse_time).transpose()?,
+    let selection = params.selection()?;
+    let (streams, omissions) = selection.streams(site).await?;
+    let mut rows = Rows::open(site, streams, selection.query.clone().into()).await?;
+    let is_partial = params.partial.as_deref().is_some_and(|it| !matches!(it, "0" | "false"));
+    if selection.has_ledger && !is_partial {
+        require_stored(&mut rows, selection.query.since).await?;
+    }
+    let style = match params.text {
+        None => CellStyle::Guarded,
+        Some(TextStyle::Raw) => CellStyle::Raw,
+        Some(TextStyle::Spreadsheet) => CellStyle::Spreadsheet,
     };
-    let rows = selection.open(site).await?;
-    let encoder = match params.columns {
-        Some(list) => Encoder::Selected { columns: parse_columns(&list) },
-        None => selection.all_fields(site, &WIDE_COLUMNS).await?,
+    let columns = params.columns.as_deref().map(parse_columns).unwrap_or_default();
+    if BTreeSet::from_iter(&columns).len() < columns.len() {
+        return Err(Error::usage("columns repeats a name").next("list each name once"));
+    }
+    let encoder = if columns.is_empty() {
+        selection.all_fields(site, &WIDE_COLUMNS, style).await?
+    } else {
+        Encoder::Selected { columns, style }
     };
-    Download { rows, encoder, has_end_mark: false }.respond().await.map(Some)
+    let mut response = Download { rows, encoder, has_end_mark: false }.respond().await?;
+    let headers = response.headers_mut();
+    headers.insert("weft-other-issuers", HeaderValue::from(omissions.with_other_issuers));
+    headers.insert("weft-ambiguous", HeaderValue::from(omissions.ambiguous));
+    Ok(Some(response))
 }
 
-/// False unless the stream of `uri` begins with the name of a device.
-async fn selects_private_streams(site: &Site, uri: &Uri) -> Result<bool, Error> {
+async fn selects_local_streams(site: &Site, uri: &Uri) -> Result<bool, Error> {
     let params = Query::<BTreeMap<String, String>>::try_from_uri(uri);
     let params = params.map(|query| query.0).unwrap_or_default();
     let stream = params.get("stream").map_or("", String::as_str);
     let Ok(filter) = parse_filter(stream) else { return Ok(false) };
-    let is_for_ledger = LEDGER_PARAMETERS.iter().any(|name| params.contains_key(*name));
-    if is_for_ledger || wildcard_filter(device_of(stream)).is_some() {
+    if LEDGER_PARAMETERS.iter().any(|name| params.contains_key(*name)) {
         return Ok(false);
     }
-    if !readings::shared::streams(site, &filter).await?.is_empty() {
-        return Ok(true);
+    let streams = readings::local(site)?.streams(&filter).await.map_err(readings::failure)?;
+    Ok(!streams.is_empty())
+}
+
+/// Refuses a range of which the node has deleted a part, as the node itself does.
+async fn require_stored(rows: &mut Rows, since: Option<u64>) -> Result<(), Error> {
+    let Some(since) = since.filter(|since| *since > 0) else { return Ok(()) };
+    if rows.find_pruning().await?.is_some_and(|before| since < before) {
+        return Err(Error::new(ErrorKind::NotFound, "this node has deleted a part of the range")
+            .with_code(codes::PRUNED)
+            .next("ask an archive node, or add partial=1"));
     }
-    let devices = readings::devices(site, &filter).await?;
-    Ok(!StreamSearch::new(&filter, &devices, Scope::Private).run(site).await?.is_empty())
+    Ok(())
 }
 
-fn device_of(stream: &str) -> &str {
-    stream.split('/').next().unwrap_or_default()
+/// The device that a stream or a pattern names; `None` if its first level has a wildcard.
+fn named_device(stream: &str) -> Option<&str> {
+    stream.split('/').next().filter(|level| wildcard_filter(level).is_none())
 }
 
-fn parse_time(text: &str) -> Result<u64, Error> {
-    let time = time_text::parse_past(text, machine_time(), &TimeZone::UTC);
-    time.map(Time::as_millis).map_err(Error::usage)
+impl TableParams {
+    fn selection(&self) -> Result<Selection, Error> {
+        let now = machine_time();
+        let time = |name, text: &Option<String>| {
+            let time = SeriesParams::time(name, text.as_deref(), now, &TimeZone::UTC);
+            Ok::<_, Error>(time.map_err(Error::usage)?.map(Time::as_millis))
+        };
+        let after_at = time("at", &self.at)?.map(|at| at.saturating_add(1));
+        let selector = SeriesParams::selector(self.tags.as_deref(), self.fields.as_deref());
+        let query = LiveQuery {
+            since: time("since", &self.since)?,
+            until: time("until", &self.until)?.into_iter().chain(after_at).min(),
+            last: self.last.map(NonZeroU32::get).or(after_at.map(|_| 1)),
+            per_series: self.per == Some(Per::Series),
+            selector: selector.map_err(Error::usage)?,
+            ..LiveQuery::default()
+        };
+        let has_ledger = named_device(&self.stream).is_none();
+        Ok(Selection { filter: parse_filter(&self.stream)?, query, has_ledger })
+    }
 }
 
 impl Selection {
+    fn of_devices(stream: &str, since: Option<u64>, until: Option<u64>) -> Result<Self, Error> {
+        let query = LiveQuery { since, until, ..LiveQuery::default() };
+        Ok(Self { filter: parse_filter(stream)?, query, has_ledger: false })
+    }
+
+    async fn streams(&self, site: &Site) -> Result<(Vec<SiteStream>, Omissions), Error> {
+        let devices = readings::devices(site, &self.filter).await?;
+        let mut streams =
+            StreamSearch::new(&self.filter, &devices, Scope::Devices).run(site).await?;
+        if streams.is_empty()
+            && let Some(device) = named_device(self.filter.as_str())
+        {
+            // A device without readings has an empty file, and an unknown one an error.
+            find_record(site, device).await?;
+        }
+        let mut omissions = Omissions::default();
+        if self.has_ledger {
+            omissions = readings::add_ledger_streams(site, &self.filter, &mut streams).await?;
+        }
+        Ok((streams, omissions))
+    }
+
     async fn open(&self, site: &Arc<Site>) -> Result<Rows, Error> {
-        let filter = parse_filter(&self.stream)?;
-        let device = device_of(&self.stream);
-        let is_shared = !readings::shared::streams(site, &filter).await?.is_empty();
-        let devices = match wildcard_filter(device) {
-            _ if is_shared => Vec::new(),
-            Some(_) => readings::devices(site, &filter).await?,
-            None => vec![find_record(site, device).await?],
-        };
-        let streams = StreamSearch::new(&filter, &devices, Scope::Devices).run(site).await?;
-        let query = LiveQuery { since: self.since, until: self.until, ..LiveQuery::default() };
-        Rows::open(site, streams, query.into()).await
+        let (streams, _) = self.streams(site).await?;
+        Rows::open(site, streams, self.query.clone().into()).await
     }
 
     /// The columns `first`, and then all fields. The header needs a read of its own, which must be
     /// opened after that of the rows, so that it sees each of their private readings.
-    async fn all_fields(&self, site: &Arc<Site>, first: &[&str]) -> Result<Encoder, Error> {
-        let fields = field_columns(self.open(site).await?).await?;
+    async fn all_fields(
+        &self,
+        site: &Arc<Site>,
+        first: &[&str],
+        style: CellStyle,
+    ) -> Result<Encoder, Error> {
+        let fields = field_columns(self.open(site).await?, style).await?;
         let first = first.iter().copied().map(str::to_owned);
-        Ok(Encoder::AllFields { columns: first.chain(fields).collect() })
+        Ok(Encoder::AllFields { columns: first.chain(fields).collect(), style })
     }
 }

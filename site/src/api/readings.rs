@@ -13,8 +13,11 @@ use axum::{
 use futures_util::{Stream, StreamExt as _, stream};
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
-use weft_client::host::{SeriesParams, StreamFilter, machine_time, series::Selector};
-use weft_gateway::live::{LiveFollower, LiveQuery};
+use weft_client::host::{SeriesParams, StreamFilter, StreamOrigin, machine_time, series::Selector};
+use weft_gateway::{
+    live::{LiveError, LiveQuery},
+    local::{LocalFollower, LocalMessage},
+};
 use weft_sdk::{
     Error, ErrorKind, SeriesPage,
     site::{
@@ -55,9 +58,12 @@ pub(super) async fn search(
     let selection = selection_of(request);
     let stalled_since = stalled_since(&site.node);
     let mut page = ReadingsPage { stalled_since, ..ReadingsPage::default() };
-    for stream in StreamSearch::new(&filter, &devices, Scope::Private).run(&site).await? {
+    for stream in StreamSearch::new(&filter, &devices, Scope::Local).run(&site).await? {
+        let Some(own) = stream.local.as_ref().filter(|local| local.shared().is_none()) else {
+            continue;
+        };
         let query = LiveQuery { rows_max: READINGS_MAX - page.readings.len(), ..selection.clone() };
-        let found = site.parts()?.live.read(&stream.name, query).await.map_err(failure)?;
+        let found = readings::local(&site)?.read(own, query).await.map_err(failure)?;
         page.readings.extend(found.rows.into_iter().map(|row| SiteReading {
             decoded: row.decoded,
             stream: stream.name.clone(),
@@ -73,7 +79,7 @@ pub(super) async fn search(
     Ok(Json(page))
 }
 
-/// All readings of the streams that have private ones, in lines.
+/// All readings of the streams that have private or shared ones, in lines.
 pub(super) async fn rows(
     State(site): State<Arc<Site>>,
     JsonBody(request): JsonBody<RowsRequest>,
@@ -81,7 +87,7 @@ pub(super) async fn rows(
     let RowsRequest { selection, proved_only, positions } = request;
     let filter = parse_filter(&selection.stream)?;
     let mut devices = readings::devices(&site, &filter).await?;
-    let streams = StreamSearch::new(&filter, &devices, Scope::Private).run(&site).await?;
+    let streams = StreamSearch::new(&filter, &devices, Scope::Local).run(&site).await?;
     let selection = LiveQuery { proved_only, ..selection_of(selection) };
     let rows =
         Rows::open(&site, streams, RowQuery { selection, with_positions: positions }).await?;
@@ -107,7 +113,7 @@ pub(super) async fn rows(
     Ok(respond_in_lines(stream::iter([head]).chain(later)))
 }
 
-/// As `/v1/series`, for private streams only. The open node of a demo does not have them.
+/// As `/v1/series`, without public readings. The open node of a demo has only those.
 pub(super) async fn series(
     State(site): State<Arc<Site>>,
     params: Result<Query<SeriesParams>, QueryRejection>,
@@ -115,7 +121,7 @@ pub(super) async fn series(
     let Query(params) = params.map_err(Error::usage)?;
     let filter = parse_filter(&params.stream)?;
     let query = params.query(machine_time(), &[]).map_err(Error::usage)?;
-    let page = site.parts()?.live.series_page(filter, params.after, query).await;
+    let page = readings::local(&site)?.series_page(&filter, params.after.as_deref(), query).await;
     Ok(Json(page.map_err(|error| match error.is_temporary {
         true => Error::new(ErrorKind::Unreachable, error.detail),
         false => Error::usage(error.detail),
@@ -128,16 +134,17 @@ pub(super) async fn feed(
 ) -> Result<Response, Refusal> {
     let Query(FeedParams { stream, after }) = params.map_err(Error::usage)?;
     let filter = parse_filter(&stream)?;
-    let wants = Arc::new(move |name: &str| filter.matches(name));
-    let follower = site.parts()?.live.follow(after, wants).await.map_err(failure)?;
+    let wants = move |name: &str| filter.matches(name);
+    let follower = readings::local(&site)?.follow(StreamOrigin::Own, after, wants).await;
+    let follower = follower.map_err(failure)?;
     let first = line(&follower, Vec::new());
     let later = stream::unfold(follower, |mut follower| async move {
         let mut readings = Vec::new();
-        if let Ok(next) = timeout(BEAT, follower.next()).await {
+        if let Ok(next) = timeout(BEAT, next_message(&mut follower)).await {
             // The client connects again, and then gets the error.
             let next = next.ok()?;
-            let stream = next.stream.as_str();
-            let proved = next.is_proved;
+            let stream = next.stream();
+            let proved = next.is_proved();
             let convert = |decoded| SiteReading { decoded, stream: stream.to_owned(), proved };
             readings.extend(next.decode().into_iter().map(convert));
         }
@@ -165,7 +172,15 @@ pub(crate) async fn prove_waiting(site: &Site) -> Result<(), Error> {
     }
 }
 
-fn line(follower: &LiveFollower, readings: Vec<SiteReading>) -> FeedLine {
+async fn next_message(follower: &mut LocalFollower) -> Result<LocalMessage, LiveError> {
+    loop {
+        if let Some(message) = follower.next().await? {
+            return Ok(message);
+        }
+    }
+}
+
+fn line(follower: &LocalFollower, readings: Vec<SiteReading>) -> FeedLine {
     FeedLine { position: follower.position().to_string(), readings }
 }
 

@@ -1,34 +1,38 @@
-//! Reading service: the one join of the private and the public readings of the site's devices.
+//! Reading service: adds the public readings of the site's devices to the local ones.
 //!
 //! ```text
 //! streams   the streams of a pattern, each with the sources that can have its readings
 //! rows      the readings of such streams by time, for a range of any size
 //! newest    the last readings of one stream, or of each of its series
-//! public    the source for public readings: the ledger
-//! shared    the source for the devices of partners: the site's copies
+//! follow    the new messages of all sources
+//! public    the sensor on the ledger that a name means
 //! ```
 //!
-//! The source for private readings is [`weft_gateway::live`], with the queue and the private store.
+//! [`weft_gateway::local`] has the private and the shared readings, and applies a reader's rights.
 //!
 //! Invariants: each reading has one source, so no sealed batch is a row. Each row says whether it
-//! is proved. No read waits for a commit, or leaves an access receipt, so only logins and the site
-//! itself may call this service.
+//! is proved. The ledger is read with the site's own token, so only logins and the site itself may
+//! call this service.
 
+pub(crate) mod follow;
 mod newest;
 mod public;
 mod rows;
-pub(crate) mod shared;
 mod streams;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use weft_gateway::live::{LiveError, LiveQuery, LiveRow};
+use weft_client::host::ReadRights;
+use weft_gateway::{
+    live::{LiveError, LiveQuery, LiveRow},
+    local::{LocalReadings, LocalStream},
+};
 use weft_sdk::{Error, ErrorKind, site::rows::SiteRow};
 
 pub(crate) use self::{
     newest::newest,
     rows::{READS_MAX, Rows},
-    streams::{Scope, SiteStream, StreamSearch, devices},
+    streams::{Omissions, Scope, SiteStream, StreamSearch, add_ledger_streams, devices},
 };
 use crate::site::Site;
 
@@ -47,11 +51,11 @@ impl From<LiveQuery> for RowQuery {
 }
 
 impl RowQuery {
-    /// Converts private rows of `stream`, and keeps their order.
-    async fn private_rows(
+    /// Converts rows of `stream`, and keeps their order.
+    async fn local_rows(
         &self,
         site: &Site,
-        stream: &str,
+        stream: &LocalStream,
         rows: Vec<LiveRow>,
     ) -> Result<Vec<SiteRow>, Error> {
         let mut positions = BTreeMap::new();
@@ -65,17 +69,23 @@ impl RowQuery {
         }
         let convert = |row: LiveRow| {
             let position = row.batch.and_then(|batch| positions.get(&batch.body).copied());
-            SiteRow { position, ..private_row(stream, &site.gateway, row) }
+            SiteRow { position, ..local_row(stream, &site.gateway, row) }
         };
         Ok(rows.into_iter().map(convert).collect())
     }
 }
 
-fn private_row(stream: &str, gateway: &str, row: LiveRow) -> SiteRow {
+/// The private and the shared readings, for a login.
+pub(crate) fn local(site: &Site) -> Result<LocalReadings, Error> {
+    let own = site.parts()?.live.clone();
+    Ok(LocalReadings::new(own, site.received.copies.clone(), ReadRights::LOGIN))
+}
+
+fn local_row(stream: &LocalStream, gateway: &str, row: LiveRow) -> SiteRow {
     SiteRow {
         decoded: row.decoded,
-        stream: stream.to_owned(),
-        issuer: gateway.to_owned(),
+        stream: stream.name().to_owned(),
+        issuer: stream.shared().map_or(gateway, |device| &device.issuer).to_owned(),
         private: true,
         proved: row.is_proved,
         cut: row.batch.is_some_and(|batch| batch.is_cut),

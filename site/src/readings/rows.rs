@@ -13,14 +13,20 @@ use std::{
 };
 
 use tokio::{sync::OwnedSemaphorePermit, task::spawn_blocking, time::timeout};
-use weft_gateway::live::{LiveError, LivePart, LiveRow};
+use weft_gateway::{
+    live::{LiveError, LivePart, LiveRow},
+    local::LocalStream,
+};
 use weft_sdk::{
     Error, ErrorKind,
-    query::sorter::{Sorter, decoded_bytes},
+    query::{
+        public_part::PublicPages,
+        sorter::{Sorter, decoded_bytes},
+    },
     site::rows::{SiteRow, StreamState},
 };
 
-use super::{RowQuery, SiteStream, failure, newest, private_row, public::PublicPages};
+use super::{RowQuery, SiteStream, failure, local, local_row, newest};
 use crate::site::Site;
 
 /// Number of reads that are open at the same time, because each one has a sorter.
@@ -42,8 +48,7 @@ struct SharedSorter(Arc<Mutex<Sorter<RowKey, SiteRow>>>);
 
 /// Rows of one stream that are not loaded yet.
 enum Part {
-    Private(LivePart),
-    Shared(LivePart),
+    Local(LocalStream, LivePart),
     Public(Box<PublicPages>),
 }
 
@@ -97,31 +102,38 @@ impl Rows {
         self.take_due().await.map(Some)
     }
 
+    /// Returns [`Self::pruned_before`] ahead of the first page. Loads the first public part.
+    pub(crate) async fn find_pruning(&mut self) -> Result<Option<u64>, Error> {
+        let first = self.parts.iter().find(|(_, (_, part))| matches!(part, Part::Public(_)));
+        if let Some(key) = first.map(|(key, _)| *key)
+            && let Some((stream, part)) = self.parts.remove(&key)
+        {
+            self.load(stream, part).await?;
+        }
+        Ok(self.pruned_before)
+    }
+
     async fn add_stream(&mut self, stream: SiteStream) -> Result<(), Error> {
         let number = self.streams.len();
         let mut state = StreamState { name: stream.name.clone(), ..StreamState::default() };
-        if stream.has_private {
+        if let Some(stream) = &stream.local {
             let sorter = self.sorter.clone();
-            let name = stream.name.clone();
+            let queued = stream.clone();
             let gateway = self.site.gateway.clone();
             let add_queued = move |row: LiveRow| {
-                let added = sorter.push(number, row.position, private_row(&name, &gateway, row));
+                let added = sorter.push(number, row.position, local_row(&queued, &gateway, row));
                 added.map_err(|error| LiveError::Unavailable(cannot_sort(&error).to_string()))
             };
-            let live = &self.site.parts()?.live;
-            let outline = live.outline(&stream.name, &self.query.selection, add_queued).await;
+            let outline =
+                local(&self.site)?.outline(stream, &self.query.selection, add_queued).await;
             let outline = outline.map_err(failure)?;
             state.has_batches = outline.has_chunks;
             state.has_unproved = outline.has_unproved;
             state.erased.extend(outline.erased.iter().map(|span| (span.start, span.end)));
             state.lost.extend(outline.lost.iter().map(|chunks| (chunks.start, chunks.end)));
-            outline.parts.into_iter().for_each(|part| self.add_part(number, Part::Private(part)));
-        }
-        if stream.is_shared {
-            let outline = self.site.received.copies.outline(&stream.name, &self.query.selection);
-            let outline = outline.await.map_err(failure)?;
-            state.erased.extend(outline.erased.iter().map(|span| (span.start, span.end)));
-            outline.parts.into_iter().for_each(|part| self.add_part(number, Part::Shared(part)));
+            for part in outline.parts {
+                self.add_part(number, Part::Local(stream.clone(), part));
+            }
         }
         self.streams.push(state);
 
@@ -129,15 +141,15 @@ impl Rows {
             let rows = newest(&self.site, &stream, &self.query).await?;
             self.sort(number, rows.into_iter().map(|row| (0, row)).collect()).await?;
         } else if let Some(source) = &stream.public {
-            let pages = source.pages(&stream.name, &self.query.selection);
-            self.add_part(number, Part::Public(Box::new(pages)));
+            let public = source.part(&self.site, &stream.name, &self.query.selection).await?;
+            self.add_part(number, Part::Public(Box::new(public.pages())));
         }
         Ok(())
     }
 
     fn add_part(&mut self, stream: usize, part: Part) {
         let earliest = match &part {
-            Part::Private(part) | Part::Shared(part) => part.earliest,
+            Part::Local(_, part) => part.earliest,
             Part::Public(pages) if pages.has_more => pages.earliest,
             Part::Public(_) => return,
         };
@@ -147,32 +159,23 @@ impl Rows {
 
     /// Sorts the first rows of `part` in, and keeps its rest.
     async fn load(&mut self, stream: usize, part: Part) -> Result<(), Error> {
-        let Self { site, query, streams, .. } = &*self;
+        let Self { site, query, .. } = &*self;
         match part {
-            Part::Private(part) => {
-                let loaded = site.parts()?.live.load(part, &query.selection).await;
+            Part::Local(of, part) => {
+                let loaded = local(site)?.load(&of, part, &query.selection).await;
                 let loaded = loaded.map_err(failure)?;
                 let places = Vec::from_iter(loaded.rows.iter().map(|row| row.position + 1));
-                let name = &streams.get(stream).expect("each part has a stream").name;
-                let rows = query.private_rows(site, name, loaded.rows).await?;
+                let rows = query.local_rows(site, &of, loaded.rows).await?;
                 if let Some(rest) = loaded.rest {
-                    self.add_part(stream, Part::Private(rest));
+                    self.add_part(stream, Part::Local(of, rest));
                 }
                 self.sort(stream, places.into_iter().zip(rows).collect()).await
             }
-            Part::Shared(part) => {
-                let name = &streams.get(stream).expect("each part has a stream").name;
-                let loaded = super::shared::load(site, name, part, &query.selection).await?;
-                if let Some(rest) = loaded.rest {
-                    self.add_part(stream, Part::Shared(rest));
-                }
-                self.sort(stream, loaded.rows).await
-            }
             Part::Public(mut pages) => {
-                let rows = pages.next(site).await?;
+                let rows = pages.next_page().await?;
                 self.pruned_before = self.pruned_before.max(pages.pruned_before);
                 self.add_part(stream, Part::Public(pages));
-                self.sort(stream, rows.into_iter().map(|row| (0, row)).collect()).await
+                self.sort(stream, rows.into_iter().map(|row| (0, row.into())).collect()).await
             }
         }
     }

@@ -1,21 +1,29 @@
 //! Streams: finds the streams of the site's devices, and the sources of each.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    vec,
+};
 
-use weft_client::host::{FinalReading, StreamFilter};
+use weft_client::host::{
+    FinalReading, NameScope, Resolution, StreamFilter, StreamPattern, StreamSummary,
+};
+use weft_gateway::local::LocalStream;
 use weft_registry::DeviceRecord;
-use weft_sdk::Error;
+use weft_sdk::{Error, query::is_sealed};
 
-use super::{failure, public::PublicSource};
+use super::{failure, local, public::PublicSource};
 use crate::{api::devices::records, site::Site};
 
-/// A stream of a device of the site.
-#[derive(Clone)]
+/// A stream, with the sources that can have its readings.
+#[derive(Clone, Default)]
 pub(crate) struct SiteStream {
     pub(crate) name: String,
     pub(crate) has_private: bool,
     /// Whether the device is that of a partner. The stream then has no other source.
     pub(crate) is_shared: bool,
+    /// `None` if the stream has only public readings.
+    pub(crate) local: Option<LocalStream>,
     /// `None` if the device has always been private.
     pub(super) public: Option<PublicSource>,
     /// The newest public reading, if the list of the node has shown it.
@@ -24,10 +32,19 @@ pub(crate) struct SiteStream {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Scope {
-    /// The streams that have private readings. Such a search needs no node.
-    Private,
-    /// Also those that have only public ones, and those of a partner that the filter names.
+    /// The streams that have private readings, and those of a partner that the filter names. Such a
+    /// search needs no node.
+    Local,
+    /// Also those that have only public ones.
     Devices,
+}
+
+/// Numbers of the streams of the ledger in which a name omits readings.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Omissions {
+    pub(crate) with_other_issuers: u64,
+    /// These streams are omitted whole.
+    pub(crate) ambiguous: u64,
 }
 
 pub(crate) struct StreamSearch<'a> {
@@ -40,6 +57,15 @@ pub(crate) struct StreamSearch<'a> {
     /// Only later names are found, and of them the first `limit`.
     pub(crate) after: &'a str,
     pub(crate) limit: usize,
+}
+
+/// The streams that the node lists, page by page.
+struct StreamList {
+    scope: NameScope,
+    pattern: StreamPattern,
+    page: vec::IntoIter<StreamSummary>,
+    /// The name after which the next page begins; `None` after the last page.
+    after: Option<String>,
 }
 
 /// The devices whose streams `filter` can match, also removed ones.
@@ -55,6 +81,36 @@ pub(crate) async fn devices(
         start.starts_with(prefix) || prefix.starts_with(&start)
     });
     Ok(devices)
+}
+
+/// Adds the other streams of the ledger that `filter` selects to those of the site's devices.
+pub(crate) async fn add_ledger_streams(
+    site: &Site,
+    filter: &StreamFilter,
+    streams: &mut Vec<SiteStream>,
+) -> Result<Omissions, Error> {
+    let own = BTreeSet::from_iter(streams.iter().map(|stream| stream.name.clone()));
+    let mut omissions = Omissions::default();
+    let mut list = StreamList::new(NameScope::default(), filter, "");
+    while let Some(StreamSummary { name, resolution, .. }) = list.next(site).await? {
+        // Any account can post under the name of a shared device.
+        if !filter.matches(&name) || site.received.copies.device_of(&name).is_some() {
+            continue;
+        }
+        let is_own = own.contains(&name);
+        if !is_own && resolution.as_ref().is_some_and(Resolution::is_ambiguous) {
+            omissions.ambiguous += 1;
+            continue;
+        }
+        omissions.with_other_issuers +=
+            u64::from(resolution.is_some_and(|it| it.other_issuers > 0));
+        if !is_own {
+            let public = Some(PublicSource::Ledger);
+            streams.push(SiteStream { name, public, ..SiteStream::default() });
+        }
+    }
+    streams.sort_by(|a, b| a.name.cmp(&b.name));
+    Ok(omissions)
 }
 
 impl SiteStream {
@@ -73,33 +129,32 @@ impl<'a> StreamSearch<'a> {
     /// Returns the streams, sorted by name.
     pub(crate) async fn run(&self, site: &Site) -> Result<Vec<SiteStream>, Error> {
         let devices = BTreeMap::from_iter(self.devices.iter().map(|it| (it.name.as_str(), it)));
+        let is_wanted = |name: &str| name > self.after && (self.is_wanted)(name);
         let select = |name: &str| {
             let device = devices.get(name.split_once('/')?.0)?;
-            if name <= self.after || !self.filter.matches(name) || !(self.is_wanted)(name) {
+            if !self.filter.matches(name) || !is_wanted(name) {
                 return None;
             }
             let public = PublicSource::of(device);
-            Some(SiteStream {
-                name: name.to_owned(),
-                has_private: false,
-                is_shared: false,
-                public,
-                listed: None,
-            })
+            Some(SiteStream { name: name.to_owned(), public, ..SiteStream::default() })
         };
 
         let mut found = BTreeMap::new();
         if self.scope == Scope::Devices {
             let public = self.list_public(site, &select).await?;
             found.extend(public.into_iter().map(|stream| (stream.name.clone(), stream)));
-            let mut shared = super::shared::streams(site, self.filter).await?;
-            shared.retain(|it| it.name.as_str() > self.after && (self.is_wanted)(&it.name));
-            found.extend(shared.into_iter().map(|stream| (stream.name.clone(), stream)));
         }
-        let covering = self.filter.covering();
-        for name in site.parts()?.live.streams(covering.prefix()).await.map_err(failure)? {
-            if let Some(stream) = select(&name) {
-                found.entry(name).or_insert(stream).has_private = true;
+        for local in local(site)?.streams(self.filter).await.map_err(failure)? {
+            let name = local.name().to_owned();
+            let is_shared = local.shared().is_some();
+            let stream = if is_shared && is_wanted(&name) {
+                Some(SiteStream { name: name.clone(), is_shared, ..SiteStream::default() })
+            } else {
+                found.remove(&name).or_else(|| select(&name))
+            };
+            if let Some(stream) = stream {
+                let local = Some(local);
+                found.insert(name, SiteStream { has_private: !is_shared, local, ..stream });
             }
         }
         Ok(found.into_values().take(self.limit).collect())
@@ -114,29 +169,44 @@ impl<'a> StreamSearch<'a> {
         let scope = match *Vec::from_iter(self.devices.iter().filter_map(PublicSource::of)) {
             [] => return Ok(Vec::new()),
             [ref only] => only.scope(site),
-            _ => PublicSource::default().scope(site),
+            _ => PublicSource::Device { address: None }.scope(site),
         };
-        let pattern = self.filter.covering();
-        let mut after = if self.after.is_empty() { None } else { Some(self.after.to_owned()) };
+        let mut list = StreamList::new(scope, self.filter, self.after);
         let mut found = Vec::new();
-        loop {
-            let page = site.node_client().streams_in(&scope, Some(&pattern), after.as_deref());
-            let page = page.await?;
-            for summary in page.streams {
-                if let Some(stream) = select(&summary.name)
-                    && let Some(source) = &stream.public
-                    && let Some(last) = summary.last
-                    && source.has_signed(site, &last, summary.resolution.as_ref()).await?
-                {
-                    let is_sealed = weft_sdk::query::is_sealed(&last.decoded);
-                    let listed = if is_sealed { None } else { Some(last) };
-                    found.push(SiteStream { listed, ..stream });
-                }
+        while found.len() < self.limit
+            && let Some(StreamSummary { name, last, resolution, .. }) = list.next(site).await?
+        {
+            if let Some(stream) = select(&name)
+                && let Some(source) = &stream.public
+                && let Some(last) = last
+                && let Some(signers) = source.signers(site, &name).await?
+                && signers.have_signed(&last, resolution.as_ref())
+            {
+                let listed = if is_sealed(&last.decoded) { None } else { Some(last) };
+                found.push(SiteStream { listed, ..stream });
             }
-            if !page.more || found.len() >= self.limit {
-                return Ok(found);
-            }
-            after = Some(page.next);
         }
+        Ok(found)
+    }
+}
+
+impl StreamList {
+    /// Lists at least the names of `filter` that come after `after`.
+    fn new(scope: NameScope, filter: &StreamFilter, after: &str) -> Self {
+        let page = vec::IntoIter::default();
+        Self { scope, pattern: filter.covering(), page, after: Some(after.to_owned()) }
+    }
+
+    async fn next(&mut self, site: &Site) -> Result<Option<StreamSummary>, Error> {
+        while self.page.len() == 0
+            && let Some(after) = self.after.take()
+        {
+            let after = if after.is_empty() { None } else { Some(after.as_str()) };
+            let page = site.node_client().streams_in(&self.scope, Some(&self.pattern), after);
+            let page = page.await?;
+            self.page = page.streams.into_iter();
+            self.after = if page.more { Some(page.next) } else { None };
+        }
+        Ok(self.page.next())
     }
 }

@@ -1,7 +1,7 @@
 //! Mixed streams: a device that changed between private and public has readings in two places.
 //!
-//! This join serves readers with a Grant, and the owner of a separate gateway. A site joins its own
-//! streams itself.
+//! This module finds out whether a stream has a [public part](super::public_part), for a reader
+//! with a Grant and for the owner of a separate gateway. A site knows that of its own streams.
 //!
 //! Invariant: a query returns both parts, or a note names the omitted one. The registry of the
 //! owner notes each change. Other readers search the ledger for a public reading.
@@ -10,17 +10,10 @@ use weft_client::host::{FinalReading, NameScope, SeriesFilter, TimePage, TimeQue
 use weft_core::time::{Span, Time};
 use weft_registry::DeviceName;
 
-use super::{
-    PAGE_READINGS, Query, is_sealed,
-    newest::{NewestRows, group_of},
-    retry,
-};
+use super::{PAGE_READINGS, Query, is_sealed, public_part::PublicPart};
 use crate::{
-    Error, ErrorKind, Notes, Settings,
-    argument::{SINCE, UNTIL},
-    devices::registry::RegistryAccess,
-    market::bought_file::BoughtFile,
-    private::sorted::SortedReadings,
+    Error, ErrorKind, Notes, Settings, devices::registry::RegistryAccess,
+    market::bought_file::BoughtFile, private::sorted::SortedReadings,
 };
 
 /// The newest readings of one query that has both parts. A query with more fails.
@@ -67,13 +60,14 @@ impl Query {
             ));
             return Ok(Some(opened));
         }
+        let public = self.public_part(&issuer, filter, notes);
         if selection.last.is_some() {
             let private = opened.next_page(usize::MAX)?.readings;
-            let newest = self.merge(private, &issuer, filter, notes).await?;
+            let newest = public.newest_with(&private, |it| &it.decoded, READINGS_MAX).await;
+            let newest = self.unless_refused(newest, notes)?.unwrap_or(private);
             newest.into_iter().try_for_each(|reading| opened.push(reading))?;
         } else {
-            let add = |reading| opened.push(reading);
-            self.visit_public(self.range(&issuer), filter, notes, add).await?;
+            self.visit_public(public, notes, |reading| opened.push(reading)).await?;
         }
         Ok(Some(opened))
     }
@@ -87,7 +81,9 @@ impl Query {
         visit: impl FnMut(FinalReading) -> Result<(), Error>,
     ) -> Result<(), Error> {
         if self.has_public_part(self.has_changed().await, issuer, self.selection.since).await {
-            self.visit_public(self.range(issuer), &SeriesFilter::default(), notes, visit).await?;
+            let mut public = self.public_part(issuer, &SeriesFilter::default(), notes);
+            public.query.last = None;
+            self.visit_public(public, notes, visit).await?;
         }
         Ok(())
     }
@@ -162,75 +158,43 @@ impl Query {
         }
     }
 
-    /// Joins the newest `private` readings of the query with its public ones.
-    async fn merge(
-        &self,
-        private: Vec<FinalReading>,
-        issuer: &str,
-        filter: &SeriesFilter,
-        notes: Notes,
-    ) -> Result<Vec<FinalReading>, Error> {
-        let mut last = self.selection.last;
-        loop {
-            let mut rows = NewestRows::new(self.selection.last);
-            let mut offer = |reading: FinalReading| {
-                if let Some(group) = group_of(filter, &reading.decoded) {
-                    rows.offer(group, reading.decoded.time, reading);
-                }
-                if rows.count() > READINGS_MAX { Err(too_many()) } else { Ok(()) }
-            };
-            private.iter().cloned().try_for_each(&mut offer)?;
-            let query = TimeQuery { last, ..self.range(issuer) };
-            let has_sealed = self.visit_public(query, filter, notes, offer).await?;
-            // The node counts sealed batches among the newest rows, also those of erased readings.
-            let is_short = last.is_some_and(|last| rows.count() < last as usize);
-            if !(has_sealed && is_short) {
-                return Ok(rows.into_rows().collect());
-            }
-            last = None;
+    fn public_part(&self, issuer: &str, filter: &SeriesFilter, notes: Notes) -> PublicPart {
+        PublicPart {
+            node: self.selector.node.clone(),
+            scope: NameScope::default(),
+            stream: self.stream.to_string(),
+            query: TimeQuery { last: self.selection.last, ..self.range(issuer) },
+            filter: filter.clone(),
+            signers: None,
+            outage_notes: Some(notes),
         }
     }
 
-    /// Passes the node's readings of `query` to `visit`. Returns whether it skipped sealed batches.
     async fn visit_public(
         &self,
-        mut query: TimeQuery,
-        filter: &SeriesFilter,
+        public: PublicPart,
         notes: Notes,
         mut visit: impl FnMut(FinalReading) -> Result<(), Error>,
-    ) -> Result<bool, Error> {
-        let node = &self.selector.node;
-        let stream = self.stream.as_str();
-        let scope = NameScope::default();
-        let mut has_sealed = false;
-        loop {
-            let request = || node.readings_of_series(&scope, stream, &query, filter);
-            let page = match retry(true, notes, request).await {
-                Err(error) if error.kind() == ErrorKind::Refused => {
-                    let cause = error.cause();
-                    notes.note(&format!(
-                        "warning: omitted the public readings of {stream}: {cause}"
-                    ));
-                    return Ok(false);
-                }
-                page => page?,
-            };
-            for reading in page.readings {
-                if is_sealed(&reading.decoded) {
-                    has_sealed = true;
-                } else {
-                    visit(reading)?;
-                }
+    ) -> Result<(), Error> {
+        let mut pages = public.pages();
+        while pages.has_more
+            && let Some(page) = self.unless_refused(pages.next_page().await, notes)?
+        {
+            page.into_iter().try_for_each(&mut visit)?;
+        }
+        Ok(())
+    }
+
+    /// A reader can have a Grant without a token for the node, and still gets the private part.
+    fn unless_refused<T>(&self, read: Result<T, Error>, notes: Notes) -> Result<Option<T>, Error> {
+        match read {
+            Err(error) if error.kind() == ErrorKind::Refused => {
+                let stream = &self.stream;
+                let cause = error.cause();
+                notes.note(&format!("warning: omitted the public readings of {stream}: {cause}"));
+                Ok(None)
             }
-            if !page.more {
-                return Ok(has_sealed);
-            }
-            query.after = Some(page.next);
+            read => read.map(Some),
         }
     }
-}
-
-fn too_many() -> Error {
-    Error::usage(format!("the query selects more than {READINGS_MAX} newest readings"))
-        .next(format!("split it with {SINCE} and {UNTIL}"))
 }

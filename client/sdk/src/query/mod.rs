@@ -3,10 +3,11 @@
 pub(crate) mod issuers;
 mod merge;
 mod mixed;
-pub mod newest;
+pub(crate) mod newest;
 mod options;
 pub(crate) mod own_site;
 pub(crate) mod proof;
+pub mod public_part;
 mod search;
 mod selector;
 mod shared;

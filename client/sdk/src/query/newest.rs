@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use weft_client::host::{SeriesFilter, content::Decoded, series::Tags};
 
 /// The newest rows of each group, by time and then by arrival.
-pub struct NewestRows<T> {
+pub(crate) struct NewestRows<T> {
     /// `None` keeps all rows.
     last: Option<u32>,
     groups: BTreeMap<Tags, BTreeMap<(u64, u64), T>>,
@@ -20,11 +20,11 @@ pub(crate) fn group_of(filter: &SeriesFilter, decoded: &Decoded) -> Option<Tags>
 }
 
 impl<T> NewestRows<T> {
-    pub const fn new(last: Option<u32>) -> Self {
+    pub(crate) const fn new(last: Option<u32>) -> Self {
         Self { last, groups: BTreeMap::new(), offered: 0, kept: 0 }
     }
 
-    pub fn offer(&mut self, group: Tags, time_ms: u64, row: T) {
+    pub(crate) fn offer(&mut self, group: Tags, time_ms: u64, row: T) {
         let rows = self.groups.entry(group).or_default();
         self.offered += 1;
         rows.insert((time_ms, self.offered), row);
@@ -35,7 +35,7 @@ impl<T> NewestRows<T> {
         }
     }
 
-    pub const fn count(&self) -> usize {
+    pub(crate) const fn count(&self) -> usize {
         self.kept
     }
 
@@ -45,19 +45,19 @@ impl<T> NewestRows<T> {
             && self.groups.keys().all(Tags::is_empty)
     }
 
-    pub fn has_group(&self, group: &Tags) -> bool {
+    pub(crate) fn has_group(&self, group: &Tags) -> bool {
         self.groups.contains_key(group)
     }
 
     /// The time of the oldest row of a group that has all its rows, in ms.
-    pub fn start_of_full(&self, group: &Tags) -> Option<u64> {
+    pub(crate) fn start_of_full(&self, group: &Tags) -> Option<u64> {
         let rows = self.groups.get(group)?;
         let (time_ms, _) = rows.keys().next()?;
         if rows.len() < self.last? as usize { None } else { Some(*time_ms) }
     }
 
     /// Takes the rows of `group` from `other`, in place of the own ones.
-    pub fn replace_group(&mut self, group: &Tags, mut other: Self) {
+    pub(crate) fn replace_group(&mut self, group: &Tags, mut other: Self) {
         self.kept -= self.groups.remove(group).map_or(0, |rows| rows.len());
         for ((time_ms, _), row) in other.groups.remove(group).unwrap_or_default() {
             self.offer(group.clone(), time_ms, row);
@@ -65,7 +65,7 @@ impl<T> NewestRows<T> {
     }
 
     /// The rows of all groups, the oldest first.
-    pub fn into_rows(self) -> impl Iterator<Item = T> {
+    pub(crate) fn into_rows(self) -> impl Iterator<Item = T> {
         BTreeMap::from_iter(self.groups.into_values().flatten()).into_values()
     }
 }

@@ -1,6 +1,7 @@
 //! Live readings of a site: each private reading once, in each step from the queue to the ledger.
 
 mod index;
+mod local;
 mod points;
 mod readers;
 mod retained;

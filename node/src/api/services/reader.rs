@@ -6,7 +6,7 @@ use std::{
 };
 
 use axum::http::StatusCode;
-use weft_client::host::codes;
+use weft_client::host::{ReadRights, codes};
 
 use super::grant_token::GrantAccess;
 use crate::{
@@ -76,15 +76,20 @@ impl Reader {
             && filter.admits(name, stream)
     }
 
-    /// Whether the client may read a stream that a partner shares with the site. A token must name
-    /// the partner, because its holder can be another company.
-    pub(crate) fn reads_shared(&self, stream: &str) -> bool {
+    /// The readings that the client may get from the gateway of a site.
+    pub(crate) fn local_rights(&self) -> ReadRights {
         match self {
-            Self::Unrestricted => true,
-            Self::Token { scope, .. } => scope.read.iter().any(|pattern| {
-                weft_series::names_partner(pattern.prefix(), stream) && pattern.matches(stream)
-            }),
-            Self::Grant(_) | Self::Unknown(_) => false,
+            Self::Unrestricted => ReadRights::LOGIN,
+            Self::Token { name, scope, filter } => {
+                let mut patterns = scope.read.clone();
+                if scope.all {
+                    patterns.push("*".parse().expect("a valid pattern"));
+                }
+                let name = name.clone();
+                let filter = filter.clone();
+                ReadRights::of_token(patterns, move |stream| filter.admits(&name, stream))
+            }
+            Self::Grant(_) | Self::Unknown(_) => ReadRights::default(),
         }
     }
 

@@ -192,6 +192,11 @@ fn each_way_of_reading_gives_the_recorded_answer() {
         record.read(&format!("read {stream} --count --field t --json"));
     }
     record.read("/v1/readings.csv?stream=mixed/*");
+    for query in
+        ["%23", "%2B/air&last=1&per=series&columns=stream,room,t", "*&at=2026-01-01T00:01Z"]
+    {
+        record.read(&format!("/v1/readings.csv?stream={query}"));
+    }
     let rule = site.value("alarm add warm # --field t --above 3");
     record.add("open alarms of a new rule", &rule["open_count"].to_string());
     let token = site.value("token new dashboard --all")["token"].as_str().unwrap().to_owned();

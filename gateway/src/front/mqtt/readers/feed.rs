@@ -6,13 +6,12 @@
 use std::{
     collections::BTreeSet,
     convert::Infallible,
-    future::pending,
     pin::pin,
     sync::{Arc, Mutex, Weak},
     time::Duration,
 };
 
-use futures_util::StreamExt as _;
+use futures_util::{StreamExt as _, future::try_join_all};
 use tokio::{
     sync::watch,
     task::AbortHandle,
@@ -30,15 +29,11 @@ use super::{
     message::{self, ReadingMessage, TopicForm},
     pending::PendingReadings,
     private::PrivateAccess,
-    shared::{self, SharedAccess},
     subscriber::Subscriber,
 };
 use crate::{
-    front::mqtt::packets::DisconnectReason,
-    live::{LiveFollower, journal_stream},
-    lock::lock,
-    metrics::Metrics,
-    shared::SharedFollower,
+    front::mqtt::packets::DisconnectReason, live::journal_stream, local::LocalFollower, lock::lock,
+    metrics::Metrics, shared::SharedCopies,
 };
 
 /// Time for which the node's answer about a credential is used, and timeout of the next request.
@@ -56,10 +51,9 @@ pub(super) struct Feed {
     pub(super) node: NodeClient,
     pub(super) own: Arc<OwnDevices>,
     pub(super) access: Access,
-    /// Set if the credential opens private streams.
+    /// Set if the credential opens private and shared streams.
     pub(super) private: Option<PrivateAccess>,
-    /// Set at a site.
-    pub(super) shared: Option<SharedAccess>,
+    copies: SharedCopies,
     pub(super) flagged: FlaggedAccess,
     /// Set when the feed ends.
     pub(super) closed: watch::Sender<Option<DisconnectReason>>,
@@ -69,8 +63,9 @@ pub(super) struct Feed {
 
 /// The readings that a feed gets without the node.
 pub(super) struct LocalSources {
-    pub(super) private: Option<(PrivateAccess, LiveFollower)>,
-    pub(super) shared: Option<SharedAccess>,
+    pub(super) private: Option<PrivateAccess>,
+    pub(super) followers: Vec<LocalFollower>,
+    pub(super) copies: SharedCopies,
     pub(super) flagged: FlaggedAccess,
 }
 
@@ -87,25 +82,23 @@ impl FeedHandle {
         own: Arc<OwnDevices>,
         access: Access,
         commit: u64,
-        LocalSources { private, shared, flagged }: LocalSources,
+        LocalSources { private, followers, copies, flagged }: LocalSources,
         metrics: Arc<Metrics>,
     ) -> Self {
         let closed = watch::Sender::new(None);
         let subscribers = Mutex::default();
-        let (private, follower) = private.unzip();
-        let copies = shared.as_ref().map(|shared| shared.follow(None));
         let feed = Arc::new(Feed {
             node,
             own,
             access,
             private,
-            shared,
+            copies,
             flagged,
             closed,
             subscribers,
             metrics,
         });
-        Self { task: tokio::spawn(feed.clone().run(commit, follower, copies)).abort_handle(), feed }
+        Self { task: tokio::spawn(feed.clone().run(commit, followers)).abort_handle(), feed }
     }
 }
 
@@ -138,20 +131,15 @@ impl Feed {
     /// Whether the plain topic of a stream of the ledger belongs to a shared device. Any account
     /// can post under that name.
     pub(super) fn is_reserved(&self, stream: &str, form: &TopicForm) -> bool {
-        form.owner.is_none() && self.shared.as_ref().is_some_and(|it| it.reserves(stream))
+        form.owner.is_none() && self.copies.device_of(stream).is_some()
     }
 
-    async fn run(
-        self: Arc<Self>,
-        commit: u64,
-        private: Option<LiveFollower>,
-        shared: Option<SharedFollower>,
-    ) {
+    async fn run(self: Arc<Self>, commit: u64, followers: Vec<LocalFollower>) {
+        let local = try_join_all(followers.into_iter().map(|it| self.follow_local(it)));
         let reason = tokio::select! {
             () = self.wait_for_revocation() => DisconnectReason::NotAuthorized,
             Err(reason) = self.follow(commit) => reason,
-            Err(reason) = self.follow_private(private) => reason,
-            never = self.follow_shared(shared) => match never {},
+            Err(reason) = local => reason,
         };
         self.closed.send_replace(Some(reason));
     }
@@ -222,29 +210,12 @@ impl Feed {
         Ok(())
     }
 
-    async fn follow_private(
-        &self,
-        follower: Option<LiveFollower>,
-    ) -> Result<Infallible, DisconnectReason> {
-        let Some((private, mut follower)) = self.private.as_ref().zip(follower) else {
-            return pending().await;
-        };
+    async fn follow_local(&self, mut follower: LocalFollower) -> Result<(), DisconnectReason> {
+        let Some(private) = &self.private else { return Ok(()) };
         loop {
-            let reading = follower.next().await?;
-            let Audience { subscribers, wanted } = self.audience(reading.stream.as_str());
+            let Some(reading) = follower.next().await? else { continue };
+            let Audience { subscribers, wanted } = self.audience(reading.stream());
             deliver(&subscribers, private.messages(&reading, wanted).await?);
-        }
-    }
-
-    async fn follow_shared(&self, follower: Option<SharedFollower>) -> Infallible {
-        let Some(mut follower) = follower else { return pending().await };
-        loop {
-            let Some(reading) = shared::next(&mut follower).await else { continue };
-            for subscriber in self.audience(&reading.stream).subscribers {
-                for message in shared::messages(&reading, &subscriber) {
-                    subscriber.enqueue(&Arc::new(message));
-                }
-            }
         }
     }
 
@@ -289,7 +260,7 @@ impl Feed {
 
 fn deliver(subscribers: &[Arc<Subscriber>], messages: Vec<ReadingMessage>) {
     for message in messages.into_iter().map(Arc::new) {
-        let wants = |one: &&Arc<Subscriber>| one.options(&message.topic).is_some();
+        let wants = |one: &&Arc<Subscriber>| one.options(&message).is_some();
         subscribers.iter().filter(wants).for_each(|one| one.enqueue(&message));
     }
 }

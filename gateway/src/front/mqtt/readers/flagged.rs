@@ -6,11 +6,11 @@
 use std::sync::{Arc, Weak};
 
 use tokio::task::spawn_blocking;
-use weft_client::host::{ClientError, SignerCache, StreamPattern, machine_time};
-
-use super::{
-    ReadingMessage, feed::Feed, issuers::Origin, message::TopicForm, opened::OpenedStreams,
+use weft_client::host::{
+    ClientError, ReadRights, SignerCache, StreamOrigin, StreamPattern, machine_time,
 };
+
+use super::{ReadingMessage, feed::Feed, issuers::Origin, message::TopicForm};
 use crate::{
     device::{DeviceDirectory, RetainMode},
     front::mqtt::packets::DisconnectReason,
@@ -30,7 +30,7 @@ pub(crate) struct RetainPolicy {
 pub(super) struct FlaggedAccess {
     pub(super) policy: RetainPolicy,
     /// The streams of which the node opens each reading to the credential.
-    pub(super) opened: OpenedStreams,
+    pub(super) rights: ReadRights,
 }
 
 impl RetainPolicy {
@@ -73,10 +73,12 @@ impl FlaggedAccess {
         after: Option<String>,
     ) -> Result<Option<RetainedStream>, DisconnectReason> {
         let policy = self.policy.clone();
-        let opened = self.opened.clone();
+        let rights = self.rights.clone();
         let read = move |store: &Store| {
             store.next_retained(pattern.prefix(), after.as_deref(), |stream| {
-                pattern.matches(stream) && opened.contains(stream) && policy.follows_flags(stream)
+                pattern.matches(stream)
+                    && rights.opens(stream, StreamOrigin::Own)
+                    && policy.follows_flags(stream)
             })
         };
         self.policy.read(read).await
@@ -98,7 +100,7 @@ pub(super) async fn is_retained(
     feed: &Feed,
     message: Arc<ReadingMessage>,
 ) -> Result<bool, DisconnectReason> {
-    if message.is_shared {
+    if message.origin == StreamOrigin::Shared {
         return Ok(false);
     }
     if !needs_flag(feed, &message).await? {

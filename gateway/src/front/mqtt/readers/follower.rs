@@ -3,15 +3,17 @@
 //! Invariant: the follower has the reader's credential of this connection, so missed readings are
 //! subject to the present rights.
 
-use std::{convert::Infallible, future::pending, sync::Arc};
+use std::{convert::Infallible, mem, sync::Arc};
 
+use futures_util::future::try_join_all;
 use tokio::sync::mpsc;
 use weft_client::host::{
     ClientError, FeedEvent, FinalFeed, FinalReadings, LedgerCursor, NodeClient, SignerCache,
+    StreamOrigin,
 };
 
-use super::{ReadingMessage, feed::Feed, issuers::Origin, message, shared, subscriber::Subscriber};
-use crate::{front::mqtt::packets::DisconnectReason, live::LiveFollower, shared::SharedFollower};
+use super::{ReadingMessage, feed::Feed, issuers::Origin, message, subscriber::Subscriber};
+use crate::{front::mqtt::packets::DisconnectReason, local::LocalFollower};
 
 /// Maximum steps that wait for the session.
 const STEPS_MAX: usize = 64;
@@ -27,8 +29,13 @@ pub(super) struct Step {
 #[derive(Clone, Copy)]
 pub(super) enum Place {
     Ledger(LedgerCursor),
-    Private(u64),
-    Shared(u64),
+    Local(StreamOrigin, u64),
+}
+
+impl Place {
+    pub(super) const fn of(follower: &LocalFollower) -> Self {
+        Self::Local(follower.origin(), follower.position())
+    }
 }
 
 pub(super) struct Follower {
@@ -36,10 +43,8 @@ pub(super) struct Follower {
     start: LedgerCursor,
     issuers: SignerCache,
     steps: mpsc::Sender<Step>,
-    /// Set if the session gets private readings.
-    pub(super) private: Option<LiveFollower>,
-    /// Set at a site.
-    pub(super) shared: Option<SharedFollower>,
+    /// Empty unless the session gets private and shared readings.
+    pub(super) local: Vec<LocalFollower>,
 }
 
 impl Follower {
@@ -51,7 +56,7 @@ impl Follower {
         let events = node.final_feed(None, None, start.feed_position()).await?;
         let (steps, receiver) = mpsc::channel(STEPS_MAX);
         let issuers = SignerCache::default();
-        Ok((Self { events, start, issuers, steps, private: None, shared: None }, receiver))
+        Ok((Self { events, start, issuers, steps, local: Vec::new() }, receiver))
     }
 
     /// Passes on the messages of `subscriber` until the node refuses for good.
@@ -60,13 +65,12 @@ impl Follower {
         feed: &Feed,
         subscriber: &Subscriber,
     ) -> Result<Infallible, DisconnectReason> {
-        let private = self.private.take();
-        let copies = self.shared.take();
         let steps = self.steps.clone();
+        let local = mem::take(&mut self.local).into_iter();
+        let local = try_join_all(local.map(|it| follow_local(it, feed, subscriber, &steps)));
         tokio::select! {
             ended = self.follow_ledger(feed, subscriber) => ended,
-            ended = follow_private(private, feed, subscriber, &steps) => ended,
-            ended = shared::follow_for_session(copies, subscriber, &steps) => ended,
+            Err(reason) = local => Err(reason),
         }
     }
 
@@ -110,7 +114,7 @@ impl Follower {
                 continue;
             }
             let mut messages = ReadingMessage::all_of(&stream, &issuer, reading, &forms);
-            messages.retain(|message| subscriber.options(&message.topic).is_some());
+            messages.retain(|message| subscriber.options(message).is_some());
             // A reading can have several topics, and is complete with the last one.
             let count = messages.len();
             for (sent, message) in (1..).zip(messages) {
@@ -123,32 +127,30 @@ impl Follower {
     }
 }
 
-async fn follow_private(
-    follower: Option<LiveFollower>,
+async fn follow_local(
+    mut follower: LocalFollower,
     feed: &Feed,
     subscriber: &Subscriber,
     steps: &mpsc::Sender<Step>,
-) -> Result<Infallible, DisconnectReason> {
-    let Some((private, mut follower)) = feed.private.as_ref().zip(follower) else {
-        return pending().await;
-    };
+) -> Result<(), DisconnectReason> {
+    let Some(private) = &feed.private else { return Ok(()) };
     loop {
-        let before = Place::Private(follower.position());
+        let before = Place::of(&follower);
         let mut messages = Vec::new();
-        if let Some(reading) = follower.next_or_progress().await? {
-            let wanted = subscriber.forms(&message::topic(reading.stream.as_str()));
+        if let Some(reading) = follower.next().await? {
+            let wanted = subscriber.forms(&message::topic(reading.stream()));
             messages = private.messages(&reading, wanted).await?;
-            messages.retain(|message| subscriber.options(&message.topic).is_some());
+            messages.retain(|message| subscriber.options(message).is_some());
         }
         // A reading can have several messages, and is complete with the last one.
         let last = messages.pop().map(Arc::new);
         for message in messages {
             send(steps, Step { message: Some(Arc::new(message)), after: before }).await?;
         }
-        send(steps, Step { message: last, after: Place::Private(follower.position()) }).await?;
+        send(steps, Step { message: last, after: Place::of(&follower) }).await?;
     }
 }
 
-pub(super) async fn send(steps: &mpsc::Sender<Step>, step: Step) -> Result<(), DisconnectReason> {
+async fn send(steps: &mpsc::Sender<Step>, step: Step) -> Result<(), DisconnectReason> {
     steps.send(step).await.map_err(|_| DisconnectReason::Unavailable)
 }

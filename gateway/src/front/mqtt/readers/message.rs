@@ -6,7 +6,7 @@
 use bytes::Bytes;
 use data_encoding::HEXUPPER;
 use weft_client::host::{
-    Reading, StreamPattern,
+    Reading, StreamOrigin, StreamPattern,
     content::{CommitClock, Decoded, decode_final},
     machine_time,
     time_text::{self, TimeZone},
@@ -57,8 +57,7 @@ pub(in crate::front::mqtt) struct ReadingMessage {
     pub(super) issuer: String,
     /// The message of a live private reading.
     pub(super) private_id: Option<MessageId>,
-    /// Whether a partner has shared the reading.
-    pub(super) is_shared: bool,
+    pub(super) origin: StreamOrigin,
 }
 
 impl ReadingMessage {
@@ -74,7 +73,7 @@ impl ReadingMessage {
             stream: stream.to_owned(),
             issuer: issuer.to_owned(),
             private_id: None,
-            is_shared: false,
+            origin: StreamOrigin::Own,
         }
     }
 

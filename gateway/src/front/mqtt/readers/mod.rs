@@ -18,13 +18,11 @@ mod flagged;
 mod follower;
 mod issuers;
 mod message;
-mod opened;
 mod pending;
 mod private;
 mod retained;
 mod send_window;
 pub(super) mod session;
-mod shared;
 mod stored_session;
 mod subscriber;
 
@@ -35,16 +33,14 @@ use std::{
 };
 
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard, Semaphore, SemaphorePermit};
-use weft_client::host::{self, Access, ClientError, NodeClient};
+use weft_client::host::{self, Access, ClientError, NodeClient, ReadRights};
 use weft_durable::OpenFiles;
 
 pub(super) use self::message::ReadingMessage;
 use self::{
     feed::{FeedHandle, LocalSources},
     flagged::FlaggedAccess,
-    opened::OpenedStreams,
     private::PrivateAccess,
-    shared::SharedAccess,
     subscriber::Subscriber,
 };
 pub(crate) use self::{flagged::RetainPolicy, issuers::OwnDevices};
@@ -52,7 +48,8 @@ use super::packets::{Connect, DisconnectReason};
 use crate::{
     config::AnonymousReaders,
     hosted::DeviceRights,
-    live::{LiveFollower, LiveReadings},
+    live::LiveReadings,
+    local::LocalReadings,
     lock::lock,
     metrics::Metrics,
     queue::ReaderKey,
@@ -103,7 +100,7 @@ pub(crate) struct Readers {
     own: Arc<OwnDevices>,
     /// Set if reader tokens open private streams.
     live: Option<LiveReadings>,
-    shared: Option<SharedCopies>,
+    shared: SharedCopies,
     rights: Option<Arc<dyn DeviceRights>>,
     retain: RetainPolicy,
     anonymous: AnonymousReaders,
@@ -127,7 +124,7 @@ impl Readers {
             node: node.clone(),
             own: Arc::new(own),
             live,
-            shared: None,
+            shared: SharedCopies::default(),
             rights: None,
             retain,
             anonymous,
@@ -143,7 +140,7 @@ impl Readers {
         Self { rights, ..self }
     }
 
-    pub(crate) fn with_shared(self, shared: Option<SharedCopies>) -> Self {
+    pub(crate) fn with_shared(self, shared: SharedCopies) -> Self {
         Self { shared, ..self }
     }
 
@@ -192,7 +189,14 @@ impl Readers {
             return Err(Refusal::Login);
         }
         let commit = node.status().await.map_err(|error| refusal(&error))?.finality.committed;
-        let private = self.open_private(&credential, &node, &access).await?;
+        let rights = self.rights_of(&credential, &access);
+        let mut private = None;
+        let mut followers = Vec::new();
+        if let Some(local) = self.local_readings(&credential, &access, &rights) {
+            let issuer = self.own.issuer(&node).await.map_err(|error| refusal(&error))?;
+            let opened = private.insert(PrivateAccess::new(local, node.clone(), issuer));
+            followers = opened.follow(None).await.map_err(|_| UNAVAILABLE)?;
+        }
         let mut feeds = lock(&self.feeds);
         feeds.retain(|_, feed| feed.strong_count() > 0);
         let running = feeds.get(&credential).and_then(Weak::upgrade);
@@ -203,41 +207,44 @@ impl Readers {
             return Err(UNAVAILABLE);
         }
         let own = self.own.clone();
-        let opened = match &credential {
-            // A grant token opens only a part of the readings of its streams.
-            Credential::Token(token) if !PrivateAccess::is_for(token, &access) => {
-                OpenedStreams::default()
-            }
-            _ => OpenedStreams::new(&access, self.rights.clone()),
-        };
-        let flagged = FlaggedAccess { policy: self.retain.clone(), opened };
-        let token = private.is_some().then_some(&access);
-        let shared = self.shared.clone().map(|copies| SharedAccess::new(copies, token));
-        let sources = LocalSources { private, shared, flagged };
+        let flagged = FlaggedAccess { policy: self.retain.clone(), rights };
+        let sources = LocalSources { private, followers, copies: self.shared.clone(), flagged };
         let handle = FeedHandle::start(node, own, access, commit, sources, self.metrics.clone());
         let handle = Arc::new(handle);
         feeds.insert(credential, Arc::downgrade(&handle));
         Ok((handle, slot))
     }
 
-    /// Returns the access of a reader token to private streams, and their readings from now on.
-    async fn open_private(
+    /// The streams of which the node opens each reading to a credential.
+    fn rights_of(&self, credential: &Credential, access: &Access) -> ReadRights {
+        if matches!(credential, Credential::Token(token) if is_grant_token(token, access)) {
+            return ReadRights::default();
+        }
+        let narrowed = access.name.clone().zip(self.rights.clone());
+        ReadRights::of_token(access.read.clone(), move |stream| {
+            narrowed.as_ref().is_none_or(|(token, rights)| rights.token_opens(token, stream))
+        })
+    }
+
+    /// `None` unless a site has accepted the credential as a reader token.
+    fn local_readings(
         &self,
         credential: &Credential,
-        node: &NodeClient,
         access: &Access,
-    ) -> Result<Option<(PrivateAccess, LiveFollower)>, Refusal> {
-        let Some(live) = &self.live else { return Ok(None) };
-        let Credential::Token(token) = credential else { return Ok(None) };
-        if !PrivateAccess::is_for(token, access) {
-            return Ok(None);
+        rights: &ReadRights,
+    ) -> Option<LocalReadings> {
+        match credential {
+            Credential::Token(token) if !is_grant_token(token, access) => {
+                Some(LocalReadings::new(self.live.clone()?, self.shared.clone(), rights.clone()))
+            }
+            _ => None,
         }
-        let issuer = self.own.issuer(node).await.map_err(|error| refusal(&error))?;
-        let opened = OpenedStreams::new(access, self.rights.clone());
-        let private = PrivateAccess::new(live.clone(), node.clone(), issuer, opened);
-        let follower = private.follow(None, None).await.map_err(|_| UNAVAILABLE)?;
-        Ok(Some((private, follower)))
     }
+}
+
+/// A grant token opens only a part of the readings of its streams. The node gives it another name.
+fn is_grant_token(token: &str, access: &Access) -> bool {
+    !access.all && token.split_once('.').map(|(name, _)| name) != access.name.as_deref()
 }
 
 fn refusal(error: &ClientError) -> Refusal {

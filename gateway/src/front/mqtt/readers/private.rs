@@ -1,7 +1,9 @@
-//! Private readings for one reader token of a site: the streams that it opens, and their messages.
+//! Private and shared readings for one reader token of a site, as messages of MQTT.
 //!
 //! Invariant: only a reader token that the node has accepted gets this access, and only for the
 //! patterns that the node has stated. The feed of the token ends when that answer changes.
+//!
+//! No shared message is retained, because a copy does not know which ones had the flag RETAIN.
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -10,19 +12,20 @@ use std::{
     time::{Duration, Instant},
 };
 
-use weft_client::host::{Access, ClientError, NodeClient, StreamPattern, content::Decoded};
+use weft_client::host::{ClientError, NodeClient, StreamOrigin, StreamPattern, content::Decoded};
 use weft_core::{device::AccountRef, tx::ContentType};
 
 use super::{
     ReadingMessage,
     message::{self, TopicForm},
-    opened::OpenedStreams,
     subscriber::Subscriber,
 };
 use crate::{
     front::mqtt::packets::DisconnectReason,
-    live::{LiveError, LiveFollower, LiveQuery, LiveReading, LiveReadings, LiveRow},
+    live::{LiveError, LiveQuery, LiveRow},
+    local::{LocalFollower, LocalMessage, LocalReadings},
     lock::lock,
+    queue::ReaderProgress,
     upload::MessageId,
 };
 
@@ -31,12 +34,11 @@ const FOUND_PERIOD: Duration = Duration::from_secs(60);
 const MISSING_PERIOD: Duration = Duration::from_secs(2);
 
 pub(super) struct PrivateAccess {
-    live: LiveReadings,
+    local: LocalReadings,
     /// Client with the token.
     node: NodeClient,
     /// Address of the gateway's account.
     issuer: String,
-    opened: OpenedStreams,
     owners: Mutex<HashMap<String, PublishedDevices>>,
 }
 
@@ -47,55 +49,52 @@ struct PublishedDevices {
 }
 
 impl PrivateAccess {
-    /// Whether the node has accepted `token` as a reader token. A grant token has another name.
-    pub(super) fn is_for(token: &str, access: &Access) -> bool {
-        access.all || token.split_once('.').map(|(name, _)| name) == access.name.as_deref()
+    pub(super) fn new(local: LocalReadings, node: NodeClient, issuer: String) -> Self {
+        Self { local, node, issuer, owners: Mutex::default() }
     }
 
-    pub(super) fn new(
-        live: LiveReadings,
-        node: NodeClient,
-        issuer: String,
-        opened: OpenedStreams,
-    ) -> Self {
-        Self { live, node, issuer, opened, owners: Mutex::default() }
-    }
-
-    /// Follows the streams that the token opens, and that `subscriber` has subscribed to, if given.
+    /// Follows the streams of a stored session from its progress, or else all streams from now on.
     pub(super) async fn follow(
         &self,
-        after: Option<u64>,
-        subscriber: Option<&Arc<Subscriber>>,
-    ) -> Result<LiveFollower, LiveError> {
-        let opened = self.opened.clone();
+        session: Option<(&Arc<Subscriber>, &ReaderProgress)>,
+    ) -> Result<Vec<LocalFollower>, LiveError> {
+        let (subscriber, progress) = session.unzip();
         let subscriber = subscriber.map(Arc::downgrade);
         let wants = move |stream: &str| {
             let is_subscribed = |it: Arc<Subscriber>| !it.forms(&message::topic(stream)).is_empty();
-            opened.contains(stream)
-                && subscriber.as_ref().is_none_or(|it| it.upgrade().is_some_and(is_subscribed))
+            subscriber.as_ref().is_none_or(|it| it.upgrade().is_some_and(is_subscribed))
         };
-        self.live.follow(after, Arc::new(wants)).await
+        let own = progress.and_then(|progress| progress.live);
+        let shared = progress.and_then(|progress| progress.shared);
+        Ok(vec![
+            self.local.follow(StreamOrigin::Own, own, wants.clone()).await?,
+            self.local.follow(StreamOrigin::Shared, shared, wants).await?,
+        ])
     }
 
     /// Whether a record of the ledger is the batch of readings that this reader gets itself.
     pub(super) fn is_own_batch(&self, stream: &str, issuer: &str, content_type: u16) -> bool {
         ContentType(content_type) == ContentType::SEALED_BATCH
             && issuer == self.issuer
-            && self.live.claimed(stream).is_some()
+            && self.local.own.claimed(stream).is_some()
     }
 
     /// Whether new readings of `stream` are private.
     pub(super) fn is_private(&self, stream: &str) -> bool {
-        self.live.is_private(stream)
+        self.local.own.is_private(stream)
     }
 
     /// Returns the messages of a reading, under those of the `wanted` forms that mean its device.
     pub(super) async fn messages(
         &self,
-        reading: &LiveReading,
+        reading: &LocalMessage,
         wanted: BTreeSet<TopicForm>,
     ) -> Result<Vec<ReadingMessage>, ClientError> {
-        let stream = reading.stream.as_str();
+        let stream = reading.stream();
+        let (issuer, private_id) = match reading {
+            LocalMessage::Own(own) => (&self.issuer, Some(MessageId(own.message - 1))),
+            LocalMessage::Shared(shared) => (&shared.device.issuer, None),
+        };
         let mut forms = Vec::new();
         for form in wanted {
             if self.has_form(stream, &form).await? {
@@ -103,10 +102,10 @@ impl PrivateAccess {
             }
         }
         let rows = if forms.is_empty() { Vec::new() } else { reading.decode() };
-        let convert = |decoded| self.messages_of(stream, decoded, reading.is_proved, &forms);
+        let convert = |row| messages_of(stream, issuer, row, reading.is_proved(), &forms);
         let messages = rows.into_iter().flat_map(convert);
-        let private_id = Some(MessageId(reading.message - 1));
-        Ok(messages.map(|message| ReadingMessage { private_id, ..message }).collect())
+        let origin = reading.origin();
+        Ok(messages.map(|message| ReadingMessage { private_id, origin, ..message }).collect())
     }
 
     /// Returns the private streams of `pattern` that have topics of this `form`.
@@ -116,12 +115,9 @@ impl PrivateAccess {
         form: &TopicForm,
     ) -> Result<Vec<String>, DisconnectReason> {
         let mut streams = Vec::new();
-        for stream in self.live.streams(pattern.prefix()).await? {
-            if pattern.matches(&stream)
-                && self.opened.contains(&stream)
-                && self.has_form(&stream, form).await?
-            {
-                streams.push(stream);
+        for stream in self.local.own_streams(pattern).await? {
+            if self.has_form(stream.name(), form).await? {
+                streams.push(stream.name().to_owned());
             }
         }
         Ok(streams)
@@ -133,10 +129,12 @@ impl PrivateAccess {
         stream: &str,
         form: &TopicForm,
     ) -> Result<Vec<ReadingMessage>, LiveError> {
+        let Some(opened) = self.local.own_stream(stream) else { return Ok(Vec::new()) };
         let query = LiveQuery { last: Some(1), per_series: form.has_tags, ..LiveQuery::default() };
-        let rows = skip_unreadable(stream, self.live.read(stream, query).await)?.rows;
+        let rows = skip_unreadable(stream, self.local.read(&opened, query).await)?.rows;
         let forms = [form.clone()];
-        let convert = |row: LiveRow| self.messages_of(stream, row.decoded, row.is_proved, &forms);
+        let convert =
+            |row: LiveRow| messages_of(stream, &self.issuer, row.decoded, row.is_proved, &forms);
         Ok(rows.into_iter().rev().flat_map(convert).collect())
     }
 
@@ -148,36 +146,23 @@ impl PrivateAccess {
         part: u16,
         form: &TopicForm,
     ) -> Result<Option<ReadingMessage>, DisconnectReason> {
-        if !self.opened.contains(stream) || !self.has_form(stream, form).await? {
+        if self.local.own_stream(stream).is_none() || !self.has_form(stream, form).await? {
             return Ok(None);
         }
-        let Some(reading) = skip_unreadable(stream, self.live.message(stream, number).await)?
+        let Some(reading) = skip_unreadable(stream, self.local.own.message(stream, number).await)?
         else {
             return Ok(None);
         };
         let decoded = reading.decode().into_iter().find(|decoded| decoded.part == part);
         let forms = slice::from_ref(form);
-        Ok(decoded.and_then(|it| self.messages_of(stream, it, reading.is_proved, forms).pop()))
-    }
-
-    fn messages_of(
-        &self,
-        stream: &str,
-        decoded: Decoded,
-        is_proved: bool,
-        forms: &[TopicForm],
-    ) -> Vec<ReadingMessage> {
-        let mut messages = ReadingMessage::all_of(stream, &self.issuer, decoded, forms);
-        for message in &mut messages {
-            message.properties.push(("proved", is_proved.to_string()));
-        }
-        messages
+        Ok(decoded
+            .and_then(|it| messages_of(stream, &self.issuer, it, reading.is_proved, forms).pop()))
     }
 
     /// Whether the owner of `form`, if it has one, has published the device of `stream`.
     async fn has_form(&self, stream: &str, form: &TopicForm) -> Result<bool, ClientError> {
         let Some(owner) = &form.owner else { return Ok(true) };
-        let Some((claimed, (name, _))) = self.live.claimed(stream).zip(stream.split_once('/'))
+        let Some((claimed, (name, _))) = self.local.own.claimed(stream).zip(stream.split_once('/'))
         else {
             return Ok(false);
         };
@@ -196,6 +181,20 @@ impl PrivateAccess {
         owners.insert(owner.clone(), PublishedDevices { read: Instant::now(), devices });
         Ok(is_found)
     }
+}
+
+fn messages_of(
+    stream: &str,
+    issuer: &str,
+    decoded: Decoded,
+    is_proved: bool,
+    forms: &[TopicForm],
+) -> Vec<ReadingMessage> {
+    let mut messages = ReadingMessage::all_of(stream, issuer, decoded, forms);
+    for message in &mut messages {
+        message.properties.push(("proved", is_proved.to_string()));
+    }
+    messages
 }
 
 /// One stream must not keep a reader from the retained values of all others.

@@ -5,6 +5,8 @@
 
 use std::{collections::VecDeque, num::NonZeroU16};
 
+use weft_client::host::StreamOrigin;
+
 use super::follower::Place;
 use crate::queue::ReaderProgress;
 
@@ -42,8 +44,8 @@ impl SendWindow {
     pub(super) fn advance(&mut self, place: Place) {
         match place {
             Place::Ledger(cursor) => self.next.cursor = self.next.cursor.max(cursor),
-            Place::Private(position) => self.next.live = Some(position),
-            Place::Shared(position) => self.next.shared = Some(position),
+            Place::Local(StreamOrigin::Own, position) => self.next.live = Some(position),
+            Place::Local(StreamOrigin::Shared, position) => self.next.shared = Some(position),
         }
     }
 

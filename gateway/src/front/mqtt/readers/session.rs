@@ -150,7 +150,7 @@ async fn live_options(
     subscriber: &Subscriber,
     message: &Arc<ReadingMessage>,
 ) -> Result<Option<PublishOptions>, SessionError> {
-    let Some(mut options) = subscriber.options_for(message) else { return Ok(None) };
+    let Some(mut options) = subscriber.options(message) else { return Ok(None) };
     // The subscriptions allow the flag with Retain As Published, and the message decides.
     if options.retain {
         let is_retained = flagged::is_retained(feed, message.clone()).await;

@@ -21,7 +21,7 @@ use weft_core::time::Time;
 use super::{
     UNAVAILABLE,
     feed::Feed,
-    follower::{Follower, Step},
+    follower::{Follower, Place, Step},
     refusal,
     send_window::SendWindow,
     subscriber::Subscriber,
@@ -100,15 +100,12 @@ impl<'a> StoredSession<'a> {
         let Some(start) = Start::find(&feed.node, earlier, &connect.client).await? else {
             return Ok(None);
         };
-        let Start { mut follower, steps, mut progress, subscriptions } = start;
+        let Start { mut follower, steps, progress, subscriptions } = start;
+        let mut window = SendWindow::new(progress, connect.receive_max);
         if let Some(private) = &feed.private {
-            let live = private.follow(progress.live, Some(subscriber)).await;
-            let live = follower.private.insert(live.map_err(|_| UNAVAILABLE)?);
-            progress.live = Some(live.position());
-        }
-        if let Some(shared) = &feed.shared {
-            let copies = follower.shared.insert(shared.follow(progress.shared));
-            progress.shared = Some(copies.position());
+            let local = private.follow(Some((subscriber, &progress))).await;
+            follower.local = local.map_err(|_| UNAVAILABLE)?;
+            follower.local.iter().for_each(|local| window.advance(Place::of(local)));
         }
         let mut session = Self {
             connections,
@@ -116,7 +113,7 @@ impl<'a> StoredSession<'a> {
             key,
             expiry_s,
             is_present: subscriptions.is_some(),
-            window: SendWindow::new(progress, connect.receive_max),
+            window,
             steps,
             saved: Instant::now(),
             is_busy: false,

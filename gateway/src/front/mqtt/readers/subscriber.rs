@@ -22,7 +22,6 @@ use crate::{
     },
     lock::lock,
     metrics::Metrics,
-    shared::names_partner,
 };
 
 /// Maximum size of the queue of a reader, in bytes. Readers of one feed share the messages.
@@ -83,24 +82,13 @@ impl Subscriber {
         lock(&self.subscriptions).values().cloned().collect()
     }
 
-    /// Combines the options of all subscriptions that match `topic`; `None` if there is none.
-    pub(super) fn options(&self, topic: &str) -> Option<PublishOptions> {
-        self.combine(topic, |_| true)
-    }
-
-    /// As [`Self::options`]. A shared reading matches only the filters that name its partner.
-    pub(super) fn options_for(&self, message: &ReadingMessage) -> Option<PublishOptions> {
-        let names_it = |filter: &str| {
-            filter.strip_prefix(PREFIX).is_some_and(|rest| names_partner(rest, &message.stream))
-        };
-        self.combine(&message.topic, |filter| !message.is_shared || names_it(filter))
-    }
-
-    fn combine(&self, topic: &str, counts: impl Fn(&str) -> bool) -> Option<PublishOptions> {
+    /// Combines the options of all subscriptions that select `message`; `None` if there is none.
+    pub(super) fn options(&self, message: &ReadingMessage) -> Option<PublishOptions> {
+        let ReadingMessage { topic, stream, origin, .. } = message;
         let mut combined = None::<PublishOptions>;
         for subscription in lock(&self.subscriptions).values() {
             let filter = &subscription.filter;
-            if counts(filter)
+            if origin.is_selectable_by(filter.strip_prefix(PREFIX).unwrap_or_default(), stream)
                 && topics::matches(filter, topic)
                 && TopicForm::of(filter) == TopicForm::of(topic)
             {
@@ -174,7 +162,7 @@ mod tests {
         assert!((0..FILTERS_MAX).all(|number| add(number.to_string()) == Some(true)));
         assert_eq!((add("0".to_owned()), add("new".to_owned())), (Some(false), None));
         subscriber.unsubscribe("0");
-        assert!(subscriber.options("0").is_none());
+        assert!(subscriber.subscriptions().iter().all(|it| it.filter != "0"));
         assert_eq!(add("new".to_owned()), Some(true));
     }
 }

@@ -99,8 +99,9 @@ fn matching(source: &UnionSource<'_>, filter: &StreamFilter) -> ApiResult<Vec<St
         return source.require_sensor(filter.as_str()).map(|()| vec![filter.as_str().to_owned()]);
     }
     let mut streams = source.streams(filter.covering().prefix())?;
-    let is_named = |name: &str| weft_series::names_partner(filter.as_str(), name);
-    streams.retain(|name| filter.matches(name) && (is_named(name) || !source.is_shared(name)));
+    streams.retain(|name| {
+        filter.matches(name) && source.origin(name).is_selectable_by(filter.as_str(), name)
+    });
     Ok(streams)
 }
 

@@ -6,6 +6,7 @@
 
 use std::{cell::RefCell, collections::BTreeSet, iter, ops::Range};
 
+use weft_client::host::{ReadRights, StreamOrigin};
 use weft_series::{
     Blocks, FurtherError, FurtherSensor, FurtherSource, SeriesGroup, Source, Tags, TimeSpan,
 };
@@ -13,16 +14,14 @@ use weft_series::{
 use super::{blocks::GroupKey, source::NodeSource};
 use crate::api::{
     http::problem::{ApiResult, Problem},
-    services::{
-        reader::Reader,
-        resolution::{Issuers, Meaning, NameRequest, ResolvedBy},
-    },
+    services::resolution::{Issuers, Meaning, NameRequest, ResolvedBy},
 };
 
 pub(super) struct UnionSource<'a> {
     pub(super) public: NodeSource<'a>,
     /// `None` for a reader who gets no private series.
     private: Option<Box<dyn FurtherSource>>,
+    rights: ReadRights,
     /// The last result of [`Self::sensor`], because a query asks several times for each stream.
     last: RefCell<Option<(String, Option<FurtherSensor>)>>,
 }
@@ -34,7 +33,7 @@ pub(super) enum UnionKey {
 
 impl<'a> UnionSource<'a> {
     pub(super) fn new(public: NodeSource<'a>, private: Option<Box<dyn FurtherSource>>) -> Self {
-        Self { public, private, last: RefCell::default() }
+        Self { rights: public.reader.local_rights(), public, private, last: RefCell::default() }
     }
 
     /// Fails if a name is ambiguous, or if the selected owner has not published it.
@@ -51,11 +50,7 @@ impl<'a> UnionSource<'a> {
             return Ok(*sensor);
         }
         let mut selected = None;
-        if private.is_shared(stream) {
-            if self.public.reader.reads_shared(stream) {
-                selected = private.sensor(stream)?.filter(|it| self.selects_shared(*it));
-            }
-        } else if self.public.reader.reads(stream)
+        if self.rights.opens(stream, self.origin(stream))
             && let Some(sensor) = private.sensor(stream)?
             && self.selects(stream, sensor)?
         {
@@ -65,24 +60,25 @@ impl<'a> UnionSource<'a> {
         Ok(selected)
     }
 
-    /// Whether `stream` lies below a device that a partner shares with the site.
-    pub(super) fn is_shared(&self, stream: &str) -> bool {
-        self.private.as_ref().is_some_and(|private| private.is_shared(stream))
+    pub(super) fn origin(&self, stream: &str) -> StreamOrigin {
+        match &self.private {
+            Some(private) if private.is_shared(stream) => StreamOrigin::Shared,
+            _ => StreamOrigin::Own,
+        }
     }
 
     /// Whether the ledger must not answer for `stream`, because that name means a shared device.
     fn is_reserved(&self, stream: &str) -> bool {
-        self.is_shared(stream) && self.public.request.issuer().is_none()
-    }
-
-    fn selects_shared(&self, sensor: FurtherSensor) -> bool {
-        let request = self.public.request;
-        !request.names_device() && request.issuer().is_none_or(|issuer| issuer == sensor.signer)
+        self.origin(stream) == StreamOrigin::Shared && self.public.request.issuer().is_none()
     }
 
     /// A request without an owner, an issuer or a caller with that name means the own device.
     fn selects(&self, stream: &str, sensor: FurtherSensor) -> ApiResult<bool> {
         let request = self.public.request;
+        if self.origin(stream) == StreamOrigin::Shared {
+            let is_signer = request.issuer().is_none_or(|issuer| issuer == sensor.signer);
+            return Ok(is_signer && !request.names_device());
+        }
         match request.issuers {
             Issuers::All => return Ok(true),
             Issuers::One(issuer) => return Ok(issuer == sensor.signer),
@@ -146,11 +142,10 @@ impl Source for UnionSource<'_> {
         let Some(private) = &self.private else { return Ok(public) };
         let mut all = BTreeSet::from_iter(public.into_iter().filter(|it| !self.is_reserved(it)));
         for name in private.streams(prefix)? {
-            // A token has named the partner. A login must do so in its request.
-            let is_unasked = private.is_shared(&name)
-                && *self.public.reader == Reader::Unrestricted
-                && prefix.split('/').next() != name.split('/').next();
-            if !is_unasked && !all.contains(&name) && self.sensor(&name)?.is_some() {
+            if self.rights.lists(prefix, &name, self.origin(&name))
+                && !all.contains(&name)
+                && self.sensor(&name)?.is_some()
+            {
                 all.insert(name);
             }
         }
@@ -192,7 +187,7 @@ impl Source for UnionSource<'_> {
 
     fn devices(&self) -> Vec<String> {
         let mut devices = self.private.as_ref().map(|it| it.devices()).unwrap_or_default();
-        devices.retain(|device| self.public.reader.reads(&format!("{device}/")));
+        devices.retain(|device| self.rights.opens(&format!("{device}/"), StreamOrigin::Own));
         devices
     }
 
