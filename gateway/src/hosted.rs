@@ -1,6 +1,7 @@
 //! Hosted gateway: the interface for a site, which runs a gateway and its node in one process.
 
 pub(crate) mod access;
+mod rows;
 
 use std::{
     error::Error,
@@ -29,6 +30,7 @@ pub use self::access::{
     AccessHandle, AccessRules, ReaderRequest, TokenGroup, device_routes, has_gateway_token,
     presented_token,
 };
+pub use self::rows::{FieldQuery, FieldVisitor, HostedRows, NewestQuery, NewestRow};
 pub use crate::commands::hosted::{CommandHandle, HostedSender, LoggedAccess};
 pub use crate::ingest::history::{
     HISTORY_CHUNK_BYTES, HISTORY_CHUNK_READINGS, HISTORY_READING_BYTES, HistoryError,

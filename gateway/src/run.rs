@@ -21,10 +21,10 @@ use crate::{
     config::{AddedConfig, Config},
     epcis::{Context, Epcis},
     files::GatewayFiles,
-    hosted::{AccessHandle, CommandHandle, HistoryHandle, Host, QueueHandle},
+    hosted::{AccessHandle, CommandHandle, HistoryHandle, Host, HostedRows, QueueHandle},
     live::{JournalHandle, LiveReadings},
     preflight::{Tls, check_data_dir, node, not_whole},
-    private::{NodeHost, PrivateService, series::maintain_index},
+    private::{NodeHost, PrivateSeries, PrivateService, series::maintain_index},
     queue::{CurrentStore, Limits, StoreError},
     start_error::StartError,
     supervise::{QueueSupervisor, monitor_disk_and_clock},
@@ -43,6 +43,7 @@ pub struct Gateway {
     access: AccessHandle,
     history: HistoryHandle,
     journal: JournalHandle,
+    hosted_rows: HostedRows,
     stop: watch::Sender<bool>,
     listeners: JoinSet<()>,
     watcher: tokio::task::JoinHandle<()>,
@@ -160,6 +161,7 @@ impl Gateway {
         let access = AccessHandle::new(&queue, &reported);
         let history = HistoryHandle::new(&ingest, &queue);
         let journal = JournalHandle::new(&ingest, &live);
+        let series = PrivateSeries::new(engine.chunks.clone(), devices.clone(), stopping.clone());
         let files = files.watch(metrics.clone(), stuck.clone());
         let ledger = NodeHost::new(node.clone(), engine.chunks.clone(), clock.clone(), &host);
         let keep = config.queue.fleet_keep.span();
@@ -191,6 +193,7 @@ impl Gateway {
             access,
             history,
             journal,
+            hosted_rows: HostedRows(Arc::new(series)),
             stop,
             listeners,
             watcher,
@@ -243,6 +246,12 @@ impl Gateway {
     #[doc(hidden)]
     pub fn journal(&self) -> JournalHandle {
         self.journal.clone()
+    }
+
+    /// Returns the reads of a site's guests.
+    #[doc(hidden)]
+    pub fn hosted_rows(&self) -> HostedRows {
+        self.hosted_rows.clone()
     }
 
     /// Returns the cause once the gateway cannot store or deliver readings and must stop. A full

@@ -12,6 +12,7 @@
 //! rights.toml      the tokens and Grants that each device has inherited, or has not
 //! backups.toml     public half of the backup key, and the schedule
 //! shared/          copies of the devices of partners       received.toml accepted shares
+//! values.toml      descriptions of values, and the time zone
 //! abandoned/       ledgers that the site has left after a second history
 //! ```
 
@@ -255,6 +256,10 @@ impl Folder {
 
     pub(crate) fn received(&self) -> PathBuf {
         self.0.join("received.toml")
+    }
+
+    pub(crate) fn values(&self) -> PathBuf {
+        self.0.join("values.toml")
     }
 
     pub(crate) fn sales(&self) -> PathBuf {

@@ -11,7 +11,7 @@ use weft_client::host::{NodeClient, market::BuyerRoutes};
 use weft_core::{address::NetworkKind, digest::NodeId, epoch::PROTOCOL_BUNDLES};
 use weft_gateway::{
     Gateway,
-    hosted::{AccessHandle, CommandHandle, HistoryHandle, Host, QueueHandle},
+    hosted::{AccessHandle, CommandHandle, HistoryHandle, Host, HostedRows, QueueHandle},
     live::{JournalHandle, LiveReadings},
     local::LocalReadings,
 };
@@ -56,6 +56,7 @@ use crate::{
     settings::SiteSettings,
     signers::Signers,
     tls, upkeep,
+    values::{self, Values},
 };
 
 /// Age of the newest commit from which the ledger stands still, in ms. At rest, a network commits
@@ -118,6 +119,7 @@ pub struct Site {
     pub(crate) rights: Arc<Rights>,
     pub(crate) imports: Imports,
     pub(crate) received: Arc<Received>,
+    pub(crate) values: Values,
     /// One permit, because a report can take some hundred megabytes of memory.
     pub(crate) reports: tokio::sync::Semaphore,
     /// One permit for each open read of rows.
@@ -139,6 +141,7 @@ pub(crate) struct GatewayParts {
     pub(crate) access: AccessHandle,
     pub(crate) history: HistoryHandle,
     pub(crate) journal: JournalHandle,
+    pub(crate) guest_rows: HostedRows,
     pub(crate) ports: SitePorts,
 }
 
@@ -222,6 +225,7 @@ impl Site {
             signers: Signers::default(),
             rights: Rights::open(&plan, node, sales.clone())?,
             received: Received::open(&plan)?,
+            values: Values::open(&plan.folder)?,
             sales,
             reads: Arc::new(tokio::sync::Semaphore::new(crate::readings::READS_MAX)),
             links: tokio::sync::Semaphore::new(1),
@@ -236,6 +240,7 @@ impl Site {
         if let Role::Lasting(_) = site.plan.role {
             let signer: Arc<dyn OwnerSigner> = site.clone();
             site.shop.get_or_init(|| front::buyer_routes(Arc::downgrade(&site)));
+            site.network.site.get_or_init(|| Arc::downgrade(&site));
             host(&site.plan.owner_key, Arc::downgrade(&signer));
         }
         Ok(site)
@@ -319,6 +324,7 @@ impl Site {
             access: gateway.access(),
             history: gateway.history(),
             journal: gateway.journal(),
+            guest_rows: gateway.hosted_rows(),
             ports,
         });
     }
@@ -381,6 +387,7 @@ impl Site {
             never = Box::pin(backup::schedule::run(self)) => never,
             never = Box::pin(credentials::run(self)) => never,
             never = Box::pin(owner::run(self)), if self.settings().is_ok() => never,
+            never = Box::pin(values::partners::run(self)), if self.settings().is_ok() => never,
             never = Box::pin(received::run(self)), if self.settings().is_ok() => never,
         }
     }

@@ -14,7 +14,7 @@ use crate::{
         config, context, count, credentials, dev, device, doctor, export, faucet, firmware,
         forward, gateway, get, grant, history, import, init, invite, key, label, login, market,
         network, node, org, peer, post, proof, read, recovery, renew, restore, rotate, send, share,
-        sql, statement, status, streams, tail, token, trace, up, verify, watch,
+        sql, statement, status, streams, tail, token, trace, up, value, verify, watch,
     },
     failure::Failure,
     help,
@@ -120,6 +120,10 @@ pub(crate) enum Command {
     Watch(watch::Args),
     /// Let your site report limits, states and silent sensors by e-mail, chat or webhook
     Alarm(alarm::Args),
+    /// Give the values of your site names, units and words for their states
+    Value(value::Args),
+    /// Show or set the time zone of your site's messages and reports
+    TimeZone(value::ZoneArgs),
     /// Show a transaction
     Get(get::Args),
     /// Show the address of an account

@@ -144,6 +144,8 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         Command::Forward(args) => forward::run(args, output).await,
         Command::Sql(args) => sql::run(args, output),
         Command::Tail(args) => tail::run(args, output).await,
+        Command::Value(args) => commands::value::run(args, output).await,
+        Command::TimeZone(args) => commands::value::run_zone(args, output).await,
         Command::Alarm(args) => commands::alarm::run(args, output).await,
         Command::Watch(args) => watch::run(args, output).await,
         Command::Get(args) => get::run(args, output).await,

@@ -120,7 +120,7 @@ impl Rules {
 }
 
 /// Ignores case and surrounding spaces. Numbers compare by value, with 1 for true, on and yes.
-fn has_state(value: &NamedValue, state: &str) -> bool {
+pub fn has_state(value: &NamedValue, state: &str) -> bool {
     let state = state.trim().to_lowercase();
     let text = value.to_string().trim().to_lowercase();
     let number = |word: &str| match word {

@@ -210,6 +210,8 @@ pub(crate) const TABLE: &[Row] = &[
         routes: &[
             "GET /site/v1/guest/share",
             "GET /site/v1/guest/series",
+            "GET /site/v1/guest/values",
+            "GET /site/v1/guest/states",
             "POST /site/v1/guest/commands",
         ],
     },
@@ -277,6 +279,9 @@ pub(crate) const TABLE: &[Row] = &[
             "GET /site/v1/devices",
             "GET /site/v1/devices/{name}",
             "GET /site/v1/series",
+            "GET /site/v1/values",
+            "GET /site/v1/states",
+            "GET /site/v1/descriptions",
             "GET /site/v1/readings.csv",
             "GET /site/v1/readings/export",
             "POST /site/v1/readings/search",
@@ -318,6 +323,12 @@ pub(crate) const TABLE: &[Row] = &[
             "POST /site/v1/alarms/{name}/tests",
         ],
     },
+    Row {
+        subject: "describing values; those of a stream that is for sale need an owner",
+        open_to: &[OPERATOR],
+        routes: &["POST /site/v1/descriptions"],
+    },
+    Row { subject: "the time zone", open_to: &[OWNER], routes: &["POST /site/v1/time-zone"] },
     Row {
         subject: "adding and removing devices, within the limits of an operator",
         open_to: &[OPERATOR],

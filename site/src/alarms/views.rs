@@ -21,6 +21,9 @@ pub(crate) struct OpenAlarms {
     /// The devices of all open alarms.
     #[serde(skip)]
     pub(crate) devices: BTreeSet<String>,
+    /// Their streams and tags.
+    #[serde(skip)]
+    pub(crate) series: BTreeSet<(String, Tags)>,
 }
 
 #[derive(Serialize)]
@@ -52,6 +55,7 @@ pub(crate) fn open_alarms(site: &Site, prefix: &str) -> OpenAlarms {
                 None => device_of(stream).to_owned(),
             };
             open.devices.insert(device.clone());
+            open.series.insert((stream.clone(), alarm.sensor.tags.clone()));
             if open.first.len() < ALARMS_MAX {
                 open.first.push(AlarmWithConditions {
                     alarm,

@@ -3,22 +3,24 @@
 //! Invariants: a GET uses nothing up. The gateway decides about each reading and each command by
 //! the Grant, and writes its access receipt.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use axum::{
     Extension, Json,
-    extract::{Request, State},
+    extract::{Query, Request, State, rejection::QueryRejection},
     http::{HeaderMap, header::AUTHORIZATION},
     response::Response,
 };
+use serde::Serialize;
+use tokio::time::sleep;
 use weft_client::host::{commands::EXPIRY_DEFAULT, machine_time};
 use weft_core::{
     address::Address,
     device::{Grant, Scope},
     time::Time,
 };
-use weft_gateway::hosted::{HostedReader, HostedSender};
-use weft_registry::CommandDefinition;
+use weft_gateway::hosted::{FieldQuery, HostedReader, HostedSender, NewestQuery, NewestRow};
+use weft_registry::{CommandDefinition, CommandName, DeviceRecord};
 use weft_sdk::{
     Command, CommandReport, Error, ErrorKind,
     commands::require_success,
@@ -26,23 +28,38 @@ use weft_sdk::{
     site::{api::GuestShare, credentials::CredentialKind},
 };
 
-use super::{Answer, JsonBody, Refusal, devices::find_record};
+use super::{
+    Answer, JsonBody, Refusal, devices::find_record, overview::SENSOR_STREAMS_MAX,
+    readings::prove_waiting, values::StateParams,
+};
 use crate::{
     front::{GatewayRoutes, bearer_token},
+    readings::failure,
     site::{Site, stalled_since},
+    values::{
+        Descriptions, is_housekeeping,
+        sensors::{self, NewestReading, RHYTHM_READINGS},
+        switches::{self, SwitchState},
+        timeline::{Timeline, TimelineBuilder},
+    },
 };
+
+/// The time in which a relay reports its new state.
+const REPLY_TIME: Duration = Duration::from_secs(1);
+
+#[derive(Serialize)]
+pub(super) struct GuestValues {
+    streams: Vec<NewestReading>,
+    states: BTreeMap<String, SwitchState>,
+}
 
 pub(super) async fn share(State(site): State<Arc<Site>>, headers: HeaderMap) -> Answer<GuestShare> {
     let grant = find_grant(&site, &headers).await?;
     let device = device_of(&grant);
     let record = find_record(&site, &device).await?;
     let sender = sender_of(&site, &grant)?;
-    let mut commands = BTreeMap::new();
-    if let Some((sender, set)) = sender.zip(record.commands) {
-        let allowed = site.parts()?.commands.allowed(sender, &device).await;
-        let all = set.commands.into_iter().map(|(name, it)| (name.to_string(), only_values(it)));
-        commands.extend(all.filter(|(name, _)| allowed.contains(name)));
-    }
+    let commands = allowed_commands(&site, &grant, &record).await?.into_iter();
+    let commands = commands.map(|(name, it)| (name.to_string(), only_values(it))).collect();
     Ok(Json(GuestShare {
         site: site.name().to_owned(),
         device,
@@ -62,17 +79,54 @@ pub(super) async fn series(
     mut request: Request,
 ) -> Result<Response, Refusal> {
     let grant = find_grant(&site, request.headers()).await?;
-    let reader = HostedReader {
-        account: account_of(&grant)?,
-        device: grant.rights.device.ok_or_else(ended)?,
-        grant: grant.id,
-        streams: Scope::all(),
-    };
+    let reader = reader_of(&grant)?;
     let path = format!("/v1/series?{}", request.uri().query().unwrap_or_default());
     *request.uri_mut() = path.parse().map_err(Error::usage)?;
     request.headers_mut().remove(AUTHORIZATION);
     request.extensions_mut().insert(reader);
     Ok(gateway.call(request).await)
+}
+
+/// The newest final readings, described as on Home, with the state of each command of the link.
+pub(super) async fn values(
+    State(site): State<Arc<Site>>,
+    headers: HeaderMap,
+) -> Answer<GuestValues> {
+    let grant = find_grant(&site, &headers).await?;
+    let device = device_of(&grant);
+    let query = NewestQuery {
+        prefix: format!("{device}/"),
+        is_minor: is_housekeeping,
+        series_max: SENSOR_STREAMS_MAX,
+        times: RHYTHM_READINGS as usize,
+    };
+    let rows = site.parts()?.guest_rows.newest(reader_of(&grant)?, query).await.map_err(failure)?;
+    let convert = |NewestRow { stream, tags, values, times }| {
+        let time = times.last().copied().unwrap_or_default();
+        let mut reading = NewestReading::new(stream, tags, time, values);
+        reading.rhythm = times;
+        reading
+    };
+    let mut streams = Vec::from_iter(rows.into_iter().map(convert));
+    sensors::describe(&Descriptions::of(&site), &mut streams, machine_time().as_millis());
+    let commands = allowed_commands(&site, &grant, &find_record(&site, &device).await?).await?;
+    Ok(Json(GuestValues { states: switches::states(&commands, &streams), streams }))
+}
+
+pub(super) async fn states(
+    State(site): State<Arc<Site>>,
+    headers: HeaderMap,
+    params: Result<Query<StateParams>, QueryRejection>,
+) -> Answer<Timeline> {
+    let grant = find_grant(&site, &headers).await?;
+    let Query(params) = params.map_err(Error::usage)?;
+    let tags = params.tags()?;
+    let period = params.period();
+    let value = Descriptions::of(&site).value(&params.stream, &tags, &params.field);
+    let timeline = TimelineBuilder::new(value, &period);
+    let query = FieldQuery { stream: params.stream, tags, field: params.field, period };
+    let timeline = site.parts()?.guest_rows.visit(reader_of(&grant)?, query, timeline).await;
+    Ok(Json(timeline.map_err(failure)?.finish()))
 }
 
 pub(super) async fn send_command(
@@ -94,7 +148,38 @@ pub(super) async fn send_command(
     command.id = command.id.map(|id| format!("{:.16}-{id}", grant.id.to_string()));
     command.expires_ms = command.expires_ms.map(|ms| ms.min(EXPIRY_DEFAULT.as_millis()));
     let report = site.parts()?.commands.send(sender, command).await.map_err(Error::failed)?;
-    Ok(Json(require_success(report)?))
+    let report = require_success(report)?;
+    // A guest reads only proved readings, and would otherwise see the old state for a minute.
+    tokio::spawn(async move {
+        sleep(REPLY_TIME).await;
+        if let Err(error) = prove_waiting(&site).await {
+            tracing::debug!(%error, "a guest sees the effect of a command later");
+        }
+    });
+    Ok(Json(report))
+}
+
+async fn allowed_commands(
+    site: &Site,
+    reading: &Grant,
+    record: &DeviceRecord,
+) -> Result<BTreeMap<CommandName, CommandDefinition>, Error> {
+    let Some((sender, set)) = sender_of(site, reading)?.zip(record.commands.as_ref()) else {
+        return Ok(BTreeMap::new());
+    };
+    let allowed = site.parts()?.commands.allowed(sender, record.name.as_str()).await;
+    let mut commands = set.commands.clone();
+    commands.retain(|name, _| allowed.contains(&name.to_string()));
+    Ok(commands)
+}
+
+fn reader_of(reading: &Grant) -> Result<HostedReader, Error> {
+    Ok(HostedReader {
+        account: account_of(reading)?,
+        device: reading.rights.device.ok_or_else(ended)?,
+        grant: reading.id,
+        streams: Scope::all(),
+    })
 }
 
 fn account_of(reading: &Grant) -> Result<Address, Error> {

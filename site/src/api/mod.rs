@@ -34,6 +34,7 @@ pub(crate) mod status;
 #[cfg(test)]
 mod tests;
 pub(crate) mod tokens;
+pub(crate) mod values;
 
 use std::sync::Arc;
 
@@ -162,6 +163,7 @@ fn routes() -> Vec<Route> {
         Route::new(Method::GET, "/bill", bill::show),
     ];
     routes.extend(routes_of_readings());
+    routes.extend(routes_of_values());
     routes
 }
 
@@ -187,6 +189,18 @@ fn routes_of_readings() -> Vec<Route> {
         Route::new(Method::POST, "/imports/{id}/pieces", imports::add_piece),
         Route::new(Method::POST, "/imports/{id}/checks", imports::check),
         Route::new(Method::POST, "/imports/{id}/confirmation", imports::confirm),
+    ]
+}
+
+fn routes_of_values() -> Vec<Route> {
+    vec![
+        Route::new(Method::GET, "/values", values::list),
+        Route::new(Method::GET, "/states", values::states),
+        Route::new(Method::GET, "/descriptions", values::list_descriptions),
+        Route::new(Method::POST, "/descriptions", values::describe),
+        Route::new(Method::POST, "/time-zone", values::set_zone),
+        Route::new(Method::GET, "/guest/values", guests::values),
+        Route::new(Method::GET, "/guest/states", guests::states),
     ]
 }
 

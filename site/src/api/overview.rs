@@ -2,30 +2,38 @@
 //!
 //! Invariant: size and number of reads of an answer have limits, whatever the site has.
 
-use std::{collections::BTreeMap, slice, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    slice,
+    sync::Arc,
+};
 
 use axum::{
     Json,
     extract::{Path, Query, State, rejection::QueryRejection},
 };
 use serde::{Deserialize, Serialize};
-use weft_client::host::{content::NamedValue, machine_time};
-use weft_gateway::{live::LiveQuery, shared::SharedDevice};
+use weft_client::host::machine_time;
+use weft_gateway::shared::SharedDevice;
 use weft_registry::{CommandDefinition, CommandName, DeviceRecord};
 use weft_sdk::{
     Error, ErrorKind, Tags,
     site::api::{CopyState, CopyStatus},
-    site::rows::SiteRow,
 };
 
 use super::{Answer, devices::find_record, readings::parse_filter};
 use crate::{
     alarms::{
         ListedRule,
-        views::{self, Limits, OpenAlarms},
+        views::{self, OpenAlarms},
     },
-    readings::{Scope, StreamSearch, newest},
+    readings::{Scope, StreamSearch},
     site::Site,
+    values::{
+        Descriptions, is_housekeeping, newest,
+        sensors::{self, NewestReading},
+        switches::{self, SwitchState},
+    },
 };
 
 /// Devices of a page.
@@ -37,9 +45,12 @@ const PAGE_ITEMS: usize = 8;
 /// Streams of a single device, where each set of tags counts. A filter finds the others.
 const STREAMS_MAX: usize = 100;
 
-/// Values of a reading, and characters of each text. The rest is cut off.
-const VALUES_MAX: usize = 64;
-const TEXT_CHARS_MAX: usize = 200;
+/// Streams and commands of a device if the caller shows its sensors. A page ends with the device
+/// that brings its streams to this number.
+pub(super) const SENSOR_STREAMS_MAX: usize = 300;
+
+/// Names of streams among which sensors are looked for.
+const LISTED_STREAMS_MAX: usize = 5_000;
 
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -48,6 +59,18 @@ pub(super) struct Selection {
     filter: String,
     /// Only later names are selected.
     after: String,
+    /// Whether the caller shows the sensors of a bridge. It gets more streams, but none with the
+    /// chatter of the bridge, and the filter also finds sensors.
+    sensors: bool,
+}
+
+/// One answer in the making.
+struct Summarizer<'a> {
+    site: &'a Site,
+    descriptions: Descriptions,
+    streams_max: usize,
+    /// Whether a filter also finds the chatter of a bridge, which then counts as further streams.
+    finds_chatter: bool,
 }
 
 #[derive(Serialize)]
@@ -78,6 +101,8 @@ struct DeviceSummary {
     private: bool,
     has_alarm: bool,
     commands: BTreeMap<CommandName, CommandDefinition>,
+    /// The state of each command for which the device reports one.
+    states: BTreeMap<String, SwitchState>,
     streams: Vec<NewestReading>,
     has_more_streams: bool,
     /// Only for the device of a partner.
@@ -85,34 +110,23 @@ struct DeviceSummary {
     copy: Option<CopyStatus>,
 }
 
-#[derive(Serialize)]
-struct NewestReading {
-    stream: String,
-    /// The signer of a public reading; `None` for a private one.
-    issuer: Option<String>,
-    time: u64,
-    /// By the clock of the site, because that of a browser can be wrong.
-    age_ms: u64,
-    tags: Tags,
-    /// The fields, under the names that series and alarms have.
-    values: Vec<NamedValue>,
-    /// For a single device: the limits of each value, in the same order.
-    limits: Vec<Limits>,
-}
-
 pub(super) async fn list(
     State(site): State<Arc<Site>>,
     selection: Result<Query<Selection>, QueryRejection>,
 ) -> Answer<Overview> {
     let Query(selection) = selection.map_err(Error::usage)?;
+    let summarizer =
+        Summarizer { finds_chatter: false, ..Summarizer::new(&site, &selection, PAGE_ITEMS) };
+    let descriptions = &summarizer.descriptions;
     let mut records = super::devices::records(&site).await?;
-    records.retain(|record| {
-        let is_listed = !record.removed && (record.entry.is_some() || record.claim.is_some());
-        let mut names = record.shown_name.as_deref().into_iter().chain([record.name.as_str()]);
-        is_listed && names.any(|name| selection.matches(name))
-    });
+    records.retain(|record| !record.removed && (record.entry.is_some() || record.claim.is_some()));
     let mut shared = site.received.copies.devices();
-    shared.retain(|device| selection.matches(&device.full_name()));
+    let by_sensor = summarizer.devices_with_sensor(&selection, &records, &shared).await?;
+    let has_name =
+        |name: &str| selection.matches(name) || selection.matches(&descriptions.device(name));
+    let is_found = |name: &str| has_name(name) || by_sensor.contains(name);
+    records.retain(|record| is_found(record.name.as_str()));
+    shared.retain(|device| is_found(&device.full_name()));
     let total = records.len() + shared.len();
     // The devices of partners follow the own ones, and only their names have a slash.
     if selection.after.contains('/') {
@@ -120,21 +134,35 @@ pub(super) async fn list(
         shared.retain(|device| selection.is_later(&device.full_name()));
     }
     records.retain(|record| selection.is_later(record.name.as_str()));
-    let has_more = records.len() + shared.len() > PAGE_DEVICES;
+    let remaining = records.len() + shared.len();
 
-    let alarms = views::open_alarms(&site, "");
+    let streams_of = |name: &str| Selection {
+        filter: if has_name(name) { String::new() } else { selection.filter.clone() },
+        after: String::new(),
+        sensors: selection.sensors,
+    };
+    let is_full = |devices: &[DeviceSummary]| {
+        let streams: usize = devices.iter().map(|device| device.streams.len()).sum();
+        devices.len() >= PAGE_DEVICES || streams >= SENSOR_STREAMS_MAX
+    };
     let mut devices = Vec::new();
-    for record in records.into_iter().take(PAGE_DEVICES) {
-        let mut device = summarize(&site, record, &Selection::default(), PAGE_ITEMS).await?;
-        device.commands = device.commands.into_iter().take(PAGE_ITEMS).collect();
-        devices.push(device);
+    for record in records {
+        if !is_full(&devices) {
+            let streams = streams_of(record.name.as_str());
+            let mut device = summarizer.own(record, &streams).await?;
+            device.commands = device.commands.into_iter().take(summarizer.streams_max).collect();
+            device.states.retain(|name, _| device.commands.keys().any(|it| it.as_str() == name));
+            devices.push(device);
+        }
     }
-    for device in shared.iter().take(PAGE_DEVICES - devices.len()) {
-        devices.push(summarize_shared(&site, device, &Selection::default(), PAGE_ITEMS).await);
+    for device in &shared {
+        if !is_full(&devices) {
+            devices.push(summarizer.shared(device, &streams_of(&device.full_name())).await);
+        }
     }
-    for device in &mut devices {
-        device.has_alarm = alarms.devices.contains(&device.name);
-    }
+    let alarms = views::open_alarms(&site, "");
+    devices.iter_mut().for_each(|device| device.mark_alarms(&alarms));
+    let has_more = devices.len() < remaining;
     let next = if has_more { devices.last().map(|last| last.name.clone()) } else { None };
     Ok(Json(Overview { devices, total, next, alarms }))
 }
@@ -147,7 +175,8 @@ pub(super) async fn show(
 ) -> Answer<DeviceDetails> {
     let Query(selection) = selection.map_err(Error::usage)?;
     let record = find_record(&site, &name).await?;
-    Ok(Json(add_alarms(&site, summarize(&site, record, &selection, STREAMS_MAX).await?)))
+    let summary = Summarizer::new(&site, &selection, STREAMS_MAX).own(record, &selection).await?;
+    Ok(Json(add_alarms(&site, summary)))
 }
 
 pub(super) async fn show_shared(
@@ -161,13 +190,14 @@ pub(super) async fn show_shared(
             let cause = format!("the site has no copy of a device {name:?} of {partner:?}");
             Error::new(ErrorKind::NotFound, cause).next("`weft share` lists all shares")
         })?;
-    Ok(Json(add_alarms(&site, summarize_shared(&site, &device, &selection, STREAMS_MAX).await)))
+    let summary = Summarizer::new(&site, &selection, STREAMS_MAX).shared(&device, &selection).await;
+    Ok(Json(add_alarms(&site, summary)))
 }
 
 fn add_alarms(site: &Site, mut summary: DeviceSummary) -> DeviceDetails {
     let prefix = format!("{}/", summary.name);
     let alarms = views::open_alarms(site, &prefix);
-    summary.has_alarm = !alarms.devices.is_empty();
+    summary.mark_alarms(&alarms);
     let streams = Vec::from_iter(summary.streams.iter().map(|it| it.stream.as_str()));
     let rules = views::rules_of(site, &prefix, &streams);
     for NewestReading { stream, tags, values, limits, .. } in &mut summary.streams {
@@ -176,93 +206,137 @@ fn add_alarms(site: &Site, mut summary: DeviceSummary) -> DeviceDetails {
     DeviceDetails { summary, alarms, rules }
 }
 
-async fn summarize(
-    site: &Site,
-    record: DeviceRecord,
-    selection: &Selection,
-    streams_max: usize,
-) -> Result<DeviceSummary, Error> {
-    let own = slice::from_ref(&record);
-    let mut streams =
-        newest_readings(site, record.name.as_str(), own, selection, streams_max + 1).await?;
-    let has_more_streams = streams.len() > streams_max;
-    streams.truncate(streams_max);
-    Ok(DeviceSummary {
-        name: record.name.to_string(),
-        shown_name: record.shown_name,
-        enabled: record.entry.is_none_or(|entry| entry.enabled),
-        removed: record.removed,
-        private: record.private,
-        has_alarm: false,
-        commands: record.commands.map(|set| set.commands).unwrap_or_default(),
-        streams,
-        has_more_streams,
-        copy: None,
-    })
-}
-
-async fn summarize_shared(
-    site: &Site,
-    device: &SharedDevice,
-    selection: &Selection,
-    streams_max: usize,
-) -> DeviceSummary {
-    let name = device.full_name();
-    let mut copy = site.received.status(&device.partner, &device.name);
-    // A damaged copy must not take the page of the own devices down.
-    let found = newest_readings(site, &name, &[], selection, streams_max + 1).await;
-    let mut streams = found.unwrap_or_else(|error| {
-        copy.state = CopyState::Failed;
-        copy.problem = Some(error.cause().to_owned());
-        Vec::new()
-    });
-    let has_more_streams = streams.len() > streams_max;
-    streams.truncate(streams_max);
-    DeviceSummary {
-        name,
-        shown_name: None,
-        enabled: true,
-        removed: false,
-        private: true,
-        has_alarm: false,
-        commands: BTreeMap::new(),
-        streams,
-        has_more_streams,
-        copy: Some(copy),
-    }
-}
-
-/// The newest reading of the first `count` streams, and for a private one of each set of tags.
-async fn newest_readings(
-    site: &Site,
-    device: &str,
-    records: &[DeviceRecord],
-    selection: &Selection,
-    count: usize,
-) -> Result<Vec<NewestReading>, Error> {
-    let filter = parse_filter(&format!("{device}/*"))?;
-    let search = StreamSearch {
-        is_wanted: &|name| selection.matches(name),
-        after: &selection.after,
-        limit: count,
-        ..StreamSearch::new(&filter, records, Scope::Devices)
-    };
-    let of_stream = LiveQuery { last: Some(1), ..LiveQuery::default() };
-    let of_series = LiveQuery { per_series: true, rows_max: STREAMS_MAX, ..of_stream.clone() };
-    let mut found = Vec::new();
-    for stream in search.run(site).await? {
-        let mut rows = newest(site, &stream, &of_stream.clone().into()).await?;
-        // Beyond the limits of such a query, the stream keeps its one newest reading.
-        if (stream.has_private || stream.is_shared)
-            && rows.iter().any(|row| !row.decoded.series().tags.is_empty())
-            && let Ok(all) = newest(site, &stream, &of_series.clone().into()).await
-        {
-            rows = all;
+impl DeviceSummary {
+    fn mark_alarms(&mut self, alarms: &OpenAlarms) {
+        self.has_alarm = alarms.devices.contains(&self.name);
+        for reading in &mut self.streams {
+            let is_open = |tags: Tags| alarms.series.contains(&(reading.stream.clone(), tags));
+            // An alarm without tags concerns the whole stream.
+            reading.has_alarm = is_open(reading.tags.clone()) || is_open(Tags::default());
         }
-        found.extend(rows.into_iter().map(NewestReading::new));
     }
-    found.sort_by(|a, b| a.stream.cmp(&b.stream).then(a.tags.cmp(&b.tags)));
-    Ok(found)
+}
+
+impl<'a> Summarizer<'a> {
+    /// `streams_max` holds for a caller that shows no sensors.
+    fn new(site: &'a Site, selection: &Selection, streams_max: usize) -> Self {
+        let streams_max = if selection.sensors { SENSOR_STREAMS_MAX } else { streams_max };
+        Self { site, descriptions: Descriptions::of(site), streams_max, finds_chatter: true }
+    }
+
+    async fn own(
+        &self,
+        record: DeviceRecord,
+        selection: &Selection,
+    ) -> Result<DeviceSummary, Error> {
+        let own = slice::from_ref(&record);
+        let (streams, has_more_streams) =
+            self.readings(record.name.as_str(), own, selection).await?;
+        let commands = record.commands.map(|set| set.commands).unwrap_or_default();
+        Ok(DeviceSummary {
+            name: record.name.to_string(),
+            shown_name: record.shown_name,
+            enabled: record.entry.is_none_or(|entry| entry.enabled),
+            removed: record.removed,
+            private: record.private,
+            has_alarm: false,
+            states: switches::states(&commands, &streams),
+            commands,
+            streams,
+            has_more_streams,
+            copy: None,
+        })
+    }
+
+    async fn shared(&self, device: &SharedDevice, selection: &Selection) -> DeviceSummary {
+        let name = device.full_name();
+        let mut copy = self.site.received.status(&device.partner, &device.name);
+        // A damaged copy must not take the page of the own devices down.
+        let found = self.readings(&name, &[], selection).await;
+        let (streams, has_more_streams) = found.unwrap_or_else(|error| {
+            copy.state = CopyState::Failed;
+            copy.problem = Some(error.cause().to_owned());
+            (Vec::new(), false)
+        });
+        DeviceSummary {
+            shown_name: self.descriptions.shown_name(&name).map(str::to_owned),
+            name,
+            enabled: true,
+            removed: false,
+            private: true,
+            has_alarm: false,
+            commands: BTreeMap::new(),
+            states: BTreeMap::new(),
+            streams,
+            has_more_streams,
+            copy: Some(copy),
+        }
+    }
+
+    /// The described newest readings of the first streams, and whether the device has further ones.
+    async fn readings(
+        &self,
+        device: &str,
+        records: &[DeviceRecord],
+        selection: &Selection,
+    ) -> Result<(Vec<NewestReading>, bool), Error> {
+        let filter = parse_filter(&format!("{device}/*"))?;
+        let hides_chatter =
+            selection.sensors && (selection.filter.is_empty() || !self.finds_chatter);
+        let search = StreamSearch {
+            is_wanted: &|name| self.is_selected(name, selection),
+            after: &selection.after,
+            limit: if hides_chatter { LISTED_STREAMS_MAX } else { self.streams_max + 1 },
+            ..StreamSearch::new(&filter, records, Scope::Devices)
+        };
+        let mut streams = search.run(self.site).await?;
+        let listed = streams.len();
+        if hides_chatter && !streams.iter().all(|stream| self.is_chatter(&stream.name)) {
+            streams.retain(|stream| !self.is_chatter(&stream.name));
+        }
+        let mut readings = newest::load(self.site, &streams, self.streams_max + 1).await?;
+        let has_more = readings.len() > self.streams_max
+            || listed == LISTED_STREAMS_MAX
+            || (self.finds_chatter && streams.len() < listed);
+        readings.truncate(self.streams_max);
+        sensors::describe(&self.descriptions, &mut readings, machine_time().as_millis());
+        Ok((readings, has_more))
+    }
+
+    /// The devices with a stream or a named sensor that the filter finds.
+    async fn devices_with_sensor(
+        &self,
+        selection: &Selection,
+        records: &[DeviceRecord],
+        shared: &[Arc<SharedDevice>],
+    ) -> Result<BTreeSet<String>, Error> {
+        let mut devices = BTreeSet::new();
+        if !selection.sensors || selection.filter.is_empty() {
+            return Ok(devices);
+        }
+        let partners = BTreeSet::from_iter(shared.iter().map(|it| format!("{}/*", it.partner)));
+        for pattern in partners.iter().map(String::as_str).chain(["*"]) {
+            let filter = parse_filter(pattern)?;
+            let search = StreamSearch {
+                is_wanted: &|name| self.is_selected(name, selection) && !self.is_chatter(name),
+                limit: LISTED_STREAMS_MAX,
+                ..StreamSearch::new(&filter, records, Scope::Devices)
+            };
+            let streams = search.run(self.site).await?;
+            devices.extend(streams.iter().map(|it| self.descriptions.split(&it.name).0.to_owned()));
+        }
+        Ok(devices)
+    }
+
+    fn is_selected(&self, stream: &str, selection: &Selection) -> bool {
+        let mut sensors = self.descriptions.of_stream(stream).filter_map(|it| it.sensor.as_ref());
+        selection.matches(stream) || (selection.sensors && sensors.any(|it| selection.matches(it)))
+    }
+
+    /// A description of exactly this stream says that people want to see it.
+    fn is_chatter(&self, stream: &str) -> bool {
+        is_housekeeping(stream) && self.descriptions.of_stream(stream).all(|it| it.stream != stream)
+    }
 }
 
 impl Selection {
@@ -272,26 +346,5 @@ impl Selection {
 
     fn is_later(&self, name: &str) -> bool {
         name > self.after.as_str()
-    }
-}
-
-impl NewestReading {
-    fn new(SiteRow { decoded, stream, issuer, private, .. }: SiteRow) -> Self {
-        let series = decoded.series();
-        let values = series.fields.into_iter().take(VALUES_MAX).map(|field| NamedValue {
-            name: field.name,
-            value: field.value.value,
-            text: field.value.text.as_ref().map(|text| text.chars().take(TEXT_CHARS_MAX).collect()),
-            unit: field.value.unit.clone(),
-        });
-        Self {
-            stream,
-            issuer: if private { None } else { Some(issuer) },
-            time: decoded.time,
-            age_ms: machine_time().as_millis().saturating_sub(decoded.time),
-            tags: series.tags,
-            values: values.collect(),
-            limits: Vec::new(),
-        }
     }
 }

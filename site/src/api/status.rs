@@ -93,6 +93,7 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
         rejoined: site.history.rejoined(),
         warnings,
         now: machine_time().as_millis(),
+        time_zone: Some(site.time_zone_name()),
         last_backup: backup::last_time(&site.plan.folder),
         disk_free: disk.as_ref().map(|disk| disk.free),
         disk_total: disk.as_ref().map(|disk| disk.total),

@@ -1,4 +1,5 @@
-//! Exchange between two sites: cards, connections and ports, as JSON over the port of their nodes.
+//! Exchange between two sites: cards, connections, ports and descriptions, as JSON over the port of
+//! their nodes.
 //!
 //! The protocol is independent of the ledger's, so cards travel while the ledger stands still.
 //!
@@ -21,14 +22,16 @@ use weft_core::digest::NodeId;
 use weft_node::{AlpnConnection, AlpnListener, Connection};
 
 use super::{
-    Network,
+    Member, Network,
     card::SignedCard,
+    contacts,
     directory::node_ids,
     graph::MEMBERS_MAX,
     pairs,
     ports::{self, PortAnswer, PortRequest},
     rate::{Allowance, Rate},
 };
+use crate::values::partners::{self, SharedDescriptions};
 
 pub(crate) const ALPN: &[u8] = b"weft-members/1";
 
@@ -58,6 +61,8 @@ enum Request {
     },
     /// Answered by [`PortAnswer`], after an attempt to reach the ports of the caller.
     Ports(PortRequest),
+    /// Answered by [`SharedDescriptions`], for those of the streams that the caller may read.
+    Descriptions { streams: BTreeSet<String> },
 }
 
 #[derive(Serialize, Deserialize)]
@@ -144,6 +149,18 @@ pub(super) async fn ask_ports(link: &Connection, request: PortRequest) -> Option
     ask(link, &Request::Ports(request)).await
 }
 
+pub(crate) async fn ask_descriptions(
+    network: &Network,
+    member: &Member,
+    streams: BTreeSet<String>,
+) -> Option<SharedDescriptions> {
+    let request = async {
+        let call = contacts::call(network, member).await?;
+        ask(&call.connection, &Request::Descriptions { streams }).await
+    };
+    timeout(CONNECTION_TIME, request).await.ok()?
+}
+
 async fn ask<T: DeserializeOwned>(link: &Connection, request: &Request) -> Option<T> {
     let (mut output, mut input) = link.open_bi().await.ok()?;
     output.write_all(&serde_json::to_vec(request).ok()?).await.ok()?;
@@ -208,7 +225,13 @@ async fn answer(network: &Network, caller: NodeId, request: Request) -> Option<V
         Request::Ports(request) if is_admitted() => {
             serde_json::to_vec(&Box::pin(ports::try_ports(network, caller, &request)).await?).ok()
         }
-        Request::Connections { .. } | Request::Ports(_) => None,
+        Request::Descriptions { streams } if is_admitted() => {
+            let site = network.site.get()?.upgrade()?;
+            let roster = members.roster();
+            let answer = partners::answer(&site, roster.of_node(&caller)?, streams);
+            serde_json::to_vec(&Box::pin(answer).await?).ok()
+        }
+        Request::Connections { .. } | Request::Ports(_) | Request::Descriptions { .. } => None,
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    sync::{Arc, OnceLock, Weak},
     time::Duration,
 };
 
@@ -29,7 +29,7 @@ use super::{
     pairs::AnswerCache,
     roster::{Member, Roster},
 };
-use crate::site::STALLED_MS;
+use crate::site::{STALLED_MS, Site};
 
 /// Pause between two looks at the committee and at the addresses of this machine.
 const REFRESH_PAUSE: Duration = Duration::from_secs(2);
@@ -40,6 +40,8 @@ const WRITE_PAUSE: Duration = Duration::from_secs(1);
 
 pub(crate) struct Network {
     pub(super) members: Arc<Members>,
+    /// For the requests that concern shares.
+    pub(crate) site: OnceLock<Weak<Site>>,
     pub(super) own: NodeId,
     pub(super) node: NodeHandle,
     ledger: NodeClient,
@@ -67,6 +69,7 @@ impl Network {
         Arc::new(Self {
             first_nodes: roster.admitted().map(|it| (it.card.owner.clone(), it.node())).collect(),
             members,
+            site: OnceLock::new(),
             own: node.id(),
             node: node.handle(),
             ledger,

@@ -13,10 +13,15 @@ use weft_core::{outcome::Outcome, time::Backoff, tx::StreamName};
 use weft_sdk::{
     Error, ErrorKind, Sale, SellOptions, Seller,
     market::{OFFER_EXPIRED, pattern_sale::PatternSource},
+    site::values::Description,
 };
 
 use super::{StreamProgress, await_set, notes::NOTES, stored::StoredSale};
-use crate::site::Site;
+use crate::{
+    api::values::find_streams,
+    site::Site,
+    values::{self, newest, offer},
+};
 
 /// First and longest pause after a failure.
 const RETRY_PAUSE_MIN: Duration = Duration::from_secs(2);
@@ -97,8 +102,16 @@ impl StreamTasks<'_> {
 
     /// Waits until a running sale has to stop. New terms wait for their turn, because a fleet that
     /// stopped at once would leave most of its offers listed and unserved for minutes.
-    async fn await_stop(&self, stream: &str, revision: u64) -> ChangePermit<'_> {
-        self.await_change(stream, Some(revision)).await;
+    async fn await_stop(
+        &self,
+        stream: &str,
+        revision: u64,
+        stated: &[Description],
+    ) -> ChangePermit<'_> {
+        tokio::select! {
+            () = self.await_change(stream, Some(revision)) => {}
+            () = offer::await_change(self.site, stream, stated) => {}
+        }
         tokio::select! {
             biased;
             () = self.site.sales.wait_for(|stored| stored.sale_of(stream).is_none()) => None,
@@ -115,7 +128,8 @@ impl StreamTasks<'_> {
         permit: ChangePermit<'_>,
     ) -> Result<ChangePermit<'_>, Error> {
         let sales = &self.site.sales;
-        let sale = match Box::pin(self.start(stream, stored, permit)).await {
+        let stated = offer::published(&values::own_descriptions(self.site), stream);
+        let sale = match Box::pin(self.start(stream, stored, &stated, permit)).await {
             Ok(Some(sale)) => sale,
             Ok(None) => return Ok(None),
             Err(error) if error.code() == Some(SaleDetails::ENDED) => {
@@ -133,7 +147,7 @@ impl StreamTasks<'_> {
         let mut next_permit = None;
         let served = tokio::select! {
             biased;
-            permit = self.await_stop(stream, stored.revision) => {
+            permit = self.await_stop(stream, stored.revision, &stated) => {
                 next_permit = permit;
                 Ok(())
             }
@@ -154,6 +168,7 @@ impl StreamTasks<'_> {
         &self,
         stream: &str,
         stored: &StoredSale,
+        stated: &[Description],
         permit: ChangePermit<'_>,
     ) -> Result<Option<Sale>, Error> {
         let _permit = match permit {
@@ -166,6 +181,11 @@ impl StreamTasks<'_> {
         };
         let mut options = stored.terms.apply(self.options.clone())?;
         options.streams = self.site.sales.get().offered.len();
+        if options.describe && !stated.is_empty() {
+            let readings =
+                newest::load(self.site, &find_streams(self.site, stream).await?, 1).await?;
+            offer::describe(&mut options, stated.to_vec(), &readings);
+        }
         let sale = self.source.sell(stream, &self.seller.with_terms(options)).await?;
         sale.map(Some).ok_or_else(|| {
             Error::new(ErrorKind::NotFound, "its device is retired, or no longer yours")

@@ -53,5 +53,6 @@ pub(crate) mod tail;
 pub(crate) mod token;
 pub(crate) mod trace;
 pub(crate) mod up;
+pub(crate) mod value;
 pub(crate) mod verify;
 pub(crate) mod watch;

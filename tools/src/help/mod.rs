@@ -54,7 +54,10 @@ const GROUPS: [(&str, Groups); 2] = [
         "weft",
         &[
             ("Start", "up login credentials dev faucet context completions"),
-            ("Readings", "post streams read tail watch alarm import export forward sql"),
+            (
+                "Readings",
+                "post streams value time-zone read tail watch alarm import export forward sql",
+            ),
             ("Devices", "device command gateway peer firmware"),
             ("Sharing, sale and payment", "invite share grant token market agree"),
             ("Goods", "trace"),

@@ -71,6 +71,8 @@ pub struct SiteStatus {
     pub warnings: Vec<String>,
     /// The time of the site.
     pub now: u64,
+    /// The zone of messages and reports; `None` at a site of 0.3.0.
+    pub time_zone: Option<String>,
     /// The URL of the buyers' port, once the first sale has chosen that port.
     pub shop: Option<String>,
     /// Time of the newest backup.

@@ -14,6 +14,7 @@ pub mod reader;
 pub mod rights;
 pub mod rows;
 pub mod sales;
+pub mod values;
 
 pub use self::{
     client::{SiteClient, SiteFeed},

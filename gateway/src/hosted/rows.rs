@@ -1,0 +1,142 @@
+//! Rows for the guests of a site: values with their texts, which `/v1/series` leaves out.
+//!
+//! Invariant: each read has the session of a Grant, so it gets what `/v1/series` would open, and
+//! leaves the same access receipts.
+
+use std::{ops::Range, sync::Arc};
+
+use weft_formats::NamedValue;
+use weft_series::{Row, Source, Tags};
+
+use super::HostedReader;
+use crate::{
+    live::LiveError,
+    private::{PrivateSeries, QueryError},
+};
+
+/// Rows that are searched for the value from before a period.
+const LOOK_BACK_ROWS: usize = 256;
+
+/// Reads final private readings for a [`HostedReader`].
+#[derive(Clone)]
+pub struct HostedRows(pub(crate) Arc<PrivateSeries>);
+
+/// The selection of [`HostedRows::newest`].
+pub struct NewestQuery {
+    /// The start of the names of the streams.
+    pub prefix: String,
+    /// Streams that are left out, unless the reader has no others.
+    pub is_minor: fn(&str) -> bool,
+    pub series_max: usize,
+    /// The number of readings whose times are returned for each series.
+    pub times: usize,
+}
+
+/// The newest reading with one set of tags.
+pub struct NewestRow {
+    pub stream: String,
+    pub tags: Tags,
+    pub values: Vec<NamedValue>,
+    /// The times of the last readings, the oldest first.
+    pub times: Vec<u64>,
+}
+
+/// One series in a period.
+pub struct FieldQuery {
+    pub stream: String,
+    pub tags: Tags,
+    pub field: String,
+    pub period: Range<u64>,
+}
+
+/// The receiver of [`HostedRows::visit`].
+pub trait FieldVisitor: Send + 'static {
+    /// Gets the start of each erased span, before any value.
+    fn erase_from(&mut self, start: u64);
+    /// Gets the last value before the period, and then those of the period by time.
+    fn add(&mut self, time: u64, value: &NamedValue);
+}
+
+impl HostedRows {
+    pub async fn newest(
+        &self,
+        reader: HostedReader,
+        query: NewestQuery,
+    ) -> Result<Vec<NewestRow>, LiveError> {
+        let session = self.0.open_for(reader).await?;
+        Ok(self.0.read(session, move |source| newest(source, &query)).await??)
+    }
+
+    pub async fn visit<V: FieldVisitor>(
+        &self,
+        reader: HostedReader,
+        query: FieldQuery,
+        visitor: V,
+    ) -> Result<V, LiveError> {
+        let session = self.0.open_for(reader).await?;
+        Ok(self.0.read(session, move |source| visit(source, &query, visitor)).await??)
+    }
+}
+
+fn newest(
+    source: &impl Source<Error = QueryError>,
+    query: &NewestQuery,
+) -> Result<Vec<NewestRow>, QueryError> {
+    let mut streams = source.streams(&query.prefix)?;
+    if !streams.iter().all(|stream| (query.is_minor)(stream)) {
+        streams.retain(|stream| !(query.is_minor)(stream));
+    }
+    let always = 0..u64::MAX;
+    let mut found = Vec::new();
+    for stream in streams {
+        for group in source.groups(&stream, &always)? {
+            if found.len() >= query.series_max {
+                return Ok(found);
+            }
+            let rows = source.rows(&group.key, &always, true).take(query.times);
+            let rows: Vec<Row> = rows.collect::<Result<_, _>>()?;
+            let Some(newest) = rows.first() else { continue };
+            found.push(NewestRow {
+                stream: stream.clone(),
+                tags: group.tags,
+                values: values_of(newest).collect(),
+                times: rows.iter().rev().map(|row| row.id.time).collect(),
+            });
+        }
+    }
+    Ok(found)
+}
+
+fn visit<V: FieldVisitor>(
+    source: &impl Source<Error = QueryError>,
+    FieldQuery { stream, tags, field, period }: &FieldQuery,
+    mut visitor: V,
+) -> Result<V, QueryError> {
+    let groups = source.groups(stream, &(0..period.end))?;
+    let Some(group) = groups.iter().find(|group| group.tags == *tags) else { return Ok(visitor) };
+    let value_of = |row: &Row| values_of(row).find(|value| value.name == *field);
+    for span in source.erased(stream, &(0..period.end))? {
+        visitor.erase_from(span.since);
+    }
+    for row in source.rows(&group.key, &(0..period.start), true).take(LOOK_BACK_ROWS) {
+        let row = row?;
+        if let Some(value) = value_of(&row) {
+            visitor.add(row.id.time, &value);
+            break;
+        }
+    }
+    for row in source.rows(&group.key, period, false) {
+        let row = row?;
+        value_of(&row).iter().for_each(|value| visitor.add(row.id.time, value));
+    }
+    Ok(visitor)
+}
+
+fn values_of(row: &Row) -> impl Iterator<Item = NamedValue> {
+    row.fields().map(|(field, cell)| NamedValue {
+        name: field.to_owned(),
+        value: cell.value,
+        text: cell.text.as_deref().map(str::to_owned),
+        unit: cell.column.unit.clone(),
+    })
+}

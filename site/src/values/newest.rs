@@ -1,0 +1,65 @@
+//! Newest readings: one for each series of some streams, from the reading service.
+
+use weft_client::host::{content::NamedValue, machine_time, series::Selector};
+use weft_gateway::live::LiveQuery;
+use weft_sdk::{Error, site::rows::SiteRow};
+
+use super::sensors::{NewestReading, RHYTHM_READINGS};
+use crate::{
+    readings::{SiteStream, newest},
+    site::Site,
+};
+
+/// Sets of tags of one stream.
+const SERIES_MAX: usize = 100;
+
+/// The newest reading of each stream, and for a private one of each set of tags. Reads no further
+/// stream once it has `count` readings.
+pub(crate) async fn load(
+    site: &Site,
+    streams: &[SiteStream],
+    count: usize,
+) -> Result<Vec<NewestReading>, Error> {
+    let of_stream = LiveQuery { last: Some(1), ..LiveQuery::default() };
+    let of_series = LiveQuery { per_series: true, rows_max: SERIES_MAX, ..of_stream.clone() };
+    let now = machine_time().as_millis();
+    let mut found = Vec::new();
+    for stream in streams {
+        if found.len() >= count {
+            break;
+        }
+        let mut rows = newest(site, stream, &of_stream.clone().into()).await?;
+        // Beyond the limits of such a query, the stream keeps its one newest reading.
+        if (stream.has_private || stream.is_shared)
+            && rows.iter().any(|row| !row.decoded.series().tags.is_empty())
+            && let Ok(all) = newest(site, stream, &of_series.clone().into()).await
+        {
+            rows = all;
+        }
+        for mut reading in rows.into_iter().map(convert) {
+            if reading.needs_rhythm(now) {
+                reading.rhythm = rhythm_of(site, stream, &reading).await;
+            }
+            found.push(reading);
+        }
+    }
+    found.sort_by(|a, b| a.stream.cmp(&b.stream).then(a.tags.cmp(&b.tags)));
+    Ok(found)
+}
+
+/// Empty after a failure. The reading is then overdue after a day.
+async fn rhythm_of(site: &Site, stream: &SiteStream, reading: &NewestReading) -> Vec<u64> {
+    let selector = Selector::new(reading.tags.clone(), Vec::new());
+    let query = LiveQuery { last: Some(RHYTHM_READINGS), selector, ..LiveQuery::default() };
+    let rows = newest(site, stream, &query.into()).await.unwrap_or_default();
+    rows.iter().map(|row| row.decoded.time).collect()
+}
+
+fn convert(SiteRow { decoded, stream, issuer, private, .. }: SiteRow) -> NewestReading {
+    let series = decoded.series();
+    let values = series.fields.into_iter();
+    let values = values.map(|field| NamedValue { name: field.name, ..field.value.clone() });
+    let mut reading = NewestReading::new(stream, series.tags, decoded.time, values);
+    reading.issuer = if private { None } else { Some(issuer) };
+    reading
+}
